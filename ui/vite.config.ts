@@ -23,5 +23,14 @@ export default defineConfig({
     rolldownOptions: { input: { app: 'index.html' }, output: names },
   },
   worker: { format: 'es', rolldownOptions: { output: { ...names, entryFileNames: 'worker.js' } } },
-  server: { proxy: { '/api': node, '/-/': node, '/alertmanager': node, '/tempo': node, '/jaeger': node } },
+  server: {
+    proxy: {
+      '/api': node,
+      '/-/': node,
+      '/alertmanager': node,
+      '/tempo': node,
+      '/jaeger': node,
+      '/loki': node,
+    },
+  },
 });

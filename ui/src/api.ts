@@ -82,11 +82,13 @@ export interface RequestOptions {
   tenant?: string;
   /** The `ETag` that the stored object must still have. */
   ifMatch?: string | undefined;
+  /** More headers. */
+  headers?: Record<string, string>;
 }
 
-function headers({ body, text, tenant, ifMatch }: RequestOptions): Headers {
+function headers({ body, text, tenant, ifMatch, headers: more }: RequestOptions): Headers {
   // Other origins can't send `Quorate-Page`, so the node recognises the web UI by it.
-  const found = new Headers({ 'Quorate-Page': '1', Accept: 'application/json' });
+  const found = new Headers({ ...more, 'Quorate-Page': '1', Accept: 'application/json' });
   const credential = sessionStorage.getItem(CREDENTIAL);
   if (credential) found.set('Authorization', credential);
   const scope = tenant ?? urlState().params.get('tenant');

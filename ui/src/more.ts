@@ -4,6 +4,7 @@ import type { FunctionComponent } from 'preact';
 import type { View } from './routes';
 import alertStyles from './styles/alerts.css?inline';
 import analysisStyles from './styles/analysis.css?inline';
+import lineStyles from './styles/lines.css?inline';
 import statusStyles from './styles/status.css?inline';
 import traceStyles from './styles/traces.css?inline';
 
@@ -20,7 +21,7 @@ export { Problems } from './views/overview/problems';
 
 // These styles would otherwise be part of the first load. The content security policy forbids a <style> element.
 const sheet = new CSSStyleSheet();
-sheet.replaceSync(traceStyles + analysisStyles + statusStyles + alertStyles);
+sheet.replaceSync(traceStyles + analysisStyles + statusStyles + alertStyles + lineStyles);
 document.adoptedStyleSheets = [...document.adoptedStyleSheets, sheet];
 
 const files = import.meta.glob<FunctionComponent>(

@@ -22,7 +22,7 @@ import type { Job } from './worker';
 /** Larger responses are parsed in the worker. */
 const LARGE_BYTES = 512 << 10;
 /** A query with a longer URL is sent as a POST form. */
-const MAX_URL_LENGTH = 4_000;
+export const MAX_URL_LENGTH = 4_000;
 const MAX_STEPS = 1_000;
 const STEPS_S = [
   1, 2, 5, 10, 15, 20, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 14_400, 43_200, 86_400,
@@ -90,7 +90,11 @@ export function requestRange(query: string, grid: Grid, options: RangeOptions): 
 }
 
 export async function queryRange(query: string, grid: Grid, options: RangeOptions = {}): Promise<Matrix> {
-  const response = await requestRange(query, grid, options);
+  return matrixOf(await requestRange(query, grid, options), grid, options);
+}
+
+/** Reads the response to a range query in any language. */
+export async function matrixOf(response: Response, grid: Grid, options: RangeOptions = {}): Promise<Matrix> {
   const bytes = await response.arrayBuffer();
   const wanted = { max: options.max ?? MAX_LINES, tag: options.tag, ...options.selection };
   const matrix =
@@ -129,7 +133,11 @@ export async function query(
   options: RangeOptions = {},
 ): Promise<Point[]> {
   const params = { query: expression, time: timeMs / 1e3, ...options.with };
-  const response = await get<QueryResult>('query', params, options);
+  return pointsOf(await get<QueryResult>('query', params, options));
+}
+
+/** Reads the result of an instant query. */
+export function pointsOf(response: QueryResult): Point[] {
   if (response.resultType === 'scalar') {
     const [, value] = response.result as [number, string];
     return [{ labels: {}, value: number(value) }];

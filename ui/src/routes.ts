@@ -23,6 +23,7 @@ const TABLE = {
   dashboards: { title: 'Dashboards', from: 'now-6h' },
   explore: { title: 'Explore', from: 'now-1h' },
   hosts: { title: 'Hosts', from: 'now-1h' },
+  logs: { title: 'Logs', from: 'now-1h' },
   traces: { title: 'Traces', from: 'now-1h' },
   changes: { title: 'Changes', from: 'now-6h', menu: 'Analyse' },
   'metrics-browser': { title: 'Metrics', from: 'now-1h', menu: 'Analyse' },

@@ -1,0 +1,119 @@
+// Everything about one line: its whole text, its exact time, its fields, and where it leads.
+
+import { useMemo, useState } from 'preact/hooks';
+import { IconButton } from '../components';
+import { count } from '../units';
+import { urlOf } from '../url_state';
+import { type Field, fieldsOf, type Source, traceOf } from './fields';
+import { LineText } from './line_text';
+import { exactTimeText, type Line } from './lines';
+import { prettyJson, visible } from './text';
+
+/** A longer text is shown in full only on request, because its layout takes a moment. */
+const MAX_TEXT_LENGTH = 10_000;
+const MAX_VALUE_LENGTH = 1_000;
+
+const SOURCES: Record<Source, string> = {
+  label: 'Labels',
+  metadata: 'Metadata',
+  parsed: 'Parsed by the query',
+  json: 'JSON fields',
+  logfmt: 'logfmt fields',
+};
+
+export interface LineActions {
+  /** Keeps the lines that have this value, or those that lack it. */
+  onFilter?: (field: Field, isKept: boolean) => void;
+  onContext?: (line: Line) => void;
+}
+
+export function FilterButtons({
+  field,
+  onFilter,
+}: { field: Field } & Required<Pick<LineActions, 'onFilter'>>) {
+  const pair = visible(`${field.name}=${field.value}`.slice(0, 80));
+  return (
+    <span class="filter-buttons">
+      <IconButton icon="plus" label={`Keep lines with ${pair}`} onClick={() => onFilter(field, true)} />
+      <IconButton icon="minus" label={`Exclude lines with ${pair}`} onClick={() => onFilter(field, false)} />
+    </span>
+  );
+}
+
+/** Browsers have a clipboard only for pages with HTTPS or on the same machine. */
+function Copy({ text }: { text: string }) {
+  const [title, setTitle] = useState('Copy');
+  if (!navigator.clipboard) return null;
+  const copy = () =>
+    navigator.clipboard.writeText(text).then(
+      () => setTitle('Copied'),
+      () => setTitle('The browser refuses to copy'),
+    );
+  return (
+    <button type="button" onClick={copy}>
+      {title}
+    </button>
+  );
+}
+
+interface LineDetailsProps extends LineActions {
+  line: Line;
+  utc: boolean;
+  highlights?: RegExp[] | undefined;
+}
+
+export function LineDetails({ line, utc, highlights, onFilter, onContext }: LineDetailsProps) {
+  const [fields, text] = useMemo(() => [fieldsOf(line), prettyJson(line.text)] as const, [line]);
+  const trace = useMemo(() => traceOf(line, fields), [line]);
+  const [isWhole, setWhole] = useState(text.length <= MAX_TEXT_LENGTH);
+  const sources = [...new Set(fields.map(({ source }) => source))];
+  return (
+    <div class="line-details">
+      <div class="line-actions">
+        <time>
+          {exactTimeText(line.timeNs, utc)}
+          {utc && ' UTC'}
+        </time>
+        {trace && (
+          <a class="button" href={urlOf('traces', trace)}>
+            Open trace
+          </a>
+        )}
+        {onContext && (
+          <button type="button" onClick={() => onContext(line)}>
+            Show context
+          </button>
+        )}
+        <Copy text={line.text} />
+        {!isWhole && (
+          <button type="button" onClick={() => setWhole(true)}>
+            Show all {count(line.text.length)} characters
+          </button>
+        )}
+      </div>
+      <pre tabIndex={0}>
+        <LineText {...{ text, highlights }} max={isWhole ? text.length : MAX_TEXT_LENGTH} keepsBreaks />
+      </pre>
+      <div class="line-fields">
+        {sources.map((source) => (
+          <div key={source}>
+            <b>{SOURCES[source]}</b>
+            <dl>
+              {fields
+                .filter((field) => field.source === source)
+                .map((field) => (
+                  <div key={field.name}>
+                    <dt>{visible(field.name)}</dt>
+                    <dd>
+                      <LineText text={field.value} max={MAX_VALUE_LENGTH} />
+                      {onFilter && <FilterButtons {...{ field, onFilter }} />}
+                    </dd>
+                  </div>
+                ))}
+            </dl>
+          </div>
+        ))}
+      </div>
+    </div>
+  );
+}

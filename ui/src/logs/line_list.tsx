@@ -1,0 +1,188 @@
+// A list of log lines that stays quick with a hundred thousand of them. It fills the height of its parent.
+
+import type { ComponentChildren } from 'preact';
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { nodeNow } from '../clock';
+import { shortened } from '../series';
+import { dayText } from '../time_text';
+import { type LineActions, LineDetails } from './line_details';
+import { LineText } from './line_text';
+import { differingLabels, inOrder, type Line, levelOf, lineClock, msOf, type Order } from './lines';
+import { prettyJson, visible } from './text';
+import { useVirtual } from './virtual';
+
+/** The height of a row that isn't wrapped. It must match the styles. */
+const ROW_PX = 24;
+/** A row has this much of a text. The details have the rest. */
+const MAX_ROW_LENGTH = 2_000;
+const MAX_ROW_LABELS = 6;
+/** More lines are requested when this few are left below the visible ones. */
+const NEAR_END_ROWS = 60;
+const MOVES: Record<string, number> = { ArrowDown: 1, j: 1, ArrowUp: -1, k: -1, PageDown: 20, PageUp: -20 };
+
+export interface LineOptions {
+  /** The default is true. */
+  showTime?: boolean;
+  /** Shows the labels in which the streams of the lines differ. */
+  showLabels?: boolean;
+  wrap?: boolean;
+  /** Indents lines that are JSON. */
+  prettyJson?: boolean;
+  /** Whether a click on a line opens its details. The default is true. */
+  details?: boolean;
+  /** Without an order, the lines are shown as they are given. */
+  order?: Order | undefined;
+}
+
+export interface LineListProps extends LineOptions, LineActions {
+  lines: Line[];
+  utc: boolean;
+  /** The name of the list for screen readers. */
+  label: string;
+  /** Global regular expressions, whose matches are marked. */
+  highlights?: RegExp[] | undefined;
+  /** A line that stands out, and is scrolled to at first. */
+  marked?: Line | undefined;
+  /** Called when the last lines come into view. */
+  onNearEnd?: (() => void) | undefined;
+  /** Shown after the last line. */
+  footer?: ComponentChildren;
+}
+
+interface RowProps {
+  line: Line;
+  list: LineListProps;
+  names: Set<string> | undefined;
+  hasDay: boolean;
+}
+
+function Summary({ line, list, names, hasDay }: RowProps) {
+  const { utc, showTime = true, highlights } = list;
+  const text = useMemo(() => (list.prettyJson ? prettyJson(line.text) : line.text), [line, list.prettyJson]);
+  const level = levelOf(line);
+  const labels = names ? Object.entries(line.labels).filter(([name]) => names.has(name)) : [];
+  return (
+    <>
+      {showTime && (
+        <time>
+          {hasDay && `${dayText(msOf(line.timeNs), utc)} `}
+          {lineClock(line.timeNs, utc)}
+        </time>
+      )}
+      <span class="line-level">{level === 'unknown' ? '' : level === 'critical' ? 'crit' : level}</span>
+      <span class="line-body">
+        {labels.slice(0, MAX_ROW_LABELS).map(([name, value]) => (
+          <bdi key={name} class="line-label" title={name}>
+            {visible(shortened(value, 32))}
+          </bdi>
+        ))}
+        <LineText
+          {...{ text, highlights }}
+          max={MAX_ROW_LENGTH}
+          keepsBreaks={!!list.wrap || text !== line.text}
+        />
+      </span>
+    </>
+  );
+}
+
+export function LineList(props: LineListProps) {
+  const { utc, label, order, details = true, showLabels, marked, onNearEnd } = props;
+  const lines = useMemo(() => (order ? inOrder(props.lines, order) : props.lines), [props.lines, order]);
+  const names = useMemo(() => (showLabels ? differingLabels(lines) : undefined), [lines, showLabels]);
+  const list = useVirtual(lines, ROW_PX);
+  const { box, first, end } = list;
+  const [opened, setOpened] = useState<ReadonlySet<number>>(new Set());
+  const toFocus = useRef<Line>(undefined);
+  const hadFocus = !!box.current?.contains(document.activeElement);
+  useLayoutEffect(() => {
+    const row =
+      toFocus.current && box.current?.querySelector<HTMLElement>(`[data-key="${toFocus.current.key}"]`);
+    if (row) {
+      row.focus({ preventScroll: true });
+      toFocus.current = undefined;
+    }
+    // The focused row has been scrolled out of the document.
+    else if (hadFocus && document.activeElement === document.body)
+      box.current?.focus({ preventScroll: true });
+  });
+  useEffect(() => {
+    if (marked && lines.includes(marked)) list.reveal(lines.indexOf(marked), true);
+  }, [marked]);
+  const isNearEnd = lines.length - end < NEAR_END_ROWS;
+  useEffect(() => {
+    if (isNearEnd) onNearEnd?.();
+  }, [isNearEnd, lines]);
+
+  const toggle = ({ key }: Line, index: number) => {
+    const next = new Set(opened);
+    if (!next.delete(key)) {
+      next.add(key);
+      list.hold(index);
+    }
+    setOpened(next);
+  };
+  const onKeyDown = (event: KeyboardEvent) => {
+    const target = event.target as HTMLElement;
+    const isRow = target.dataset['key'] !== undefined;
+    if (event.ctrlKey || event.metaKey || event.altKey || (!isRow && target !== box.current)) return;
+    const at = isRow ? lines.findIndex(({ key }) => key === Number(target.dataset['key'])) : -1;
+    const move = MOVES[event.key];
+    const line = lines[at];
+    let to: number | undefined;
+    if (event.key === 'Home') to = 0;
+    else if (event.key === 'End') to = lines.length - 1;
+    else if (move) to = at < 0 ? list.firstVisible : Math.max(0, Math.min(lines.length - 1, at + move));
+    else if (line && details && (event.key === 'Enter' || event.key === ' ')) toggle(line, at);
+    else if (line && event.key === 'Escape' && opened.has(line.key)) toggle(line, at);
+    else return;
+    event.preventDefault();
+    if (to === undefined) return;
+    toFocus.current = lines[to];
+    list.reveal(to);
+  };
+  const today = dayText(nodeNow(), utc);
+  const hasDay = [lines[0], lines.at(-1)].some((line) => line && dayText(msOf(line.timeNs), utc) !== today);
+  return (
+    <div
+      ref={box}
+      class={`line-list ${props.wrap ? 'wrapped' : ''}`}
+      role="region"
+      aria-label={label}
+      tabIndex={0}
+      onScroll={list.onScroll}
+      onKeyDown={onKeyDown}
+    >
+      <div style={{ height: `${list.totalPx}px`, paddingTop: `${list.beforePx}px` }}>
+        <div ref={list.drawn} role="list">
+          {lines.slice(first, end).map((line, offset) => {
+            const isOpen = details && opened.has(line.key);
+            // A drag that selects text ends with a click.
+            const onClick = () => getSelection()?.isCollapsed !== false && toggle(line, first + offset);
+            return (
+              <div
+                key={line.key}
+                role="listitem"
+                aria-posinset={first + offset + 1}
+                aria-setsize={lines.length}
+                aria-current={line === marked || undefined}
+                class={`log-line level-${levelOf(line)} ${isOpen ? 'open' : ''}`}
+              >
+                <div
+                  class="line-summary"
+                  data-key={line.key}
+                  tabIndex={-1}
+                  {...(details && { role: 'button', 'aria-expanded': isOpen, onClick })}
+                >
+                  <Summary {...{ line, names, hasDay }} list={props} />
+                </div>
+                {isOpen && <LineDetails {...props} line={line} />}
+              </div>
+            );
+          })}
+        </div>
+      </div>
+      {props.footer}
+    </div>
+  );
+}
