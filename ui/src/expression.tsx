@@ -1,4 +1,4 @@
-// The input field for PromQL. It starts as a plain text area and is replaced by the editor on first use.
+// The input field for queries. It starts as a plain text area and is replaced by the editor on first use.
 
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
 import { completionClient } from './completion';
@@ -12,9 +12,14 @@ interface ExpressionProps {
   onChange: (text: string) => void;
   onRun: () => void;
   focused?: boolean;
+  /** The editor then doesn't complete or check the text as PromQL. */
+  isLogQl?: boolean;
 }
 
-const HINT = 'Enter a metric name or a PromQL query';
+const hintOf = (isLogQl: boolean | undefined) =>
+  isLogQl
+    ? 'Enter a LogQL query, such as {service_name="shop"} |= "error"'
+    : 'Enter a metric name or a PromQL query';
 
 let loaded: Promise<typeof import('./editor')> | undefined;
 
@@ -28,7 +33,7 @@ async function load() {
 }
 
 /** A plain field, and the editor that takes its place. */
-function useEditor({ value, label, onChange, onRun }: ExpressionProps) {
+function useEditor({ value, label, onChange, onRun, isLogQl }: ExpressionProps) {
   const host = useRef<HTMLDivElement>(null);
   const field = useRef<HTMLTextAreaElement>(null);
   const editor = useRef<Editor>(undefined);
@@ -38,8 +43,8 @@ function useEditor({ value, label, onChange, onRun }: ExpressionProps) {
     onChange(now);
   };
   // The editor is created once, but these callbacks change with every render.
-  const latest = useRef({ typed, onRun });
-  latest.current = { typed, onRun };
+  const latest = useRef({ typed, onRun, isLogQl });
+  latest.current = { typed, onRun, isLogQl };
   useLayoutEffect(() => {
     typed(value);
     editor.current?.set(value);
@@ -52,7 +57,8 @@ function useEditor({ value, label, onChange, onRun }: ExpressionProps) {
     if (!mount || editor.current || !host.current || !plain) return;
     const at = document.activeElement === plain ? plain.selectionStart : undefined;
     editor.current = mount(host.current, {
-      ...{ text: text.current, label, hint: HINT, client: completionClient, isOtherLanguage: isTraceMetrics },
+      ...{ text: text.current, label, hint: hintOf(isLogQl), client: completionClient },
+      isOtherLanguage: (now) => latest.current.isLogQl || isTraceMetrics(now),
       onChange: (now) => latest.current.typed(now),
       onRun: () => latest.current.onRun(),
     });
@@ -85,7 +91,7 @@ export function Expression(props: ExpressionProps) {
         ref={field}
         rows={1}
         aria-label={props.label}
-        placeholder={HINT}
+        placeholder={hintOf(props.isLogQl)}
         spellcheck={false}
         autocapitalize="off"
         onFocus={replace}

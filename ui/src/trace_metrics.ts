@@ -24,13 +24,16 @@ export type TracedSeries = Series & { exemplars?: Exemplar[] };
 /** A string may lack its end. */
 const STRING_OR_COMMENT = /"(?:[^"\\]|\\[\s\S])*"?|'(?:[^'\\]|\\[\s\S])*'?|`[^`]*`?|(?:#|\/\/).*/g;
 
+/** A query without its strings and comments. */
+export const codeOf = (query: string) => query.replace(STRING_OR_COMMENT, ' ');
+
 /**
  * The function of a TraceQL metrics query and its first argument. PromQL has `|` only in strings and comments.
  * `quorate dashboards check` applies the same rule.
  */
 export function traceFunctionOf(query: string): { name: string; operand: string } | undefined {
   const [, name, operand = ''] =
-    /\|\s*(rate|compare|[a-z]+_over_time)\s*\(\s*([\w:.]*)/.exec(query.replace(STRING_OR_COMMENT, ' ')) ?? [];
+    /\|\s*(rate|compare|[a-z]+_over_time)\s*\(\s*([\w:.]*)/.exec(codeOf(query)) ?? [];
   return name ? { name, operand } : undefined;
 }
 

@@ -3,7 +3,8 @@
 import type { Json } from './frame';
 import { type Box, COLUMNS, fitted, heightOf, inserted, stacked } from './grid';
 import { type Model, type Panel, partsOf, type Section } from './model';
-import { object, objects, text } from './read';
+import { object, objects } from './read';
+import { isForLoki, referenceTo, sourcesOf } from './sources';
 
 /** The version whose panels the editor writes. */
 const SCHEMA_VERSION = 39;
@@ -30,7 +31,7 @@ export function withValue(json: Json, [key = '', ...rest]: string[], value: unkn
  */
 export function withConvertedChange(panel: Json, converted: Json, changed: Json): Json {
   const keys = Object.keys({ ...converted, ...changed }).filter((key) => converted[key] !== changed[key]);
-  if (keys.some((key) => key !== 'title' && key !== 'targets')) return changed;
+  if (keys.some((key) => !['title', 'targets', 'datasource'].includes(key))) return changed;
   return keys.reduce((json, key) => withValue(json, [key], changed[key]), panel);
 }
 
@@ -68,17 +69,18 @@ function nextTo(box: Box, panels: Panel[]): Box {
 }
 
 /** In Grafana, a new panel should follow the dashboard's choice of a data source. */
-function dataSourceOf({ dashboard }: Model): Json {
-  const variables = objects(valueAt(dashboard, ['templating', 'list']));
-  const name = text(
-    variables.find(({ type, query }) => type === 'datasource' && query === 'prometheus')?.['name'],
-  );
-  return name ? { datasource: { type: 'prometheus', uid: `\${${name}}` } } : {};
+function dataSourceOf({ dashboard }: Model, panel: Json): Json {
+  const sources = sourcesOf(dashboard);
+  const ofLogs = objects(panel['targets']).map((target) => isForLoki(panel, target, sources));
+  if (ofLogs.includes(true))
+    return ofLogs.includes(false) ? {} : { datasource: referenceTo('loki', sources) };
+  const datasource = referenceTo('prometheus', sources);
+  return datasource['uid'] ? { datasource } : {};
 }
 
 /** Adds a panel at the end of the first section, which every viewer sees. */
 export function withNewPanel(model: Model, given: Json): Model {
-  const json = { ...dataSourceOf(model), ...given };
+  const json = { ...dataSourceOf(model, given), ...given };
   const first = model.sections[0];
   const isOpen = first && first.row?.json['collapsed'] !== true && !first.row?.json['repeat'];
   const opened = isOpen ? model : { ...model, sections: [{ panels: [] }, ...model.sections] };

@@ -4,6 +4,7 @@ import { isTraceMetrics } from '../trace_metrics';
 import type { Unit } from '../units';
 import type { Json } from './frame';
 import { targetsOf } from './queries';
+import { MIXED } from './sources';
 
 export interface ExploredChart {
   queries: string[];
@@ -47,7 +48,7 @@ export function panelOfChart(chart: ExploredChart, title: string): Json {
     title,
     ...(step ? { interval: step } : {}),
     ...(queries.some(isTraceMetrics) && {
-      datasource: queries.every(isTraceMetrics) ? TEMPO : { type: 'datasource', uid: '-- Mixed --' },
+      datasource: queries.every(isTraceMetrics) ? TEMPO : MIXED,
     }),
     targets: targetsOf({ targets: queries.map((query) => ({ ...targetOf(query, chart), ...target })) }),
   });

@@ -1,6 +1,7 @@
 // Query results as Grafana's data frames, which transformations change and panels show.
 
 import type { Labels } from '../api';
+import type { Line } from '../logs/lines';
 import type { Exemplar } from '../traces/exemplars';
 
 /** An object of a dashboard file. The file is foreign text, so no value in it has a guaranteed type. */
@@ -12,13 +13,16 @@ export type Value = number | string | boolean | null;
 export interface Field {
   /** `Time`, `Value`, `Value #A`, a metric's name or a label's name. */
   name: string;
-  type: 'time' | 'number' | 'string' | 'boolean';
+  /** The values of `other` are JSON, such as the labels of lines. */
+  type: 'time' | 'number' | 'string' | 'boolean' | 'other';
   values: Value[];
   labels?: Labels | undefined;
   /** The name that the query's `legendFormat` or a transformation gave it. An override can replace it. */
   displayName?: string | undefined;
   /** Those of a TraceQL metrics query. */
   exemplars?: Exemplar[];
+  /** The lines of a log query, by the values of this field. */
+  lines?: ReadonlyMap<string, Line>;
 }
 
 /** Fields of equal length. A series is a frame with a time field and a number field. */
@@ -27,6 +31,8 @@ export interface Frame {
   refId: string;
   name?: string | undefined;
   fields: Field[];
+  /** The log query whose lines it has. */
+  logQuery?: string;
 }
 
 /** The label that all fields have as their only one, if there is such a label. */

@@ -128,7 +128,7 @@ function filled(text: string, scope: Scope, formatter: Formatter) {
   });
 }
 
-/** Fills variables into a text that isn't PromQL. Throws if the result is too long. */
+/** Fills variables into a text that isn't a query. Throws if the result is too long. */
 export function interpolate(text: string, scope: Scope, format = 'glob'): string {
   return filled(text, scope, (name, binding, own) => formatted(name, binding, own ?? format));
 }
@@ -152,26 +152,54 @@ function escaped(value: string, quote: string | undefined): string {
   return quote ? doubled.replaceAll(quote, `\\${quote}`).replaceAll('\n', '\\n') : doubled;
 }
 
+/** How a data source writes variables into its queries. */
+export interface Dialect {
+  lexeme: RegExp;
+  alternatives: (values: string[]) => string;
+  /** Writes the value of a variable that can't have several. */
+  single: (value: string, quote: string | undefined) => string;
+}
+
+const PROMQL: Dialect = { lexeme: LEXEME, alternatives: grouped, single: escaped };
+
+/** What may stand between the double quotes of a string in Go. */
+const STRING_BODY =
+  /^(?:[^"\\\n]|\\(?:[abfnrtv\\"]|x[\da-fA-F]{2}|u[\da-fA-F]{4}|U[\da-fA-F]{8}|[0-3][0-7]{2}))*$/;
+
 /**
- * Fills variables into PromQL. A variable that can have several values becomes a regular expression, unless it has one
+ * Loki's data source puts no parentheses around alternatives. It doesn't escape a single value, so files have values such
+ * as `\\d+`. Only a value that would break its string is escaped here.
+ */
+export const LOGQL: Dialect = {
+  lexeme: /#.*|\/\/.*|\/\*[\s\S]*?(?:\*\/|$)|(=\s{0,100})?("(?:[^"\\]|\\[\s\S])*"?|`[^`]*`?)/g,
+  alternatives: (values) => values.join('|'),
+  single: (value, quote) => (quote && !STRING_BODY.test(value) ? escaped(value, quote) : value),
+};
+
+/**
+ * Fills variables into a query. A variable that can have several values becomes a regular expression, unless it has one
  * and follows `=` or `!=`, where that would match nothing. Throws if values are missing or the result is too long.
  */
-export function interpolateQuery(query: string, scope: Scope): string {
-  const lexemes = query.matchAll(LEXEME);
+export function interpolateQuery(query: string, scope: Scope, dialect = PROMQL): string {
+  const lexemes = query.matchAll(dialect.lexeme);
   let lexeme = lexemes.next().value;
   return filled(query, scope, (name, binding, format, at) => {
     while (lexeme && lexeme.index + lexeme[0].length <= at) lexeme = lexemes.next().value;
     const [around, equals, string] = lexeme && lexeme.index < at ? lexeme : [];
-    if (around?.startsWith('#')) return `$${name}`;
+    if (around && !string) return `$${name}`;
     const { selected, isAll, allValue, isMulti, isIncomplete } = binding;
     if (isIncomplete && !(isAll && allValue))
       throw new Error(`The values of $${name} couldn’t all be found. The note above the panels says why.`);
     if (format) return formatted(name, binding, format);
     if (isAll && allValue) return allValue;
-    const isPattern = isMulti && !(equals && selected.length === 1);
+    const quote = string?.[0];
+    if (quote === '`' && selected.some(({ value }) => value.includes(quote)))
+      throw new Error(`The value of $${name} has a backtick, which would end its string in the query.`);
+    if (!isMulti) return selected.map(({ value }) => dialect.single(value, quote)).join();
+    const isPattern = !(equals && selected.length === 1);
     const values = selected.map(({ value }) =>
-      escaped(isPattern ? value.replace(/[\\$^*{}[\]+?.()|]/g, '\\$&') : value, string?.[0]),
+      escaped(isPattern ? value.replace(/[\\$^*{}[\]+?.()|]/g, '\\$&') : value, quote),
     );
-    return isPattern ? grouped(values) : values.join();
+    return isPattern ? dialect.alternatives(values) : values.join();
   });
 }

@@ -79,6 +79,20 @@ export function intervalsOf({ fromMs, toMs, scrapeMs: knownMs = 0 }: Sampled, re
   return { stepMs, values: { ...ofPanel, __interval, __interval_ms, __auto: __interval } };
 }
 
+/** The same for Loki, where no scrape interval limits the step. A given step is exact, and `$__auto` follows it. */
+export function lokiIntervalsOf({ fromMs, toMs }: Span, resolution: Resolution, isInstant: boolean) {
+  const { maxDataPoints, panelMs = 0, queryMs, factor = 1 } = resolution;
+  const rangeMs = toMs - fromMs;
+  const ofPanelMs = Math.round(Math.max(roundInterval(rangeMs / maxDataPoints), panelMs));
+  // The steps reach beyond both ends of the range.
+  const safeMs = rangeMs / (MAX_STEPS - 3);
+  const givenMs = queryMs === 'rate' ? undefined : queryMs;
+  const stepMs = Math.ceil(givenMs ? givenMs * factor : Math.max(ofPanelMs * factor, safeMs));
+  const values = intervalValues({ stepMs: ofPanelMs, rangeMs });
+  const __auto = intervalValues({ stepMs, rangeMs })[isInstant ? '__range' : '__interval'] ?? '';
+  return { stepMs, values: { ...values, __auto, __from: fromMs, __to: toMs } };
+}
+
 /** The built-in variables that follow the step. Only a query knows their values. */
 export const STEP_VARIABLE = /^__((rate_)?interval(_ms)?|auto)$/;
 

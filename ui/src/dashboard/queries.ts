@@ -1,19 +1,23 @@
-// Turns the targets of a panel into requests of Prometheus's API, or of Tempo's.
+// Turns the targets of a panel into requests of Prometheus's, Loki's or Tempo's API.
 
+import type { Order } from '../logs/lines';
+import type { LineSearch } from '../logs/requests';
 import type { Span } from '../time';
-import { isTraceMetrics, TRACE_STEPS } from '../trace_metrics';
+import { codeOf, isTraceMetrics, TRACE_STEPS } from '../trace_metrics';
 import type { Json } from './frame';
-import { interpolate, interpolateQuery, type Scope, without, withValues } from './interpolate';
+import { interpolate, interpolateQuery, LOGQL, type Scope, without, withValues } from './interpolate';
 import {
   builtIns,
   intervalMs,
   intervalsOf,
+  lokiIntervalsOf,
   type Resolution,
   type Sampled,
   STEP_VARIABLE,
   zoneOffsetMs,
 } from './intervals';
 import { number, objects, text } from './read';
+import { isForLoki, NO_SOURCES } from './sources';
 
 const MAX_QUERIES = 100;
 /** The most characters of a panel's queries and legends together, with the variables filled in. */
@@ -22,6 +26,10 @@ const MAX_RANGE_SERIES = 500;
 const MAX_INSTANT_SERIES = 5_000;
 /** A range query with many steps may return fewer series. */
 const MAX_POINTS = 1_000_000;
+/** The default of Loki's data source. */
+export const DEFAULT_MAX_LINES = 1_000;
+/** Loki's data source ignores any other `resolution`. */
+const RESOLUTIONS = [1, 2, 3, 4, 5, 10];
 
 /** The times at which a range query is evaluated. */
 interface Steps {
@@ -30,7 +38,7 @@ interface Steps {
   count: number;
 }
 
-export interface Query {
+export interface SampleQuery {
   refId: string;
   expr: string;
   legend: string;
@@ -40,9 +48,19 @@ export interface Query {
   maxSeries: number;
   /** Only TraceQL has this. Its instant query covers the time since `fromMs`. */
   traced?: { fromMs: number; exemplars: number | undefined };
+  isLogQl?: true;
 }
 
-/** A target's PromQL, or else the metrics query that it has for Tempo. */
+export interface LineQuery {
+  refId: string;
+  expr: string;
+  isLogQl: true;
+  search: Omit<LineSearch, 'query'>;
+}
+
+export type Query = SampleQuery | LineQuery;
+
+/** A target's PromQL or LogQL, or else the metrics query that it has for Tempo. */
 export function queryTextOf({ expr, query, queryType }: Json): string {
   const isTraced = ['', 'traceql'].includes(text(queryType)) && isTraceMetrics(text(query));
   return text(expr) || (isTraced ? text(query) : '');
@@ -57,6 +75,13 @@ export function withQueryText(target: Json, typed: string): Json {
 
 export const isInstant = (target: Json) =>
   target['instant'] === true || target['metricsQueryType'] === 'instant';
+
+/** For Loki, `queryType` has replaced `instant`. */
+export const isLokiInstant = ({ queryType, instant }: Json) =>
+  queryType === 'instant' || (queryType !== 'range' && instant === true);
+
+/** Whether LogQL returns lines, and not samples. */
+export const isLogQuery = (query: string) => /^[\s(]*\{/.test(codeOf(query).replace(/\/\*.*?(\*\/|$)/gs, ''));
 
 /** `A` to `Z`, then `AA`. */
 const letters = (index: number): string =>
@@ -92,43 +117,101 @@ function stepsOf({ fromMs, toMs }: Span, stepMs: number, utc: boolean): Steps {
   return { startMs: first * stepMs - offsetMs, stepMs, count: last - first + 1 };
 }
 
+const maxSeriesOf = ({ count }: Steps) => Math.min(MAX_RANGE_SERIES, Math.floor(MAX_POINTS / count));
+
+/** What the targets of a panel share. */
+interface Setting {
+  scope: Scope;
+  span: Sampled;
+  utc: boolean;
+  width: number;
+  maxDataPoints: number | undefined;
+  panelMs: number | undefined;
+}
+
+/** The value of a variable can be a built-in one, such as `$__rate_interval`. */
+const withBuiltIns = (query: string, values: Record<string, string | number>) =>
+  interpolate(query, withValues(new Map(), values));
+
+function lokiQueryOf(target: Json, { scope, span, width, maxDataPoints, panelMs }: Setting): Query {
+  const instant = isLokiInstant(target);
+  const resolution = {
+    maxDataPoints: Math.max(1, maxDataPoints || width),
+    panelMs,
+    // `$__range` is that of the panel.
+    queryMs: leastInterval(target['step'], withValues(scope, builtIns(span, { maxDataPoints: width }))),
+    factor: RESOLUTIONS.find((factor) => factor === number(target['resolution'])),
+  };
+  const { stepMs, values } = lokiIntervalsOf(span, resolution, instant);
+  const own = withValues(scope, values);
+  const expr = withBuiltIns(interpolateQuery(queryTextOf(target), own, LOGQL), values);
+  const common = { refId: text(target['refId']), expr, isLogQl: true } as const;
+  if (isLogQuery(expr)) {
+    const wanted = Math.floor(number(target['maxLines']) ?? 0);
+    const limit = wanted > 0 ? wanted : DEFAULT_MAX_LINES;
+    const order: Order = target['direction'] === 'forward' ? 'oldest-first' : 'newest-first';
+    return { ...common, search: { span: { fromMs: span.fromMs, toMs: span.toMs }, limit, order } };
+  }
+  const legend = interpolate(text(target['legendFormat']), own);
+  if (instant) return { ...common, legend, format: 'table', at: span.toMs, maxSeries: MAX_INSTANT_SERIES };
+  // As in Loki, the last step is at or after the end, so that it counts the newest lines.
+  const first = Math.floor(span.fromMs / stepMs);
+  const steps = { startMs: first * stepMs, stepMs, count: Math.ceil(span.toMs / stepMs) - first + 1 };
+  return { ...common, legend, format: 'time_series', at: steps, maxSeries: maxSeriesOf(steps) };
+}
+
+function sampleQueriesOf(
+  target: Json,
+  { scope, span, utc, width, maxDataPoints, panelMs }: Setting,
+): Query[] {
+  const isTraced = isTraceMetrics(queryTextOf(target));
+  const resolution = {
+    maxDataPoints: Math.max(1, maxDataPoints || (isTraced ? TRACE_STEPS : width)),
+    panelMs,
+    queryMs: leastInterval(target['interval'], scope),
+    factor: Math.max(1, number(target['intervalFactor']) ?? 1),
+  };
+  const values = builtIns(span, resolution);
+  const own = withValues(scope, values);
+  const { format, range } = target;
+  const instant = isInstant(target);
+  const common = {
+    refId: text(target['refId']),
+    expr: withBuiltIns(interpolateQuery(queryTextOf(target), own), values),
+    legend: interpolate(text(target['legendFormat']), own) || (isTraced ? '__auto' : ''),
+    format: format === 'table' || format === 'heatmap' ? format : 'time_series',
+    ...(isTraced && { traced: { fromMs: span.fromMs, exemplars: number(target['exemplars']) } }),
+  } as const;
+  // A count of spans depends on the step, so Tempo's `step` is no mere minimum. Its steps know no time zone.
+  const fixedMs = isTraced ? number(leastInterval(target['step'], scope)) : undefined;
+  const steps = stepsOf(span, fixedMs || intervalsOf(span, resolution).stepMs, utc || isTraced);
+  return [
+    ...(range === true || !instant ? [{ ...common, at: steps, maxSeries: maxSeriesOf(steps) }] : []),
+    ...(instant ? [{ ...common, at: span.toMs, maxSeries: MAX_INSTANT_SERIES }] : []),
+  ];
+}
+
 /** The queries of a panel that is `width` pixels wide. Throws if the panel has an invalid setting. */
-export function queriesOf(panel: Json, scope: Scope, span: Sampled, utc: boolean, width: number): Query[] {
+export function queriesOf(
+  panel: Json,
+  scope: Scope,
+  span: Sampled,
+  utc: boolean,
+  width: number,
+  sources = NO_SOURCES,
+): Query[] {
   const targets = targetsOf(panel).filter((target) => target['hide'] !== true && queryTextOf(target).trim());
   if (targets.length > MAX_QUERIES)
     throw new Error(`The panel has ${targets.length} queries, and the limit is ${MAX_QUERIES}. Split it.`);
-  const panelMs = leastInterval(panel['interval'], scope);
+  const panelMs = number(leastInterval(panel['interval'], scope));
+  const setting = { scope, span, utc, width, maxDataPoints: number(panel['maxDataPoints']), panelMs };
   let length = 0;
   return targets.flatMap((target) => {
-    const isTraced = isTraceMetrics(queryTextOf(target));
-    const resolution = {
-      maxDataPoints: Math.max(1, number(panel['maxDataPoints']) || (isTraced ? TRACE_STEPS : width)),
-      panelMs: panelMs === 'rate' ? undefined : panelMs,
-      queryMs: leastInterval(target['interval'], scope),
-      factor: Math.max(1, number(target['intervalFactor']) ?? 1),
-    };
-    const values = builtIns(span, resolution);
-    const own = withValues(scope, values);
-    // The value of a variable can be `$__rate_interval`.
-    const expr = interpolate(interpolateQuery(queryTextOf(target), own), withValues(new Map(), values));
-    const { format, range } = target;
-    const instant = isInstant(target);
-    const common = {
-      refId: text(target['refId']),
-      expr,
-      legend: interpolate(text(target['legendFormat']), own) || (isTraced ? '__auto' : ''),
-      format: format === 'table' || format === 'heatmap' ? format : 'time_series',
-      ...(isTraced && { traced: { fromMs: span.fromMs, exemplars: number(target['exemplars']) } }),
-    } as const;
-    length += common.expr.length + common.legend.length;
+    const isLogQl = !!text(target['expr']) && isForLoki(panel, target, sources);
+    const queries = isLogQl ? [lokiQueryOf(target, setting)] : sampleQueriesOf(target, setting);
+    const [first] = queries;
+    length += (first?.expr.length ?? 0) + (first && 'legend' in first ? first.legend.length : 0);
     if (length > MAX_LENGTH) throw new Error('The panel’s queries are too long. Select fewer values.');
-    // A count of spans depends on the step, so Tempo's `step` is no mere minimum. Its steps know no time zone.
-    const fixedMs = isTraced ? number(leastInterval(target['step'], scope)) : undefined;
-    const steps = stepsOf(span, fixedMs || intervalsOf(span, resolution).stepMs, utc || isTraced);
-    const maxSeries = Math.min(MAX_RANGE_SERIES, Math.floor(MAX_POINTS / steps.count));
-    return [
-      ...(range === true || !instant ? [{ ...common, at: steps, maxSeries }] : []),
-      ...(instant ? [{ ...common, at: span.toMs, maxSeries: MAX_INSTANT_SERIES }] : []),
-    ];
+    return queries;
   });
 }

@@ -2,15 +2,17 @@
 
 import { type ApiResponse, get, type Labels, type Params, request, withParams } from '../api';
 import { type Ast, childrenOf } from '../ast';
+import { getLabels, getLabelValues, MAX_PAGE_LINES, requestLoki, searchLines } from '../logs/requests';
 import type { Dashboard, DashboardReport } from '../openapi';
 import { requestQuery } from '../query';
 import type { Span } from '../time';
 import { type TraceMetrics, traceMetricsUrl, traceSeriesOf } from '../trace_metrics';
-import { count } from '../units';
+import { count, plural } from '../units';
 import { urlState } from '../url_state';
 import type { Frame } from './frame';
+import { frameOfLines, labelQueryOf, samplesRequestOf } from './loki';
 import { patternOf } from './patterns';
-import type { Query } from './queries';
+import type { LineQuery, Query, SampleQuery } from './queries';
 import { messageOf } from './read';
 import { type ApiResult, type ApiSeries, framesOf, type Result, resultOf, seriesLine } from './results';
 import { MAX_OPTIONS } from './variables';
@@ -110,13 +112,29 @@ export async function variableValues(query: string, span: Span, signal: AbortSig
   }
 }
 
+/** The same for a variable of Loki. */
+export async function lokiValues(query: string, span: Span, signal: AbortSignal): Promise<string[]> {
+  if (!query) return [];
+  const { label, selector } = labelQueryOf(query);
+  // The variable that names the label may have no value.
+  if (label === '') return [];
+  const { names, warnings } = await (label
+    ? getLabelValues(label, span, selector, { signal })
+    : getLabels(span, selector, { signal }));
+  // The list is incomplete, so a query with all its values would miss lines.
+  if (warnings.length > 0) throw new Error(warnings.join(' '));
+  return names;
+}
+
 export interface PanelData {
   frames: Frame[];
   errors: string[];
   warnings: string[];
+  /** Says which log queries have reached their limit of lines. */
+  cuts: string[];
 }
 
-function requestOf({ expr: query, at, maxSeries: limit }: Query): [string, Params] {
+function requestOf({ expr: query, at, maxSeries: limit }: SampleQuery): [string, Params] {
   if (typeof at === 'number') return ['query', { query, time: at / 1e3, limit }];
   const endMs = at.startMs + (at.count - 1) * at.stepMs;
   return ['query_range', { query, start: at.startMs / 1e3, end: endMs / 1e3, step: at.stepMs / 1e3, limit }];
@@ -128,7 +146,7 @@ interface Fetched {
   isCut: boolean;
 }
 
-async function fetchPromQl(query: Query, signal: AbortSignal): Promise<Fetched> {
+async function fetchPromQl(query: SampleQuery, signal: AbortSignal): Promise<Fetched> {
   const response = await requestQuery(...requestOf(query), { signal });
   const { data, warnings = [] }: ApiResponse<ApiResult> = await response.json();
   const isCut = response.headers.has('Quorate-Truncated');
@@ -137,7 +155,7 @@ async function fetchPromQl(query: Query, signal: AbortSignal): Promise<Fetched> 
 }
 
 async function fetchTraceQl(
-  { expr: query, at, traced, maxSeries }: Query,
+  { expr: query, at, traced, maxSeries }: SampleQuery,
   signal: AbortSignal,
 ): Promise<Fetched> {
   const isRange = typeof at !== 'number';
@@ -154,6 +172,28 @@ async function fetchTraceQl(
   return { data, notes: body.message ? [body.message] : [], isCut: result.length > maxSeries };
 }
 
+async function fetchLogQl(query: SampleQuery, signal: AbortSignal): Promise<Fetched> {
+  const response = await requestLoki(...samplesRequestOf(query), { signal });
+  const { data, warnings = [] }: ApiResponse<ApiResult> = await response.json();
+  return {
+    data,
+    notes: warnings,
+    isCut: data.resultType !== 'scalar' && data.result.length > query.maxSeries,
+  };
+}
+
+/** Runs a log query. There is no frame without lines. */
+async function fetchLines({ refId, expr: query, search }: LineQuery, signal: AbortSignal) {
+  const limit = Math.min(MAX_PAGE_LINES, search.limit);
+  const { lines, next, warnings } = await searchLines({ query, ...search, limit }, { signal });
+  const end = search.order === 'oldest-first' ? 'oldest' : 'newest';
+  return {
+    frames: lines.length > 0 ? [frameOfLines(refId, query, lines)] : [],
+    warnings,
+    cut: next ? `Query ${refId} is limited to its ${end} ${plural(lines.length, 'line')}.` : undefined,
+  };
+}
+
 /** Runs the queries of a panel. One that fails doesn't hide the results of the others. */
 export async function panelData(
   queries: Query[],
@@ -161,23 +201,35 @@ export async function panelData(
   signal: AbortSignal,
 ): Promise<PanelData> {
   const [errors, warnings] = [new Map<string, string[]>(), new Set<string>()];
-  const run = async (query: Query): Promise<Result> => {
+  const cuts: string[] = [];
+  const run = async (query: Query): Promise<Result | Frame[]> => {
     try {
-      const { data, notes, isCut } = await (query.traced ? fetchTraceQl : fetchPromQl)(query, signal);
+      if ('search' in query) {
+        const found = await fetchLines(query, signal);
+        for (const note of found.warnings) warnings.add(note);
+        if (found.cut) cuts.push(found.cut);
+        return found.frames;
+      }
+      const fetchSamples = query.isLogQl ? fetchLogQl : query.traced ? fetchTraceQl : fetchPromQl;
+      const { data, notes, isCut } = await fetchSamples(query, signal);
       const cut = `Query ${query.refId} has more than ${count(query.maxSeries)} series; the others are left out.`;
       for (const note of isCut ? [...notes, cut] : notes) warnings.add(note);
       return resultOf(query, data, isHeatmap);
     } catch (error) {
       errors.set(messageOf(error), [...(errors.get(messageOf(error)) ?? []), query.refId]);
-      return { query, series: [] };
+      return 'search' in query ? [] : { query, series: [] };
     }
   };
-  const frames = framesOf(await Promise.all(queries.map(run)));
+  const results = await Promise.all(queries.map(run));
+  const frames = [
+    ...framesOf(results.flatMap((result) => (Array.isArray(result) ? [] : result))),
+    ...results.flatMap((result) => (Array.isArray(result) ? result : [])),
+  ];
   const failures = Array.from(
     errors,
     ([message, refIds]) => `Query ${[...new Set(refIds)].sort().join(', ')}: ${message}`,
   );
-  return { frames, errors: failures, warnings: [...warnings] };
+  return { frames, errors: failures, warnings: [...warnings], cuts: cuts.sort() };
 }
 
 const metricsIn = (node: Ast): string[] => [
@@ -193,7 +245,7 @@ export async function missingMetric(
 ): Promise<string | undefined> {
   const trees = await Promise.all(
     queries
-      .filter(({ traced }) => !traced)
+      .filter((query) => !query.isLogQl && !query.traced)
       .slice(0, 3)
       .map(({ expr }) => read<Ast>('parse_query', { query: expr }, signal)),
   );

@@ -1,10 +1,10 @@
-// Shapes the results of a panel's queries into frames, as Grafana's Prometheus data source does.
+// Shapes the results of a panel's queries into frames, as Grafana's data sources do.
 
 import type { Labels } from '../api';
 import type { Series as ApiSeries, HistogramSample, QueryResult, Sample } from '../openapi';
 import { BUCKET, bucketBoundsOf, type TracedSeries } from '../trace_metrics';
 import { type Field, type Frame, nameOf } from './frame';
-import type { Query } from './queries';
+import type { SampleQuery } from './queries';
 
 const MAX_BUCKETS = 500;
 
@@ -18,14 +18,14 @@ export interface Series extends Pick<Field, 'exemplars'> {
 }
 
 export interface Result {
-  query: Query;
+  query: SampleQuery;
   series: Series[];
 }
 
 const parsed = (value: string) => Number(value.replace(/inf(inity)?/i, 'Infinity'));
 
 /** Returns a function that makes a series of samples. A range query's has a value or null at every step. */
-function seriesMaker({ at }: Query): (labels: Labels, samples: Sample[]) => Series {
+function seriesMaker({ at }: SampleQuery): (labels: Labels, samples: Sample[]) => Series {
   if (typeof at === 'number')
     return (labels, samples) => ({
       labels,
@@ -96,7 +96,7 @@ function tracedBuckets(all: Series[], make: ReturnType<typeof seriesMaker>): Ser
 }
 
 /** Reads the response to a query. Throws if a panel can't show it. */
-export function resultOf(query: Query, data: ApiResult, isHeatmap: boolean): Result {
+export function resultOf(query: SampleQuery, data: ApiResult, isHeatmap: boolean): Result {
   const make = seriesMaker(query);
   if (data.resultType === 'string') throw new Error('The query returns a string. A panel needs numbers.');
   const all = (
@@ -135,17 +135,17 @@ export function seriesLine({ __name__: name = '', ...labels }: Labels): string {
 
 const labelOf = (labels: Labels, name: string) => (Object.hasOwn(labels, name) ? (labels[name] ?? '') : '');
 
-function legendOf({ legend, expr, format }: Query, labels: Labels): string | undefined {
+function legendOf({ legend, expr, format, isLogQl }: SampleQuery, labels: Labels): string | undefined {
   if (format === 'heatmap' && labels['le']) return labels['le'];
   if (legend === '__auto' && Object.keys(labels).length > 0) return undefined;
   const name =
     legend && legend !== '__auto'
       ? legend.replace(/\{\{([^{}]{1,200})\}\}/g, (_, label: string) => labelOf(labels, label.trim()))
       : selectorOf(labels);
-  return name === '{}' ? expr : name || undefined;
+  return name === '{}' && (!isLogQl || legend) ? expr : name || undefined;
 }
 
-function seriesFrame(query: Query, { labels, timesMs, values, exemplars }: Series): Frame {
+function seriesFrame(query: SampleQuery, { labels, timesMs, values, exemplars }: Series): Frame {
   const name = labels['__name__'] ?? 'Value';
   return {
     refId: query.refId,
@@ -164,7 +164,7 @@ function seriesFrame(query: Query, { labels, timesMs, values, exemplars }: Serie
 }
 
 /** A row for each sample, with a column for each label. */
-function tableFrame(refId: string, all: Series[], valueName: string): Frame {
+function tableFrame(refId: string, all: Series[], valueName: string, isSorted: boolean): Frame {
   const rows = all
     .flatMap(({ labels, timesMs, values }) =>
       values.flatMap((value, step) =>
@@ -182,7 +182,7 @@ function tableFrame(refId: string, all: Series[], valueName: string): Frame {
     refId,
     fields: [
       { name: 'Time', type: 'time', values: rows.map(({ timeMs }) => timeMs) },
-      ...Array.from(names, column),
+      ...(isSorted ? [...names].sort() : [...names]).map(column),
       { name: valueName, type: 'number', values: rows.map(({ value }) => value) },
     ],
   };
@@ -207,7 +207,13 @@ export function framesOf(results: Result[]): Frame[] {
     const field = frame.fields[1];
     if (field?.labels?.['__name__']) field.displayName ??= nameOf({ ...field, name: 'Value' }, frame, frames);
   }
-  for (const [refId, series] of tables)
-    frames.push(tableFrame(refId, series, tables.size > 1 ? `Value #${refId}` : 'Value'));
+  // Loki's data source sorts the labels of a table, and always names its values after the query.
+  const ofLoki = new Set(results.filter(({ query }) => query.isLogQl).map(({ query }) => query.refId));
+  const isAlone = [...tables.keys()].filter((refId) => !ofLoki.has(refId)).length === 1;
+  for (const [refId, series] of tables) {
+    const isLogQl = ofLoki.has(refId);
+    if (isLogQl && series.length === 0) continue;
+    frames.push(tableFrame(refId, series, isAlone && !isLogQl ? 'Value' : `Value #${refId}`, isLogQl));
+  }
   return frames;
 }

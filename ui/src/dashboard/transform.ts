@@ -4,6 +4,7 @@ import type { Frame, Json } from './frame';
 import { isObject, object, text, Unsupported } from './read';
 import { SUPPORTED } from './supported';
 import { checkSize, lengthOf } from './transformations/columns';
+import { extractFields } from './transformations/extract';
 import * as fields from './transformations/fields';
 import * as joins from './transformations/joins';
 import * as rows from './transformations/rows';
@@ -15,6 +16,7 @@ export const TRANSFORMATIONS = new Map<string, (frames: Frame[], options: Json) 
   ['calculateField', fields.calculateField],
   ['concatenate', joins.concatenate],
   ['convertFieldType', fields.convertFieldType],
+  ['extractFields', extractFields],
   ['filterByRefId', fields.filterByRefId],
   ['filterByValue', rows.filterByValue],
   ['filterFieldsByName', fields.filterFieldsByName],

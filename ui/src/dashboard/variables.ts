@@ -7,6 +7,7 @@ import {
   type Binding,
   interpolate,
   interpolateQuery,
+  LOGQL,
   type Option,
   referencesOf,
   type Scope,
@@ -16,6 +17,7 @@ import {
 import { builtIns, intervalMs, intervalText, roundInterval, type Sampled, STEP_VARIABLE } from './intervals';
 import { patternOf } from './patterns';
 import { isObject, list, messageOf, number, object, objects, text, Unsupported } from './read';
+import { isVariableForLoki, sourcesOf, typeOf } from './sources';
 
 const MAX_VARIABLES = 200;
 export const MAX_OPTIONS = 20_000;
@@ -32,6 +34,8 @@ interface Definition {
   multi: boolean;
   includeAll: boolean;
   query: string;
+  /** The type of the data source for its query. It is empty if the file doesn't tell. */
+  source: string;
   /** The other variables that it uses. */
   needs: string[];
   json: Json;
@@ -45,13 +49,22 @@ export interface Variable extends Binding {
 }
 
 /** Finds the values of a variable's query, in which the other variables are filled in. */
-type Lookup = (query: string, followsTime: boolean) => Promise<string[]>;
+type Lookup = (query: string, followsTime: boolean, isForLoki: boolean) => Promise<string[]>;
 
 const scalar = (value: unknown) => (typeof value === 'number' ? String(value) : text(value));
 
 const PICKED = ['query', 'custom', 'interval', 'textbox'];
 
-export function definitionsOf(dashboard: Json): Definition[] {
+/** A query as text. Loki's data source writes an object with the `type` 0 for names, and 1 for values. */
+function queryOf(query: unknown, source: string): string {
+  if (!isObject(query)) return scalar(query);
+  if (source !== 'loki' || query['type'] === undefined) return scalar(query['query']);
+  if (number(query['type']) === 0) return 'label_names()';
+  const [stream, label] = [text(query['stream']).trim(), text(query['label'])];
+  return `label_values(${stream && `${stream}, `}${label})`;
+}
+
+export function definitionsOf(dashboard: Json, sources = sourcesOf(dashboard)): Definition[] {
   // A file that was exported for sharing has its constants among its inputs.
   const inputs = objects(dashboard['__inputs'])
     .filter((input) => input['type'] === 'constant')
@@ -60,7 +73,8 @@ export function definitionsOf(dashboard: Json): Definition[] {
   const byName = new Map(all.map((json) => [text(json['name']), json]));
   return Array.from(byName, ([name, json]) => {
     const type = text(json['type'], 'query');
-    const query = scalar(isObject(json['query']) ? json['query']['query'] : json['query']);
+    const source = isVariableForLoki(json, sources) ? 'loki' : typeOf(json['datasource'], sources);
+    const query = queryOf(json['query'], source);
     const used = referencesOf(`${query} ${text(json['regex'])} ${text(json['allValue'])}`);
     const isList = type === 'query' || type === 'custom';
     return {
@@ -71,6 +85,7 @@ export function definitionsOf(dashboard: Json): Definition[] {
       multi: isList && json['multi'] === true,
       includeAll: isList && json['includeAll'] === true,
       query,
+      source,
       needs: [...new Set(used)].filter((other) => other !== name && byName.has(other)),
       json,
     };
@@ -140,11 +155,12 @@ function sorted(options: Option[], sort: number): Option[] {
 }
 
 /** `isCut` says that the query has more values than were looked at, however few of them the regular expression keeps. */
-async function queriedOptions({ query, json }: Definition, scope: Scope, lookUp: Lookup) {
-  const source = text(object(json['datasource'])['type']);
-  if (source && source !== 'datasource' && !source.includes('prometheus'))
+async function queriedOptions({ query, source, json }: Definition, scope: Scope, lookUp: Lookup) {
+  const isForLoki = source === 'loki';
+  if (source && !isForLoki && !/prometheus|^victoriametrics(-metrics)?-datasource$/.test(source))
     throw new Unsupported(`the data source ${JSON.stringify(source)}`);
-  const values = await lookUp(interpolateQuery(query, scope).trim(), number(json['refresh']) === 2);
+  const filled = interpolateQuery(query, scope, isForLoki ? LOGQL : undefined).trim();
+  const values = await lookUp(filled, number(json['refresh']) === 2, isForLoki);
   const regex = interpolate(text(json['regex']), scope, 'regex');
   const distinct = new Map<string, Option>();
   for (const option of await extracted(values.slice(0, MAX_OPTIONS), regex))

@@ -12,6 +12,7 @@ import type { SUPPORTED } from '../supported';
 import { BarChart, Histogram } from './bars';
 import { BarGauge, Gauge } from './gauges';
 import { Heatmap } from './heatmap';
+import { Logs } from './logs';
 import { refuse } from './options';
 import { GREY, parsed, type Theme } from './palette';
 import type { ViewProps } from './parts';
@@ -44,6 +45,7 @@ const VIEWS = new Map<string, FunctionComponent<ViewProps>>(
     'status-history': Timeline,
     barchart: BarChart,
     histogram: Histogram,
+    logs: Logs,
   } satisfies Record<keyof typeof SUPPORTED.panels, unknown>),
 );
 
@@ -53,6 +55,8 @@ interface PanelProps {
   /** After the transformations. The series of a range query have a value or null at every step. */
   frames: Frame[];
   span: Span;
+  /** Says which log queries have reached their limit of lines. */
+  cuts?: string[];
   utc: boolean;
   /** The space for the content, in pixels. */
   width: number;
@@ -72,7 +76,16 @@ function themeOf(dark: boolean): Theme {
 }
 
 /** Throws `Unsupported` while it renders if the panel needs something unknown. */
-export function PanelContent({ panel, frames, span, utc, width, height, interpolate }: PanelProps) {
+export function PanelContent({
+  panel,
+  frames,
+  span,
+  cuts = [],
+  utc,
+  width,
+  height,
+  interpolate,
+}: PanelProps) {
   const dark = useStore(isDark);
   const context = useMemo(() => ({ theme: themeOf(dark), utc, interpolate }), [dark, utc, interpolate]);
   const type = text(panel['type']);
@@ -80,7 +93,7 @@ export function PanelContent({ panel, frames, span, utc, width, height, interpol
   useMemo(() => check(panel), [panel]);
   return (
     <div class="dp" style={{ width: `${width}px`, height: `${height}px` }}>
-      <View {...{ panel, frames, span, width, height, context }} options={object(panel['options'])} />
+      <View {...{ panel, frames, span, cuts, width, height, context }} options={object(panel['options'])} />
     </div>
   );
 }

@@ -18,6 +18,7 @@ export interface ViewProps {
   options: Json;
   frames: Frame[];
   span: Span;
+  cuts: string[];
   width: number;
   height: number;
   context: Context;

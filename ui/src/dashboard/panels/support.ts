@@ -44,6 +44,8 @@ function checkOptions(type: string, options: Json) {
     expectOneOf(SUPPORTED.tableTransforms, 'table transform', options['transform']);
     const footer = object(options['footer']);
     if (footer['show'] === true) expectReducers(footer['reducer']);
+  } else if (type === 'logs') {
+    expectOneOf(SUPPORTED.deduplications, 'deduplication', options['dedupStrategy']);
   } else if (type === 'barchart') {
     if (text(options['colorByField'])) throw new Unsupported('bars coloured by another field');
   } else if (['stat', 'gauge', 'bargauge', 'piechart'].includes(type)) {

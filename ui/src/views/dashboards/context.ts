@@ -5,7 +5,8 @@ import { refreshCount } from '../../api';
 import type { Json } from '../../dashboard/frame';
 import { type DashboardTime, intervalMs } from '../../dashboard/intervals';
 import { number, object, text } from '../../dashboard/read';
-import { variableValues } from '../../dashboard/requests';
+import { lokiValues, variableValues } from '../../dashboard/requests';
+import { type Sources, sourcesOf } from '../../dashboard/sources';
 import { definitionsOf, dependentsOf, type Resolved, resolve, urlValuesOf } from '../../dashboard/variables';
 import { useRequest } from '../../query';
 import { scrapeIntervalMs } from '../../scrape_interval';
@@ -20,6 +21,7 @@ const MAX_REFRESH_MS = 86_400e3;
 /** The variables with the range for which they were found, so that a change of both queries each panel once. */
 export interface Context extends Resolved {
   time: DashboardTime;
+  sources: Sources;
   /** Changes when the user asks for a refresh. */
   round: number;
   /** The time of the last refresh. */
@@ -56,11 +58,12 @@ export function useDashboardContext(uid: string, dashboard: Json) {
   const { from, to, utc } = range;
   const round = useStore(refreshCount);
   const isReady = useDefaults(dashboard);
-  const definitions = useMemo(
-    () => definitionsOf(dashboard),
-    [dashboard['templating'], dashboard['__inputs']],
+  const sources = useMemo(() => sourcesOf(dashboard), [dashboard]);
+  const definitions = useMemo(() => definitionsOf(dashboard, sources), [sources]);
+  const source = useMemo(
+    () => JSON.stringify([definitions, [...sources.ofLogs], [...sources.types]]),
+    [definitions],
   );
-  const source = useMemo(() => JSON.stringify(definitions), [definitions]);
   const chosen = [...params].filter(([name]) => name.startsWith('var-'));
   /** The values of the queries that the variables used last. */
   const known = useRef(new Map<string, string[]>());
@@ -77,13 +80,15 @@ export function useDashboardContext(uid: string, dashboard: Json) {
     const nowMs = from.startsWith('now') ? clockMs : undefined;
     const time = { fromMs, toMs, utc, nowMs, scrapeMs: await scrapeIntervalMs() };
     const used = new Map<string, string[]>();
-    const lookUp = async (query: string, followsTime: boolean) => {
+    const lookUp = async (query: string, followsTime: boolean, isForLoki: boolean) => {
       const request = JSON.stringify([
         query,
+        isForLoki,
         round,
         followsTime ? [fromMs, Math.min(toMs, clockMs)] : [from, to],
       ]);
-      const values = known.current.get(request) ?? (await variableValues(query, time, signal));
+      const values =
+        known.current.get(request) ?? (await (isForLoki ? lokiValues : variableValues)(query, time, signal));
       used.set(request, values);
       return values;
     };
@@ -114,6 +119,7 @@ export function useDashboardContext(uid: string, dashboard: Json) {
     return {
       ...resolved,
       time,
+      sources,
       round,
       clockMs,
       selection,

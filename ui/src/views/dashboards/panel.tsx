@@ -11,6 +11,7 @@ import { migrate, PanelContent } from '../../dashboard/panels';
 import { type Query, queriesOf } from '../../dashboard/queries';
 import { messageOf, objects, text } from '../../dashboard/read';
 import { transform } from '../../dashboard/transform';
+import { logsUrl } from '../../logs/links';
 import { clockText, useTimeRange } from '../../time';
 import { BUCKET } from '../../trace_metrics';
 import { MAX_LISTED, traceLink } from '../../traces/markers';
@@ -24,10 +25,21 @@ import { Glyph, Popup } from './parts';
 const MAX_TITLE_LENGTH = 300;
 const MAX_DESCRIPTION_LENGTH = 5_000;
 
-function ExploreLink({ queries }: { queries: Query[] }) {
+/** Explore takes several queries, and the Logs view one. */
+function QueryLinks({ queries }: { queries: Query[] }) {
   const { from, to } = useTimeRange();
-  const q = [...new Set(queries.map(({ expr }) => expr))];
-  return q.length > 0 ? <a href={urlOf('explore', { q, from, to })}>Open in Explore</a> : null;
+  const q = [...new Set(queries.filter(({ isLogQl }) => !isLogQl).map(({ expr }) => expr))];
+  const ofLogs = queries.filter(({ isLogQl }) => isLogQl);
+  return (
+    <>
+      {q.length > 0 && <a href={urlOf('explore', { q, from, to })}>Open in Explore</a>}
+      {ofLogs.map(({ refId, expr }) => (
+        <a key={refId} href={logsUrl(expr, { from, to })}>
+          {ofLogs.length > 1 ? `Open ${refId} in Logs` : 'Open in Logs'}
+        </a>
+      ))}
+    </>
+  );
 }
 
 /** The highest exemplars, for keyboards and for the panels that have no markers. */
@@ -57,7 +69,7 @@ function Notice({ state, lines, queries }: { state: 'bad' | 'unknown'; lines: st
           <StatusIcon state={state} /> <bdi>{line}</bdi>
         </p>
       ))}
-      <ExploreLink queries={queries} />
+      <QueryLinks queries={queries} />
     </div>
   );
 }
@@ -78,7 +90,7 @@ function Transformed({ panel, data, scope, schemaVersion, ...rest }: ContentProp
     () => transform(data.frames, objects(panel['transformations']), interpolate, schemaVersion),
     [data, panel, interpolate, schemaVersion],
   );
-  return <PanelContent {...{ panel, frames, interpolate, span: data.span, ...rest }} />;
+  return <PanelContent {...{ panel, frames, interpolate, span: data.span, cuts: data.cuts, ...rest }} />;
 }
 
 /** Shows what the content throws, and tries again when it changes. */
@@ -100,14 +112,14 @@ interface Plan {
   error?: string;
 }
 
-function planOf(json: Json, outer: Scope, { time, round, clockMs }: Context, width: number): Plan {
+function planOf(json: Json, outer: Scope, { time, sources, round, clockMs }: Context, width: number): Plan {
   try {
     const panel = migrate(json);
     const setting = (key: string) => displayed(text(panel[key]), outer, 'glob').trim();
     const [span, timeNote] = panelSpan(time, setting('timeFrom'), setting('timeShift'));
     const scope = withValues(outer, builtIns(span, { maxDataPoints: width }));
     // Grafana leaves a query in a text panel, but doesn't run it.
-    const queries = panel['type'] === 'text' ? [] : queriesOf(panel, outer, span, time.utc, width);
+    const queries = panel['type'] === 'text' ? [] : queriesOf(panel, outer, span, time.utc, width, sources);
     // A range such as today stays the same while its data grows.
     const untilMs = Math.min(span.toMs, clockMs);
     const wanted = { queries, span, round, untilMs, isHeatmap: panel['type'] === 'heatmap' };
@@ -119,7 +131,9 @@ function planOf(json: Json, outer: Scope, { time, round, clockMs }: Context, wid
 
 /** Says why the picture may be incomplete or empty. */
 function Remarks({ data, panel }: { data: Loaded; panel: Json }) {
-  const { errors, warnings } = data;
+  const { errors } = data;
+  // A logs panel is expected to have only some lines, and says so itself.
+  const warnings = panel['type'] === 'logs' ? data.warnings : [...data.warnings, ...data.cuts];
   // With `noValue`, the author expects that there may be no series.
   const absent = valueAt(panel, ['fieldConfig', 'defaults', 'noValue']) ? undefined : data.absent;
   const remarks = [...errors, ...warnings, ...(absent ? [`No metric ${absent} in this time range`] : [])];
@@ -211,7 +225,7 @@ export function PanelView({ json, scope, context, missing, handle, menu }: Panel
             <div class="dash-menu">
               {description && <p class="dash-text">{description}</p>}
               {menu?.(close)}
-              <ExploreLink queries={queries} />
+              <QueryLinks queries={queries} />
               {data && <ExemplarLinks data={data} utc={context.time.utc} />}
               <Links owner={json} scope={scope} variables={context.variables} />
             </div>

@@ -61,6 +61,7 @@ export function PanelEditor({ json, missing, context, onApply, onClose }: Editor
   const converted = useMemo(() => migrate(panel), [panel]);
   const form = {
     panel: converted,
+    sources: context.sources,
     onChange: (changed: Json) => setPanel(withConvertedChange(panel, converted, changed)),
   };
   const hasChanges = panel !== original || (typed !== undefined && typed !== asText());

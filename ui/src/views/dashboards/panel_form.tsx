@@ -1,10 +1,20 @@
 // The fields for the common settings of a panel. Each changes its own key and leaves the others alone.
 
+import { useState } from 'preact/hooks';
 import { IconButton } from '../../components';
 import { valueAt, withValue } from '../../dashboard/edit';
 import type { Json } from '../../dashboard/frame';
-import { isInstant, queryTextOf, targetsOf, withQueryText } from '../../dashboard/queries';
-import { number, objects, text } from '../../dashboard/read';
+import {
+  DEFAULT_MAX_LINES,
+  isInstant,
+  isLogQuery,
+  isLokiInstant,
+  queryTextOf,
+  targetsOf,
+  withQueryText,
+} from '../../dashboard/queries';
+import { number, object, objects, text } from '../../dashboard/read';
+import { isForLoki, referenceTo, type Sources, sourceOfTarget, withSource } from '../../dashboard/sources';
 import { Expression } from '../../expression';
 import { isTraceMetrics } from '../../trace_metrics';
 import { CodeField, SelectField, TextField } from './parts';
@@ -21,6 +31,7 @@ const TYPES = {
   histogram: 'Histogram',
   'state-timeline': 'State timeline',
   'status-history': 'Status history',
+  logs: 'Logs',
   text: 'Text',
 };
 const UNITS = {
@@ -45,6 +56,24 @@ const UNITS = {
 };
 const FORMATS = { time_series: 'Series', table: 'Table', heatmap: 'Histogram buckets' };
 const TIMES = { range: 'Range', instant: 'Instant', both: 'Both' };
+const LOKI_TIMES = { range: 'Range', instant: 'Instant' };
+const LANGUAGES = { prometheus: 'PromQL or TraceQL', loki: 'LogQL' };
+const DIRECTIONS = { backward: 'The newest', forward: 'The oldest' };
+const ORDERS = { Descending: 'Newest first', Ascending: 'Oldest first' };
+const DEDUPLICATIONS = {
+  none: 'None',
+  exact: 'Equal lines',
+  numbers: 'Equal but for numbers',
+  signature: 'Equal punctuation',
+};
+const LOG_SWITCHES = {
+  showTime: 'Time',
+  showLabels: 'Labels that differ',
+  showCommonLabels: 'Common labels',
+  wrapLogMessage: 'Wrap lines',
+  prettifyLogMessage: 'Indent JSON',
+  enableLogDetails: 'Details on a click',
+};
 const STACKING = { none: 'Off', normal: 'Stacked', percent: 'To 100 %' };
 const COLOURS = ['green', 'yellow', 'orange', 'red', 'blue', 'purple'].map((name): [string, string] => [
   name,
@@ -55,6 +84,7 @@ const defaults = (...path: string[]) => ['fieldConfig', 'defaults', ...path];
 
 interface FormProps {
   panel: Json;
+  sources: Sources;
   onChange: (panel: Json) => void;
 }
 
@@ -73,59 +103,136 @@ function NumberField(props: { label: string; value: unknown; onInput: (value: nu
   );
 }
 
-function Target({
-  target,
-  onChange,
-  onRun,
-}: {
+interface FieldsProps {
   target: Json;
-  onChange: (target?: Json) => void;
-  onRun: () => void;
-}) {
-  const { refId, legendFormat, format, range } = target;
-  const query = queryTextOf(target);
+  onChange: (target: Json) => void;
+}
+
+/** Loki's data source has no automatic legend. */
+function Legend({ target, onChange, absent }: FieldsProps & { absent: string }) {
+  const { legendFormat } = target;
+  return (
+    <TextField
+      label="Legend"
+      placeholder="{{instance}}"
+      value={legendFormat === '__auto' ? '' : text(legendFormat)}
+      onInput={(typed) => onChange({ ...target, legendFormat: typed || absent })}
+    />
+  );
+}
+
+function SampleFields({ target, onChange }: FieldsProps) {
+  const { format, range } = target;
   const setTime = (chosen: string) => {
-    const forTempo = isTraceMetrics(query) && { metricsQueryType: chosen === 'instant' ? chosen : 'range' };
+    const forTempo = isTraceMetrics(queryTextOf(target)) && {
+      metricsQueryType: chosen === 'instant' ? chosen : 'range',
+    };
     onChange({ ...target, instant: chosen !== 'range', range: chosen !== 'instant', ...forTempo });
   };
-  const name = `Query ${text(refId)}`;
+  return (
+    <>
+      <Legend {...{ target, onChange }} absent="__auto" />
+      <SelectField
+        label="Format"
+        options={Object.entries(FORMATS)}
+        value={text(format) || 'time_series'}
+        onInput={(chosen) => onChange({ ...target, format: chosen })}
+      />
+      <SelectField
+        label="Time"
+        options={Object.entries(TIMES)}
+        value={isInstant(target) ? (range === true ? 'both' : 'instant') : 'range'}
+        onInput={setTime}
+      />
+    </>
+  );
+}
+
+function LogMetricFields({ target, onChange }: FieldsProps) {
+  return (
+    <>
+      <Legend {...{ target, onChange }} absent="" />
+      <TextField
+        label="Step"
+        placeholder="automatic"
+        value={text(target['step'])}
+        onInput={(typed) => onChange(withValue(target, ['step'], typed || undefined))}
+      />
+      <SelectField
+        label="Time"
+        options={Object.entries(LOKI_TIMES)}
+        value={isLokiInstant(target) ? 'instant' : 'range'}
+        onInput={(queryType) => onChange({ ...target, queryType })}
+      />
+    </>
+  );
+}
+
+function LineFields({ target, onChange }: FieldsProps) {
+  return (
+    <>
+      <NumberField
+        label="Line limit"
+        value={target['maxLines'] ?? DEFAULT_MAX_LINES}
+        onInput={(value) => onChange(withValue(target, ['maxLines'], value))}
+      />
+      <SelectField
+        label="Lines to keep"
+        options={Object.entries(DIRECTIONS)}
+        value={target['direction'] === 'forward' ? 'forward' : 'backward'}
+        onInput={(direction) => onChange({ ...target, direction })}
+      />
+    </>
+  );
+}
+
+interface TargetProps {
+  target: Json;
+  isLogQl: boolean;
+  /** Whether the panel shows lines. */
+  isForLines: boolean;
+  onLanguage: (type: keyof typeof LANGUAGES) => void;
+  onChange: (target?: Json) => void;
+  onRun: () => void;
+}
+
+function Target({ target, isLogQl, isForLines, onLanguage, onChange, onRun }: TargetProps) {
+  const [refId, query] = [text(target['refId']), queryTextOf(target)];
+  // A chosen language needs a new editor. One that follows from typing must not take the focus away.
+  const [chosen, choose] = useState('');
+  const hasLines = query.trim() ? isLogQuery(query) : isForLines;
+  const Fields = isLogQl ? (hasLines ? LineFields : LogMetricFields) : SampleFields;
+  const name = `Query ${refId}`;
   return (
     <fieldset>
       <legend>{name}</legend>
       <div class="dash-line">
         <Expression
+          key={`${chosen} ${isForLines}`}
           value={query}
           label={name}
           onChange={(typed) => typed !== query && onChange(withQueryText(target, typed))}
-          onRun={onRun}
+          {...{ onRun, isLogQl }}
         />
-        <IconButton icon="close" label={`Remove query ${text(refId)}`} onClick={() => onChange()} />
+        <IconButton icon="close" label={`Remove query ${refId}`} onClick={() => onChange()} />
       </div>
       <div class="dash-fields">
-        <TextField
-          label="Legend"
-          placeholder="{{instance}}"
-          value={legendFormat === '__auto' ? '' : text(legendFormat)}
-          onInput={(typed) => onChange({ ...target, legendFormat: typed || '__auto' })}
-        />
         <SelectField
-          label="Format"
-          options={Object.entries(FORMATS)}
-          value={text(format) || 'time_series'}
-          onInput={(chosen) => onChange({ ...target, format: chosen })}
+          label="Language"
+          options={Object.entries(LANGUAGES)}
+          value={isLogQl ? 'loki' : 'prometheus'}
+          onInput={(type) => {
+            choose(type);
+            onLanguage(type === 'loki' ? type : 'prometheus');
+          }}
         />
-        <SelectField
-          label="Time"
-          options={Object.entries(TIMES)}
-          value={isInstant(target) ? (range === true ? 'both' : 'instant') : 'range'}
-          onInput={setTime}
-        />
+        <Fields {...{ target, onChange }} />
       </div>
     </fieldset>
   );
 }
 
-export function Targets({ panel, onChange, onRun }: FormProps & { onRun: () => void }) {
+export function Targets({ panel, sources, onChange, onRun }: FormProps & { onRun: () => void }) {
   if (panel['type'] === 'text') {
     const path = ['options', 'content'];
     const change = (typed: string) => onChange(withValue(panel, path, typed));
@@ -133,26 +240,33 @@ export function Targets({ panel, onChange, onRun }: FormProps & { onRun: () => v
   }
   const targets = targetsOf(panel);
   const set = (changed: Json[]) => onChange({ ...panel, targets: targetsOf({ targets: changed }) });
+  const last = targets.at(-1) ?? {};
+  const added = isForLoki(panel, last, sources)
+    ? { expr: '', datasource: sourceOfTarget(panel, last) }
+    : { expr: '', legendFormat: '__auto' };
   return (
     <>
       {targets.map((target) => (
         <Target
           key={text(target['refId'])}
           target={target}
+          isLogQl={isForLoki(panel, target, sources)}
+          isForLines={panel['type'] === 'logs'}
+          onLanguage={(type) => onChange(withSource(panel, targets, target, referenceTo(type, sources)))}
           onChange={(changed) =>
             set(targets.flatMap((other) => (other !== target ? [other] : changed ? [changed] : [])))
           }
           onRun={onRun}
         />
       ))}
-      <button type="button" onClick={() => set([...targets, { expr: '', legendFormat: '__auto' }])}>
+      <button type="button" onClick={() => set([...targets, added])}>
         Add a query
       </button>
     </>
   );
 }
 
-function Thresholds({ panel, onChange }: FormProps) {
+function Thresholds({ panel, onChange }: Omit<FormProps, 'sources'>) {
   const given = objects(valueAt(panel, defaults('thresholds', 'steps')));
   const steps = given.length > 0 ? given : [{ color: 'green', value: null }];
   const set = (changed: Json[], base = panel) => {
@@ -208,7 +322,51 @@ export function withSortedThresholds(panel: Json): Json {
   return base ? withValue(panel, path, [base, ...steps]) : panel;
 }
 
-export function Settings({ panel, onChange }: FormProps) {
+function LogOptions({ panel, onChange }: Omit<FormProps, 'sources'>) {
+  const option = (key: string) => valueAt(panel, ['options', key]);
+  const set = (key: string, value: unknown) => onChange(withValue(panel, ['options', key], value));
+  return (
+    <>
+      <SelectField
+        label="Order"
+        options={Object.entries(ORDERS)}
+        value={text(option('sortOrder')) || 'Descending'}
+        onInput={(chosen) => set('sortOrder', chosen)}
+      />
+      <SelectField
+        label="Hidden repeats"
+        options={Object.entries(DEDUPLICATIONS)}
+        value={text(option('dedupStrategy')) || 'none'}
+        onInput={(chosen) => set('dedupStrategy', chosen)}
+      />
+      <fieldset>
+        <legend>Display</legend>
+        {Object.entries(LOG_SWITCHES).map(([key, label]) => (
+          <label key={key} class="dash-switch">
+            <input
+              type="checkbox"
+              checked={(option(key) ?? key === 'enableLogDetails') === true}
+              onChange={(event) => set(key, event.currentTarget.checked)}
+            />
+            {label}
+          </label>
+        ))}
+      </fieldset>
+    </>
+  );
+}
+
+/** A panel that becomes a logs panel shows times, and asks Loki unless it has a query already. */
+function withType(panel: Json, type: string, sources: Sources): Json {
+  if (type !== 'logs') return { ...panel, type };
+  const changed = { ...panel, type, options: { showTime: true, ...object(panel['options']) } };
+  const targets = targetsOf(panel);
+  if (targets.some((target) => queryTextOf(target).trim())) return changed;
+  const datasource = referenceTo('loki', sources);
+  return { ...changed, datasource, targets: targets.map(({ refId }) => ({ refId, datasource, expr: '' })) };
+}
+
+export function Settings({ panel, sources, onChange }: FormProps) {
   const bound = (path: string[], absent = '') => ({
     value: text(valueAt(panel, path), absent),
     onInput: (value: string) => onChange(withValue(panel, path, value || undefined)),
@@ -221,14 +379,19 @@ export function Settings({ panel, onChange }: FormProps) {
     />
   );
   const unit = panel['type'] === 'heatmap' ? ['options', 'yAxis', 'unit'] : defaults('unit');
-  const hasLimits = panel['type'] !== 'heatmap' && panel['type'] !== 'text';
+  const hasUnit = panel['type'] !== 'text' && panel['type'] !== 'logs';
+  const hasLimits = hasUnit && panel['type'] !== 'heatmap';
   return (
     <>
       <TextField label="Title" {...bound(['title'])} />
-      <SelectField label="Type" options={Object.entries(TYPES)} {...bound(['type'])} />
-      {panel['type'] !== 'text' && (
-        <SelectField label="Unit" options={Object.entries(UNITS)} {...bound(unit)} />
-      )}
+      <SelectField
+        label="Type"
+        options={Object.entries(TYPES)}
+        value={text(panel['type'])}
+        onInput={(type) => onChange(withType(panel, type, sources))}
+      />
+      {panel['type'] === 'logs' && <LogOptions {...{ panel, onChange }} />}
+      {hasUnit && <SelectField label="Unit" options={Object.entries(UNITS)} {...bound(unit)} />}
       {hasLimits && (
         <div class="dash-line">
           {limit('Min', 'min')}

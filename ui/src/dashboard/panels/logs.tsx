@@ -1,0 +1,63 @@
+// The logs panel.
+
+import { useMemo } from 'preact/hooks';
+import { LineList } from '../../logs/line_list';
+import { inOrder } from '../../logs/lines';
+import { logsUrl } from '../../logs/links';
+import { visible } from '../../logs/text';
+import { shortened } from '../../series';
+import { plural } from '../../units';
+import { text } from '../read';
+import { commonLabels, linesIn, withoutRepeats } from './log_rows';
+import { NoData, type ViewProps } from './parts';
+
+export function Logs(view: ViewProps) {
+  const { panel, options, frames, span, cuts, context } = view;
+  const order = options['sortOrder'] === 'Ascending' ? 'oldest-first' : 'newest-first';
+  const strategy = text(options['dedupStrategy']);
+  const all = useMemo(() => inOrder(frames.flatMap(linesIn), order), [frames, order]);
+  const lines = useMemo(() => withoutRepeats(all, strategy), [all, strategy]);
+  if (all.length === 0) {
+    const hasSamples = frames.some(({ fields }) => fields.some(({ type }) => type === 'number'));
+    return <NoData {...view} text={hasSamples ? 'The query returns samples, and not lines.' : 'No lines'} />;
+  }
+  const common = options['showCommonLabels'] === true ? commonLabels(all) : [];
+  const repeats =
+    lines.length < all.length ? `, and ${plural(all.length - lines.length, 'hidden repeat')}` : '';
+  const note = [`${plural(lines.length, 'line')}${repeats}.`, ...cuts].join(' ');
+  const searched = frames.filter(({ logQuery }) => logQuery);
+  return (
+    <>
+      {common.length > 0 && (
+        <p class="dp-common">
+          Common labels
+          {common.map(([name, value]) => (
+            <bdi key={name} class="line-label">
+              {visible(`${name}=${shortened(value, 60)}`)}
+            </bdi>
+          ))}
+        </p>
+      )}
+      <div class="dp-lines">
+        <LineList
+          lines={lines}
+          utc={context.utc}
+          label={`Lines of ${context.interpolate(text(panel['title'])) || 'the panel'}`}
+          showTime={options['showTime'] === true}
+          showLabels={options['showLabels'] === true}
+          wrap={options['wrapLogMessage'] === true}
+          prettyJson={options['prettifyLogMessage'] === true}
+          details={options['enableLogDetails'] !== false}
+        />
+      </div>
+      <p class="dp-lines-note">
+        <span title={note}>{note}</span>
+        {searched.map(({ refId, logQuery = '' }) => (
+          <a key={refId} href={logsUrl(logQuery, span)}>
+            {searched.length > 1 ? `Open ${refId} in Logs` : 'Open in Logs'}
+          </a>
+        ))}
+      </p>
+    </>
+  );
+}

@@ -1,0 +1,113 @@
+// Which queries of a dashboard are for Loki. The node's check has refused those for unknown data sources.
+
+import { codeOf, isTraceMetrics } from '../trace_metrics';
+import type { Json } from './frame';
+import { referencesOf } from './interpolate';
+import { isObject, object, objects, text } from './read';
+
+export const MIXED = { type: 'datasource', uid: '-- Mixed --' };
+
+/** What a file says about its data sources. */
+export interface Sources {
+  /** The type of data source for which a variable or an input of an exported file stands. */
+  types: ReadonlyMap<string, string>;
+  /** The names of the data sources that have only LogQL. The default one has the empty name. */
+  ofLogs: ReadonlySet<string>;
+}
+
+export const NO_SOURCES: Sources = { types: new Map(), ofLogs: new Set() };
+
+const nameOf = (reference: unknown) => text(reference) || text(object(reference)['uid']);
+
+/** The type of a data source. Old files have only a name, and then it is empty unless the name tells. */
+export function typeOf(reference: unknown, { types }: Pick<Sources, 'types'>): string {
+  const name = nameOf(reference);
+  const variable = referencesOf(name).find((used) => types.has(used));
+  const type = variable === undefined ? text(object(reference)['type']) : types.get(variable);
+  if (type && type !== 'datasource') return type;
+  return /loki/i.test(name) ? 'loki' : '';
+}
+
+/** A target's own data source counts only if the panel has none, or mixes them. */
+export function sourceOfTarget(panel: Json, target: Json): unknown {
+  const usesOwn = ['', MIXED.uid].includes(nameOf(panel['datasource']));
+  return (usesOwn ? target['datasource'] : undefined) ?? panel['datasource'];
+}
+
+/** Whether a query has a stage or a function that only LogQL has. */
+export const isOnlyLogQl = (query: string) =>
+  /\||\}\s*![~>]|\bbytes_(rate|over_time)\s*\(/.test(codeOf(query)) && !isTraceMetrics(query);
+
+/** Whether a query has a selector without the name of a metric. */
+const mayBeLogQl = (query: string) => /(^|\()\s*\{/.test(codeOf(query)) && !query.includes('__name__');
+
+const isOnlyForLoki = (panel: Json, target: Json) =>
+  panel['type'] === 'logs' || isOnlyLogQl(text(target['expr']));
+
+export function isForLoki(panel: Json, target: Json, sources: Sources): boolean {
+  const reference = sourceOfTarget(panel, target);
+  const type = typeOf(reference, sources);
+  return type ? type === 'loki' : isOnlyForLoki(panel, target) || sources.ofLogs.has(nameOf(reference));
+}
+
+/** Only Loki's data source writes the query of a variable as an object with a numeric `type`. */
+export function isVariableForLoki({ datasource, query }: Json, sources: Sources): boolean {
+  const type = typeOf(datasource, sources);
+  if (type) return type === 'loki';
+  return typeof object(query)['type'] === 'number' || sources.ofLogs.has(nameOf(datasource));
+}
+
+function panelsOf({ panels, rows, __elements: elements }: Json): Json[] {
+  const outer = [...objects(panels), ...objects(rows)];
+  const library = objects(isObject(elements) ? Object.values(elements) : elements);
+  return [
+    ...outer,
+    ...outer.flatMap((row) => objects(row['panels'])),
+    ...library.map(({ model }) => object(model)),
+  ];
+}
+
+export function sourcesOf(dashboard: Json): Sources {
+  const typed = (items: unknown, key: string) =>
+    objects(items)
+      .filter(({ type }) => type === 'datasource')
+      .map((item) => [text(item['name']), text(item[key])] as const);
+  const types = new Map([
+    ...typed(dashboard['__inputs'], 'pluginId'),
+    ...typed(object(dashboard['templating'])['list'], 'query'),
+  ]);
+  // `rate({job="a"}[1m])` is valid in both languages, so the other queries for the same data source decide.
+  const [logs, others] = [new Set<string>(), new Set<string>()];
+  for (const panel of panelsOf(dashboard)) {
+    for (const target of objects(panel['targets'])) {
+      const [reference, query] = [sourceOfTarget(panel, target), text(target['expr']).trim()];
+      const [name, type] = [nameOf(reference), typeOf(reference, { types })];
+      // A type without a uid isn't the default data source.
+      if (!query || (type && !name)) continue;
+      if (type ? type === 'loki' : isOnlyForLoki(panel, target)) logs.add(name);
+      else if (type || !mayBeLogQl(query)) others.add(name);
+    }
+  }
+  return { types, ofLogs: new Set([...logs].filter((name) => !others.has(name))) };
+}
+
+/** A reference to a data source of this type. In Grafana, it follows the dashboard's variable if there is one. */
+export function referenceTo(type: 'loki' | 'prometheus', { types }: Sources): Json {
+  // Variables come after inputs.
+  const name = [...types].filter(([, own]) => own === type).at(-1)?.[0];
+  return name ? { type, uid: `\${${name}}` } : { type };
+}
+
+/** The panel with another data source for one of its targets. The others keep theirs. */
+export function withSource(panel: Json, targets: Json[], chosen: Json, reference: Json): Json {
+  const changed = targets.map((target) => ({
+    ...target,
+    datasource: target === chosen ? reference : sourceOfTarget(panel, target),
+    // Loki's data source would show this word as the legend.
+    ...(target === chosen &&
+      reference['type'] === 'loki' &&
+      target['legendFormat'] === '__auto' && { legendFormat: '' }),
+  }));
+  const isSame = changed.every(({ datasource }) => JSON.stringify(datasource) === JSON.stringify(reference));
+  return { ...panel, datasource: isSame ? reference : MIXED, targets: changed };
+}
