@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import { assertAccessible } from './accessibility.mjs';
+import { refresh } from './browser.mjs';
 import { isDrawnInSight, panel, store } from './dashboard_fixture.mjs';
 import { HTML } from './data.mjs';
 import { startSession } from './session.mjs';
@@ -132,10 +133,7 @@ test('a dashboard for Loki shows lines, tables and samples for its variables', a
     STREAMS['shop.1'][2],
     '{\n  "level": "warn",\n  "msg": "slow"\n}',
   ]);
-  assert.match(
-    await panelNamed('Oldest').innerText(),
-    /3 lines, and 1 hidden repeat\. .* its oldest 4 lines/,
-  );
+  assert.match(await panelNamed('Oldest').innerText(), /3 lines, and 1 hidden repeat; more match/);
   assert.equal(await panelNamed('Oldest').locator('time, .line-label, .line-summary[role]').count(), 0);
   assert.match(await panelNamed('Broken').innerText(), /parse error.*Open in Logs/s);
   await panelNamed('Newest').getByText('msg=failed').click();
@@ -143,6 +141,8 @@ test('a dashboard for Loki shows lines, tables and samples for its variables', a
     await page.getByRole('link', { name: 'Open trace' }).getAttribute('href'),
     new RegExp(`traces\\?.*${TRACE}`),
   );
+  await refresh(page);
+  assert.equal(await page.locator('.line-details').count(), 1);
   await assertAccessible(page, 'dashboard-logs');
 
   // The dot of this value must not match the other pod.
@@ -167,7 +167,7 @@ test('the editor makes a logs panel', async () => {
   await page.locator('.cm-content').fill('{pod="shop.1"}');
   await page.getByLabel('Line limit').fill('2');
   await page.getByLabel('Wrap lines').check();
-  await page.locator('.dash-preview').getByText('its newest 2 lines').waitFor();
+  await page.locator('.dash-preview').getByText('2 lines; more match').waitFor();
   await assertAccessible(page, 'dashboard-logs-editor');
   await page.getByRole('button', { name: 'Apply' }).click();
   await page.getByRole('dialog').waitFor({ state: 'detached' });

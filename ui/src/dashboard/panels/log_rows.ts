@@ -4,7 +4,7 @@ import type { Labels } from '../../api';
 import { differingLabels, type Line, linesOf, nsOf } from '../../logs/lines';
 import type { Frame } from '../frame';
 import { text } from '../read';
-import { timeOf } from '../transformations/columns';
+import { grouped, timeOf } from '../transformations/columns';
 import { refuse } from './options';
 
 /** As in Grafana, the first field of strings is the text, so a transformation can put another field in its place. */
@@ -20,6 +20,13 @@ export function linesIn(frame: Frame): Line[] {
     const stream: Labels = JSON.parse(text(labels?.values[row], '{}'));
     return linesOf([{ stream, values: [[String(nsOf(Number(times.values[row]) || 0)), shown]] }]);
   });
+}
+
+/** Takes each line from `before` if it is there too. The list then keeps its details open through a refresh. */
+export function withKnown(lines: Line[], before: Line[]): Line[] {
+  const identity = ({ key: _, timeNs, ...rest }: Line) => `${timeNs}${JSON.stringify(rest)}`;
+  const known = grouped(before, identity);
+  return lines.map((line) => known.get(identity(line))?.shift() ?? line);
 }
 
 /** What may differ between a line and its repeat. */

@@ -1,21 +1,26 @@
 // The logs panel.
 
-import { useMemo } from 'preact/hooks';
+import { useMemo, useRef } from 'preact/hooks';
 import { LineList } from '../../logs/line_list';
-import { inOrder } from '../../logs/lines';
+import { inOrder, type Line } from '../../logs/lines';
 import { logsUrl } from '../../logs/links';
 import { visible } from '../../logs/text';
 import { shortened } from '../../series';
 import { plural } from '../../units';
 import { text } from '../read';
-import { commonLabels, linesIn, withoutRepeats } from './log_rows';
+import { commonLabels, linesIn, withKnown, withoutRepeats } from './log_rows';
 import { NoData, type ViewProps } from './parts';
 
 export function Logs(view: ViewProps) {
   const { panel, options, frames, span, cuts, context } = view;
   const order = options['sortOrder'] === 'Ascending' ? 'oldest-first' : 'newest-first';
   const strategy = text(options['dedupStrategy']);
-  const all = useMemo(() => inOrder(frames.flatMap(linesIn), order), [frames, order]);
+  const before = useRef<Line[]>([]);
+  const all = useMemo(
+    () => inOrder(withKnown(frames.flatMap(linesIn), before.current), order),
+    [frames, order],
+  );
+  before.current = all;
   const lines = useMemo(() => withoutRepeats(all, strategy), [all, strategy]);
   if (all.length === 0) {
     const hasSamples = frames.some(({ fields }) => fields.some(({ type }) => type === 'number'));
@@ -24,7 +29,7 @@ export function Logs(view: ViewProps) {
   const common = options['showCommonLabels'] === true ? commonLabels(all) : [];
   const repeats =
     lines.length < all.length ? `, and ${plural(all.length - lines.length, 'hidden repeat')}` : '';
-  const note = [`${plural(lines.length, 'line')}${repeats}.`, ...cuts].join(' ');
+  const note = `${plural(lines.length, 'line')}${repeats}${cuts.length > 0 ? '; more match' : ''}`;
   const searched = frames.filter(({ logQuery }) => logQuery);
   return (
     <>
@@ -51,7 +56,7 @@ export function Logs(view: ViewProps) {
         />
       </div>
       <p class="dp-lines-note">
-        <span title={note}>{note}</span>
+        <span title={[`${note}.`, ...cuts].join(' ')}>{note}</span>
         {searched.map(({ refId, logQuery = '' }) => (
           <a key={refId} href={logsUrl(logQuery, span)}>
             {searched.length > 1 ? `Open ${refId} in Logs` : 'Open in Logs'}
