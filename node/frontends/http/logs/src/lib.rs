@@ -3,6 +3,7 @@
 mod call;
 mod delete;
 mod fields;
+mod follow;
 mod labels;
 mod query;
 mod routes;

@@ -13,7 +13,7 @@ use quorate_http_server::routes::schema::Schema::{
 use quorate_http_server::routes::schema::{LABELS, TEXTS};
 
 use crate::call::Stats;
-use crate::{delete, fields, labels, query, status, tail, volume};
+use crate::{delete, fields, follow, labels, query, status, tail, volume};
 
 const START: Parameter = optional(
     "start",
@@ -101,6 +101,17 @@ fn reads() -> Vec<Route> {
             .guard(READ, "loki_query")
             .describe("Compute samples from logs at one time", 200, Data(SAMPLES))
             .parameters(&[required("query", Text, "A metric query in LogQL."), optional("time", Text, "The time of the evaluation. Default: now.")]),
+        route(&[Get, Post], "/loki/api/v1/follow", follow::follow)
+            .guard(READ, "loki_follow")
+            .describe("Get the log lines that have arrived", 200, Data(Schema::of::<follow::Followed<'static>>()))
+            .details("Without `position`, it returns the newest lines since `start`. Loki doesn't have this route.")
+            .parameters(&[
+                LOG_QUERY,
+                optional("position", Text, "The `position` of the response before, from any node."),
+                optional("limit", Integer, "The maximum number of lines to begin with, up to 10,000. Default: 100."),
+                START,
+                SINCE,
+            ]),
         route(&[Get, Post], "/loki/api/v1/labels", labels::names)
             .guard(READ, "loki_labels")
             .describe("List the labels of log streams", 200, Data(TEXTS))

@@ -20,7 +20,7 @@ use quorate_http_server::response_budget::{ResponseBudget, ResponseCharge};
 use quorate_http_server::routes::route::READ;
 use quorate_line::{Direction, Entry};
 use quorate_proto::ErrorCode;
-use quorate_records_api::{LineApi, LineSearch, MAX_PAGE_BYTES};
+use quorate_records_api::{LineApi, LinePage, LineSearch, MAX_PAGE_BYTES};
 use quorate_runtime::{Bound, FairQueue, QueueOptions};
 use quorate_span::Window;
 use schemars::JsonSchema;
@@ -153,6 +153,28 @@ fn close_frame(error: &ApiError) -> CloseFrame {
     }
 }
 
+/// The newest lines since the start of a request, with the oldest first.
+pub(crate) async fn newest(call: &Call, limit: usize) -> Result<LinePage, ApiError> {
+    // The clocks of the client and of senders may be ahead of ours, so now is no bound.
+    let start_ns = match times::time_ns(&call.params, "start")? {
+        Some(start_ns) => start_ns,
+        None => call.range()?.start_ns,
+    };
+    let search = LineSearch {
+        query: call.query()?,
+        window: Window {
+            start_ns,
+            ..Window::ALL
+        },
+        direction: Direction::Backward,
+        limit,
+        cursor: None,
+    };
+    let mut page = call.apis.lines.search(&call.caller, search, call.read).await?;
+    page.entries.reverse();
+    Ok(page)
+}
+
 impl Tail {
     async fn open(call: &Call) -> Result<(Tail, Batch), ApiError> {
         call.refuse("end", "a tail has no end")?;
@@ -164,22 +186,7 @@ impl Tail {
             ));
         }
         let (query, limit) = (call.query()?, call.line_limit("limit")?);
-        // The clocks of the client and of senders may be ahead of ours, so now is no bound.
-        let start_ns = match times::time_ns(&call.params, "start")? {
-            Some(start_ns) => start_ns,
-            None => call.range()?.start_ns,
-        };
-        let search = LineSearch {
-            query: query.clone(),
-            window: Window {
-                start_ns,
-                ..Window::ALL
-            },
-            direction: Direction::Backward,
-            limit,
-            cursor: None,
-        };
-        let mut page = call.apis.lines.search(&call.caller, search, call.read).await?;
+        let page = newest(call, limit).await?;
         // A further page could have lines that arrived after the position of this one, which would be sent twice.
         if page.next.is_some() && page.entries.len() < limit {
             let message = format!(
@@ -189,7 +196,6 @@ impl Tail {
             );
             return Err(ApiError::new(ErrorCode::QueryLimit, message));
         }
-        page.entries.reverse();
         let tail = Tail {
             lines: call.apis.lines.clone(),
             tenant: call.caller.tenant.clone(),

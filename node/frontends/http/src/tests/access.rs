@@ -109,6 +109,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("GET", "/loki/api/v1/query_range", Scope("read@a")),
     ("POST", "/logs/loki/api/v1/labels", Scope("read@a")),
     ("GET", "/loki/api/v1/tail", Scope("read@a")),
+    ("GET", "/loki/api/v1/follow", Scope("read@a")),
     ("GET", "/loki/api/v1/delete", Scope("admin@a")),
     ("POST", "/loki/api/v1/delete", Scope("admin@a")),
     ("GET", "/metrics", Scope("read@*")),

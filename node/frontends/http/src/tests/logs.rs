@@ -230,6 +230,22 @@ fn a_response_is_shorter_than_its_limit_only_at_the_end() {
 }
 
 #[test]
+fn a_follower_gets_each_line_once_from_its_position() {
+    let (logs, query) = (short_pages(at_seconds([1, 2])), ("query", r#"{a="b"}"#));
+    let mut data = logs.json("follow", &[query, ("start", "0"), ("limit", "1")])["data"].take();
+    assert_eq!(texts(&data["streams"]), ["2"]);
+    logs.lines.entries.lock().extend(at_seconds([3, 4, 0]));
+    for (expected, has_more) in [(&["3", "4"][..], true), (&["0"], false), (&[], false)] {
+        let position = data["position"].as_str().unwrap().to_owned();
+        data = logs.json("follow", &[query, ("position", &position)])["data"].take();
+        assert_eq!(texts(&data["streams"]), expected);
+        assert_eq!(data["hasMore"], has_more);
+    }
+    let refused = logs.get("follow", &[query, ("position", "0"), ("limit", "1")], &[]);
+    assert_eq!(refused.status, 400);
+}
+
+#[test]
 fn a_log_query_excludes_its_end() {
     let logs = logs(at_seconds(1..=3));
     for (end, expected) in [("1", ""), ("3", "2 1")] {
