@@ -43,6 +43,8 @@ export interface ChartProps {
   exact?: boolean;
   /** One more line for the tooltip of a step. */
   describe?: (step: number) => string | null;
+  /** For a chart whose `extend` draws bars: the time range of each, and the name and colour of each series. */
+  bars?: { heading: (step: number) => string; names: string[]; colours: string[] };
 }
 
 interface Cursor {
@@ -72,9 +74,10 @@ interface ValuesProps {
   unit: Unit;
   note: string | null | undefined;
   exact: boolean | undefined;
+  bars: ChartProps['bars'];
 }
 
-function LineValues({ matrix: { lines }, cursor, unit, note, exact }: ValuesProps) {
+function LineValues({ matrix: { lines }, cursor, unit, note, exact, bars }: ValuesProps) {
   const by = useMemo(() => differing(lines.map((line) => line.labels)), [lines]);
   const here = lines.flatMap((line, index) => {
     const value = line.values[cursor.step] ?? null;
@@ -83,7 +86,7 @@ function LineValues({ matrix: { lines }, cursor, unit, note, exact }: ValuesProp
     return [
       {
         index,
-        name: shortName(line.labels, by),
+        name: bars?.names[index] ?? shortName(line.labels, by),
         value,
         text: nonFinite
           ? nonFinite.value
@@ -97,7 +100,7 @@ function LineValues({ matrix: { lines }, cursor, unit, note, exact }: ValuesProp
       {note && <div>{note}</div>}
       {here.slice(0, MAX_NAMED).map(({ index, name, value, text }) => (
         <div key={index} class="value">
-          <i class="swatch" style={{ background: styleColourOf(index) }} />
+          <i class="swatch" style={{ background: bars?.colours[index] ?? styleColourOf(index) }} />
           <bdi>{shortened(name, 42)}</bdi>
           {exact && value !== null && exactValue(value) !== text.replace('−', '-') && (
             <span class="faint">{exactValue(value)}</span>
@@ -171,7 +174,7 @@ export function Chart(props: ChartProps) {
       class="chart"
       role="group"
       tabIndex={0}
-      aria-label={`Chart: ${title}. Arrow keys read values, T shows a table.`}
+      aria-label={`Chart: ${title}. Arrow keys read values${props.bars ? '' : ', T shows a table'}.`}
       onKeyDown={(event) =>
         plot.current && handleKey(event, plot.current, plot.current.over.clientHeight / 2, controls)
       }
@@ -186,9 +189,14 @@ export function Chart(props: ChartProps) {
       {cursor && hovered && (
         <div class={`values ${cursor.step > matrix.grid.count / 2 ? 'on-left' : 'on-right'}`} role="status">
           <div class="faint">
-            {dayText(cursorMs, utc)} {clockText(cursorMs, utc)}
+            {props.bars?.heading(cursor.step) ?? `${dayText(cursorMs, utc)} ${clockText(cursorMs, utc)}`}
           </div>
-          <Values {...{ matrix, cursor, unit }} note={props.describe?.(cursor.step)} exact={props.exact} />
+          <Values
+            {...{ matrix, cursor, unit }}
+            note={props.describe?.(cursor.step)}
+            exact={props.exact}
+            bars={props.bars}
+          />
         </div>
       )}
     </div>

@@ -1,4 +1,4 @@
-// The PromQL editor. It is a separate chunk that is loaded when a query field is focused or hovered. Its dependencies
+// The editor for PromQL and LogQL. It is a separate chunk that is loaded when a query field is focused or hovered. Its dependencies
 // are passed in as options, because shared imports would create a third chunk.
 
 import {
@@ -12,7 +12,7 @@ import { defaultKeymap, history, historyKeymap } from '@codemirror/commands';
 import { bracketMatching, HighlightStyle, syntaxHighlighting } from '@codemirror/language';
 import { linter } from '@codemirror/lint';
 import { EditorState, Prec } from '@codemirror/state';
-import { EditorView, keymap, placeholder } from '@codemirror/view';
+import { Decoration, EditorView, keymap, placeholder } from '@codemirror/view';
 import { tags } from '@lezer/highlight';
 import {
   newCompleteStrategy,
@@ -24,7 +24,24 @@ import { applies, language, withFunctions } from './analysis/functions';
 
 export type { PrometheusClient };
 
+/** A language other than PromQL. Positions are indexes into the text. */
+export interface Language {
+  hint: string;
+  /** The parts that have a colour, in their order. */
+  marks(
+    text: string,
+  ): { from: number; to: number; kind: 'comment' | 'string' | 'number' | 'word' | 'label' }[];
+  complete(
+    text: string,
+    at: number,
+    isExplicit: boolean,
+  ): Promise<{ from: number; options: { label: string; apply?: string; detail?: string }[] } | undefined>;
+  check(text: string): Promise<{ from: number; to: number; message: string }[]>;
+}
+
 interface EditorOptions {
+  /** The default is PromQL. */
+  language?: Language | undefined;
   text: string;
   label: string;
   hint: string;
@@ -71,6 +88,11 @@ const theme = EditorView.theme({
   },
   '.cm-completionDetail': { color: 'inherit', opacity: '0.75', fontStyle: 'normal' },
   '.cm-completionInfo': { padding: '8px 12px', maxWidth: '340px' },
+  '.comment': { color: 'var(--muted)' },
+  '.string': { color: 'var(--code-string)' },
+  '.number': { color: 'var(--code-number)' },
+  '.word': { color: 'var(--code-word)' },
+  '.label': { color: 'var(--code-label)' },
   '.cm-diagnostic': { padding: '6px 10px', borderLeft: '3px solid var(--bad)' },
 });
 
@@ -121,6 +143,25 @@ function promql({ client, isOtherLanguage }: EditorOptions) {
   ];
 }
 
+function extensionsOf({ marks, complete, check }: Language) {
+  const autocomplete = async ({ state, pos, explicit }: CompletionContext) => {
+    const found = await complete(state.doc.toString(), pos, explicit);
+    return found ? { ...found, validFor: /^[\w.-]*$/ } : null;
+  };
+  const data = [{ autocomplete, closeBrackets: { brackets: ['(', '[', '{', '"', '`'] } }];
+  return [
+    EditorState.languageData.of(() => data),
+    EditorView.decorations.compute(['doc'], ({ doc }) =>
+      Decoration.set(
+        marks(doc.toString()).map(({ from, to, kind }) => Decoration.mark({ class: kind }).range(from, to)),
+      ),
+    ),
+    linter(async ({ state }) =>
+      (await check(state.doc.toString())).map((found) => ({ ...found, severity: 'error' as const })),
+    ),
+  ];
+}
+
 export function mount(host: HTMLElement, options: EditorOptions): Editor {
   // The content security policy forbids `<style>` elements but allows the adopted style sheets of a shadow root.
   const root = host.shadowRoot ?? host.attachShadow({ mode: 'open' });
@@ -141,11 +182,11 @@ export function mount(host: HTMLElement, options: EditorOptions): Editor {
         bracketMatching(),
         closeBrackets(),
         autocompletion({ icons: false }),
-        promql(options),
+        options.language ? extensionsOf(options.language) : promql(options),
         syntaxHighlighting(colours),
         theme,
         EditorView.lineWrapping,
-        placeholder(options.hint),
+        placeholder(options.language?.hint ?? options.hint),
         EditorView.contentAttributes.of({ 'aria-label': options.label }),
         // Enter executes the query, unless it accepts a completion. Shift-Enter inserts a new line.
         keymap.of(completionKeymap),

@@ -1,8 +1,8 @@
-// The input field for PromQL. It starts as a plain text area and is replaced by the editor on first use.
+// The input field for a query. It starts as a plain text area and is replaced by the editor on first use.
 
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
 import { completionClient } from './completion';
-import type { Editor } from './editor';
+import type { Editor, Language } from './editor';
 import { isTraceMetrics } from './trace_metrics';
 
 interface ExpressionProps {
@@ -12,6 +12,8 @@ interface ExpressionProps {
   onChange: (text: string) => void;
   onRun: () => void;
   focused?: boolean;
+  /** The default is PromQL. */
+  language?: Language;
 }
 
 const HINT = 'Enter a metric name or a PromQL query';
@@ -28,7 +30,7 @@ async function load() {
 }
 
 /** A plain field, and the editor that takes its place. */
-function useEditor({ value, label, onChange, onRun }: ExpressionProps) {
+function useEditor({ value, label, language, onChange, onRun }: ExpressionProps) {
   const host = useRef<HTMLDivElement>(null);
   const field = useRef<HTMLTextAreaElement>(null);
   const editor = useRef<Editor>(undefined);
@@ -53,6 +55,7 @@ function useEditor({ value, label, onChange, onRun }: ExpressionProps) {
     const at = document.activeElement === plain ? plain.selectionStart : undefined;
     editor.current = mount(host.current, {
       ...{ text: text.current, label, hint: HINT, client: completionClient, isOtherLanguage: isTraceMetrics },
+      language,
       onChange: (now) => latest.current.typed(now),
       onRun: () => latest.current.onRun(),
     });
@@ -85,7 +88,7 @@ export function Expression(props: ExpressionProps) {
         ref={field}
         rows={1}
         aria-label={props.label}
-        placeholder={HINT}
+        placeholder={props.language?.hint ?? HINT}
         spellcheck={false}
         autocapitalize="off"
         onFocus={replace}

@@ -142,6 +142,7 @@ const KEYS: [string, string][] = [
   ['Enter, Ctrl Enter', 'In a table: show only this series, hide it'],
   ['↑ ↓ ← →', 'In a trace: select a span, close it, open it'],
   ['+ − z 0', 'In a trace: zoom in, out, to the span, to all; Shift ← → pan'],
+  ['↑ ↓ j k', 'In log lines: select a line; Enter opens it, Esc closes it'],
   ['+ −', 'Zoom the world map; arrow keys pan'],
   ['Enter, Shift Enter', 'Execute the query, insert a new line'],
 ];

@@ -5,6 +5,7 @@ import type { View } from './routes';
 import alertStyles from './styles/alerts.css?inline';
 import analysisStyles from './styles/analysis.css?inline';
 import lineStyles from './styles/lines.css?inline';
+import logStyles from './styles/logs.css?inline';
 import statusStyles from './styles/status.css?inline';
 import traceStyles from './styles/traces.css?inline';
 
@@ -21,7 +22,7 @@ export { Problems } from './views/overview/problems';
 
 // These styles would otherwise be part of the first load. The content security policy forbids a <style> element.
 const sheet = new CSSStyleSheet();
-sheet.replaceSync(traceStyles + analysisStyles + statusStyles + alertStyles + lineStyles);
+sheet.replaceSync(traceStyles + analysisStyles + statusStyles + alertStyles + lineStyles + logStyles);
 document.adoptedStyleSheets = [...document.adoptedStyleSheets, sheet];
 
 const files = import.meta.glob<FunctionComponent>(

@@ -66,7 +66,7 @@ export const now = new Store(nodeNow());
 export const viewTitle = new Store<string | undefined>(undefined);
 
 const queryKey = ({ view, params }: UrlState) =>
-  JSON.stringify([view, params.getAll('q'), params.get('from'), params.get('to')]);
+  JSON.stringify([view, ...['q', 'query', 'from', 'to'].map((name) => params.getAll(name))]);
 
 function changed() {
   const before = current;

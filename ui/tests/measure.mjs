@@ -7,6 +7,7 @@ import { launch, open, settled } from './browser.mjs';
 import { Cluster } from './cluster.mjs';
 import { hosts, manySeries, ownHistory } from './data.mjs';
 import { measureDashboard } from './measure_dashboard.mjs';
+import { measureLogs } from './measure_logs.mjs';
 
 const ROUNDS = 5;
 /** One refresh of the overview's charts. */
@@ -32,6 +33,12 @@ function report(what, value, bound, unit = 'ms') {
   console.log(
     `${isKept ? 'ok  ' : 'over'} ${what}: ${value.toFixed(unit.startsWith('%') ? 2 : 0)} ${unit} (bound ${bound} ${unit})`,
   );
+}
+
+// `npm run measure -- logs [URL]` measures only the Logs view: at that address, or with lines of its own.
+if (process.argv[2] === 'logs') {
+  await measureLogs(process.argv[3], { report, drawn, median });
+  process.exit(missed > 0 ? 1 : 0);
 }
 
 // `npm run measure -- FILE` measures that dashboard instead.
@@ -167,4 +174,5 @@ try {
   await browser.close();
   await cluster.stop();
 }
+await measureLogs(undefined, { report, drawn, median });
 process.exitCode = missed > 0 ? 1 : 0;

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { goToView, open, settled } from './browser.mjs';
 import { freeAddresses, QUIET, until } from './cluster.mjs';
+import { ns, push } from './line_data.mjs';
 import { startSession } from './session.mjs';
 
 /** Nothing else listens at this address of loopback. */
@@ -43,6 +44,7 @@ http {
 
 before(async () => {
   cluster.write(`answer 42 ${Date.now() - 60e3}\n`);
+  await push(cluster.url(), [[{ app: 'shop' }, [[ns(Date.now() - 60e3), 'a line']]]]);
   writeFileSync(join(cluster.dir, 'nginx.conf'), configuration(address, cluster.url(), nobody));
   const env = { PATH: `${process.env.PATH}:/usr/sbin` };
   nginx = spawn('nginx', ['-p', cluster.dir, '-c', 'nginx.conf', '-e', 'nginx.log'], {
@@ -78,6 +80,10 @@ for (const prefix of ['/kept', '/stripped']) {
       await page.goto(origin + prefix + path);
       await settled(page);
       assert.match(await page.locator('.facts').innerText(), /^1 series/, path);
+    }
+    for (const path of ['/logs', '/logs?live=1']) {
+      await page.goto(origin + prefix + path);
+      await page.getByText('a line', { exact: true }).waitFor();
     }
     await page.goto(`${origin}${prefix}/alertmanager/${NEW_SILENCE}`);
     await createSilence(page);

@@ -5,7 +5,17 @@ import { useMemo } from 'preact/hooks';
 import { get, type Labels } from '../api';
 import { Sparkline } from '../chart';
 import { nodeNow } from '../clock';
-import { ButtonGroup, Empty, ErrorMessage, Placeholder, Search, StatusIcon, Toggle } from '../components';
+import {
+  ButtonGroup,
+  Empty,
+  ErrorMessage,
+  Icon,
+  Placeholder,
+  Search,
+  StatusIcon,
+  Toggle,
+} from '../components';
+import { logsUrlOfLabels } from '../logs/links';
 import type { Line } from '../matrix';
 import { Panel } from '../panel';
 import { gridOf, LOCAL, queryRange, useRequest } from '../query';
@@ -228,8 +238,11 @@ function RowDetails({
   const matchers = labels.map(([name, value]) => `${name}=${JSON.stringify(value)}`).join(', ');
   return (
     <>
-      <p>
+      <p class="controls host-links">
         <a href={urlOf('hosts', { kind: dashboard.id })}>← All {dashboard.title.toLowerCase()}</a>
+        <a href={logsUrlOfLabels(Object.fromEntries(labels))}>
+          <Icon name="lines" /> Log lines
+        </a>
       </p>
       <h1>
         <bdi>

@@ -4,6 +4,8 @@ import { type Alert, setAcknowledged, thresholdOf } from '../../alerts';
 import { selectorFor } from '../../analysis/promql';
 import { nodeNow } from '../../clock';
 import { type State, StatusIcon } from '../../components';
+import { logsUrl, logsUrlOfLabels } from '../../logs/links';
+import { queryForRule } from '../../logs/related';
 import { matchersFor, matchersText, withMatcher } from '../../matchers';
 import type { Delivery, Routing } from '../../openapi';
 import { Panel } from '../../panel';
@@ -20,6 +22,16 @@ export const isWebUrl = (text: string | undefined): text is string => /^https?:\
 
 export const diagnosisUrl = ({ labels, activeAt }: Alert) =>
   urlOf('changes', { alert: selectorFor(labels), at: activeAt });
+
+/** The lines from before the alert became active, which explain it, until now or an hour later. */
+function linesUrl({ labels, activeAt, rule }: Alert): string {
+  const atMs = Date.parse(activeAt);
+  const range = { fromMs: atMs - 15 * 60e3, toMs: Math.min(nodeNow(), atMs + 3_600e3) };
+  if (!rule || !('language' in rule) || rule.language !== 'logql') return logsUrlOfLabels(labels, range);
+  const own = Object.entries(labels).filter(([name]) => name !== 'alertname' && !rule.labels[name]);
+  const query = queryForRule(rule.query, Object.fromEntries(own));
+  return query ? logsUrl(query, range) : logsUrlOfLabels(labels, range);
+}
 
 export function escalationText({ receiver, at }: NonNullable<Routing['nextEscalation']>): string {
   return `escalates to ${receiver} in ${lengthText(Date.parse(at) - nodeNow())}`;
@@ -185,6 +197,7 @@ export function AlertDetails({ alert }: { alert: Alert }) {
             {rule && `, value ${formatValue(Number(rule.value.replace('Inf', 'Infinity')))}`}
           </span>
           <a href={diagnosisUrl(alert)}>Diagnose</a>
+          <a href={linesUrl(alert)}>Log lines</a>
           {!rule && isWebUrl(generatorURL) && (
             <a href={generatorURL} target="_blank" rel="noreferrer">
               Source

@@ -1,5 +1,6 @@
 // The samples of a response as the node wrote them, for tables and for CSV files (RFC 4180).
 
+import { record, textField } from '../../csv';
 import type { Grid, NativeHistogram } from '../../matrix';
 import type { Series } from '../../openapi';
 import { fullName } from '../../series';
@@ -28,19 +29,9 @@ export function valueText(value: Sample['value']): string {
   return `{count:${value.count}, sum:${value.sum}${buckets.join('')}}`;
 }
 
-/**
- * A spreadsheet runs a cell that starts with `=`, `+`, `-` or `@`, unless an apostrophe comes first. Depending on its
- * settings, a cell also starts after a semicolon, a tab or a line break, whatever the quotes say.
- */
-function textField(text: string): string {
-  const inert = text.replace(/(^|[;\t\r\n])(?=[ "\\]*[=+\-@])/g, "$1'");
-  return `"${inert.replaceAll('"', '""')}"`;
-}
-
 const valueField = (value: Sample['value']) =>
   typeof value === 'string' ? value : textField(valueText(value));
 const timeField = (ms: number) => new Date(ms).toISOString();
-const record = (fields: string[]) => `${fields.join(',')}\r\n`;
 
 /** The records of a range query: a column for each series, and a record for each step. */
 export function stepsCsv(all: Series[], { start, step, count }: Grid): string[] {

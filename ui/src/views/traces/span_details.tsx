@@ -3,14 +3,16 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { Icon, StatusIcon } from '../../components';
+import { logsUrlOfTrace } from '../../logs/links';
 import { shortened } from '../../series';
 import { useTimeRange } from '../../time';
 import type { CriticalPath } from '../../traces/critical_path';
+import { traceIdOf } from '../../traces/ids';
 import { type Attributed, type Span, unixMs, unixNs, valueText } from '../../traces/otlp';
 import { serviceQueries } from '../../traces/span_metrics';
 import { lengthOf, type SpanNode } from '../../traces/tree';
 import { count, plural } from '../../units';
-import { urlOf } from '../../url_state';
+import { urlOf, urlState } from '../../url_state';
 import { Name, nanosText, skewText } from './parts';
 
 /** Longer lists and texts are shown in parts of this size. */
@@ -153,6 +155,16 @@ function MetricsLink({ span }: { span: Span }) {
   );
 }
 
+function LinesLink({ span: { id, service, startUnixNs, durationNs } }: { span: Span }) {
+  const trace = traceIdOf(urlState().params.get('trace') ?? '') ?? '';
+  const fromMs = unixMs(startUnixNs);
+  return (
+    <a href={logsUrlOfTrace({ trace, span: id, service }, { fromMs, toMs: fromMs + durationNs / 1e6 })}>
+      <Icon name="lines" /> Lines of this span
+    </a>
+  );
+}
+
 export function SpanDetails({ node, path }: { node: SpanNode; path: CriticalPath }) {
   const { span, ownNs } = node;
   const { otlp, scope, resource, durationNs } = span;
@@ -162,7 +174,10 @@ export function SpanDetails({ node, path }: { node: SpanNode; path: CriticalPath
       <h2>
         <Name text={span.name} />
       </h2>
-      <MetricsLink span={span} />
+      <p class="span-links">
+        <MetricsLink span={span} />
+        <LinesLink span={span} />
+      </p>
       {node.isFailed && (
         <div class="note bad">
           <StatusIcon state="bad" />

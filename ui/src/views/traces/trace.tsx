@@ -2,7 +2,8 @@
 
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
 import { styleColourOf } from '../../colours';
-import { Empty, ErrorMessage, Notes, Placeholder, StatusIcon } from '../../components';
+import { Empty, ErrorMessage, Icon, Notes, Placeholder, StatusIcon } from '../../components';
+import { logsUrlOfTrace } from '../../logs/links';
 import { useRequest } from '../../query';
 import { saveFile } from '../../save_file';
 import { shortened } from '../../series';
@@ -162,6 +163,15 @@ function Facts({ tree }: { tree: Tree }) {
   return <span>{facts.filter(Boolean).join(' · ')}</span>;
 }
 
+function LinesLink({ trace, tree: { startUnixNs, durationNs } }: { trace: string; tree: Tree }) {
+  const fromMs = unixMs(startUnixNs);
+  return (
+    <a href={logsUrlOfTrace({ trace }, { fromMs, toMs: fromMs + durationNs / 1e6 })}>
+      <Icon name="lines" /> Lines of this trace
+    </a>
+  );
+}
+
 export function Trace({ given }: { given: string }) {
   const id = traceIdOf(given);
   const { data, error, loading } = useRequest(id, (signal) => getTrace(id ?? '', signal));
@@ -199,6 +209,7 @@ export function Trace({ given }: { given: string }) {
               Download JSON
             </button>
           )}
+          {root && id && <LinesLink trace={id} tree={data.tree} />}
         </p>
       </div>
       {!id && <Empty>This is not a trace id. An id has up to 32 hexadecimal digits.</Empty>}

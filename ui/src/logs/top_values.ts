@@ -1,0 +1,44 @@
+// The fields of some lines, with how often each value occurs.
+
+import { fieldsOf, type Source } from './fields';
+import type { Line } from './lines';
+
+/** Only the first lines are read, up to this many or to this many characters. */
+export const MAX_SAMPLED_LINES = 1_000;
+const MAX_SAMPLED_LENGTH = 1 << 20;
+
+export interface FieldValues {
+  name: string;
+  source: Source;
+  /** The number of lines that have it. */
+  lines: number;
+  /** The most frequent comes first. */
+  values: [value: string, lines: number][];
+}
+
+export interface Sample {
+  lines: number;
+  /** By name. A name is listed for each of its sources, because each needs another filter. */
+  fields: FieldValues[];
+}
+
+export function sampleOf(all: Line[]): Sample {
+  const found = new Map<string, { name: string; source: Source; counts: Map<string, number> }>();
+  let [lines, length] = [0, 0];
+  for (const line of all) {
+    if (lines === MAX_SAMPLED_LINES || length > MAX_SAMPLED_LENGTH) break;
+    lines++;
+    length += line.text.length;
+    for (const { name, value, source } of fieldsOf(line)) {
+      const key = `${source} ${name}`;
+      const field = found.get(key) ?? { name, source, counts: new Map() };
+      field.counts.set(value, (field.counts.get(value) ?? 0) + 1);
+      found.set(key, field);
+    }
+  }
+  const fields = [...found.values()].map(({ name, source, counts }) => {
+    const values = [...counts].sort((a, b) => b[1] - a[1]);
+    return { name, source, values, lines: values.reduce((sum, [, count]) => sum + count, 0) };
+  });
+  return { lines, fields: fields.sort((a, b) => (a.name < b.name ? -1 : Number(a.name > b.name))) };
+}

@@ -1,0 +1,229 @@
+// The number of lines over time, by level. Dragging across it, or a click on a bar, narrows the time range.
+
+import { useMemo, useRef } from 'preact/hooks';
+import type uPlot from 'uplot';
+import { Chart } from '../../chart';
+import { variable } from '../../colours';
+import { ErrorMessage, Placeholder } from '../../components';
+import { LEVEL_LABEL, LEVELS, type Level, type Line, levelNamed, levelOf, msOf } from '../../logs/lines';
+import { countQuery, literal, quoted, withMetadataFilter } from '../../logs/logql';
+import { queryLogRange } from '../../logs/requests';
+import type { Grid, Matrix } from '../../matrix';
+import type { Extend } from '../../plot';
+import { gridOf, useRequest } from '../../query';
+import { clockText, dayText, type Span, type TimeRange, zoomTo } from '../../time';
+import { count, plural } from '../../units';
+import { changeQuery } from './state';
+
+const HEIGHT_PX = 110;
+const MAX_BARS = 120;
+
+const COLOURS: Record<Level, string> = {
+  critical: '--series-3',
+  error: '--series-6',
+  warn: '--bar-warn',
+  info: '--bar-info',
+  debug: '--series-0',
+  trace: '--series-7',
+  unknown: '--bar-unknown',
+};
+
+interface Bars {
+  level: Level;
+  /** The names that senders have given to this level. */
+  names: Set<string>;
+  counts: number[];
+}
+
+interface Counts {
+  span: Span;
+  /** The starts of the bars. */
+  grid: Grid;
+  /** The most severe comes first. */
+  bars: Bars[];
+  /** The node counts whole bars, and the first and the last may reach beyond the time range. */
+  isExact: boolean;
+}
+
+function emptyCounts(span: Span, isExact: boolean): Counts {
+  const { step } = gridOf(span, MAX_BARS);
+  const start = Math.floor(span.fromMs / 1e3 / step) * step;
+  const grid = { start, step, count: Math.max(1, Math.ceil((span.toMs / 1e3 - start) / step)) };
+  const bars = LEVELS.map((level) => ({
+    level,
+    names: new Set<string>(),
+    counts: new Array(grid.count).fill(0),
+  }));
+  return { span, grid, bars, isExact };
+}
+
+function add({ bars }: Counts, level: Level, name: string | undefined, at: number, lines: number) {
+  const bar = bars[LEVELS.indexOf(level)];
+  if (bar?.counts[at] === undefined) return;
+  bar.names.add(name ?? '');
+  bar.counts[at] += lines;
+}
+
+function countLoaded(lines: Line[], span: Span): Counts {
+  const counts = emptyCounts(span, true);
+  const { start, step } = counts.grid;
+  for (const line of lines)
+    add(
+      counts,
+      levelOf(line),
+      line.metadata[LEVEL_LABEL],
+      Math.floor((msOf(line.timeNs) / 1e3 - start) / step),
+      1,
+    );
+  return counts;
+}
+
+async function countStored(query: string, span: Span, signal: AbortSignal): Promise<Counts> {
+  const counts = emptyCounts(span, false);
+  const { grid } = counts;
+  // A step counts the lines before it.
+  const ends = { ...grid, start: grid.start + grid.step };
+  const { lines } = await queryLogRange(countQuery(query, LEVEL_LABEL, grid.step * 1e3), ends, {
+    signal,
+    max: 800,
+  });
+  for (const { labels, values } of lines) {
+    const name = labels[LEVEL_LABEL];
+    for (const [at, value] of values.entries()) add(counts, levelNamed(name), name, at, value ?? 0);
+  }
+  return counts;
+}
+
+const totalOf = (counts: number[]) => counts.reduce((sum, lines) => sum + lines, 0);
+
+/** The most severe level is at the bottom, where its bars can be compared. */
+function stackedBars(grid: Grid, bars: Bars[]): Extend {
+  const highest = Math.max(
+    1,
+    ...Array.from({ length: grid.count }, (_, at) => totalOf(bars.map(({ counts }) => counts[at] ?? 0))),
+  );
+  const draw = (plot: uPlot) => {
+    const { ctx, bbox } = plot;
+    const x = (at: number) => Math.round(plot.valToPos(grid.start + at * grid.step, 'x', true));
+    const y = (lines: number) => plot.valToPos(lines, 'y', true);
+    ctx.save();
+    ctx.beginPath();
+    ctx.rect(bbox.left, bbox.top, bbox.width, bbox.height);
+    ctx.clip();
+    for (let at = 0; at < grid.count; at++) {
+      const width = x(at + 1) - x(at);
+      let bottom = Math.round(y(0));
+      for (const { level, counts } of bars) {
+        if (!counts[at]) continue;
+        // A single error among a million lines still gets a pixel.
+        const height = Math.max(Math.ceil(devicePixelRatio), Math.round(y(0) - y(counts[at] ?? 0)));
+        bottom -= height;
+        ctx.fillStyle = variable(COLOURS[level]);
+        ctx.fillRect(x(at), bottom, width > 3 ? width - 1 : width, height);
+      }
+    }
+    ctx.restore();
+  };
+  return (options) => {
+    options.series = options.series.map((_, at) =>
+      at === 0 ? {} : { paths: () => null, points: { show: false } },
+    );
+    options.scales = { ...options.scales, y: { range: () => [0, highest * 1.08] } };
+    const incrs = Array.from({ length: 36 }, (_, at) => ([1, 2, 5][at % 3] ?? 1) * 10 ** Math.floor(at / 3));
+    Object.assign(options.axes?.[1] ?? {}, { incrs, space: 22 });
+    options.hooks = { ...options.hooks, draw: [draw] };
+  };
+}
+
+function filterByLevel({ names }: Bars) {
+  const [only = '', ...more] = names;
+  const filter = more.length > 0 ? `=~${quoted([...names].map(literal).join('|'))}` : `=${quoted(only)}`;
+  changeQuery((query) => withMetadataFilter(query, LEVEL_LABEL + filter));
+}
+
+function Drawn({ counts, utc }: { counts: Counts; utc: boolean }) {
+  const { grid, span, isExact } = counts;
+  const { bars, matrix, extend } = useMemo(() => {
+    const bars = counts.bars.filter(({ counts }) => totalOf(counts) > 0);
+    const lines = bars.map(({ level, counts }) => ({
+      labels: { level },
+      values: counts.map((lines) => lines || null),
+      nonFinite: [],
+    }));
+    // The cursor takes the nearest step, so the steps are the middles of the bars.
+    const matrix: Matrix = {
+      grid: { ...grid, start: grid.start + grid.step / 2 },
+      lines,
+      rows: [],
+      notes: [],
+    };
+    return { bars, matrix, extend: stackedBars(grid, bars) };
+  }, [counts]);
+  const colours = bars.map(({ level }) => `var(${COLOURS[level]})`);
+  const heading = (at: number) => {
+    const [fromMs, toMs] = [(grid.start + at * grid.step) * 1e3, (grid.start + (at + 1) * grid.step) * 1e3];
+    return `${dayText(fromMs, utc)} ${clockText(fromMs, utc)} to ${clockText(toMs, utc)}`;
+  };
+  const total = totalOf(bars.map(({ counts }) => totalOf(counts)));
+  return (
+    <>
+      <ul class="legend" aria-label="Levels">
+        <li>
+          <b>
+            {!isExact && 'About '}
+            {plural(total, 'line')}
+          </b>
+        </li>
+        {bars.map((bar, at) => (
+          <li key={bar.level}>
+            <button
+              type="button"
+              class="link"
+              title="Show only this level"
+              onClick={() => filterByLevel(bar)}
+            >
+              <i class="swatch" style={{ background: colours[at] }} />
+              {bar.level} <span class="faint">{count(totalOf(bar.counts))}</span>
+            </button>
+          </li>
+        ))}
+      </ul>
+      <Chart
+        {...{ matrix, span, utc, extend }}
+        bars={{ heading, colours, names: bars.map(({ level }) => level) }}
+        title="lines by level"
+        unit="plain"
+        height={HEIGHT_PX}
+        onPick={(ms) => zoomTo({ fromMs: ms - grid.step * 500, toMs: ms + grid.step * 500 })}
+      />
+    </>
+  );
+}
+
+interface HistogramProps {
+  query: string;
+  time: TimeRange;
+  /** The count reads all lines, so it waits until the first ones are shown. */
+  isWaiting: boolean;
+  /** All lines of the query, if the first page had them. They are then counted here. */
+  all: Line[] | undefined;
+}
+
+export function Histogram({ query, time, isWaiting, all }: HistogramProps) {
+  const key = isWaiting ? undefined : JSON.stringify([query, time.fromMs, time.toMs, !all]);
+  const { data, error, loading } = useRequest(key, async (signal) =>
+    all ? countLoaded(all, time) : countStored(query, time, signal),
+  );
+  const last = useRef(data);
+  last.current = data ?? last.current;
+  if (error && !loading) return <ErrorMessage error={error} />;
+  return (
+    <div class={`histogram ${isWaiting || loading || !data ? 'loading' : ''}`}>
+      {last.current ? (
+        <Drawn counts={last.current} utc={time.utc} />
+      ) : (
+        <Placeholder height={HEIGHT_PX + 28}>Counting lines…</Placeholder>
+      )}
+    </div>
+  );
+}

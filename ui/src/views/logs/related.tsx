@@ -1,0 +1,73 @@
+// Follows a link from a trace, a host or an alert: finds the query for its lines, and puts that into the URL.
+
+import { useLayoutEffect } from 'preact/hooks';
+import type { Labels } from '../../api';
+import { Empty, ErrorMessage, Placeholder } from '../../components';
+import { LabelList } from '../../labels';
+import { type Lookups, queryForLabels, queryForTrace } from '../../logs/related';
+import { getLabels, getLabelValues, queryLogInstant } from '../../logs/requests';
+import { LOCAL, query, useRequest } from '../../query';
+import { type Span, useTimeRange } from '../../time';
+import { traceIdOf } from '../../traces/ids';
+import { setParams, urlOf, useUrlState } from '../../url_state';
+
+const isSubject = (name: string) => /^(trace|span|service|l\..+)$/.test(name);
+
+export const hasSubject = (params: URLSearchParams) =>
+  [...params.keys()].some((name) => name === 'trace' || name.startsWith('l.'));
+
+function lookupsIn(span: Span, signal: AbortSignal): Lookups {
+  return {
+    rangeMs: span.toMs - span.fromMs,
+    labels: async () => (await getLabels(span, undefined, { signal })).names,
+    labelValues: async (name, selector) => (await getLabelValues(name, span, selector, { signal })).names,
+    services: async (counts) =>
+      (await queryLogInstant(counts, span.toMs, { signal })).map(
+        ({ labels }) => labels['service_name'] ?? '',
+      ),
+    hostName: async (instance) => {
+      const seconds = Math.ceil((span.toMs - span.fromMs) / 1e3) + 300;
+      const info = `last_over_time(node_uname_info{instance=${JSON.stringify(instance)}}[${seconds}s])`;
+      return (await query(info, span.toMs, { signal, with: LOCAL }))[0]?.labels['nodename'];
+    },
+  };
+}
+
+export function Related() {
+  const { params } = useUrlState();
+  const time = useTimeRange();
+  const subject = [...params].filter(([name]) => isSubject(name));
+  const labels: Labels = Object.fromEntries(
+    subject.flatMap(([name, value]) => (name.startsWith('l.') ? [[name.slice(2), value]] : [])),
+  );
+  const trace = traceIdOf(params.get('trace') ?? '');
+  const span = /^[0-9a-f]{16}$/.exec(params.get('span') ?? '')?.[0];
+  const { data, error, loading } = useRequest(JSON.stringify([subject, time.fromMs, time.toMs]), (signal) => {
+    const lookups = lookupsIn(time, signal);
+    const service = params.get('service') ?? undefined;
+    return trace ? queryForTrace({ trace, span, service }, lookups) : queryForLabels(labels, lookups);
+  });
+  useLayoutEffect(() => {
+    const removed = Object.fromEntries(subject.map(([name]) => [name, undefined]));
+    if (data) setParams({ ...removed, query: data }, { replace: true });
+  }, [data]);
+  if (loading || data) return <Placeholder height={240}>Looking for the lines…</Placeholder>;
+  if (error) return <ErrorMessage error={error} />;
+  return (
+    <Empty>
+      <h2>No lines in this time range</h2>
+      {params.has('trace') ? (
+        <p>
+          No line has the trace id <code>{params.get('trace')}</code> in its text or its metadata.
+        </p>
+      ) : (
+        <p>
+          No stream has one of these labels: <LabelList labels={labels} />
+        </p>
+      )}
+      <p>
+        <a href={urlOf('logs')}>Show all lines of this time range</a>
+      </p>
+    </Empty>
+  );
+}
