@@ -65,8 +65,11 @@ export const now = new Store(nodeNow());
 /** What the view shows, such as the name of a dashboard. While it is set, it replaces the view's name in the tab's title. */
 export const viewTitle = new Store<string | undefined>(undefined);
 
+/** In other views, `search` only filters what is already loaded. */
+const queryParams = (view: View) => (view === 'logs' ? ['query', 'search', 'live'] : ['q']);
+
 const queryKey = ({ view, params }: UrlState) =>
-  JSON.stringify([view, ...['q', 'query', 'from', 'to'].map((name) => params.getAll(name))]);
+  JSON.stringify([view, ...[...queryParams(view), 'from', 'to'].map((name) => params.getAll(name))]);
 
 function changed() {
   const before = current;

@@ -12,8 +12,9 @@ function textRecord({ timeNs, text }: Line): string {
   return `${rfc3339(timeNs)} ${plain.replaceAll('\n', '\n\t')}\n`;
 }
 
+/** As `quorate logs export` writes it. */
 const jsonRecord = ({ timeNs, labels, metadata, parsed, text }: Line) =>
-  `${JSON.stringify({ time: rfc3339(timeNs), labels, metadata, parsed, text })}\n`;
+  `${JSON.stringify({ time: rfc3339(timeNs), text, labels, metadata, parsed })}\n`;
 
 function csvRecord(line: Line): string {
   const { timeNs, labels, metadata, parsed, text } = line;

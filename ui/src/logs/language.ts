@@ -45,5 +45,5 @@ export function logQl(context: () => { span: Span; fields: Map<string, string[]>
       // Without the node there is nothing to offer, and the view says why.
     }).catch(() => undefined);
   };
-  return { hint: 'LogQL, such as {service_name="shop"} |= "error"', marks, complete, check };
+  return { hint: 'Enter a LogQL query', marks, complete, check };
 }

@@ -16,6 +16,9 @@ const ROW_PX = 24;
 /** A row has this much of a text. The details have the rest. */
 const MAX_ROW_LENGTH = 2_000;
 const MAX_ROW_LABELS = 6;
+const SERVICE = 'service_name';
+/** The labels of the first lines decide the width of their column. */
+const MEASURED_LINES = 1_000;
 /** More lines are requested when this few are left below the visible ones. */
 const NEAR_END_ROWS = 60;
 const MOVES: Record<string, number> = { ArrowDown: 1, j: 1, ArrowUp: -1, k: -1, PageDown: 20, PageUp: -20 };
@@ -52,15 +55,30 @@ export interface LineListProps extends LineOptions, LineActions {
 interface RowProps {
   line: Line;
   list: LineListProps;
-  names: Set<string> | undefined;
+  names: string[] | undefined;
   hasDay: boolean;
+}
+
+const labelsOf = ({ labels }: Line, names: string[]) =>
+  names
+    .filter((name) => Object.hasOwn(labels, name))
+    .slice(0, MAX_ROW_LABELS)
+    .map((name) => [name, visible(shortened(labels[name] ?? '', 32))] as const);
+
+/** The labels that rows show, and the width of their column in characters. */
+function labelColumnOf(lines: Line[]) {
+  // The service says most, so it is the last to be cut off.
+  const names = [...differingLabels(lines)].sort((a, b) => Number(b === SERVICE) - Number(a === SERVICE));
+  const widths = lines
+    .slice(0, MEASURED_LINES)
+    .map((line) => labelsOf(line, names).reduce((sum, [, value]) => sum + value.length + 2, 0));
+  return { names, width: Math.max(8, ...widths) };
 }
 
 function Summary({ line, list, names, hasDay }: RowProps) {
   const { utc, showTime = true, highlights } = list;
   const text = useMemo(() => (list.prettyJson ? prettyJson(line.text) : line.text), [line, list.prettyJson]);
   const level = levelOf(line);
-  const labels = names ? Object.entries(line.labels).filter(([name]) => names.has(name)) : [];
   return (
     <>
       {showTime && (
@@ -70,12 +88,16 @@ function Summary({ line, list, names, hasDay }: RowProps) {
         </time>
       )}
       <span class="line-level">{level === 'unknown' ? '' : level === 'critical' ? 'crit' : level}</span>
-      <span class="line-body">
-        {labels.slice(0, MAX_ROW_LABELS).map(([name, value]) => (
-          <bdi key={name} class="line-label" title={name}>
-            {visible(shortened(value, 32))}
-          </bdi>
-        ))}
+      {!!names?.length && (
+        <span class="line-labels">
+          {labelsOf(line, names).map(([name, value]) => (
+            <bdi key={name} title={name}>
+              {value}
+            </bdi>
+          ))}
+        </span>
+      )}
+      <span class={`line-body ${text === line.text ? '' : 'indented'}`}>
         <LineText
           {...{ text, highlights }}
           max={MAX_ROW_LENGTH}
@@ -89,7 +111,7 @@ function Summary({ line, list, names, hasDay }: RowProps) {
 export function LineList(props: LineListProps) {
   const { utc, label, order, details = true, showLabels, marked, onNearEnd } = props;
   const lines = useMemo(() => (order ? inOrder(props.lines, order) : props.lines), [props.lines, order]);
-  const names = useMemo(() => (showLabels ? differingLabels(lines) : undefined), [lines, showLabels]);
+  const column = useMemo(() => (showLabels ? labelColumnOf(lines) : undefined), [lines, showLabels]);
   const list = useVirtual(lines, ROW_PX);
   const { box, first, end } = list;
   const [opened, setOpened] = useState<ReadonlySet<number>>(new Set());
@@ -147,6 +169,7 @@ export function LineList(props: LineListProps) {
     <div
       ref={box}
       class={`line-list ${props.wrap ? 'wrapped' : ''}`}
+      style={{ '--labels-width': `${column?.width ?? 0}ch` }}
       role="region"
       aria-label={label}
       tabIndex={0}
@@ -174,7 +197,7 @@ export function LineList(props: LineListProps) {
                   tabIndex={-1}
                   {...(details && { role: 'button', 'aria-expanded': isOpen, onClick })}
                 >
-                  <Summary {...{ line, names, hasDay }} list={props} />
+                  <Summary {...{ line, hasDay }} names={column?.names} list={props} />
                 </div>
                 {isOpen && <LineDetails {...props} line={line} />}
               </div>

@@ -183,7 +183,7 @@ function Drawn({ counts, utc }: { counts: Counts; utc: boolean }) {
               onClick={() => filterByLevel(bar)}
             >
               <i class="swatch" style={{ background: colours[at] }} />
-              {bar.level} <span class="faint">{count(totalOf(bar.counts))}</span>
+              {bar.level} <span class="faint wide">{count(totalOf(bar.counts))}</span>
             </button>
           </li>
         ))}

@@ -140,7 +140,7 @@ export function StoredLines({ query, time, onSample }: ResultsProps) {
             />
             {!isPatterns && (
               <>
-                <span class="faint loaded" role="status">
+                <span class="faint loaded wide" role="status">
                   {rest === 'nothing' ? plural(lines.length, 'line') : `${count(lines.length)} loaded`}
                 </span>
                 <Options>
