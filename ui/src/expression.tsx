@@ -1,8 +1,8 @@
-// The input field for queries. It starts as a plain text area and is replaced by the editor on first use.
+// The input field for a query. It starts as a plain text area and is replaced by the editor on first use.
 
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
 import { completionClient } from './completion';
-import type { Editor } from './editor';
+import type { Editor, Language } from './editor';
 import { isTraceMetrics } from './trace_metrics';
 
 interface ExpressionProps {
@@ -12,14 +12,11 @@ interface ExpressionProps {
   onChange: (text: string) => void;
   onRun: () => void;
   focused?: boolean;
-  /** The editor then doesn't complete or check the text as PromQL. */
-  isLogQl?: boolean;
+  /** The default is PromQL. */
+  language?: Language;
 }
 
-const hintOf = (isLogQl: boolean | undefined) =>
-  isLogQl
-    ? 'Enter a LogQL query, such as {service_name="shop"} |= "error"'
-    : 'Enter a metric name or a PromQL query';
+const HINT = 'Enter a metric name or a PromQL query';
 
 let loaded: Promise<typeof import('./editor')> | undefined;
 
@@ -33,7 +30,7 @@ async function load() {
 }
 
 /** A plain field, and the editor that takes its place. */
-function useEditor({ value, label, onChange, onRun, isLogQl }: ExpressionProps) {
+function useEditor({ value, label, language, onChange, onRun }: ExpressionProps) {
   const host = useRef<HTMLDivElement>(null);
   const field = useRef<HTMLTextAreaElement>(null);
   const editor = useRef<Editor>(undefined);
@@ -43,8 +40,8 @@ function useEditor({ value, label, onChange, onRun, isLogQl }: ExpressionProps) 
     onChange(now);
   };
   // The editor is created once, but these callbacks change with every render.
-  const latest = useRef({ typed, onRun, isLogQl });
-  latest.current = { typed, onRun, isLogQl };
+  const latest = useRef({ typed, onRun });
+  latest.current = { typed, onRun };
   useLayoutEffect(() => {
     typed(value);
     editor.current?.set(value);
@@ -57,8 +54,8 @@ function useEditor({ value, label, onChange, onRun, isLogQl }: ExpressionProps) 
     if (!mount || editor.current || !host.current || !plain) return;
     const at = document.activeElement === plain ? plain.selectionStart : undefined;
     editor.current = mount(host.current, {
-      ...{ text: text.current, label, hint: hintOf(isLogQl), client: completionClient },
-      isOtherLanguage: (now) => latest.current.isLogQl || isTraceMetrics(now),
+      ...{ text: text.current, label, hint: HINT, client: completionClient, isOtherLanguage: isTraceMetrics },
+      language,
       onChange: (now) => latest.current.typed(now),
       onRun: () => latest.current.onRun(),
     });
@@ -91,7 +88,7 @@ export function Expression(props: ExpressionProps) {
         ref={field}
         rows={1}
         aria-label={props.label}
-        placeholder={hintOf(props.isLogQl)}
+        placeholder={props.language?.hint ?? HINT}
         spellcheck={false}
         autocapitalize="off"
         onFocus={replace}
