@@ -13,7 +13,7 @@ interface ExpressionProps {
   onRun: () => void;
   focused?: boolean;
   /** The default is PromQL. */
-  language?: Language;
+  language?: Language | undefined;
 }
 
 const HINT = 'Enter a metric name or a PromQL query';
@@ -40,8 +40,8 @@ function useEditor({ value, label, language, onChange, onRun }: ExpressionProps)
     onChange(now);
   };
   // The editor is created once, but these callbacks change with every render.
-  const latest = useRef({ typed, onRun });
-  latest.current = { typed, onRun };
+  const latest = useRef({ typed, onRun, language });
+  latest.current = { typed, onRun, language };
   useLayoutEffect(() => {
     typed(value);
     editor.current?.set(value);
@@ -54,7 +54,9 @@ function useEditor({ value, label, language, onChange, onRun }: ExpressionProps)
     if (!mount || editor.current || !host.current || !plain) return;
     const at = document.activeElement === plain ? plain.selectionStart : undefined;
     editor.current = mount(host.current, {
-      ...{ text: text.current, label, hint: HINT, client: completionClient, isOtherLanguage: isTraceMetrics },
+      ...{ text: text.current, label, hint: HINT, client: completionClient },
+      // The language can change while the user types.
+      isOtherLanguage: (now) => !!latest.current.language || isTraceMetrics(now),
       language,
       onChange: (now) => latest.current.typed(now),
       onRun: () => latest.current.onRun(),

@@ -164,10 +164,11 @@ test('the editor makes a logs panel', async () => {
   for (const name of ['Edit', 'Add a panel']) await page.getByRole('button', { name, exact: true }).click();
   await page.getByLabel(/^Type/).selectOption('logs');
   await page.getByRole('textbox', { name: 'Query A' }).focus();
-  await page.locator('.cm-content').fill('{pod="shop.1"}');
+  await page.locator('.cm-content').fill('{pod="shop.1"} |= "msg"');
   await page.getByLabel('Line limit').fill('2');
   await page.getByLabel('Wrap lines').check();
   await page.locator('.dash-preview').getByText('2 lines; more match').waitFor();
+  assert.deepEqual(await page.locator('.dash-preview mark').allInnerTexts(), ['msg', 'msg']);
   await assertAccessible(page, 'dashboard-logs-editor');
   await page.getByRole('button', { name: 'Apply' }).click();
   await page.getByRole('dialog').waitFor({ state: 'detached' });
@@ -181,7 +182,7 @@ test('the editor makes a logs panel', async () => {
     {
       type: 'logs',
       datasource: { type: 'loki' },
-      targets: [{ refId: 'A', datasource: { type: 'loki' }, expr: '{pod="shop.1"}', maxLines: 2 }],
+      targets: [{ refId: 'A', datasource: { type: 'loki' }, expr: '{pod="shop.1"} |= "msg"', maxLines: 2 }],
       options: { showTime: true, wrapLogMessage: true },
     },
   );

@@ -10,6 +10,7 @@ const { nameOf } = await load('frame');
 const { interpolateQuery, LOGQL } = await load('interpolate');
 const { frameOfLines, labelQueryOf, samplesRequestOf } = await load('loki');
 const { commonLabels, linesIn, withoutRepeats } = await load('panels/log_rows');
+const { scalesOf } = await load('panels/scales');
 const { queriesOf } = await load('queries');
 const { framesOf, resultOf } = await load('results');
 const { isForLoki, sourcesOf, withSource } = await load('sources');
@@ -239,6 +240,22 @@ test('extractFields makes fields of labels, JSON, pairs, parts and groups', () =
   const pairs = (count) => Array.from({ length: count }, (_, at) => `k${at}=1`).join(' ');
   assert.equal(Object.keys(extracted({}, pairs(MAX_EXTRACTED))).length, MAX_EXTRACTED);
   assert.throws(() => extracted({}, pairs(MAX_EXTRACTED + 1)), /over 1000 fields/);
+});
+
+test('sparse counts are visible as bars on a logarithmic scale, and a row counts all their series', () => {
+  const custom = { drawStyle: 'bars', scaleDistribution: { type: 'log', log: 2 } };
+  const [scale] = scalesOf(
+    [{ scale: '', top: [1, null], column: { custom, config: {}, unit: '' } }],
+    true,
+  ).values();
+  assert.ok(scale.min < scale.position(1));
+  const result = [NOW - 7e3, NOW - 2e3].map((ms) => ({ metric: { ms }, values: [[ms / 1e3, '1']] }));
+  const frames = framesOf([resultOf(queryOf({ expr: 'f()' }), { resultType: 'matrix', result }, false)]);
+  const options = { reduce: { include: ['Value'], reducer: 'count' }, replaceFields: true };
+  assert.deepEqual(
+    columns(transform(frames, [{ id: 'calculateField', options }], (same) => same)[0]).Count,
+    [2, 2],
+  );
 });
 
 test('a logs panel shows the lines that transformations leave, and hides repeats', () => {

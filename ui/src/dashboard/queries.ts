@@ -1,9 +1,10 @@
 // Turns the targets of a panel into requests of Prometheus's, Loki's or Tempo's API.
 
 import type { Order } from '../logs/lines';
+import { isMetricQuery } from '../logs/logql';
 import type { LineSearch } from '../logs/requests';
 import type { Span } from '../time';
-import { codeOf, isTraceMetrics, TRACE_STEPS } from '../trace_metrics';
+import { isTraceMetrics, TRACE_STEPS } from '../trace_metrics';
 import type { Json } from './frame';
 import { interpolate, interpolateQuery, LOGQL, type Scope, without, withValues } from './interpolate';
 import {
@@ -80,9 +81,6 @@ export const isInstant = (target: Json) =>
 export const isLokiInstant = ({ queryType, instant }: Json) =>
   queryType === 'instant' || (queryType !== 'range' && instant === true);
 
-/** Whether LogQL returns lines, and not samples. */
-export const isLogQuery = (query: string) => /^[\s(]*\{/.test(codeOf(query).replace(/\/\*.*?(\*\/|$)/gs, ''));
-
 /** `A` to `Z`, then `AA`. */
 const letters = (index: number): string =>
   (index < 26 ? '' : letters(Math.floor(index / 26) - 1)) + String.fromCharCode(65 + (index % 26));
@@ -146,7 +144,7 @@ function lokiQueryOf(target: Json, { scope, span, width, maxDataPoints, panelMs 
   const own = withValues(scope, values);
   const expr = withBuiltIns(interpolateQuery(queryTextOf(target), own, LOGQL), values);
   const common = { refId: text(target['refId']), expr, isLogQl: true } as const;
-  if (isLogQuery(expr)) {
+  if (!isMetricQuery(expr)) {
     const wanted = Math.floor(number(target['maxLines']) ?? 0);
     const limit = wanted > 0 ? wanted : DEFAULT_MAX_LINES;
     const order: Order = target['direction'] === 'forward' ? 'oldest-first' : 'newest-first';

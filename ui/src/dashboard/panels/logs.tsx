@@ -1,6 +1,7 @@
 // The logs panel.
 
 import { useMemo, useRef } from 'preact/hooks';
+import { highlightsOf } from '../../logs/highlights';
 import { LineList } from '../../logs/line_list';
 import { inOrder, type Line } from '../../logs/lines';
 import { logsUrl } from '../../logs/links';
@@ -10,6 +11,9 @@ import { plural } from '../../units';
 import { text } from '../read';
 import { commonLabels, linesIn, withKnown, withoutRepeats } from './log_rows';
 import { NoData, type ViewProps } from './parts';
+
+/** Each is searched in each line in sight, and a panel can have a hundred queries. */
+const MAX_HIGHLIGHTS = 20;
 
 export function Logs(view: ViewProps) {
   const { panel, options, frames, span, cuts, context } = view;
@@ -22,6 +26,13 @@ export function Logs(view: ViewProps) {
   );
   before.current = all;
   const lines = useMemo(() => withoutRepeats(all, strategy), [all, strategy]);
+  const highlights = useMemo(
+    () =>
+      [...new Set(frames.map(({ logQuery = '' }) => logQuery))]
+        .flatMap(highlightsOf)
+        .slice(0, MAX_HIGHLIGHTS),
+    [frames],
+  );
   if (all.length === 0) {
     const hasSamples = frames.some(({ fields }) => fields.some(({ type }) => type === 'number'));
     return <NoData {...view} text={hasSamples ? 'The query returns samples, and not lines.' : 'No lines'} />;
@@ -37,15 +48,13 @@ export function Logs(view: ViewProps) {
         <p class="dp-common">
           Common labels
           {common.map(([name, value]) => (
-            <bdi key={name} class="line-label">
-              {visible(`${name}=${shortened(value, 60)}`)}
-            </bdi>
+            <bdi key={name}>{visible(`${name}=${shortened(value, 60)}`)}</bdi>
           ))}
         </p>
       )}
       <div class="dp-lines">
         <LineList
-          lines={lines}
+          {...{ lines, highlights }}
           utc={context.utc}
           label={`Lines of ${context.interpolate(text(panel['title'])) || 'the panel'}`}
           showTime={options['showTime'] === true}

@@ -130,7 +130,9 @@ function logScale(lines: Line[], unit: string, utc: boolean): Scale {
     placed([custom['axisSoftMin'], custom['axisSoftMax']]),
   ]);
   const [hardMin, hardMax] = placed([config['min'], config['max']]).map(number);
-  const min = hardMin ?? (low > high ? 0 : Math.floor(low + 1e-9));
+  // A bar that ends at the bottom of the chart would be invisible, as would every count of 1.
+  const hasBars = type !== 'symlog' && lines.some(({ column }) => column.custom['drawStyle'] === 'bars');
+  const min = hardMin ?? (low > high ? 0 : Math.floor(low + (hasBars ? -1e-9 : 1e-9)));
   const wanted = hardMax ?? Math.ceil(high - 1e-9);
   const max = wanted > min ? wanted : min + 1;
   const ticks = (count: number) => {

@@ -198,11 +198,13 @@ function binary(options: Json, frames: Frame[]): Calculation {
 function reduceRow(options: Json, frames: Frame[]): Calculation {
   const id = text(options['reducer']) || 'sum';
   const isIncluded = testOf({ names: options['include'] }) ?? ((field) => field.type === 'number');
+  // Here Grafana counts nulls too, and files count the series of sparse results that way.
+  const countsNulls = id === 'count' && options['nullValueMode'] !== 'connected';
   const valuesOf = (frame: Frame) => {
     const fields = frame.fields.filter((field) => isIncluded(field, nameOf(field, frame, frames)));
     return rowsOf(frame).map((row) =>
       reduce(
-        id,
+        countsNulls ? 'countAll' : id,
         fields.map(({ values }) => values[row] ?? null),
       ),
     );

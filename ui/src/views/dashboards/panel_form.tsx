@@ -4,10 +4,10 @@ import { useState } from 'preact/hooks';
 import { IconButton } from '../../components';
 import { valueAt, withValue } from '../../dashboard/edit';
 import type { Json } from '../../dashboard/frame';
+import { referencesOf } from '../../dashboard/interpolate';
 import {
   DEFAULT_MAX_LINES,
   isInstant,
-  isLogQuery,
   isLokiInstant,
   queryTextOf,
   targetsOf,
@@ -16,6 +16,9 @@ import {
 import { number, object, objects, text } from '../../dashboard/read';
 import { isForLoki, referenceTo, type Sources, sourceOfTarget, withSource } from '../../dashboard/sources';
 import { Expression } from '../../expression';
+import { logQl } from '../../logs/language';
+import { isMetricQuery } from '../../logs/logql';
+import { useTimeRange } from '../../time';
 import { isTraceMetrics } from '../../trace_metrics';
 import { CodeField, SelectField, TextField } from './parts';
 
@@ -186,6 +189,16 @@ function LineFields({ target, onChange }: FieldsProps) {
   );
 }
 
+/** A query with variables is checked only by the preview, which fills them in. */
+function useLogQl() {
+  const span = useTimeRange();
+  const language = logQl(() => ({ span, fields: new Map() }));
+  return {
+    ...language,
+    check: async (query: string) => (referencesOf(query).length > 0 ? [] : language.check(query)),
+  };
+}
+
 interface TargetProps {
   target: Json;
   isLogQl: boolean;
@@ -200,7 +213,8 @@ function Target({ target, isLogQl, isForLines, onLanguage, onChange, onRun }: Ta
   const [refId, query] = [text(target['refId']), queryTextOf(target)];
   // A chosen language needs a new editor. One that follows from typing must not take the focus away.
   const [chosen, choose] = useState('');
-  const hasLines = query.trim() ? isLogQuery(query) : isForLines;
+  const language = useLogQl();
+  const hasLines = query.trim() ? !isMetricQuery(query) : isForLines;
   const Fields = isLogQl ? (hasLines ? LineFields : LogMetricFields) : SampleFields;
   const name = `Query ${refId}`;
   return (
@@ -212,7 +226,8 @@ function Target({ target, isLogQl, isForLines, onLanguage, onChange, onRun }: Ta
           value={query}
           label={name}
           onChange={(typed) => typed !== query && onChange(withQueryText(target, typed))}
-          {...{ onRun, isLogQl }}
+          language={isLogQl ? language : undefined}
+          onRun={onRun}
         />
         <IconButton icon="close" label={`Remove query ${refId}`} onClick={() => onChange()} />
       </div>
