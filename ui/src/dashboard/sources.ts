@@ -72,10 +72,9 @@ export function sourcesOf(dashboard: Json): Sources {
     objects(items)
       .filter(({ type }) => type === 'datasource')
       .map((item) => [text(item['name']), text(item[key])] as const);
-  const types = new Map([
-    ...typed(dashboard['__inputs'], 'pluginId'),
-    ...typed(object(dashboard['templating'])['list'], 'query'),
-  ]);
+  const types = new Map(typed(object(dashboard['templating'])['list'], 'query'));
+  for (const [name, type] of typed(dashboard['__inputs'], 'pluginId'))
+    if (!types.has(name)) types.set(name, type);
   // `rate({job="a"}[1m])` is valid in both languages, so the other queries for the same data source decide.
   const [logs, others] = [new Set<string>(), new Set<string>()];
   for (const panel of panelsOf(dashboard)) {
@@ -93,8 +92,7 @@ export function sourcesOf(dashboard: Json): Sources {
 
 /** A reference to a data source of this type. In Grafana, it follows the dashboard's variable if there is one. */
 export function referenceTo(type: 'loki' | 'prometheus', { types }: Sources): Json {
-  // Variables come after inputs.
-  const name = [...types].filter(([, own]) => own === type).at(-1)?.[0];
+  const name = [...types].find(([, own]) => own === type)?.[0];
   return name ? { type, uid: `\${${name}}` } : { type };
 }
 
