@@ -8,7 +8,7 @@ use quorate_span::Text;
 
 use super::decoded::{DecodedLines, LineContext, LineLimits};
 use super::fields::{self, Room};
-use super::level::{self, LEVELS};
+use super::level::{self, LEVELS, Level};
 use super::time::Time;
 use crate::DecodeError;
 use crate::texts::{ALLOCATION_BYTES, Texts};
@@ -66,6 +66,8 @@ pub(super) struct Builder {
     pub(super) texts: Texts,
     /// The structured metadata of the next line.
     pub(super) fields: Vec<Label>,
+    /// The level of the next line, if its decoder knows it.
+    pub(super) next_level: Option<Level>,
     pub(super) limits: LineLimits,
     now_ns: u64,
     decoded: DecodedLines,
@@ -83,6 +85,7 @@ impl Builder {
         Builder {
             texts: Texts::new(MEMORY_LIMIT, context.max_memory_bytes, request_bytes),
             fields: Vec::new(),
+            next_level: None,
             limits: LineLimits {
                 // No longer text leaves room for the rest of a line.
                 line_bytes: context.limits.line_bytes.min(LineLimits::MEMORY_BYTES / 2),
@@ -263,7 +266,10 @@ impl Builder {
         preferred: usize,
     ) -> Result<(), DecodeError> {
         let first_preferred = self.fields.len() - preferred;
-        let level = self.level(source, &text.text);
+        let level = match self.next_level.take() {
+            Some(level) => self.levels[level as usize].clone(),
+            None => self.level(source, &text.text),
+        };
         self.lacks_a_time |= !matches!(time, Time::Own(_));
         let time_ns = match time {
             Time::Own(time_ns) => time_ns,

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::builder::{Builder, MEMORY_LIMIT};
+use super::bulk::{self, DecodedBulk};
 use super::decoded::{DecodedLines, LineContext};
 use super::{json_lines, loki, loki_json, otlp};
 use crate::{DecodeError, push};
@@ -22,6 +23,8 @@ pub enum LineFormat {
     OtlpJson = 4,
     /// A JSON object or any other text on each line, or a list of objects.
     JsonLines = 5,
+    /// The actions and documents of Elasticsearch's `_bulk`. [`decode_bulk`] also returns what the response needs.
+    Bulk = 10,
 }
 
 impl LineFormat {
@@ -31,6 +34,7 @@ impl LineFormat {
             LineFormat::Loki | LineFormat::LokiJson => "loki",
             LineFormat::Otlp | LineFormat::OtlpJson => "otlp",
             LineFormat::JsonLines => "jsonl",
+            LineFormat::Bulk => "elasticsearch",
         }
     }
 
@@ -44,6 +48,7 @@ impl LineFormat {
         match self {
             LineFormat::Loki => loki::decode(body, &mut builder)?,
             LineFormat::LokiJson => loki_json::decode(&valid_text(body, context)?, &mut builder)?,
+            LineFormat::Bulk => return Ok(decode_bulk(body, context)?.lines),
             LineFormat::Otlp => otlp::decode(body, &mut builder)?,
             LineFormat::OtlpJson => {
                 let (json, max_bytes) = (valid_text(body, context)?, context.max_memory_bytes);
@@ -58,6 +63,16 @@ impl LineFormat {
         }
         Ok(builder.finish(|| xxh3_64_with_seed(body, seed)))
     }
+}
+
+/// Reads a body of [`LineFormat::Bulk`]. Beside the parameters of JSON lines, it takes `_index` and `pipeline` for the actions
+/// that name none.
+///
+/// # Errors
+/// As [`LineFormat::decode`]. A line that should be an action and is none makes the body unreadable.
+pub fn decode_bulk(body: &[u8], context: &LineContext<'_>) -> Result<DecodedBulk, DecodeError> {
+    let (text, builder) = (valid_text(body, context)?, Builder::new(context, body.len()));
+    bulk::decode(&text, body, context.parameters, LineFormat::Bulk as u64, builder)
 }
 
 /// The body with U+FFFD for invalid UTF-8, which a parser of JSON would refuse.

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use quorate_line::Label;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::builder::{Builder, MAX_LABELS, Source};
@@ -22,10 +23,10 @@ const MAX_PATHS: usize = MAX_LABELS;
 /// The parameters of a request. A path is like `a.b` for `{"a": {"b": 1}}` or `{"a.b": 1}`.
 #[derive(Default)]
 pub(super) struct Options<'a> {
-    time: Vec<&'a str>,
-    message: Vec<&'a str>,
-    labels: Vec<&'a str>,
-    extra_labels: Vec<&'a str>,
+    pub(super) time: Vec<&'a str>,
+    pub(super) message: Vec<&'a str>,
+    pub(super) labels: Vec<&'a str>,
+    pub(super) extra_labels: Vec<&'a str>,
 }
 
 impl<'a> Options<'a> {
@@ -82,8 +83,7 @@ pub(super) fn decode(body: &str, options: &Options<'_>, builder: &mut Builder) -
         options,
         builder,
         wanted: paths.map(|path| (path.as_bytes(), None)).collect(),
-        sources: HashMap::new(),
-        key: Vec::new(),
+        sources: Sources::default(),
         buffer: Vec::new(),
     };
     let is_object = |json: &Json<'_>| json.is_object();
@@ -109,44 +109,58 @@ pub(super) fn decode(body: &str, options: &Options<'_>, builder: &mut Builder) -
 }
 
 /// A path, and its value in the current line.
-type Wanted<'a> = (&'a [u8], Option<Json<'a>>);
+pub(super) type Wanted<'a> = (&'a [u8], Option<Json<'a>>);
+
+/// The streams of a request by the values of their labels, as these are written.
+#[derive(Default)]
+pub(super) struct Sources {
+    known: HashMap<Vec<u8>, Source>,
+    key: Vec<u8>,
+}
+
+impl Sources {
+    pub(super) fn get<'a>(
+        &mut self,
+        values: impl Iterator<Item = &'a str>,
+        builder: &mut Builder,
+        make: impl FnOnce(&mut Builder) -> Result<Source, DecodeError>,
+    ) -> Result<&Source, DecodeError> {
+        self.key.clear();
+        for value in values {
+            self.key.extend_from_slice(value.as_bytes());
+            // This byte is not in UTF-8.
+            self.key.push(0xff);
+        }
+        if !self.known.contains_key(&self.key) {
+            let source = make(builder)?;
+            builder
+                .texts
+                .spend(size_of::<(Vec<u8>, Source)>() + self.key.len())?;
+            self.known.insert(self.key.clone(), source);
+        }
+        Ok(&self.known[&self.key])
+    }
+}
 
 struct Reader<'a, 'b> {
     options: &'a Options<'a>,
     builder: &'b mut Builder,
     /// The paths of the time, the message and the labels, in this order.
     wanted: Vec<Wanted<'a>>,
-    /// The streams by the values of their labels, as these are written.
-    sources: HashMap<Vec<u8>, Source>,
-    key: Vec<u8>,
+    sources: Sources,
     buffer: Vec<u8>,
 }
 
 impl<'a> Reader<'a, '_> {
     fn line(&mut self, line: &'a str, object: Option<Json<'a>>) -> Result<(), PushError> {
-        self.wanted.iter_mut().for_each(|(_, value)| *value = None);
-        if let Some(object) = object {
-            self.key.clear();
-            find(object, &mut self.key, 0, &mut self.wanted)?;
-        }
+        find_all(object, &mut self.buffer, &mut self.wanted)?;
         let (times, rest) = self.wanted.split_at(self.options.time.len());
         let (messages, labels) = rest.split_at(self.options.message.len());
-        self.key.clear();
-        for (_, value) in labels {
-            self.key.extend_from_slice(value.map_or("", Json::raw).as_bytes());
-            // This byte is not in UTF-8.
-            self.key.push(0xff);
-        }
-        let source = match self.sources.get(&self.key) {
-            Some(source) => source,
-            None => {
-                let source = source(labels, self.options, self.builder)?;
-                self.builder
-                    .texts
-                    .spend(size_of::<(Vec<u8>, Source)>() + self.key.len())?;
-                self.sources.entry(self.key.clone()).or_insert(source)
-            }
-        };
+        let key = labels.iter().map(|(_, value)| value.map_or("", Json::raw));
+        let source = self.sources.get(key, self.builder, |builder| {
+            let labels = self::labels(labels.iter().copied(), &self.options.extra_labels, builder)?;
+            builder.source(labels, Vec::new())
+        })?;
         let (time, time_field) = time(times, &mut self.buffer);
         let text = match (object, messages.iter().find_map(|(_, value)| *value)) {
             (Some(object), Some(message)) => {
@@ -161,6 +175,17 @@ impl<'a> Reader<'a, '_> {
             .builder
             .add(source, time, self.builder.text(text, text.len()), 0)?)
     }
+}
+
+/// Sets the values of all wanted paths to those of a line, which may be no object.
+pub(super) fn find_all<'a>(
+    object: Option<Json<'a>>,
+    buffer: &mut Vec<u8>,
+    wanted: &mut [Wanted<'a>],
+) -> Result<(), PushError> {
+    wanted.iter_mut().for_each(|(_, value)| *value = None);
+    buffer.clear();
+    object.map_or(Ok(()), |object| find(object, buffer, 0, wanted))
 }
 
 /// Fills in the values of the wanted paths that begin with `path`.
@@ -186,29 +211,26 @@ fn find<'a>(
     })
 }
 
-fn source(
-    of_line: &[Wanted<'_>],
-    options: &Options<'_>,
+/// The labels of a line's fields, and then the fixed ones.
+pub(super) fn labels<'a>(
+    of_line: impl Iterator<Item = Wanted<'a>>,
+    extra_labels: &[&str],
     builder: &mut Builder,
-) -> Result<Source, DecodeError> {
+) -> Result<Vec<Label>, DecodeError> {
     let (mut labels, mut buffer) = (Vec::new(), Vec::new());
     for (path, value) in of_line {
         if let Some(value) = value {
             labels.push(builder.label(path, value.loose_text(&mut buffer))?);
         }
     }
-    for (name, value) in options
-        .extra_labels
-        .iter()
-        .filter_map(|label| label.split_once('='))
-    {
+    for (name, value) in extra_labels.iter().filter_map(|label| label.split_once('=')) {
         labels.push(builder.label(name.as_bytes(), value.as_bytes())?);
     }
-    builder.source(labels, Vec::new())
+    Ok(labels)
 }
 
 /// The first valid time with its field, or else the first invalid one.
-fn time<'a>(candidates: &[Wanted<'a>], buffer: &mut Vec<u8>) -> (Time, Option<Json<'a>>) {
+pub(super) fn time<'a>(candidates: &[Wanted<'a>], buffer: &mut Vec<u8>) -> (Time, Option<Json<'a>>) {
     let mut first = Time::Missing;
     for field in candidates.iter().filter_map(|(_, value)| *value) {
         match Time::parse(field.loose_text(buffer), unit_by_size) {
@@ -221,7 +243,7 @@ fn time<'a>(candidates: &[Wanted<'a>], buffer: &mut Vec<u8>) -> (Time, Option<Js
 }
 
 /// Makes structured metadata of the fields that are not `used` otherwise.
-fn flatten(
+pub(super) fn flatten(
     object: Json<'_>,
     prefix: &str,
     depth: usize,

@@ -98,6 +98,31 @@ pub(super) fn of_number(severity_number: &str) -> Level {
     }
 }
 
+/// The level that a document's field names in any case. Beside the values of Loki, it knows those of syslog, .NET and Java,
+/// and the numbers of pino and Bunyan.
+pub(super) fn of_name(name: &[u8]) -> Option<Level> {
+    const MORE: [(&str, Level); 15] = [
+        ("verbose", Trace),
+        ("notice", Info),
+        ("information", Info),
+        ("informational", Info),
+        ("severe", Error),
+        ("crit", Critical),
+        ("alert", Critical),
+        ("emerg", Fatal),
+        ("panic", Fatal),
+        ("10", Trace),
+        ("20", Debug),
+        ("30", Info),
+        ("40", Warn),
+        ("50", Error),
+        ("60", Fatal),
+    ];
+    let mut known = VALUES.iter().chain(&MORE);
+    let found = known.find(|(known, _)| name.eq_ignore_ascii_case(known.as_bytes()));
+    found.map(|(_, level)| *level)
+}
+
 pub(super) fn of_text(text: &str) -> Level {
     let mut best = Best::default();
     match text.trim().as_bytes() {

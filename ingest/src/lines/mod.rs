@@ -1,9 +1,11 @@
 //! Reads log lines. `docs/reference/logs.md` says how each protocol is mapped, and what is truncated and repaired.
 
 mod builder;
+mod bulk;
 mod decoded;
 mod fields;
 mod format;
+mod index_name;
 mod json_lines;
 mod json_text;
 mod label_string;
@@ -13,5 +15,6 @@ mod loki_json;
 mod otlp;
 mod time;
 
+pub use bulk::{BulkAction, BulkItem, DecodedBulk};
 pub use decoded::{DecodedLines, LineContext, LineLimits};
-pub use format::LineFormat;
+pub use format::{LineFormat, decode_bulk};

@@ -5,7 +5,7 @@
 use std::hint::black_box;
 
 use quorate_allocations::peak_of;
-use quorate_ingest::lines::{LineContext, LineFormat, LineLimits};
+use quorate_ingest::lines::{LineContext, LineFormat, LineLimits, decode_bulk};
 use quorate_ingest::push::otlp::Translation;
 use quorate_ingest::push::{Context, Format, Naming, statsd};
 use quorate_ingest::spans::{SpanFormat, SpanLimits, decode_protobuf, encode_protobuf};
@@ -56,6 +56,7 @@ pub const DECODERS: &[(&str, Decoder)] = &[
     ("otlp_logs", Lines(LineFormat::Otlp)),
     ("otlp_logs_json", Lines(LineFormat::OtlpJson)),
     ("log_lines", Lines(LineFormat::JsonLines)),
+    ("bulk", Lines(LineFormat::Bulk)),
     ("influx", Push(Format::Influx)),
     ("graphite", Push(Format::Graphite)),
     ("graphite_pickle", Push(Format::GraphitePickle)),
@@ -218,6 +219,15 @@ fn lines(format: LineFormat, body: &[u8], parameters: &[(String, String)]) -> us
     let decoded = format.decode(body, &context);
     assert_eq!(decoded, format.decode(body, &context));
     let decoded = decoded.unwrap_or_default();
+    if format == LineFormat::Bulk {
+        let items = decode_bulk(body, &context).unwrap_or_default().items;
+        let stored = items.iter().filter(|item| item.action.is_stored());
+        assert_eq!(
+            stored.count(),
+            decoded.lines.len(),
+            "an acknowledged item has a line"
+        );
+    }
     for line in &decoded.lines {
         let stream = &line.stream;
         assert!(line.text.len() <= limits.line_bytes && i64::try_from(line.time_ns).unwrap() > 0);

@@ -1,7 +1,7 @@
 //! The steps between the bytes of a request with log lines and their store.
 
 use quorate_api::ApiError;
-use quorate_ingest::lines::{LineContext, LineFormat};
+use quorate_ingest::lines::{self, DecodedBulk, LineContext, LineFormat, LineLimits};
 use quorate_records_api::LineApi;
 
 use crate::records::Request;
@@ -16,6 +16,33 @@ pub struct Options<'a> {
     pub now_ms: i64,
 }
 
+impl Options<'_> {
+    fn context(&self, limits: LineLimits, max_memory_bytes: usize) -> LineContext<'_> {
+        LineContext {
+            limits,
+            max_memory_bytes,
+            now_ns: u64::try_from(self.now_ms).unwrap_or(0).saturating_mul(1_000_000),
+            parameters: self.parameters,
+        }
+    }
+}
+
+/// Decodes a request of Elasticsearch's `_bulk`, and frees its body. The caller stores the lines once it has room for the
+/// response, and keeps `request` until then.
+///
+/// # Errors
+/// If the request can't be decoded, or the node has no memory for it.
+pub fn read_bulk(
+    api: &dyn LineApi,
+    request: &mut Request,
+    options: &Options<'_>,
+    body: impl AsRef<[u8]>,
+) -> Result<DecodedBulk, ApiError> {
+    let limits = api.limits(&request.caller.tenant);
+    let decoder = |body: &[u8], max_bytes| lines::decode_bulk(body, &options.context(limits, max_bytes));
+    request.read(body, false, decoder, |decoded| decoded.lines.memory_bytes)
+}
+
 /// Decodes a request and stores its lines, on the caller's task. The body is freed before they are stored. Returns a
 /// warning if lines were truncated.
 ///
@@ -28,17 +55,7 @@ pub async fn receive(
     body: impl AsRef<[u8]>,
 ) -> Result<Option<String>, ApiError> {
     let (format, limits) = (options.format, lines.limits(&request.caller.tenant));
-    let decoder = |body: &[u8], max_memory_bytes| {
-        let context = LineContext {
-            limits,
-            max_memory_bytes,
-            now_ns: u64::try_from(options.now_ms)
-                .unwrap_or(0)
-                .saturating_mul(1_000_000),
-            parameters: options.parameters,
-        };
-        format.decode(body, &context)
-    };
+    let decoder = |body: &[u8], max_bytes| format.decode(body, &options.context(limits, max_bytes));
     let decoded = request.read(body, format == LineFormat::Loki, decoder, |decoded| {
         decoded.memory_bytes
     })?;

@@ -1,6 +1,7 @@
 //! The HTTP routes that store samples, spans and log lines. `docs/reference/protocols.md` describes their protocols.
 
 mod datadog;
+mod elasticsearch;
 mod grouping_key;
 mod groups;
 mod headers;
@@ -25,6 +26,7 @@ pub fn sections() -> Vec<Section> {
         routes::samples(),
         routes::spans(),
         routes::lines(),
+        elasticsearch::section(),
         routes::probes(),
     ]
 }

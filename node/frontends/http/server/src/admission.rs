@@ -167,8 +167,29 @@ pub(super) async fn refused(need: Need, error: &ApiError, request: Request) -> R
     response
 }
 
-/// Clients of InfluxDB and Datadog have their own places for a token. Puts it where access control looks.
+/// An API key of Elasticsearch is `ID:TOKEN` in base64, like a user and a password. Some clients send any key as it is given.
+fn translate_api_key(request: &mut Request) -> Option<()> {
+    let (scheme, key) = request
+        .headers()
+        .get(AUTHORIZATION)?
+        .to_str()
+        .ok()?
+        .split_once(' ')?;
+    let key = scheme.eq_ignore_ascii_case("apikey").then_some(key)?;
+    let [basic, bearer] = ["Basic", "Bearer"].map(|scheme| HeaderValue::try_from(format!("{scheme} {key}")));
+    request.headers_mut().insert(AUTHORIZATION, basic.ok()?);
+    if Presented::of(request.headers(), request.extensions())
+        .basic()
+        .is_none()
+    {
+        request.headers_mut().insert(AUTHORIZATION, bearer.ok()?);
+    }
+    Some(())
+}
+
+/// Clients of InfluxDB, Datadog and Elasticsearch have their own places for a token. Puts it where access control looks.
 pub(crate) async fn find_token(mut request: Request) -> Request {
+    translate_api_key(&mut request);
     let header = |name: &str| request.headers().get(name)?.to_str().ok();
     let in_url = || {
         form_urlencoded::parse(request.uri().query().unwrap_or_default().as_bytes())

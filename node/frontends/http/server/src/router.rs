@@ -7,6 +7,7 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::middleware::{self, Next};
 use axum::response::Response;
+use http::HeaderValue;
 use http::header::ORIGIN;
 use quorate_access::request_span;
 use quorate_api::Need;
@@ -89,7 +90,7 @@ async fn guard(app: App, label: &'static str, need: Need, mut request: Request, 
     response
 }
 
-/// Adds the headers of the web configuration file and of CORS. `page_paths` are those that `http_write_origin` opens.
+/// Adds the headers of the web configuration file, of Elasticsearch and of CORS. `page_paths` are those that `http_write_origin` opens.
 async fn add_headers(
     State((app, page_paths)): State<(App, Arc<[String]>)>,
     mut request: Request,
@@ -103,7 +104,13 @@ async fn add_headers(
     if writer.is_some() {
         request.extensions_mut().insert(OfWriteOrigin);
     }
+    let is_elasticsearch = request.uri().path().split('/').nth(1) == Some("elasticsearch");
     let mut response = next.run(request).await;
+    if is_elasticsearch {
+        // Without it, clients report an unknown product in place of the response, also of one from access control.
+        let product = HeaderValue::from_static("Elasticsearch");
+        response.headers_mut().insert("x-elastic-product", product);
+    }
     if let Some(web) = &app.web {
         response.headers_mut().extend(web.headers());
     }

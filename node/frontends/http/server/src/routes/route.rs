@@ -78,7 +78,7 @@ pub struct Route {
     pub need: Need,
     /// The label `handler` of the request metrics.
     pub label: &'static str,
-    /// Whether a token may also be where clients of InfluxDB and Datadog put it.
+    /// Whether a token may also be where clients of InfluxDB, Datadog and Elasticsearch put it.
     pub takes_agent_tokens: bool,
     /// Whether the web pages of `http_write_origin` may use it.
     pub is_for_write_origins: bool,
@@ -229,7 +229,7 @@ impl Route {
         self
     }
 
-    /// Also takes a token where clients of InfluxDB and Datadog put it.
+    /// Also takes a token where clients of InfluxDB, Datadog and Elasticsearch put it.
     pub fn with_agent_tokens(mut self) -> Route {
         self.takes_agent_tokens = true;
         self

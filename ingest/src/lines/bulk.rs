@@ -1,0 +1,345 @@
+//! Reads the body of Elasticsearch's `_bulk`: an action on one line, and its document on the next.
+
+use quorate_line::SERVICE_NAME;
+use quorate_span::Text;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use super::builder::{Builder, MAX_VALUE_BYTES, SERVICE_LABELS, Source};
+use super::decoded::DecodedLines;
+use super::index_name::without_date;
+use super::json_lines::{self, Options, Sources, Wanted};
+use super::level;
+use super::time::Time;
+use crate::DecodeError;
+use crate::canonical::shown;
+use crate::push::json::{Json, of_request};
+use crate::push::sink::PushError;
+
+/// Elasticsearch allows no longer name of an index.
+const MAX_INDEX_BYTES: usize = 255;
+
+// In each of these lists, the first field that a document has counts. They have the names of the Elastic Common Schema, and
+// those of Fluentd, Fluent Bit, Vector, rsyslog, syslog-ng and the OpenTelemetry Collector.
+/// These follow the default fields of JSON lines.
+const MORE_TIMES: &[&str] = &["timereported", "ISODATE"];
+const MESSAGES: &[&str] = &["message", "log", "msg", "MESSAGE", "body.text"];
+const LEVELS: &[&str] = &[
+    "log.level",
+    "level",
+    "severity",
+    "severity_text",
+    "levelname",
+    "priority",
+    "PRIORITY",
+];
+const LABELS: [(&str, &[&str]); 5] = [
+    (
+        SERVICE_NAME,
+        &[
+            "service.name",
+            "service_name",
+            "service",
+            "resource.attributes.service.name",
+            "app",
+            "kubernetes.labels.app.kubernetes.io/name",
+            "kubernetes.labels.app_kubernetes_io/name",
+            "kubernetes.labels.app",
+            "programname",
+            "PROGRAM",
+        ],
+    ),
+    (
+        "host",
+        &[
+            "kubernetes.node.name",
+            "kubernetes.host",
+            "kubernetes.pod_node_name",
+            "host.name",
+            "host.hostname",
+            "hostname",
+            "host",
+            "HOST",
+            "fromhost",
+        ],
+    ),
+    (
+        "namespace",
+        &[
+            "kubernetes.namespace",
+            "kubernetes.namespace_name",
+            "kubernetes.pod_namespace",
+            "namespace",
+        ],
+    ),
+    ("pod", &["kubernetes.pod.name", "kubernetes.pod_name", "pod"]),
+    (
+        "container",
+        &[
+            "kubernetes.container.name",
+            "kubernetes.container_name",
+            "container.name",
+            "container_name",
+            "container",
+        ],
+    ),
+];
+/// The metadata that links a line to its span. A line has it also if its text is the whole document.
+const LINKS: [(&str, &[&str]); 2] = [
+    ("trace_id", &["trace.id", "trace_id", "traceId"]),
+    ("span_id", &["span.id", "span_id", "spanId"]),
+];
+
+/// What an item of a request asks for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the names are those of Elasticsearch")]
+pub enum BulkAction {
+    Index,
+    Create,
+    Update,
+    Delete,
+}
+
+impl BulkAction {
+    /// All actions, in the order of their numbers.
+    pub const ALL: [BulkAction; 4] = [Self::Index, Self::Create, Self::Update, Self::Delete];
+
+    /// Its key in requests and responses.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Index => "index",
+            Self::Create => "create",
+            Self::Update => "update",
+            Self::Delete => "delete",
+        }
+    }
+
+    /// Whether its document becomes a line. The other actions are refused, because a line never changes.
+    pub const fn is_stored(self) -> bool {
+        matches!(self, Self::Index | Self::Create)
+    }
+}
+
+/// What the response says about an item.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BulkItem {
+    /// What it asks for.
+    pub action: BulkAction,
+    /// The index that the action or the path names. It may be empty.
+    pub index: Text,
+    /// Its `_id`.
+    pub id: Option<Text>,
+}
+
+impl BulkItem {
+    /// The most memory that it holds.
+    pub fn memory_bytes(&self) -> usize {
+        size_of::<BulkItem>() + self.index.len() + self.id.as_ref().map_or(0, |id| id.len())
+    }
+}
+
+/// A request of `_bulk`.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct DecodedBulk {
+    /// A line for each item that [is stored](BulkAction::is_stored). Their `memory_bytes` include the items.
+    pub lines: DecodedLines,
+    /// All items, in the order of the request.
+    pub items: Vec<BulkItem>,
+    /// Whether a document was meant for an ingest pipeline. Its line has the metadata `ignored_pipeline`.
+    pub names_pipeline: bool,
+}
+
+/// Reads `text`, which is `body` as valid UTF-8. The parameters are those of JSON lines, and the defaults `_index` and
+/// `pipeline` of the actions.
+pub(super) fn decode(
+    text: &str,
+    body: &[u8],
+    parameters: &[(String, String)],
+    seed: u64,
+    mut builder: Builder,
+) -> Result<DecodedBulk, DecodeError> {
+    let options = Options::of(parameters)?;
+    let [index, pipeline] = ["_index", "pipeline"].map(|wanted| {
+        let given = parameters.iter().rfind(|(name, _)| name == wanted);
+        given.map_or(&b""[..], |(_, value)| value.as_bytes())
+    });
+    let has_time_fields = parameters.iter().any(|(name, _)| name == "time");
+    let mut reader = Reader::new(&options, has_time_fields);
+    let (mut decoded, mut only_missing) = (DecodedBulk::default(), true);
+    let mut lines = text.lines().zip(1u64..);
+    let mut buffer = Vec::new();
+    while let Some((line, number)) = lines.find(|(line, _)| !line.trim_ascii().is_empty()) {
+        let wrong = |what: &str| {
+            let found = shown(line.as_bytes());
+            DecodeError::Unreadable(format!("line {number}: {what}, found {found}; nothing is stored"))
+        };
+        let (action, [own_index, id, own_pipeline]) = action(line).ok_or_else(|| {
+            wrong(r#"expected an action such as {"index":{}}, and then its document on one line"#)
+        })?;
+        let mut text_of = |value: Json<'_>, default: &[u8], max_bytes| {
+            let given = value.loose_text(&mut buffer);
+            builder
+                .texts
+                .within(if given.is_empty() { default } else { given }, max_bytes)
+        };
+        let item = BulkItem {
+            action,
+            index: text_of(own_index, index, MAX_INDEX_BYTES)?,
+            id: Some(text_of(id, b"", MAX_VALUE_BYTES)?).filter(|id| !id.is_empty()),
+        };
+        let pipeline = text_of(own_pipeline, pipeline, MAX_INDEX_BYTES)?;
+        let pipeline = Some(pipeline).filter(|name| !matches!(&**name, "" | "_none"));
+        if action != BulkAction::Delete {
+            let (document, _) = lines
+                .next()
+                .ok_or_else(|| wrong("expected a document after the last action"))?;
+            if action.is_stored() {
+                decoded.names_pipeline |= pipeline.is_some();
+                let has_time = reader
+                    .document(document, &item, pipeline, &mut builder)
+                    .map_err(of_request)?;
+                only_missing &= has_time && item.id.is_some();
+            }
+        }
+        // The list doubles when it grows.
+        builder.texts.spend(2 * size_of::<BulkItem>())?;
+        decoded.items.push(item);
+    }
+    decoded.items.shrink_to_fit();
+    let hash = |seed, bytes| xxh3_64_with_seed(bytes, seed);
+    decoded.lines = builder.finish(|| [index, pipeline, body].into_iter().fold(options.hash(seed), hash));
+    decoded.lines.only_missing = only_missing && !decoded.lines.lines.is_empty();
+    Ok(decoded)
+}
+
+/// The action of a line, with its index, id and pipeline.
+fn action(line: &str) -> Option<(BulkAction, [Json<'_>; 3])> {
+    let (mut found, mut keys) = (None, 0);
+    let each = |name: &str, value| {
+        let action = BulkAction::ALL.into_iter().find(|action| action.name() == name);
+        (found, keys) = (action.zip(Some(value)), keys + 1);
+        Ok(())
+    };
+    Json::read(line.as_bytes()).ok()?.fields(each).ok()?;
+    let (action, details) = found.filter(|_| keys == 1)?;
+    Some((action, details.get(["_index", "_id", "pipeline"]).ok()?))
+}
+
+/// Where the fields that may have one value are among the wanted paths.
+type Candidates = std::ops::Range<usize>;
+
+/// Makes lines of documents.
+struct Reader<'a> {
+    wanted: Vec<Wanted<'a>>,
+    times: Candidates,
+    messages: Candidates,
+    levels: Candidates,
+    labels: Vec<(&'a str, Candidates)>,
+    links: [(Text, Candidates); LINKS.len()],
+    extra_labels: &'a [&'a str],
+    id_name: Text,
+    pipeline_name: Text,
+    sources: Sources,
+    /// The fields of the current document that are not metadata under their own names.
+    used: Vec<Json<'a>>,
+    buffer: Vec<u8>,
+}
+
+impl<'a> Reader<'a> {
+    fn new(options: &'a Options<'a>, has_time_fields: bool) -> Reader<'a> {
+        let mut wanted = Vec::new();
+        let mut want = |paths: &[&'a str]| {
+            wanted.extend(paths.iter().map(|path| (path.as_bytes(), None)));
+            wanted.len() - paths.len()..wanted.len()
+        };
+        let more_times = if has_time_fields { &[] } else { MORE_TIMES };
+        let labels = match &*options.labels {
+            [] => Vec::from_iter(LABELS.iter().map(|(name, paths)| (*name, want(paths)))),
+            paths => Vec::from_iter(paths.iter().map(|path| (*path, want(&[path])))),
+        };
+        Reader {
+            times: want(&[&options.time, more_times].concat()),
+            messages: want(match &*options.message {
+                [] => MESSAGES,
+                paths => paths,
+            }),
+            levels: want(LEVELS),
+            labels,
+            links: LINKS.map(|(name, paths)| (name.into(), want(paths))),
+            wanted,
+            extra_labels: &options.extra_labels,
+            id_name: "_id".into(),
+            pipeline_name: "ignored_pipeline".into(),
+            sources: Sources::default(),
+            used: Vec::new(),
+            buffer: Vec::new(),
+        }
+    }
+
+    /// Adds the line of a document, and returns whether it has its own time.
+    fn document(
+        &mut self,
+        document: &'a str,
+        item: &BulkItem,
+        pipeline: Option<Text>,
+        builder: &mut Builder,
+    ) -> Result<bool, PushError> {
+        let object = Json::read(document.as_bytes()).ok().filter(|it| it.is_object());
+        json_lines::find_all(object, &mut self.buffer, &mut self.wanted)?;
+        let wanted = &self.wanted;
+        // In the Elastic Common Schema, `log`, `host`, `service` and `container` are objects.
+        let values = |candidates: &Candidates| {
+            let found = wanted[candidates.clone()].iter().filter_map(|(_, value)| *value);
+            found.filter(|value| !value.is_object())
+        };
+        let first = |candidates: &Candidates| values(candidates).find(|value| value.raw() != r#""""#);
+        let labels = self.labels.iter().map(|(name, paths)| (*name, first(paths)));
+        let index = without_date(&item.index);
+        let key = labels.clone().map(|(_, value)| value.map_or("", Json::raw));
+        let source = self.sources.get(key.chain([index]), builder, |builder| {
+            source(index, labels.clone(), self.extra_labels, builder)
+        })?;
+        let (time, time_field) = json_lines::time(&wanted[self.times.clone()], &mut self.buffer);
+        let message = first(&self.messages).or_else(|| values(&self.messages).next());
+        if let (Some(object), Some(message)) = (object, message) {
+            self.used.clear();
+            self.used.extend(labels.filter_map(|(_, value)| value));
+            self.used
+                .extend(self.links.iter().filter_map(|(_, paths)| first(paths)));
+            self.used.extend(time_field.into_iter().chain([message]));
+            json_lines::flatten(object, "", 0, &self.used, builder)?;
+        }
+        let plain_fields = builder.fields.len();
+        for (name, paths) in &self.links {
+            if let Some(value) = first(paths) {
+                builder.named_field(name.clone(), value.loose_text(&mut self.buffer))?;
+            }
+        }
+        for (name, value) in [(&self.pipeline_name, &pipeline), (&self.id_name, &item.id)] {
+            if let Some(value) = value {
+                builder.named_field(name.clone(), value.as_bytes())?;
+            }
+        }
+        builder.next_level =
+            values(&self.levels).find_map(|value| level::of_name(value.loose_text(&mut self.buffer)));
+        let text = message.map_or(document.as_bytes(), |it| it.loose_text(&mut self.buffer));
+        let (has_time, preferred) = (matches!(time, Time::Own(_)), builder.fields.len() - plain_fields);
+        builder.add(source, time, builder.text(text, text.len()), preferred)?;
+        Ok(has_time)
+    }
+}
+
+fn source<'a>(
+    index: &str,
+    of_document: impl Iterator<Item = (&'a str, Option<Json<'a>>)>,
+    extra_labels: &[&str],
+    builder: &mut Builder,
+) -> Result<Source, DecodeError> {
+    let mut labels = vec![builder.label(b"index", index.as_bytes())?];
+    let of_document = of_document.map(|(name, value)| (name.as_bytes(), value));
+    labels.extend(json_lines::labels(of_document, extra_labels, builder)?);
+    let names_service = |(name, value): &(Text, Text)| SERVICE_LABELS.contains(&&**name) && !value.is_empty();
+    if !labels.iter().any(names_service) {
+        labels.push(builder.label(SERVICE_NAME.as_bytes(), index.as_bytes())?);
+    }
+    builder.source(labels, Vec::new())
+}

@@ -1,0 +1,106 @@
+//! What senders ask Elasticsearch, and set up there, before they write. Nothing of it is stored.
+
+use axum::Json;
+use axum::extract::{Path, Request, State};
+use axum::response::{IntoResponse, Response};
+use http::{Method, StatusCode};
+use quorate_http_server::app::App;
+use quorate_http_server::body;
+use quorate_http_server::response::{plain, refused};
+use serde_json::{Value, json};
+
+/// The last minor version of 8. Beats refuse a server that is older than they are unless they are configured otherwise, and
+/// senders of version 7 know no version 9.
+const VERSION: &str = "8.19.0";
+const NAME: &str = "quorate";
+/// Logstash's monitoring and Beats report it. It has the length of Elasticsearch's.
+const CLUSTER_UUID: &str = "quorate-00000000000000";
+
+const UNSUPPORTED: &str = "Of Elasticsearch's API, Quorate has only _bulk and the calls that shippers make before it. Send \
+                           documents to /elasticsearch/_bulk. Search and delete lines with LogQL: in the Logs view, with \
+                           `quorate logs`, or at /loki/api/v1.";
+/// Senders that get a list of nodes replace their addresses with it, and lose the path. After an error, they keep them.
+const NO_SNIFFING: &str = "Quorate lists no nodes, because their addresses would lack the path /elasticsearch. Turn off \
+                           sniffing (in Fluentd: reload_connections false), and name the nodes or a load balancer.";
+
+/// A node that can't store lines says so, and a sender that knows several nodes tries another.
+fn if_ready(app: &App, response: impl IntoResponse) -> Response {
+    match app.backend.apis() {
+        Ok(_) => response.into_response(),
+        Err(error) => refused(&error),
+    }
+}
+
+pub(super) async fn version(State(app): State<App>) -> Response {
+    let version = json!({
+        "number": VERSION,
+        "build_flavor": "default",
+        "build_type": NAME,
+        "build_hash": env!("CARGO_PKG_VERSION"),
+        "build_date": "1970-01-01T00:00:00Z",
+        "build_snapshot": false,
+        "lucene_version": "9.12.2",
+        "minimum_wire_compatibility_version": "7.17.0",
+        "minimum_index_compatibility_version": "7.0.0",
+    });
+    // Clients compare the tagline.
+    let body = json!({
+        "name": NAME,
+        "cluster_name": NAME,
+        "cluster_uuid": CLUSTER_UUID,
+        "version": version,
+        "tagline": "You Know, for Search",
+    });
+    if_ready(&app, Json(body))
+}
+
+pub(super) async fn health(State(app): State<App>) -> Response {
+    let body = json!({"cluster_name": NAME, "status": "green", "timed_out": false});
+    if_ready(&app, Json(body))
+}
+
+pub(super) async fn health_as_text(State(app): State<App>) -> Response {
+    let seconds = app.clock.now_ms() / 1_000;
+    if_ready(&app, plain(StatusCode::OK, format!("{seconds} {NAME} green")))
+}
+
+/// Logstash and Beats write only to a server with an active licence, and look whether it has lifecycle policies.
+pub(super) async fn license() -> Json<Value> {
+    Json(json!({
+        "license": {"uid": CLUSTER_UUID, "type": "basic", "mode": "basic", "status": "active"},
+        "features": {"ilm": {"available": true, "enabled": true}},
+    }))
+}
+
+/// Whatever a sender asks for exists, so that it doesn't send a definition of some megabytes.
+pub(super) async fn definition(request: Request) -> Response {
+    let (head, unread) = request.into_parts();
+    body::refuse(&head.headers, unread).await;
+    match head.method {
+        Method::GET | Method::HEAD => Json(json!({})).into_response(),
+        _ => Json(json!({"acknowledged": true})).into_response(),
+    }
+}
+
+/// The router can't tell the name of an index from that of an API, such as `_search`.
+pub(super) async fn index(Path(index): Path<String>, request: Request) -> Response {
+    if index.starts_with('_') || matches!(*request.method(), Method::POST | Method::DELETE) {
+        unsupported(request).await
+    } else {
+        definition(request).await
+    }
+}
+
+/// A line can be read as soon as it is acknowledged.
+pub(super) async fn refresh() -> Json<Value> {
+    Json(json!({"_shards": {"total": 1, "successful": 1, "failed": 0}}))
+}
+
+/// The error is plain text, because rsyslog without its bulk mode would take JSON for a success.
+pub(super) async fn unsupported(request: Request) -> Response {
+    let (head, unread) = request.into_parts();
+    body::refuse(&head.headers, unread).await;
+    let is_sniffing = head.uri.path().starts_with("/elasticsearch/_nodes");
+    let why = if is_sniffing { NO_SNIFFING } else { UNSUPPORTED };
+    plain(StatusCode::BAD_REQUEST, why.into())
+}
