@@ -1,5 +1,6 @@
 //! The decoders of log lines.
 
+mod bulk;
 mod json_lines;
 mod levels;
 mod limits;
@@ -27,7 +28,7 @@ const LOKI_JSON: &[u8] = include_bytes!("../../fuzz/seeds/loki_json/push.json");
 const OTLP_JSON: &[u8] = include_bytes!("../push/samples/logs.json");
 /// The same request, written by OpenTelemetry's package for Python.
 const OTLP: &[u8] = include_bytes!("../push/samples/logs.pb");
-const SAMPLES: [(LineFormat, &[u8]); 5] = [
+const SAMPLES: [(LineFormat, &[u8]); 6] = [
     (LineFormat::Loki, LOKI),
     (LineFormat::LokiJson, LOKI_JSON),
     (LineFormat::Otlp, OTLP),
@@ -36,6 +37,7 @@ const SAMPLES: [(LineFormat, &[u8]); 5] = [
         LineFormat::JsonLines,
         include_bytes!("../../fuzz/seeds/log_lines/lines.jsonl"),
     ),
+    (LineFormat::Bulk, bulk::SHIPPERS),
 ];
 
 fn decode(format: LineFormat, body: impl AsRef<[u8]>) -> DecodedLines {

@@ -3,6 +3,7 @@
 mod access;
 mod alerts;
 mod connections;
+mod elasticsearch;
 mod endpoints;
 mod line_writes;
 mod logs;

@@ -48,6 +48,8 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("POST", "/v1/logs", Scope("write@a")),
     ("POST", "/otlp/v1/logs", Scope("write@a")),
     ("POST", "/api/v1/import/logs", Scope("write@a")),
+    ("POST", "/elasticsearch/_bulk", Scope("write@a")),
+    ("GET", "/elasticsearch", Scope("write@a")),
     ("POST", "/metrics/job/a", Scope("write@a")),
     ("POST", "/metrics/job@base64/YQ", Scope("write@a")),
     ("GET", "/api/v1/metrics", Scope("read@a")),

@@ -34,7 +34,7 @@ fn packed(mut packer: impl Read) -> Vec<u8> {
     packed
 }
 
-fn storing(max_decompressed_bytes: usize) -> (Server, Arc<StoredLines>) {
+pub(super) fn storing(max_decompressed_bytes: usize) -> (Server, Arc<StoredLines>) {
     let (server, stored) = (
         server_behind(Backend::new(), |_| {}),
         Arc::new(StoredLines::default()),
