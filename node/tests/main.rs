@@ -16,6 +16,7 @@ mod delete_series;
 mod deploy;
 mod diagnose;
 mod disk_space;
+mod elasticsearch;
 mod escalation;
 mod extras;
 mod fairness;

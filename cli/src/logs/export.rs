@@ -4,6 +4,7 @@ use clap::Args;
 use quorate_client::{LogLine, SearchLinesRequest};
 use quorate_terminal::progress::Progress;
 
+use super::elasticsearch::{self, ElasticsearchArgs};
 use super::format::JsonLine;
 use super::pages::{Reader, Source as _, request};
 use crate::export_args::RecordExportArgs;
@@ -18,6 +19,8 @@ pub struct ExportArgs {
     #[arg(value_name = "LOGQL")]
     query: String,
     #[command(flatten)]
+    target: ElasticsearchArgs,
+    #[command(flatten)]
     shared: RecordExportArgs,
 }
 
@@ -26,6 +29,9 @@ pub(super) async fn run(args: ExportArgs) -> anyhow::Result<()> {
         forward: true,
         ..request(&args.query, args.shared.range.bounds_ns(now_ms())?)
     };
+    if let Some(url) = &args.target.elasticsearch {
+        return elasticsearch::export(url, &args.target, &args.shared, search).await;
+    }
     let reader = Reader {
         client: args.shared.connect.client().await?,
         read: args.shared.read.level(),

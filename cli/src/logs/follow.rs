@@ -1,15 +1,16 @@
-//! `quorate logs search --follow`.
+//! Follows the lines that arrive, for `quorate logs search --follow` and for exports.
 
 use std::time::Duration;
 
-use quorate_client::SearchLinesRequest;
+use quorate_client::{ClientError, LogLine, SearchLinesRequest, SearchLinesResponse};
 
 use super::format::FormatArgs;
-use super::pages::{Reader, Source as _};
+use super::pages::{Reader, Source};
+use crate::connect::needs_newer_node;
 use crate::output_file::Output;
 use crate::print;
 
-/// The pause after a response that has all lines which have arrived.
+/// The pause after a response that has all lines which have arrived, and after a failure.
 const INTERVAL: Duration = Duration::from_millis(250);
 
 /// Prints the newest lines, and then those that arrive. It ends only with an error that a retry can't overcome.
@@ -21,34 +22,78 @@ pub(super) async fn follow(
 ) -> anyhow::Result<()> {
     // A second page could have lines that arrived after the position of the first.
     let page = reader.page(search).await?;
-    let (mut lines, mut position) = (page.lines, page.position);
+    let (mut lines, mut follower) = (page.lines, Follower::new(reader, &search.query, page.position));
     lines.reverse();
-    let (mut has_more, mut is_failing) = (false, false);
     loop {
-        for line in lines.drain(..) {
+        for line in lines {
             out.line(format.show(line)?)?;
         }
         out.flush()?;
-        if !std::mem::take(&mut has_more) {
+        lines = follower.next().await?;
+    }
+}
+
+/// Reads the lines of a query in the order of their arrival.
+pub(super) struct Follower<'a> {
+    reader: &'a Reader,
+    query: &'a str,
+    /// It is after the lines that have been returned.
+    pub(super) position: String,
+    has_more: bool,
+}
+
+impl<'a> Follower<'a> {
+    pub(super) fn new(reader: &'a Reader, query: &'a str, position: String) -> Follower<'a> {
+        Follower {
+            reader,
+            query,
+            position,
+            has_more: false,
+        }
+    }
+
+    /// The lines that have arrived since the last call, which may be none.
+    pub(super) async fn next(&mut self) -> Result<Vec<LogLine>, ClientError> {
+        if !self.has_more {
             tokio::time::sleep(INTERVAL).await;
         }
-        match reader
-            .client
-            .follow_lines(&search.query, &position, reader.read)
-            .await
-        {
-            Ok(arrived) => {
-                if std::mem::take(&mut is_failing) {
-                    print::note("The cluster responds again.");
-                }
-                (lines, position, has_more) = (arrived.lines, arrived.position, arrived.has_more);
-            }
+        let Reader { client, read } = self.reader;
+        let arrived = until_answered(|| client.follow_lines(self.query, &self.position, *read)).await?;
+        (self.position, self.has_more) = (arrived.position, arrived.has_more);
+        Ok(arrived.lines)
+    }
+}
+
+/// Searches that outlast a failure of the cluster, as following does.
+pub(super) struct Retrying<'a>(pub(super) &'a Reader);
+
+impl Source for Retrying<'_> {
+    async fn page(&self, search: &SearchLinesRequest) -> anyhow::Result<SearchLinesResponse> {
+        let page = until_answered(|| self.0.client.search_lines(search, self.0.read)).await;
+        page.map_err(|error| needs_newer_node(error, "search logs"))
+    }
+}
+
+/// Repeats a call while a retry can succeed. The client backs off within each call.
+async fn until_answered<T, F>(call: impl Fn() -> F) -> Result<T, ClientError>
+where
+    F: Future<Output = Result<T, ClientError>>,
+{
+    let mut is_failing = false;
+    loop {
+        match call().await {
             Err(error) if error.is_retryable() => {
                 if !std::mem::replace(&mut is_failing, true) {
                     print::note(format_args!("warning: {error}; trying again"));
                 }
             }
-            Err(error) => return Err(error.into()),
+            outcome => {
+                if is_failing && outcome.is_ok() {
+                    print::note("The cluster responds again.");
+                }
+                return outcome;
+            }
         }
+        tokio::time::sleep(INTERVAL).await;
     }
 }

@@ -3,6 +3,7 @@
 mod context;
 mod delete;
 mod deletions;
+mod elasticsearch;
 mod export;
 mod follow;
 mod format;
@@ -18,6 +19,8 @@ pub enum LogsCommand {
     /// A metric query is evaluated once, at --end or now. With --since or --start, it is drawn as a chart.
     Search(search::SearchArgs),
     /// Write all lines that a LogQL query finds, the oldest first, as one JSON object each.
+    ///
+    /// With --elasticsearch, it sends them to Elasticsearch or OpenSearch instead, once or as they arrive.
     Export(export::ExportArgs),
     /// Store the lines of an export, except those that the tenant has.
     ///

@@ -1,5 +1,7 @@
-//! Exports samples as OpenMetrics text or by remote write.
+//! Exports samples as OpenMetrics text or by remote write, and sends documents to Elasticsearch.
 
+pub mod bulk;
+mod endpoint;
 mod families;
 pub mod from_backup;
 mod job;

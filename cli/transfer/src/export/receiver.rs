@@ -3,21 +3,12 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::Context as _;
 use bytes::Bytes;
-use http::header::RETRY_AFTER;
-use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
-use quorate_backoff::Backoff;
-use quorate_outgoing::{Client, Error, HttpConfig, MaskedUrl, Request};
-use quorate_terminal::progress::warn;
+use http::StatusCode;
+use quorate_outgoing::Error;
 
-/// Attempts per request before the export fails. The pauses between them add up to between one and two minutes.
-const MAX_ATTEMPTS: u32 = 10;
-const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));
-/// The longest `Retry-After` that is honoured.
-const LONGEST_WAIT: Duration = Duration::from_secs(300);
-/// The minimum timeout of a request.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+use super::endpoint::{Attempts, Endpoint, MAX_ATTEMPTS, retry_after};
+
 /// Enough for any error message.
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
 
@@ -26,9 +17,7 @@ const BEHIND: &str = "the receiver has newer samples. Prometheus accepts older o
 
 /// A remote-write endpoint. Requests are sent one at a time, so that each series stays in order.
 pub(super) struct Receiver {
-    client: Client,
-    url: MaskedUrl,
-    timeout: Duration,
+    endpoint: Endpoint,
     /// Whether a request has succeeded. From then on, connection errors are retried.
     known: bool,
 }
@@ -49,21 +38,8 @@ enum Failure {
 impl Receiver {
     /// A receiver at `url`. `config` is a file in the format of Prometheus's `http_config`.
     pub(super) fn new(url: &str, config: Option<&Path>, timeout: Duration) -> anyhow::Result<Receiver> {
-        let (config, folder) = match config {
-            None => (HttpConfig::default(), Path::new("")),
-            Some(path) => {
-                let place = || path.display().to_string();
-                let text = quorate_config::read_file(path)?;
-                let config = HttpConfig::from_yaml(&text)
-                    .map_err(anyhow::Error::msg)
-                    .with_context(place)?;
-                (config, path.parent().unwrap_or(Path::new("")))
-            }
-        };
         Ok(Receiver {
-            client: Client::new(&config, folder)?,
-            url: MaskedUrl::new(url),
-            timeout: timeout.max(REQUEST_TIMEOUT),
+            endpoint: Endpoint::new(url, config, timeout)?,
             known: false,
         })
     }
@@ -73,7 +49,7 @@ impl Receiver {
     /// returns `false`.
     pub(super) async fn send(&mut self, request: &[u8], in_doubt: &mut bool) -> anyhow::Result<bool> {
         let body = Bytes::from(snap::raw::Encoder::new().compress_vec(request)?);
-        let mut retries = BACKOFF.retries();
+        let mut attempts = Attempts::new(Some(MAX_ATTEMPTS));
         loop {
             let (error, wait) = match self.post(body.clone()).await {
                 Ok(()) => {
@@ -91,12 +67,7 @@ impl Receiver {
                     (error, wait)
                 }
             };
-            let pause = retries.next_pause();
-            if retries.failures() == MAX_ATTEMPTS {
-                return Err(error).with_context(|| format!("failed after {MAX_ATTEMPTS} attempts"));
-            }
-            warn(format_args!("{error:#}; trying again"));
-            tokio::time::sleep(pause.max(wait.unwrap_or_default().min(LONGEST_WAIT))).await;
+            attempts.pause(error, wait).await?;
         }
     }
 
@@ -106,16 +77,8 @@ impl Receiver {
             ("content-encoding", "snappy"),
             ("x-prometheus-remote-write-version", "0.1.0"),
         ];
-        let header = |(name, value)| (HeaderName::from_static(name), HeaderValue::from_static(value));
-        let request = Request {
-            method: Method::POST,
-            url: self.url.reveal().to_owned(),
-            headers: headers.into_iter().map(header).collect::<HeaderMap>(),
-            body,
-            timeout: self.timeout,
-            max_response_bytes: MAX_RESPONSE_BYTES,
-        };
-        let response = self.client.send(request).await.map_err(|error| match &error {
+        let response = self.endpoint.post(&headers, body, MAX_RESPONSE_BYTES).await;
+        let response = response.map_err(|error| match &error {
             Error::Connect { .. } => Failure::Unreachable(error.into()),
             _ if error.is_passing() => Failure::Transient(error.into(), None),
             _ => Failure::Permanent(error.into()),
@@ -124,18 +87,7 @@ impl Receiver {
             return Ok(());
         }
         let message = String::from_utf8_lossy(&response.body);
-        let summary = format!(
-            "{} answered {}: {:.1000}",
-            self.url,
-            response.status,
-            message.trim()
-        );
-        let summary = summary.trim_end_matches(": ").to_owned();
-        let seconds = response
-            .headers
-            .get(RETRY_AFTER)
-            .and_then(|value| value.to_str().ok()?.parse().ok());
-        let wait = seconds.map(Duration::from_secs);
+        let (summary, wait) = (self.endpoint.summary(&response), retry_after(&response));
         let behind = || anyhow::anyhow!("{summary}\n{BEHIND}");
         Err(match response.status.as_u16() {
             408 | 429 => Failure::Throttled(anyhow::Error::msg(summary), wait),

@@ -1,0 +1,135 @@
+//! Exports lines as they arrive, and saves how far it has come.
+
+use std::collections::{HashMap, HashSet};
+use std::time::{Duration, Instant};
+
+use anyhow::ensure;
+use quorate_client::{LogLine, SearchLinesRequest};
+use quorate_terminal::progress::Progress;
+use quorate_transfer::state_file::StateFile;
+use serde::{Deserialize, Serialize};
+
+use super::document::Id;
+use super::numbered::{NumberedPages, numbered};
+use super::writer::Writer;
+use crate::logs::follow::{Follower, Retrying};
+use crate::logs::pages::{Reader, Source as _};
+use crate::print;
+
+const STATE_VERSION: u32 = 1;
+/// The position also moves without lines, and is then saved this often.
+const IDLE_SAVE_INTERVAL: Duration = Duration::from_secs(10);
+/// Times that are at most this far apart are read again by one search.
+const MAX_GAP_NS: u64 = 1_000_000_000;
+
+/// The content of the state file. All lines before it are in the index.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct State {
+    version: u32,
+    /// A hash of the cluster, the tenant, the query, the server and the index.
+    export: u64,
+    /// The lines that arrive after this position are followed.
+    position: String,
+    /// Those that had arrived before it are exported up to this time. It is `None` once all of them are.
+    earlier_from_ns: Option<u64>,
+}
+
+/// Exports the lines of `search` and then those that arrive, or resumes that. It ends only with an error.
+pub(super) async fn follow(
+    reader: &Reader,
+    search: &SearchLinesRequest,
+    (export, file): (u64, &StateFile),
+    writer: &mut Writer,
+    progress: &mut Progress,
+) -> anyhow::Result<()> {
+    let source = Retrying(reader);
+    let mut state = match file.load::<State>("an export of lines")? {
+        Some(state) => {
+            ensure!(
+                (state.version, state.export) == (STATE_VERSION, export),
+                "the state file is that of another cluster, tenant, query, server or index; remove it, or give another \
+                 with --state-file"
+            );
+            print::note("Resuming where the last run has stopped.");
+            state
+        }
+        None => State {
+            version: STATE_VERSION,
+            export,
+            position: source
+                .page(&SearchLinesRequest {
+                    limit: 1,
+                    ..search.clone()
+                })
+                .await?
+                .position,
+            earlier_from_ns: Some(search.start_ns),
+        },
+    };
+    file.save(&state)?;
+    if let Some(start_ns) = state.earlier_from_ns {
+        let mut pages = NumberedPages::new(
+            &source,
+            SearchLinesRequest {
+                start_ns,
+                ..search.clone()
+            },
+        );
+        while let Some(lines) = pages.next().await? {
+            writer.write(&lines).await?;
+            // The last time is read again from its start, so that its equal lines get the same numbers.
+            state.earlier_from_ns = lines.last().map(|(id, _)| id.time_ns).or(state.earlier_from_ns);
+            file.save(&state)?;
+            progress.show_text(None, &writer.done());
+        }
+        state.earlier_from_ns = None;
+        file.save(&state)?;
+    }
+    let (mut follower, mut saved) = (
+        Follower::new(reader, &search.query, state.position.clone()),
+        Instant::now(),
+    );
+    loop {
+        let lines = follower.next().await?;
+        let has_lines = !lines.is_empty();
+        if has_lines {
+            write_arrived(&source, search, lines, writer).await?;
+            progress.show_text(None, &writer.done());
+        }
+        if state.position != follower.position && (has_lines || saved.elapsed() >= IDLE_SAVE_INTERVAL) {
+            state.position.clone_from(&follower.position);
+            file.save(&state)?;
+            saved = Instant::now();
+        }
+    }
+}
+
+/// An id that exists is either that of the same line, or that of an equal line which has arrived earlier. Only the cluster
+/// knows how many such lines there are, so it is asked, and the further copies are sent.
+async fn write_arrived(
+    source: &Retrying<'_>,
+    search: &SearchLinesRequest,
+    mut lines: Vec<LogLine>,
+    writer: &mut Writer,
+) -> anyhow::Result<()> {
+    lines.sort_by_key(|line| line.time_ns);
+    let lines = numbered(lines, &mut Default::default())?;
+    let existing = writer.write(&lines).await?;
+    let doubtful: HashSet<u128> = existing.iter().map(|id| id.content).collect();
+    let last_sent: HashMap<u128, u32> = lines.iter().map(|(id, _)| (id.content, id.copy)).collect();
+    let is_unsent = |id: &Id| doubtful.contains(&id.content) && id.copy > last_sent[&id.content];
+    for near in existing.chunk_by(|one, next| next.time_ns - one.time_ns <= MAX_GAP_NS) {
+        let search = SearchLinesRequest {
+            start_ns: near[0].time_ns,
+            end_ns: near[near.len() - 1].time_ns,
+            ..search.clone()
+        };
+        let mut pages = NumberedPages::new(source, search);
+        while let Some(mut copies) = pages.next().await? {
+            copies.retain(|(id, _)| is_unsent(id));
+            writer.write(&copies).await?;
+        }
+    }
+    Ok(())
+}

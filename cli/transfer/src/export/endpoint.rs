@@ -1,0 +1,108 @@
+//! A server that an export posts its requests to, and the pauses before it tries one again.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use bytes::Bytes;
+use http::header::RETRY_AFTER;
+use http::{HeaderMap, HeaderName, HeaderValue, Method};
+use quorate_backoff::{Backoff, Retries};
+use quorate_outgoing::{Client, Error, HttpConfig, MaskedUrl, Request, Response};
+use quorate_terminal::progress::warn;
+
+/// Attempts per request before the export fails. The pauses between them add up to between one and two minutes.
+pub(super) const MAX_ATTEMPTS: u32 = 10;
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));
+/// The longest `Retry-After` that is honoured.
+const LONGEST_WAIT: Duration = Duration::from_secs(300);
+/// The minimum timeout of a request.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A URL with its credentials.
+pub(super) struct Endpoint {
+    client: Client,
+    url: MaskedUrl,
+    timeout: Duration,
+}
+
+impl Endpoint {
+    /// `config` is a file in the format of Prometheus's `http_config`.
+    pub(super) fn new(url: &str, config: Option<&Path>, timeout: Duration) -> anyhow::Result<Endpoint> {
+        let (config, folder) = match config {
+            None => (HttpConfig::default(), Path::new("")),
+            Some(path) => {
+                let place = || path.display().to_string();
+                let text = quorate_config::read_file(path)?;
+                let config = HttpConfig::from_yaml(&text)
+                    .map_err(anyhow::Error::msg)
+                    .with_context(place)?;
+                (config, path.parent().unwrap_or(Path::new("")))
+            }
+        };
+        Ok(Endpoint {
+            client: Client::new(&config, folder)?,
+            url: MaskedUrl::new(url),
+            timeout: timeout.max(REQUEST_TIMEOUT),
+        })
+    }
+
+    pub(super) async fn post(
+        &self,
+        headers: &[(&'static str, &'static str)],
+        body: Bytes,
+        max_response_bytes: usize,
+    ) -> Result<Response, Error> {
+        let header = |&(name, value)| (HeaderName::from_static(name), HeaderValue::from_static(value));
+        let request = Request {
+            method: Method::POST,
+            url: self.url.reveal().to_owned(),
+            headers: headers.iter().map(header).collect::<HeaderMap>(),
+            body,
+            timeout: self.timeout,
+            max_response_bytes,
+        };
+        self.client.send(request).await
+    }
+
+    /// The server, the status and the start of the body, for an error.
+    pub(super) fn summary(&self, response: &Response) -> String {
+        let (url, message) = (self.url.to_string(), String::from_utf8_lossy(&response.body));
+        let url = url.split('?').next().unwrap_or_default();
+        let summary = format!("{url} answered {}: {:.1000}", response.status, message.trim());
+        summary.trim_end_matches(": ").to_owned()
+    }
+}
+
+/// How long the server asks its client to wait.
+pub(super) fn retry_after(response: &Response) -> Option<Duration> {
+    let seconds = response.headers.get(RETRY_AFTER)?.to_str().ok()?.parse().ok();
+    seconds.map(Duration::from_secs)
+}
+
+/// The failed attempts of one request.
+pub(super) struct Attempts {
+    retries: Retries,
+    max: Option<u32>,
+}
+
+impl Attempts {
+    /// Without `max`, a request is tried until it succeeds.
+    pub(super) fn new(max: Option<u32>) -> Attempts {
+        Attempts {
+            retries: BACKOFF.retries(),
+            max,
+        }
+    }
+
+    /// Reports a failure and waits, at least for `wait`. After the last attempt, it returns the error.
+    pub(super) async fn pause(&mut self, error: anyhow::Error, wait: Option<Duration>) -> anyhow::Result<()> {
+        let pause = self.retries.next_pause();
+        if let Some(max) = self.max.filter(|max| self.retries.failures() == *max) {
+            return Err(error).with_context(|| format!("failed after {max} attempts"));
+        }
+        warn(format_args!("{error:#}; trying again"));
+        tokio::time::sleep(pause.max(wait.unwrap_or_default().min(LONGEST_WAIT))).await;
+        Ok(())
+    }
+}
