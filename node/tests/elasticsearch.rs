@@ -132,7 +132,10 @@ fn documents_are_stored_once_and_exported_once() {
             .keys()
             .all(|key| key.0 == "shop-2026.03")
     );
-    assert_contains!(nodes.try_run(&export).stderr, "0 lines; the server had 5 already");
+    assert_contains!(
+        nodes.try_run(&export).stderr,
+        "0 lines (5 more were there already)"
+    );
     for (status, why) in [
         (401, "check the credentials"),
         (200, "expected a response of _bulk"),

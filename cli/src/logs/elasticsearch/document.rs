@@ -31,7 +31,7 @@ pub(super) fn time_of(line: &LogLine) -> anyhow::Result<Timestamp> {
     Ok(Timestamp::from_nanosecond(line.time_ns.into())?)
 }
 
-/// The JSON of a line. Every value is a string and no name has a dot, so two lines can't need different mappings.
+/// The JSON of a line. Every value is a string and no name has a dot, because an index refuses a second type for a field.
 pub(super) fn source(line: &LogLine) -> anyhow::Result<String> {
     let mut labels = BTreeMap::new();
     for label in [&line.labels, &line.metadata, &line.parsed].into_iter().flatten() {
@@ -199,7 +199,10 @@ mod tests {
             ids.map(|id| id.content == ids[0].content),
             [true, false, true, false]
         );
-        assert_eq!(ids[2].to_string(), "GOLDEN");
+        assert_eq!(
+            ids[2].to_string(),
+            "0000000000000001a088360e02b9a90b55d456520fa2c09e-1"
+        );
     }
 
     #[test]

@@ -9,7 +9,7 @@ use quorate_terminal::progress::Progress;
 use quorate_transfer::state_file::StateFile;
 use serde::{Deserialize, Serialize};
 
-use super::document::Id;
+use super::document::{Id, Ids};
 use super::numbered::{NumberedPages, numbered};
 use super::writer::Writer;
 use crate::logs::follow::{Follower, Retrying};
@@ -114,7 +114,7 @@ async fn write_arrived(
     writer: &mut Writer,
 ) -> anyhow::Result<()> {
     lines.sort_by_key(|line| line.time_ns);
-    let lines = numbered(lines, &mut Default::default())?;
+    let lines = numbered(lines, &mut Ids::default())?;
     let existing = writer.write(&lines).await?;
     let doubtful: HashSet<u128> = existing.iter().map(|id| id.content).collect();
     let last_sent: HashMap<u128, u32> = lines.iter().map(|(id, _)| (id.content, id.copy)).collect();

@@ -65,7 +65,7 @@ impl Writer {
     pub(super) fn done(&self) -> String {
         match (counted(self.created, "line"), self.existing) {
             (created, 0) => created,
-            (created, existing) => format!("{created}; the server had {existing} already"),
+            (created, existing) => format!("{created} ({existing} more were there already)"),
         }
     }
 
