@@ -66,8 +66,8 @@ pub(super) struct Builder {
     pub(super) texts: Texts,
     /// The structured metadata of the next line.
     pub(super) fields: Vec<Label>,
-    /// The level of the next line, if its decoder knows it.
-    pub(super) next_level: Option<Level>,
+    /// The level of the next line, if its protocol says what it is.
+    pub(super) known_level: Option<Level>,
     pub(super) limits: LineLimits,
     now_ns: u64,
     decoded: DecodedLines,
@@ -85,7 +85,7 @@ impl Builder {
         Builder {
             texts: Texts::new(MEMORY_LIMIT, context.max_memory_bytes, request_bytes),
             fields: Vec::new(),
-            next_level: None,
+            known_level: None,
             limits: LineLimits {
                 // No longer text leaves room for the rest of a line.
                 line_bytes: context.limits.line_bytes.min(LineLimits::MEMORY_BYTES / 2),
@@ -266,7 +266,7 @@ impl Builder {
         preferred: usize,
     ) -> Result<(), DecodeError> {
         let first_preferred = self.fields.len() - preferred;
-        let level = match self.next_level.take() {
+        let level = match self.known_level.take() {
             Some(level) => self.levels[level as usize].clone(),
             None => self.level(source, &text.text),
         };

@@ -319,7 +319,7 @@ impl<'a> Reader<'a> {
                 builder.named_field(name.clone(), value.as_bytes())?;
             }
         }
-        builder.next_level =
+        builder.known_level =
             values(&self.levels).find_map(|value| level::of_name(value.loose_text(&mut self.buffer)));
         let text = message.map_or(document.as_bytes(), |it| it.loose_text(&mut self.buffer));
         let (has_time, preferred) = (matches!(time, Time::Own(_)), builder.fields.len() - plain_fields);
