@@ -23,44 +23,57 @@ async function firstLines(browser, url, { report, drawn, median }) {
   console.log(`     their histogram: ${median(histograms).toFixed(0)} ms`);
 }
 
-/** Runs in the browser. Returns the milliseconds of each frame while the list scrolls by `stepPx` in each. */
-async function frames(stepPx) {
+const FRAMES = 40;
+
+/** Runs in the browser. Scrolls the list by `stepPx` in each frame. */
+async function scroll([stepPx, frames]) {
   const list = document.querySelector('.line-list');
   list.scrollTop = list.scrollHeight / 10;
-  const times = [];
-  for (let before = await new Promise(requestAnimationFrame); times.length < 60; ) {
+  for (let frame = 0; frame < frames; frame++) {
     list.scrollTop += stepPx;
-    const now = await new Promise(requestAnimationFrame);
-    times.push(now - before);
-    before = now;
+    await new Promise(requestAnimationFrame);
   }
-  return times;
 }
 
-async function manyLines(browser, url, { report, median }) {
+/** Returns a function that measures the CPU time of the page's main thread, which other processes don't change. */
+async function cpuMeter(page) {
+  const session = await page.context().newCDPSession(page);
+  await session.send('Performance.enable', { timeDomain: 'threadTicks' });
+  const usedMs = async () => {
+    const { metrics } = await session.send('Performance.getMetrics');
+    return metrics.find(({ name }) => name === 'TaskDuration').value * 1e3;
+  };
+  return async (work) => {
+    const before = await usedMs();
+    await work();
+    return (await usedMs()) - before;
+  };
+}
+
+async function manyLines(browser, url, { report }) {
   const { page, context } = await open(browser, { width: 1_920 });
   await page.goto(url);
   await page.locator('.histogram canvas').waitFor();
-  const list = page.getByRole('region', { name: 'Lines', exact: true });
-  const loaded = async () => Number((await page.locator('.loaded').innerText()).replace(/\D/g, ''));
-  await page.evaluate(() => {
-    // Browsers don't report shorter tasks.
-    window.longest = 50;
-    new PerformanceObserver((tasks) => {
-      for (const { duration } of tasks.getEntries()) window.longest = Math.max(window.longest, duration);
-    }).observe({ type: 'longtask' });
-  });
-  while (/^Loading/.test(await page.locator('.list-end').innerText())) {
-    const before = await page.locator('.loaded').textContent();
-    await list.press('End');
-    await page.waitForFunction((text) => document.querySelector('.loaded').textContent !== text, before);
+  const cpuMs = await cpuMeter(page);
+  const loaded = () => page.locator('.loaded').textContent();
+  const pages = [];
+  while (/^Loading/.test(await page.locator('.list-end').textContent())) {
+    const before = await loaded();
+    const loadPage = async () => {
+      await page.locator('.line-list').press('End');
+      await page.waitForFunction((text) => document.querySelector('.loaded').textContent !== text, before, {
+        polling: 100,
+      });
+    };
+    pages.push(await cpuMs(loadPage));
   }
-  assert.equal(await loaded(), HELD_LINES, 'too few lines match for this measurement');
-  report('longest task while 100,000 lines load', await page.evaluate(() => window.longest), 200);
-  report('a frame of scrolling through them', median(await page.evaluate(frames, 100)), 34);
-  report('a jump within them', median(await page.evaluate(frames, 20_000)), 50);
+  assert.equal(Number((await loaded()).replace(/\D/g, '')), HELD_LINES, 'too few lines match');
+  report('the slowest page on the way to 100,000 lines', Math.max(...pages), 300, 'ms of CPU');
+  const frameMs = async (stepPx) => (await cpuMs(() => page.evaluate(scroll, [stepPx, FRAMES]))) / FRAMES;
+  report('a frame of scrolling through them', await frameMs(100), 16, 'ms of CPU');
+  report('a jump within them', await frameMs(20_000), 50, 'ms of CPU');
   await page.getByLabel('Wrap').check();
-  report('a jump while they are wrapped', median(await page.evaluate(frames, 20_000)), 50);
+  report('a jump while they are wrapped', await frameMs(20_000), 50, 'ms of CPU');
   await context.close();
 }
 

@@ -75,9 +75,9 @@ function labelColumnOf(lines: Line[]) {
   return { names, width: Math.max(8, ...widths) };
 }
 
-function Summary({ line, list, names, hasDay }: RowProps) {
+function summaryOf({ line, list, names, hasDay }: RowProps) {
   const { utc, showTime = true, highlights } = list;
-  const text = useMemo(() => (list.prettyJson ? prettyJson(line.text) : line.text), [line, list.prettyJson]);
+  const text = list.prettyJson ? prettyJson(line.text) : line.text;
   const level = levelOf(line);
   return (
     <>
@@ -106,6 +106,13 @@ function Summary({ line, list, names, hasDay }: RowProps) {
       </span>
     </>
   );
+}
+
+/** Scrolling renders only the rows that come into view. */
+function Summary(props: RowProps) {
+  const { line, list, names, hasDay } = props;
+  const options = [list.utc, list.showTime, list.highlights, list.prettyJson, list.wrap];
+  return useMemo(() => summaryOf(props), [line, names, hasDay, ...options]);
 }
 
 export function LineList(props: LineListProps) {
