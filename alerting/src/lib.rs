@@ -14,7 +14,6 @@ mod text;
 
 pub use quorate_yaml::Diagnostic;
 pub use rows::Rows;
-pub use text::chart_link;
 
 /// The annotations of an alert, by name. A rule and the notifications of its alerts share them.
 pub type Annotations = std::sync::Arc<std::collections::BTreeMap<String, String>>;

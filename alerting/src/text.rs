@@ -79,7 +79,7 @@ pub(crate) fn escape_path(text: &str) -> String {
 }
 
 /// The URL of an expression's graph, in Prometheus's form.
-pub fn chart_link(external_url: &str, expr: &str) -> String {
+pub(crate) fn chart_link(external_url: &str, expr: &str) -> String {
     let server = external_url.trim_end_matches('/');
     format!("{server}/graph?g0.expr={}&g0.tab=1", escape_query(expr))
 }

@@ -15,7 +15,7 @@ mod text;
 
 pub use error::QueryError;
 pub use lines::{LineQuery, Pipeline};
-pub use metrics::{Aggregator, MetricPlan, MetricQuery, Partial, RangePlan, Times};
+pub use metrics::{Aggregator, LineSource, MetricPlan, MetricQuery, Partial, RangePlan, Times};
 pub use query::{Query, parse, parse_lines};
 pub use stages::Stop;
 pub use text::units::{is_duration, is_size};

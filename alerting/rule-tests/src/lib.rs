@@ -9,14 +9,37 @@ mod run;
 pub use file::{Test, TestFile};
 use quorate_query::Features;
 
-use quorate_alerting::rules::RuleGroup;
+use quorate_alerting::rules::{Language, RuleGroup, RuleKind};
 
 impl TestFile {
-    /// Runs all tests over these rules, and returns a message for each failure.
+    /// Runs all tests over these rules, and returns a message for each failure. Tests have no lines, so groups in LogQL
+    /// are not evaluated, and a test of their alerts fails.
     pub fn run(&self, groups: &[RuleGroup], features: Features) -> Vec<String> {
+        let (promql, logql): (Vec<_>, Vec<_>) = groups
+            .iter()
+            .cloned()
+            .partition(|group| group.language == Language::PromQl);
+        let of_logql = logql.iter().flat_map(|group| &group.rules);
+        let untestable: Vec<String> = of_logql
+            .filter(|rule| rule.kind == RuleKind::Alerting && self.expects(&rule.name))
+            .map(|rule| {
+                format!(
+                    "    alertname: {}: the rule is in LogQL, and tests can't give it lines",
+                    rule.name
+                )
+            })
+            .collect();
+        if !untestable.is_empty() {
+            return untestable;
+        }
         let tests = self.tests.iter();
         tests
-            .flat_map(|test| run::run(test, self, groups, features))
+            .flat_map(|test| run::run(test, self, &promql, features))
             .collect()
+    }
+
+    fn expects(&self, alertname: &str) -> bool {
+        let mut cases = self.tests.iter().flat_map(|test| &test.alerts);
+        cases.any(|case| case.alertname == alertname)
     }
 }

@@ -147,6 +147,7 @@ impl Harness<'_> {
         let result = self.query(rule.expr, time_ms)?;
         let query = |expr: &str| Ok(to_vector(self.query(expr, time_ms)?)?);
         let context = GroupContext {
+            lines: None,
             external_labels: Some(&self.test.external_labels),
             external_url: &self.test.external_url,
         };

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::file::{Rule, RuleGroup, RuleKind};
+use super::group::{Rule, RuleGroup, RuleKind};
 use super::write::{as_block, group_lines, rule_lines};
 
 /// A diff in YAML, with `-` before removed lines and `+` before added ones. A changed rule is shown whole, and an
@@ -86,6 +86,7 @@ mod tests {
         let reading = Reading {
             features: Features::ALL,
             ignores_unknown_keys: false,
+            language: None,
         };
         read_rule_group(&format!("{{name: g, {rest}}}"), reading).unwrap()
     }

@@ -2,7 +2,9 @@
 
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node, Value};
 
-use super::file::{Reader, Reading, RuleGroup, gather};
+use super::file::{Reader, Reading, gather};
+use super::group::RuleGroup;
+use super::language::Language;
 
 /// What a file holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -26,7 +28,7 @@ pub struct RuleDocument {
     pub groups: Vec<RuleGroup>,
 }
 
-/// Parses a rule file of Prometheus, Thanos or mimirtool, or `PrometheusRule` manifests, and reports all of its errors.
+/// Parses a rule file of Prometheus, Loki, Thanos or mimirtool, or `PrometheusRule` manifests, and reports all of its errors.
 pub fn read_rule_file(text: &str, reading: Reading) -> Result<RuleFile, Vec<Diagnostic>> {
     gather(text, |roots, diagnostics| {
         let mut reader = Reader::lenient(diagnostics, reading);
@@ -45,6 +47,9 @@ pub fn read_rule_file(text: &str, reading: Reading) -> Result<RuleFile, Vec<Diag
         }
         file.warnings = reader.into_warnings();
         file.is_plain &= roots.len() <= 1 && file.warnings.is_empty();
+        // The language may come from the caller, so the text alone may be read in another one.
+        let mut groups = file.documents.iter().flat_map(|document| &document.groups);
+        file.is_plain &= groups.all(|group| group.language == Language::PromQl);
         file
     })
 }
@@ -147,6 +152,7 @@ mod tests {
     const READING: Reading = Reading {
         features: Features::ALL,
         ignores_unknown_keys: false,
+        language: None,
     };
     const GROUPS: &str = "groups: [{name: g, rules: [{alert: A, expr: 1}]}]";
 

@@ -8,8 +8,10 @@ use quorate_promql::value::{Value as QueryValue, VectorSample};
 use quorate_series::{Histogram, Labels, LabelsBuilder, STALE_NAN_BITS};
 use serde::{Deserialize, Serialize};
 
-use super::file::{Rule, RuleGroup, RuleKind, VARIABLES, template};
+use super::file::{VARIABLES, shows_lines, template};
 use super::functions::{QueryFn, RuleFunctions, value_of};
+use super::group::{Rule, RuleGroup, RuleKind};
+use super::lines::LinesBySeries;
 use crate::{Annotations, alert_bytes};
 
 /// The value that ends a series.
@@ -88,13 +90,15 @@ pub struct AlertsSize {
 /// Says whether an evaluation may go on.
 pub type Admit<'a> = &'a mut dyn FnMut(AlertsSize) -> Result<(), RuleError>;
 
-/// The values behind `$externalLabels` and `$externalURL`.
+/// The values behind `$externalLabels`, `$externalURL` and `lines`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct GroupContext<'a> {
     /// The external labels, which distinguish this cluster from others.
     pub external_labels: Option<&'a BTreeMap<String, String>>,
     /// The external URL of the cluster.
     pub external_url: &'a str,
+    /// The lines that were read for the series of the result.
+    pub lines: Option<&'a LinesBySeries>,
 }
 
 /// A sample that a rule writes.
@@ -126,6 +130,7 @@ pub struct Compiled {
     keep_firing_for_ms: i64,
     limit: u64,
     has_queries: bool,
+    shows_lines: bool,
     labels: Vec<(String, Text)>,
     annotations: Vec<(String, Text)>,
 }
@@ -144,7 +149,7 @@ impl Text {
         if !text.contains("{{") {
             return Text::Plain(text.to_owned());
         }
-        match template(alert, text) {
+        match template(alert, text, true) {
             Ok(template) => Text::Template(template),
             Err(error) => Text::Broken(format!(
                 "{TEMPLATE_ERROR}error parsing template __alert_{alert}: {error}>"
@@ -177,6 +182,7 @@ impl Compiled {
         };
         Compiled {
             has_queries: labels.values().chain(rule.annotations.values()).any(has_queries),
+            shows_lines: shows_lines(rule),
             kind: rule.kind,
             name: rule.name.clone(),
             for_ms: rule.for_ms,
@@ -190,6 +196,37 @@ impl Compiled {
     /// Whether its templates may call `query`.
     pub fn has_queries(&self) -> bool {
         self.has_queries
+    }
+
+    /// Whether its annotations call `lines`.
+    pub fn shows_lines(&self) -> bool {
+        self.shows_lines
+    }
+
+    /// The series of a result whose alerts fire at `time_ms`. It expands no template, so it can't tell series apart that
+    /// differ only in labels which the rule sets.
+    pub fn firing_series<'a>(
+        &self,
+        time_ms: i64,
+        result: &'a [VectorSample],
+        before: &[ActiveAlert],
+    ) -> Vec<&'a Labels> {
+        let of_series = |labels: &Labels| {
+            let mut labels = LabelsBuilder::from(labels);
+            labels.del("alertname");
+            for (name, _) in &self.labels {
+                labels.del(name);
+            }
+            labels.build()
+        };
+        let due = before
+            .iter()
+            .filter(|alert| alert.state == AlertState::Firing || time_ms - alert.active_at_ms >= self.for_ms);
+        let due: BTreeSet<Labels> = due.map(|alert| of_series(&alert.labels)).collect();
+        let series = result.iter().map(|sample| &sample.labels);
+        series
+            .filter(|labels| self.for_ms == 0 || due.contains(&of_series(labels)))
+            .collect()
     }
 
     /// Turns the result of the expression at `time_ms` into samples and alerts. `before` are the alerts of the last
@@ -361,7 +398,9 @@ impl Compiled {
         query: QueryFn<'_>,
         context: GroupContext<'_>,
     ) -> (Labels, Annotations) {
+        let lines = context.lines.and_then(|lines| lines.get(&sample.labels));
         let functions = RuleFunctions {
+            lines: Some(lines.map_or(&[][..], |lines| &lines[..])),
             query,
             time_ms,
             external_url: context.external_url,

@@ -1,14 +1,15 @@
-//! Rule files in Prometheus's format.
+//! Rule files in Prometheus's format, which is also Loki's.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_go_template::Template;
+use quorate_go_template::{Template, TemplateError};
+use quorate_promql::Features;
 use quorate_promql::parse::parse_duration;
-use quorate_promql::{Features, parse_with};
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node};
-use serde::{Deserialize, Serialize};
 
 use super::functions::RuleFunctions;
+use super::group::{Rule, RuleGroup, RuleKind};
+use super::language::{Language, Validity};
 
 /// Variables that templates of rules may use.
 pub(super) const VARIABLES: [&str; 4] = ["$labels", "$externalLabels", "$externalURL", "$value"];
@@ -30,52 +31,6 @@ const KEYS_OF_OTHER_RULERS: [(&str, &str); 4] = [
     ("remote_write", "a rule writes only to this cluster"),
 ];
 
-/// Rules that are evaluated together, one after the other.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RuleGroup {
-    /// Its name.
-    pub name: String,
-    /// The evaluation interval in milliseconds, or 0 for the default.
-    pub interval_ms: i64,
-    /// The query offset in milliseconds, or `None` for the default.
-    pub query_offset_ms: Option<i64>,
-    /// The most series or alerts of one rule; 0 is no limit.
-    pub limit: u64,
-    /// Labels of every rule.
-    pub labels: BTreeMap<String, String>,
-    /// The rules in order.
-    pub rules: Vec<Rule>,
-}
-
-/// A rule.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Rule {
-    /// Whether it records series or raises alerts.
-    pub kind: RuleKind,
-    /// The metric that it records, or the alert.
-    pub name: String,
-    /// PromQL, as written.
-    pub expr: String,
-    /// How long the expression has to hold before the alert fires, milliseconds.
-    pub for_ms: i64,
-    /// How long the alert keeps firing after the expression has stopped holding, in milliseconds.
-    pub keep_firing_for_ms: i64,
-    /// The labels to add. Those of an alerting rule are templates.
-    pub labels: BTreeMap<String, String>,
-    /// The annotations, which are templates.
-    pub annotations: BTreeMap<String, String>,
-}
-
-/// The kinds of rules.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum RuleKind {
-    /// A recording rule.
-    #[default]
-    Recording,
-    /// An alerting rule.
-    Alerting,
-}
-
 /// How strictly a file is read.
 #[derive(Clone, Copy, Debug)]
 pub struct Reading {
@@ -83,6 +38,8 @@ pub struct Reading {
     pub features: Features,
     /// Whether unknown keys are accepted.
     pub ignores_unknown_keys: bool,
+    /// The language that all groups must have. `None`: each has that of its key `language`, or of its expressions.
+    pub language: Option<Language>,
 }
 
 /// Parses a Prometheus rule file, and reports all of its errors.
@@ -105,7 +62,9 @@ pub fn read_rules(text: &str, reading: Reading) -> Result<Vec<RuleGroup>, Vec<Di
 /// Reads one group that stands alone, as in the ruler's HTTP API.
 pub fn read_rule_group(text: &str, reading: Reading) -> Result<RuleGroup, Vec<Diagnostic>> {
     Diagnostics::gather(text, |root, diagnostics| {
-        Reader::strict(diagnostics, reading).group(root)
+        let mut reader = Reader::strict(diagnostics, reading);
+        let draft = reader.group(root);
+        reader.finish(draft, Language::PromQl)
     })
 }
 
@@ -123,6 +82,33 @@ pub(super) fn gather<T>(
     })?;
     // The documents are parsed already, so this only collects the diagnostics.
     Diagnostics::gather("", |_, diagnostics| read(&roots, diagnostics))
+}
+
+/// A group whose language is not settled, so that its expressions and templates are not checked yet.
+struct GroupDraft<'n> {
+    node: &'n Node,
+    /// Without its rules.
+    group: RuleGroup,
+    rules: Vec<RuleDraft<'n>>,
+    /// The language that its key or the caller gives it.
+    stated: Option<Language>,
+}
+
+struct RuleDraft<'n> {
+    rule: Rule,
+    /// Where its name is.
+    place: &'n Node,
+    expr: Option<(&'n Node, Validity)>,
+}
+
+impl GroupDraft<'_> {
+    /// The language of the first rule that fits only one.
+    fn detected(&self) -> Option<Language> {
+        self.rules.iter().find_map(|draft| {
+            let of_expr = draft.expr.as_ref().and_then(|(_, validity)| validity.language());
+            of_expr.or_else(|| shows_lines(&draft.rule).then_some(Language::LogQl))
+        })
+    }
 }
 
 /// Reads groups, and notes what is wrong in them.
@@ -165,21 +151,81 @@ impl<'a> Reader<'a> {
 
     /// Reads the key `groups`, which is the last one that `file` may have.
     pub(super) fn groups(&mut self, mut file: Fields<'_>) -> Vec<RuleGroup> {
-        let mut groups = Vec::new();
+        let mut drafts = Vec::new();
         let mut names = BTreeSet::new();
         for node in file.list("groups") {
-            let group = self.group(node);
-            if !names.insert(group.name.clone()) {
-                let what = format!("groupname: {:?} is repeated in the same file", group.name);
+            let draft = self.group(node);
+            if !names.insert(draft.group.name.clone()) {
+                let what = format!("groupname: {:?} is repeated in the same file", draft.group.name);
                 self.diagnostics.at(node, what);
             }
-            groups.push(group);
+            drafts.push(draft);
         }
         self.end(file);
-        groups
+        // A file that is valid PromQL throughout stays that, and so does a group that was exported beside LogQL groups.
+        let unstated = drafts.iter().filter(|draft| draft.stated.is_none());
+        let usual = unstated
+            .filter_map(GroupDraft::detected)
+            .min()
+            .unwrap_or_default();
+        drafts
+            .into_iter()
+            .map(|draft| self.finish(draft, usual))
+            .collect()
     }
 
-    fn group(&mut self, node: &Node) -> RuleGroup {
+    /// Settles the language of a group, which is `usual` if the group fits both, and checks what depends on it.
+    fn finish(&mut self, draft: GroupDraft<'_>, usual: Language) -> RuleGroup {
+        let known = draft.stated.or_else(|| draft.detected());
+        let language = known.unwrap_or(usual);
+        let mut expressions = draft.rules.iter().filter_map(|rule| rule.expr.as_ref());
+        if (known, language) == (None, Language::PromQl)
+            && expressions.any(|(_, validity)| validity.is_likely_logql())
+            && let Some(warnings) = &mut self.warnings
+        {
+            warnings.push(Diagnostic {
+                line: draft.node.line,
+                column: draft.node.column,
+                what: format!(
+                    "the group {:?} is valid in both languages, and is read as PromQL; if it is about logs, give it \
+                     `language: logql`, or use --language logql",
+                    draft.group.name
+                ),
+            });
+        }
+        let mut group = RuleGroup {
+            language,
+            ..draft.group
+        };
+        for (at, RuleDraft { rule, place, expr }) in draft.rules.into_iter().enumerate() {
+            let of_expr = expr.and_then(|(node, validity)| Some((node, validity.error(language)?)));
+            let others = errors_of(&rule, language).into_iter().map(|what| (place, what));
+            for (node, what) in of_expr.into_iter().chain(others) {
+                self.diagnostics.at(node, of_rule(at + 1, &rule.name, &what));
+            }
+            group.rules.push(rule);
+        }
+        group
+    }
+
+    /// The language that the key `language` or the caller gives a group.
+    fn stated_language(&self, node: &Node, fields: &mut Fields<'_>) -> Option<Language> {
+        let of_key = fields.read("language", str::parse::<Language>);
+        if let Some((own, wanted)) = of_key.zip(self.reading.language)
+            && own != wanted
+        {
+            let what = format!(
+                "the group is in {own}, but only {wanted} is taken here; `quorate rules apply` without --language takes both"
+            );
+            self.diagnostics.at(node, what);
+        }
+        of_key.or(self.reading.language)
+    }
+
+    fn group<'n>(&mut self, node: &'n Node) -> GroupDraft<'n>
+    where
+        'a: 'n,
+    {
         let diagnostics = self.diagnostics;
         let mut fields = Fields::of(node, diagnostics);
         let query_offset_ms = fields.read("query_offset", parse_duration);
@@ -200,11 +246,11 @@ impl<'a> Reader<'a> {
             query_offset_ms: query_offset_ms.or(delay_ms),
             limit: fields.read("limit", str::parse).unwrap_or_default(),
             labels: fields.map("labels"),
-            rules: {
-                let rules = fields.list("rules").iter().enumerate();
-                rules.map(|(at, rule)| read_rule(rule, at + 1, self)).collect()
-            },
+            ..RuleGroup::default()
         };
+        let stated = self.stated_language(node, &mut fields);
+        let rules = fields.list("rules").iter().enumerate();
+        let rules = rules.map(|(at, rule)| read_rule(rule, at + 1, self)).collect();
         if group.name.is_empty() {
             diagnostics.at(node, "Groupname must not be empty");
         }
@@ -223,11 +269,20 @@ impl<'a> Reader<'a> {
             }
         }
         self.end(fields);
-        group
+        GroupDraft {
+            node,
+            group,
+            rules,
+            stated,
+        }
     }
 }
 
-fn read_rule(node: &Node, number: usize, reader: &Reader<'_>) -> Rule {
+fn of_rule(number: usize, name: &str, what: &str) -> String {
+    format!("rule {number}, {name:?}: {what}")
+}
+
+fn read_rule<'n>(node: &'n Node, number: usize, reader: &Reader<'n>) -> RuleDraft<'n> {
     let diagnostics = reader.diagnostics;
     let mut fields = Fields::of(node, diagnostics);
     let record = fields.scalar("record").filter(|(_, name)| !name.is_empty());
@@ -247,28 +302,24 @@ fn read_rule(node: &Node, number: usize, reader: &Reader<'_>) -> Rule {
         annotations: fields.map("annotations"),
     };
     reader.end(fields);
-    let wrong = |at: &Node, what: String| diagnostics.at(at, format!("rule {number}, {name:?}: {what}"));
+    let wrong = |at: &Node, what: String| diagnostics.at(at, of_rule(number, name, &what));
     match (record, alert) {
         (Some(_), Some(_)) => wrong(place, "only one of 'record' and 'alert' must be set".to_owned()),
         (None, None) => wrong(place, "one of 'record' or 'alert' must be set".to_owned()),
         _ => {}
     }
-    match expr {
-        None => wrong(place, "field 'expr' must be set in rule".to_owned()),
-        Some((at, expr)) => {
-            if let Err(error) = parse_with(expr, reader.reading.features) {
-                wrong(at, format!("could not parse expression: {error}"));
-            }
-        }
+    if expr.is_none() {
+        wrong(place, "field 'expr' must be set in rule".to_owned());
     }
-    for what in errors_of(&rule) {
-        wrong(place, what);
+    RuleDraft {
+        rule,
+        place,
+        expr: expr.map(|(at, expr)| (at, Validity::of(expr, reader.reading.features))),
     }
-    rule
 }
 
 /// Checks the fields of a rule against each other.
-fn errors_of(rule: &Rule) -> Vec<String> {
+fn errors_of(rule: &Rule, language: Language) -> Vec<String> {
     let mut wrong = Vec::new();
     if rule.kind == RuleKind::Recording && !rule.name.is_empty() {
         for (field, is_set) in [
@@ -296,8 +347,13 @@ fn errors_of(rule: &Rule) -> Vec<String> {
     if rule.kind == RuleKind::Alerting {
         for (what, texts) in [("label", &rule.labels), ("annotation", &rule.annotations)] {
             for (name, text) in texts {
-                if let Err(error) = template(&rule.name, text) {
-                    wrong.push(format!("{what} {name:?}: {error}"));
+                let has_lines = language == Language::LogQl && what == "annotation";
+                match template(&rule.name, text, has_lines) {
+                    Ok(_) => {}
+                    Err(_) if calls_lines(text) => wrong.push(format!(
+                        "{what} {name:?}: only the annotations of a LogQL rule can call `lines`"
+                    )),
+                    Err(error) => wrong.push(format!("{what} {name:?}: {error}")),
                 }
             }
         }
@@ -305,14 +361,22 @@ fn errors_of(rule: &Rule) -> Vec<String> {
     wrong
 }
 
-/// Reads a label or an annotation of an alert.
-pub(super) fn template(alert: &str, text: &str) -> Result<Template, quorate_go_template::TemplateError> {
-    Template::parse(
-        &format!("__alert_{alert}"),
-        text,
-        &VARIABLES,
-        &RuleFunctions::for_reading(),
-    )
+/// Reads a label or an annotation of an alert. It may call `lines` if `has_lines`.
+pub(super) fn template(alert: &str, text: &str, has_lines: bool) -> Result<Template, TemplateError> {
+    let functions = RuleFunctions {
+        lines: has_lines.then_some(&[][..]),
+        ..RuleFunctions::for_reading()
+    };
+    Template::parse(&format!("__alert_{alert}"), text, &VARIABLES, &functions)
+}
+
+fn calls_lines(text: &str) -> bool {
+    text.contains("lines") && template("", text, false).is_err() && template("", text, true).is_ok()
+}
+
+/// Whether an annotation of the rule calls `lines`.
+pub(super) fn shows_lines(rule: &Rule) -> bool {
+    rule.annotations.values().any(|text| calls_lines(text))
 }
 
 fn is_label_name(name: &str) -> bool {

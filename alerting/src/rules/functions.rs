@@ -8,6 +8,7 @@ use quorate_go_template::{
 use quorate_promql::parse::parse_duration;
 use quorate_promql::value::VectorSample;
 
+use super::lines::AlertLine;
 use crate::function_error::FunctionError;
 use crate::text;
 
@@ -49,7 +50,7 @@ const NAMES: &[&str] = &[
     "value",
 ];
 
-/// Evaluates the PromQL of a template's `query`.
+/// Evaluates the expression of a template's `query`, in the language of its group.
 pub type QueryFn<'a> = &'a dyn Fn(&str) -> Result<Vec<VectorSample>, QueryError>;
 
 /// Why a [`QueryFn`] failed. Its type depends on who runs the query; the template only shows it.
@@ -63,6 +64,8 @@ pub struct RuleFunctions<'a> {
     pub time_ms: i64,
     /// The external URL of the cluster.
     pub external_url: &'a str,
+    /// What `lines` returns. `None`: there is no such function.
+    pub lines: Option<&'a [AlertLine]>,
 }
 
 impl RuleFunctions<'_> {
@@ -72,13 +75,14 @@ impl RuleFunctions<'_> {
             query: &|_| Ok(Vec::new()),
             time_ms: 0,
             external_url: "",
+            lines: None,
         }
     }
 }
 
 impl Functions for RuleFunctions<'_> {
     fn knows(&self, name: &str) -> bool {
-        NAMES.contains(&name)
+        NAMES.contains(&name) || (name == "lines" && self.lines.is_some())
     }
 
     fn call(&self, name: &str, arguments: &[Value]) -> Result<Value, ExecError> {
@@ -89,6 +93,11 @@ impl Functions for RuleFunctions<'_> {
         count_texts(arguments, budget)?;
         match (name, arguments) {
             ("query", [Value::Text(query)]) => self.query(query, budget),
+            ("lines", []) => {
+                budget.steps(QUERY_STEPS)?;
+                let lines = self.lines.unwrap_or_default().iter().map(AlertLine::value);
+                Ok(Value::list(ListKind::Plain, lines.collect()))
+            }
             ("sortByLabel", [Value::Text(label), Value::List(list)]) => sort_by_label(label, list, budget),
             _ => Ok(self.simple(name, arguments)?),
         }

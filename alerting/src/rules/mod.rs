@@ -5,6 +5,9 @@ mod documents;
 mod evaluate;
 mod file;
 mod functions;
+mod group;
+mod language;
+mod lines;
 mod schedule;
 mod write;
 
@@ -14,8 +17,11 @@ pub use evaluate::{
     ActiveAlert, Admit, AlertState, AlertsSize, Compiled, Evaluation, GroupContext, RuleError, RuleResult,
     STALE, series_of_alerts,
 };
-pub use file::{MAX_RULE_BYTES, Reading, Rule, RuleGroup, RuleKind, duplicates, read_rule_group, read_rules};
+pub use file::{MAX_RULE_BYTES, Reading, duplicates, read_rule_group, read_rules};
 pub use functions::{QueryError, QueryFn, RuleFunctions};
+pub use group::{Rule, RuleGroup, RuleKind};
+pub use language::{Language, UnknownLanguage};
+pub use lines::{AlertLine, LinesBySeries, MAX_ALERT_LINES};
 pub use schedule::{next_tick, offset_ms};
 pub use write::{write_rule_group, write_rules};
 

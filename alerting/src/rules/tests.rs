@@ -5,6 +5,7 @@ use super::*;
 const READING: Reading = Reading {
     features: Features::ALL,
     ignores_unknown_keys: false,
+    language: None,
 };
 
 #[test]
@@ -34,4 +35,92 @@ fn groups_are_written_as_they_were_read() {
     let written = write_rule_group(&group, 0);
     assert_eq!(written, text);
     assert_eq!(read_rule_group(&written, READING).unwrap(), group);
+}
+
+const BOTH: &str = r#"sum(rate({app="shop"}[5m])) > 1"#;
+const ONLY_LOGQL: &str = r#"sum(rate({app="shop"} |= "error" [5m])) > 1"#;
+
+/// A file with a group for each text, which has further keys and then an expression.
+fn file(groups: &[(&str, &str)]) -> String {
+    let group =
+        |(at, (keys, expr))| format!("- {{name: g{at}, {keys} rules: [{{alert: A, expr: '{expr}'}}]}}\n");
+    format!(
+        "groups:\n{}",
+        String::from_iter(groups.iter().copied().enumerate().map(group))
+    )
+}
+
+#[test]
+fn a_group_has_the_language_of_its_key_of_its_expressions_or_of_its_file() {
+    use Language::{LogQl, PromQl};
+    let stated = "language: logql,";
+    for (groups, expected, warnings) in [
+        (&[("", ONLY_LOGQL), ("", "up == 0")][..], &[LogQl, PromQl][..], 0),
+        (&[("", BOTH), ("", ONLY_LOGQL)], &[LogQl, LogQl], 0),
+        (&[(stated, BOTH), ("", "vector(1)")], &[LogQl, PromQl], 0),
+        (&[("", BOTH)], &[PromQl], 1),
+        (&[("", BOTH), (stated, ONLY_LOGQL)], &[PromQl, LogQl], 1),
+        (
+            &[("", BOTH), ("", ONLY_LOGQL), ("", "up")],
+            &[PromQl, LogQl, PromQl],
+            1,
+        ),
+        (
+            &[("language: promql,", BOTH), ("", ONLY_LOGQL)],
+            &[PromQl, LogQl],
+            0,
+        ),
+    ] {
+        let read = read_rule_file(&file(groups), READING).unwrap();
+        let groups = &read.documents[0].groups;
+        assert_eq!(
+            Vec::from_iter(groups.iter().map(|group| group.language)),
+            expected
+        );
+        assert_eq!(read.warnings.len(), warnings, "{groups:?}");
+        assert_eq!(&read_rules(&write_rules(groups), READING).unwrap(), groups);
+    }
+}
+
+#[test]
+fn an_expression_in_the_wrong_language_is_refused_with_advice() {
+    use Language::{LogQl, PromQl};
+    for (language, keys, expr, advice) in [
+        (Some(PromQl), "", ONLY_LOGQL, "through /loki/api/v1/rules"),
+        (Some(LogQl), "", "up == 0", "through /config/v1/rules"),
+        (
+            Some(PromQl),
+            "language: logql,",
+            BOTH,
+            "only PromQL is taken here",
+        ),
+        (Some(LogQl), "", r#"{app="shop"}"#, "count the lines"),
+        (None, "", r#"{app="shop"} |= "error""#, "count the lines"),
+        (
+            None,
+            "",
+            r#"rate({app="shop"} | jsn [5m])"#,
+            "could not parse expression as LogQL",
+        ),
+        (None, "language: sql,", BOTH, "expected promql or logql"),
+    ] {
+        let errors = read_rules(&file(&[(keys, expr)]), Reading { language, ..READING }).unwrap_err();
+        assert!(errors.len() == 1 && errors[0].what.contains(advice), "{errors:?}");
+    }
+}
+
+#[test]
+fn only_annotations_of_logql_rules_have_lines() {
+    let read = |expr: &str, key: &str| {
+        let rule = format!("{{alert: A, expr: '{expr}', {key}: {{a: '{{{{ len lines }}}}'}}}}");
+        read_rule_group(&format!("{{name: g, rules: [{rule}]}}"), READING)
+    };
+    assert_eq!(read(BOTH, "annotations").unwrap().language, Language::LogQl);
+    for (expr, key) in [(ONLY_LOGQL, "labels"), ("up", "annotations")] {
+        assert!(
+            read(expr, key).unwrap_err()[0]
+                .what
+                .contains("only the annotations of a LogQL rule")
+        );
+    }
 }

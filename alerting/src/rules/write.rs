@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use quorate_promql::parse::format_duration;
 use quorate_yaml::scalar;
 
-use super::file::{Rule, RuleGroup, RuleKind};
+use super::group::{Rule, RuleGroup, RuleKind};
+use super::language::Language;
 
 /// The groups as a rule file.
 pub fn write_rules(groups: &[RuleGroup]) -> String {
@@ -36,6 +37,9 @@ pub fn write_rule_group(group: &RuleGroup, indent: usize) -> String {
 /// The name and the settings of a group.
 pub(super) fn group_lines(group: &RuleGroup) -> Vec<String> {
     let mut lines = vec![format!("name: {}", scalar(&group.name))];
+    if group.language != Language::PromQl {
+        lines.push(format!("language: {}", group.language.as_str()));
+    }
     if group.interval_ms != 0 {
         lines.push(format!("interval: {}", format_duration(group.interval_ms)));
     }

@@ -177,6 +177,7 @@ fn results_of_queries_are_counted() {
         histogram: None,
     };
     let functions = RuleFunctions {
+        lines: None,
         query: &|count| Ok(vec![sample.clone(); count.parse().unwrap()]),
         ..RuleFunctions::for_reading()
     };

@@ -1,12 +1,13 @@
 //! `quorate rules apply` and `delete`. Either all files are applied, or none.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
-use quorate_alerting::rules::{MAX_RULE_BYTES, Reading, write_rules};
+use quorate_alerting::rules::{Language, MAX_RULE_BYTES, Reading, RuleGroup, write_rules};
 use quorate_client::{ApplyRuleFilesRequest, Client, RuleFile, RuleGroupChange};
+use quorate_proto::v1::ApplyRuleFilesResponse;
 use quorate_proto::v1::rule_group_change::Kind;
 use quorate_query::Features;
 use quorate_ruler_files::{Naming, RuleSet};
@@ -28,14 +29,49 @@ pub(super) struct ApplyArgs {
     /// Derive namespaces from the files' paths relative to this directory.
     #[arg(long, value_name = "DIR", conflicts_with = "namespace")]
     root: Option<PathBuf>,
-    /// Delete all other namespaces of the tenant.
+    /// Delete all other namespaces of the tenant, except for their groups in a language that the files don't have.
     #[arg(long)]
     prune: bool,
     /// Show the differences without applying them.
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
+    languages: LanguageArgs,
+    #[command(flatten)]
     connect: ConnectArgs,
+}
+
+/// Flags that choose the languages of a change.
+#[derive(Debug, Args)]
+pub(super) struct LanguageArgs {
+    /// Work only with groups in this language: promql or logql.
+    #[arg(long, value_name = "LANGUAGE")]
+    language: Option<Language>,
+    /// Replace or delete the stored groups of both languages.
+    #[arg(long, conflicts_with = "language")]
+    all_languages: bool,
+}
+
+impl LanguageArgs {
+    /// Empty without these flags.
+    fn names(&self) -> Vec<String> {
+        let chosen = Language::ALL.into_iter();
+        let chosen = chosen.filter(|language| self.all_languages || self.language == Some(*language));
+        chosen.map(|language| language.as_str().to_owned()).collect()
+    }
+}
+
+/// Ends a count of rules by how many of them are in LogQL, if any is.
+pub(super) fn logql_share(groups: &[RuleGroup]) -> String {
+    let in_logql = groups.iter().filter(|group| group.language == Language::LogQl);
+    match in_logql.clone().count() {
+        0 => String::new(),
+        all if all == groups.len() => " (LogQL)".to_owned(),
+        _ => {
+            let rules: usize = in_logql.map(|group| group.rules.len()).sum();
+            format!(" ({} in LogQL)", counted(rules as u64, "rule"))
+        }
+    }
 }
 
 pub(super) async fn run(args: ApplyArgs) -> anyhow::Result<()> {
@@ -51,23 +87,32 @@ pub(super) async fn run(args: ApplyArgs) -> anyhow::Result<()> {
         files: files.collect(),
         prune: args.prune,
         dry_run: args.dry_run,
+        languages: args.languages.names(),
     };
     let bytes: usize = request.files.iter().map(|file| file.yaml.len()).sum();
     ensure!(
         bytes <= MAX_RULE_BYTES,
         "nothing is applied: the rule files have {bytes} bytes, and the limit is {MAX_RULE_BYTES}"
     );
-    let changes = send(&args.connect.client().await?, request).await?;
+    let response = send(&args.connect.client().await?, request).await?;
+    if response.kept_groups > 0 {
+        print::note(format_args!(
+            "keeping {} in the other language; --all-languages removes such groups too",
+            counted(response.kept_groups.into(), "group")
+        ));
+    }
+    let changes = response.is_compared.then_some(response.changes);
     if args.dry_run {
         return print::text(describe_dry_run(&changes.unwrap_or_default()));
     }
     for (name, namespace) in &set.namespaces {
         let rules: usize = namespace.groups.iter().map(|group| group.rules.len()).sum();
         print::line(format!(
-            "{}: {} in {}",
+            "{}: {} in {}{}",
             one_line(name),
             counted(rules as u64, "rule"),
-            counted(namespace.groups.len() as u64, "group")
+            counted(namespace.groups.len() as u64, "group"),
+            logql_share(&namespace.groups)
         ))?;
     }
     match changes {
@@ -87,6 +132,7 @@ fn read(args: &ApplyArgs) -> anyhow::Result<RuleSet> {
     let reading = Reading {
         features: Features::ALL,
         ignores_unknown_keys: false,
+        language: args.languages.language,
     };
     let set = RuleSet::read(&args.files, &naming, reading);
     print::warnings(&set.warnings);
@@ -100,13 +146,11 @@ fn read(args: &ApplyArgs) -> anyhow::Result<RuleSet> {
     Ok(set)
 }
 
-/// Applies the files. Returns the changes, if the cluster reports them.
-async fn send(
-    client: &Client,
-    request: ApplyRuleFilesRequest,
-) -> anyhow::Result<Option<Vec<RuleGroupChange>>> {
+/// Applies the files.
+async fn send(client: &Client, request: ApplyRuleFilesRequest) -> anyhow::Result<ApplyRuleFilesResponse> {
+    refuse_logql_at_older_node(client, &request.languages).await?;
     match client.set_rule_files(&request).await {
-        Ok(response) => Ok(response.is_compared.then_some(response.changes)),
+        Ok(response) => Ok(response),
         Err(error) if error.is_unknown_method() && !request.prune && !request.dry_run => {
             if request.files.len() > 1 {
                 print::note("warning: the node runs an older version, so the files are applied one by one");
@@ -116,19 +160,60 @@ async fn send(
                 applied
                     .with_context(|| format!("{namespace} and the namespaces after it are not applied"))?;
             }
-            Ok(None)
+            Ok(ApplyRuleFilesResponse::default())
         }
         Err(error) => Err(needs_newer_node(error, "handle --prune or --dry-run")),
     }
 }
 
-pub(super) async fn delete(namespace: &str, connect: &ConnectArgs) -> anyhow::Result<()> {
+/// An older node ignores `languages`, and would delete groups in PromQL in place of those in LogQL.
+async fn refuse_logql_at_older_node(client: &Client, languages: &[String]) -> anyhow::Result<()> {
+    if languages == [Language::LogQl.as_str()] {
+        ensure!(
+            client
+                .rules()
+                .await?
+                .iter()
+                .all(|group| !group.language.is_empty()),
+            "the node runs an older version, which has no rules in LogQL"
+        );
+    }
+    Ok(())
+}
+
+/// The language of a namespace. It fails if the namespace has both, because they may come from different sources.
+async fn only_language(client: &Client, namespace: &str) -> anyhow::Result<Vec<String>> {
+    let groups = client.rules().await?.into_iter();
+    let of_namespace = groups.filter(|group| group.namespace == namespace && !group.language.is_empty());
+    let languages: BTreeSet<String> = of_namespace.map(|group| group.language).collect();
+    ensure!(
+        languages.len() <= 1,
+        "namespace {namespace} has groups in PromQL and in LogQL; choose with --language, or give --all-languages"
+    );
+    Ok(languages.into_iter().collect())
+}
+
+pub(super) async fn delete(
+    namespace: &str,
+    languages: &LanguageArgs,
+    connect: &ConnectArgs,
+) -> anyhow::Result<()> {
     let client = connect.client().await?;
+    let chosen = languages
+        .language
+        .map(|language| format!(" in {language}"))
+        .unwrap_or_default();
+    let mut languages = languages.names();
+    refuse_logql_at_older_node(&client, &languages).await?;
+    if languages.is_empty() {
+        languages = only_language(&client, namespace).await?;
+    }
     let request = ApplyRuleFilesRequest {
         files: vec![RuleFile {
             namespace: namespace.to_owned(),
             yaml: String::new(),
         }],
+        languages,
         ..ApplyRuleFilesRequest::default()
     };
     let existed = match client.set_rule_files(&request).await {
@@ -144,9 +229,9 @@ pub(super) async fn delete(namespace: &str, connect: &ConnectArgs) -> anyhow::Re
         response => response.map(|response| !response.is_compared || !response.changes.is_empty())?,
     };
     if !existed {
-        bail!("there are no rules in namespace {namespace}; `quorate rules list` shows all");
+        bail!("there are no rules{chosen} in namespace {namespace}; `quorate rules list` shows all");
     }
-    print::line(format!("deleted the rules of {}", one_line(namespace)))
+    print::line(format!("deleted the rules{chosen} of {}", one_line(namespace)))
 }
 
 /// A line for each group that was changed or removed.

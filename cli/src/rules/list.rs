@@ -2,6 +2,7 @@
 
 use anyhow::bail;
 use clap::Args;
+use quorate_alerting::rules::Language;
 use quorate_client::{RuleGroupStatus, SearchRulesRequest};
 use quorate_proto::RULE_SUSPENDED;
 use serde_json::{Value, json};
@@ -91,10 +92,19 @@ fn as_file(groups: &[RuleGroupStatus]) -> String {
     text
 }
 
+/// An older node names none.
+fn language_of(group: &RuleGroupStatus) -> Language {
+    group.language.parse().unwrap_or_default()
+}
+
 fn describe(groups: &[RuleGroupStatus], only_failed: bool) -> String {
     let mut rows = table::table(["namespace", "group", "rule", "state", "last evaluation"], &[]);
     let (mut all, mut failed) = (0, 0);
     for group in groups {
+        let name = match language_of(group) {
+            Language::PromQl => group.name.clone(),
+            other => format!("{} ({other})", group.name),
+        };
         for rule in group
             .rules
             .iter()
@@ -117,9 +127,7 @@ fn describe(groups: &[RuleGroupStatus], only_failed: bool) -> String {
                 0 => "not yet".to_owned(),
                 at_ms => show_second(at_ms),
             };
-            rows.add_row(
-                [&group.namespace, &group.name, &rule.name, &state, &last].map(|cell| one_line(cell)),
-            );
+            rows.add_row([&group.namespace, &name, &rule.name, &state, &last].map(|cell| one_line(cell)));
         }
     }
     let all = format!(
@@ -147,6 +155,7 @@ fn as_json(group: &RuleGroupStatus) -> Value {
     json!({
         "namespace": group.namespace,
         "name": group.name,
+        "language": language_of(group).as_str(),
         "intervalMs": group.interval_ms,
         "lastEvaluationMs": group.last_evaluation_ms,
         "rules": rules.collect::<Vec<_>>(),

@@ -10,7 +10,7 @@ pub(crate) use std::path::{Path, PathBuf};
 
 use anyhow::ensure;
 use clap::{Args, Subcommand};
-use quorate_alerting::rules::{Reading, duplicates};
+use quorate_alerting::rules::{Language, Reading, duplicates};
 use quorate_config::patterns::matching;
 use quorate_query::Features;
 use quorate_rule_tests::TestFile;
@@ -28,7 +28,7 @@ pub struct RulesArgs {
 
 #[derive(Debug, Subcommand)]
 enum RulesCommand {
-    /// Check rule files as promtool does, and report every error with its line.
+    /// Check rule files of Prometheus or Loki, and report every error with its line.
     Check(CheckArgs),
     /// Run unit tests for rules, in promtool's format.
     Test {
@@ -53,6 +53,8 @@ enum RulesCommand {
     Delete {
         /// The namespace, as shown by `list`.
         namespace: String,
+        #[command(flatten)]
+        languages: apply::LanguageArgs,
         #[command(flatten)]
         connect: ConnectArgs,
     },
@@ -84,6 +86,9 @@ struct ReadingArgs {
     /// Ignore unknown fields in rule files.
     #[arg(long)]
     ignore_unknown_fields: bool,
+    /// Read all groups as promql or as logql. Default: the language of each group's expressions.
+    #[arg(long, value_name = "LANGUAGE")]
+    language: Option<Language>,
 }
 
 impl ReadingArgs {
@@ -95,6 +100,7 @@ impl ReadingArgs {
         Ok(Reading {
             features,
             ignores_unknown_keys: self.ignore_unknown_fields,
+            language: self.language,
         })
     }
 }
@@ -107,7 +113,11 @@ pub async fn run(args: RulesArgs) -> anyhow::Result<()> {
         RulesCommand::Apply(args) => apply::run(args).await,
         RulesCommand::List(args) => list::run(args).await,
         RulesCommand::Show { namespace, connect } => list::show(namespace.as_deref(), &connect).await,
-        RulesCommand::Delete { namespace, connect } => apply::delete(&namespace, &connect).await,
+        RulesCommand::Delete {
+            namespace,
+            languages,
+            connect,
+        } => apply::delete(&namespace, &languages, &connect).await,
         RulesCommand::Backfill(args) => backfill::run(args).await,
         RulesCommand::Replay(args) => replay::run(args).await,
     }
@@ -120,9 +130,10 @@ pub(crate) fn check(args: &CheckArgs) -> anyhow::Result<()> {
     for (file, groups) in &set.files {
         let rules: usize = groups.iter().map(|group| group.rules.len()).sum();
         print::line(format!(
-            "{}: {} found",
+            "{}: {} found{}",
             file.display(),
-            counted(rules as u64, "rule")
+            counted(rules as u64, "rule"),
+            apply::logql_share(groups)
         ))?;
         for (name, labels) in duplicates(groups) {
             has_duplicates = true;
@@ -182,7 +193,14 @@ fn test_file(file: &Path, reading: Reading) -> anyhow::Result<Vec<String>> {
     }
     let set = RuleSet::read(&paths, &Naming::default(), reading);
     print::warnings(&set.warnings);
-    Ok(tests.run(&set.into_groups()?, reading.features))
+    let groups = set.into_groups()?;
+    for group in groups.iter().filter(|group| group.language == Language::LogQl) {
+        print::note(format_args!(
+            "warning: the group {:?} is in LogQL, so it is not evaluated; give its recorded series as input_series",
+            group.name
+        ));
+    }
+    Ok(tests.run(&groups, reading.features))
 }
 
 #[cfg(test)]
@@ -199,6 +217,7 @@ mod tests {
             let reading = ReadingArgs {
                 features: Vec::new(),
                 ignore_unknown_fields: false,
+                language: None,
             };
             check(&CheckArgs {
                 files: vec![file],

@@ -87,6 +87,7 @@ mod tests {
         let reading = Reading {
             features: Features::ALL,
             ignores_unknown_keys: false,
+            language: None,
         };
         let group = read_rule_group(text, reading).unwrap();
         let rules: Vec<_> = group.rules.iter().map(|rule| (&group, rule)).collect();

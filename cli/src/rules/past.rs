@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use clap::Args;
-use quorate_alerting::rules::{Reading, Rule, RuleGroup, RuleKind};
+use quorate_alerting::rules::{Language, Reading, Rule, RuleGroup, RuleKind};
 use quorate_api::histogram_message;
 use quorate_client::{Client, ClientError, ErrorCode, QueryOptions, RangeWindow, ReadLevel};
 use quorate_query::Features;
@@ -58,6 +58,7 @@ impl PastArgs {
         let reading = Reading {
             features: Features::ALL,
             ignores_unknown_keys: false,
+            language: None,
         };
         let set = RuleSet::read(&self.files, &Naming::default(), reading);
         print::warnings(&set.warnings);
@@ -67,6 +68,12 @@ impl PastArgs {
             group.rules.retain(|rule| rule.kind == kind && is_wanted(rule));
         }
         groups.retain(|group| !group.rules.is_empty());
+        if let Some(group) = groups.iter().find(|group| group.language == Language::LogQl) {
+            bail!(
+                "the group {:?} is in LogQL, and only rules in PromQL can be evaluated over the past; select those with --rule",
+                group.name
+            );
+        }
         let what = match kind {
             RuleKind::Recording => "recording rule",
             RuleKind::Alerting => "alerting rule",

@@ -61,6 +61,16 @@ pub const TESTED: &[Tested] = &[
         "the_revision_of_a_configuration_follows_its_secrets_and_survives_the_leader",
     ),
     (
+        "rule_language_forgotten",
+        "node/alerts/ruler/src/tests/logql.rs",
+        "alerts_on_lines_are_notified_once_whatever_leaders_do",
+    ),
+    (
+        "logql_rules_share_slots",
+        "node/alerts/ruler/src/tests/logql.rs",
+        "slow_scans_delay_no_other_group",
+    ),
+    (
         "restore_overwrites",
         "node/tests/backup/tenant.rs",
         "a_tenant_gets_back_what_it_lacks_and_keeps_what_it_has",

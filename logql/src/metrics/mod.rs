@@ -6,6 +6,7 @@ mod partial;
 mod plan;
 mod range;
 mod sampling;
+mod sources;
 mod times;
 mod windows;
 
@@ -13,4 +14,5 @@ pub use aggregator::Aggregator;
 pub use partial::Partial;
 pub use plan::{MetricPlan, MetricQuery};
 pub use range::RangePlan;
+pub use sources::LineSource;
 pub use times::Times;

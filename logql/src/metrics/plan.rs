@@ -10,6 +10,7 @@ use quorate_series::Labels;
 use super::operators::{Evaluation, Matrix, series_bytes};
 use super::partial::Partial;
 use super::range::RangePlan;
+use super::sources::{LineSource, sources};
 use super::times::{Steps, Times};
 use crate::error::QueryError;
 use crate::syntax::tree::{Aggregation, Expr, Range};
@@ -21,6 +22,11 @@ pub struct MetricQuery(Arc<Expr>);
 impl MetricQuery {
     pub(crate) fn new(expr: Expr) -> MetricQuery {
         MetricQuery(Arc::new(expr))
+    }
+
+    /// The lines that the sample of `series` at `time_ms` was computed from. Of a ratio, these are the numerator's.
+    pub fn sources(&self, series: &Labels, time_ms: i64) -> Vec<LineSource> {
+        sources(&self.0, series, time_ms)
     }
 
     /// Every node makes the same plan of the same query.

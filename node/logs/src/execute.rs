@@ -43,11 +43,13 @@ fn count(scanned: &mut Scanned, batch: &LineBatch) {
 }
 
 pub(crate) fn execute(reader: Reader, query: &ReadQuery, query_bytes: u64) -> Result<Response, ApiError> {
-    let (lines, max_bytes) = (
-        &Lines::new(reader),
-        (query_bytes / QUERY_BYTES_PER_RESULT_BYTE) as usize,
-    );
+    respond(&Lines::new(reader), query, query_bytes)
+}
+
+fn respond(lines: &Lines, query: &ReadQuery, query_bytes: u64) -> Result<Response, ApiError> {
+    let max_bytes = (query_bytes / QUERY_BYTES_PER_RESULT_BYTE) as usize;
     Ok(match query {
+        ReadQuery::ForRule(query) => respond(lines, query, query_bytes)?,
         ReadQuery::Page(query, request) => {
             let max_bytes = max_bytes.min(request.max_bytes);
             let request = PageRequest {

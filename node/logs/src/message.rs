@@ -21,6 +21,8 @@ pub(crate) enum ReadQuery {
     LabelNames(LineSelection),
     LabelValues(String, LineSelection),
     Streams(LineSelection),
+    /// The read of a rule, which doesn't wait for those of clients.
+    ForRule(Box<ReadQuery>),
 }
 
 #[derive(Serialize, Deserialize)]

@@ -2,7 +2,7 @@
 
 use quorate_metrics::{ByProtocol, Metrics};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct LineMetrics {
     pub(crate) accepted: ByProtocol,
     pub(crate) truncated: ByProtocol,

@@ -38,6 +38,8 @@ const FOLLOWED: (usize, usize) = (5_000, 4 << 20);
 pub struct Logs {
     groups: Arc<RecordGroups<LineSignal>>,
     metrics: LineMetrics,
+    /// Whether its caller is the ruler.
+    is_for_rules: bool,
 }
 
 impl Logs {
@@ -46,6 +48,16 @@ impl Logs {
         Logs {
             groups: Arc::new(RecordGroups::new(services, metrics)),
             metrics: LineMetrics::new(metrics),
+            is_for_rules: false,
+        }
+    }
+
+    /// The same lines for the ruler, which bounds its reads itself. The limits on a tenant's queries don't apply to them.
+    pub fn for_rules(&self) -> Logs {
+        Logs {
+            groups: self.groups.clone(),
+            metrics: self.metrics.clone(),
+            is_for_rules: true,
         }
     }
 
@@ -60,6 +72,9 @@ impl Logs {
     }
 
     fn check_range(&self, caller: &Caller, window: Window) -> Result<(), ApiError> {
+        if self.is_for_rules {
+            return Ok(());
+        }
         TenantLimits::of(&*self.groups.services().view.known()?, &caller.tenant)
             .check_range(|| past_ms(window))
     }
@@ -70,6 +85,10 @@ impl Logs {
         query: ReadQuery,
         read: ReadOptions,
     ) -> Result<Vec<Response>, ApiError> {
+        if self.is_for_rules {
+            let query = ReadQuery::ForRule(Box::new(query));
+            return self.groups.read_for_rule(caller, query).await;
+        }
         let route = |placement: Placement| placement.groups().map(|group| (group, query.clone())).collect();
         self.groups.read(caller, read, route).await
     }

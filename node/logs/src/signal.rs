@@ -92,6 +92,10 @@ impl GroupSignal for LineSignal {
         }
     }
 
+    fn is_for_rule(query: &ReadQuery) -> bool {
+        matches!(query, ReadQuery::ForRule(_))
+    }
+
     fn execute(reader: Reader, query: &ReadQuery, query_bytes: u64) -> Result<Response, ApiError> {
         execute(reader, query, query_bytes)
     }

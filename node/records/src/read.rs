@@ -90,12 +90,26 @@ impl Reads {
                 ),
             ));
         }
-        let is_linearizable = self.is_linearizable(options);
-        let deadline = caller
-            .deadline
-            .min(Instant::now() + self.node.services.config.read.timeout);
+        let deadline = self.deadline(caller);
         let _permit =
             TenantLimits::slot(&self.node.services.view, &self.requests, &caller.tenant, deadline).await?;
+        self.read_routed::<S>(caller, self.is_linearizable(options), deadline, route)
+            .await
+    }
+
+    pub(crate) fn deadline(&self, caller: &Caller) -> Instant {
+        let timeout = self.node.services.config.read.timeout;
+        caller.deadline.min(Instant::now() + timeout)
+    }
+
+    /// As [`Reads::read_groups`], without a slot of the tenant.
+    pub(crate) async fn read_routed<S: GroupSignal>(
+        &self,
+        caller: &Caller,
+        is_linearizable: bool,
+        deadline: Instant,
+        route: impl FnOnce(Placement) -> Vec<(GroupId, S::Query)>,
+    ) -> Result<Vec<S::Response>, ApiError> {
         let Some(placement) = self.placement(is_linearizable, deadline).await? else {
             return Ok(Vec::new());
         };
@@ -186,10 +200,14 @@ impl Reads {
         }
         drop(replica);
         let stop_at = began + timeout.mul_f64(SEARCH_SHARE);
-        let permit = self
-            .replica_reads
-            .acquire(&read.tenant, Some(stop_at.into()))
-            .await?;
+        let mut permit = None;
+        if !S::is_for_rule(&read.query) {
+            permit = Some(
+                self.replica_reads
+                    .acquire(&read.tenant, Some(stop_at.into()))
+                    .await?,
+            );
+        }
         services.memory.check()?;
         let canceled = CancellationToken::new();
         let _cancels_when_dropped = canceled.clone().drop_guard();

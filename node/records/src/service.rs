@@ -111,6 +111,18 @@ impl<S: GroupSignal> RecordGroups<S> {
         self.reads.read_groups::<S>(caller, options, route).await
     }
 
+    /// Reads all groups for a rule. It is linearizable whatever `read.level` says, so that no alert fires or resolves on
+    /// stale data, and it doesn't count for `max_concurrent_queries`.
+    pub async fn read_for_rule(
+        &self,
+        caller: &Caller,
+        query: S::Query,
+    ) -> Result<Vec<S::Response>, ApiError> {
+        let route = |placement: Placement| placement.groups().map(|group| (group, query.clone())).collect();
+        let deadline = self.reads.deadline(caller);
+        self.reads.read_routed::<S>(caller, true, deadline, route).await
+    }
+
     /// Records a change in the audit log, and deletes records in all groups.
     pub async fn delete(
         &self,

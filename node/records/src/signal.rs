@@ -57,6 +57,11 @@ pub trait GroupSignal: 'static {
     /// Reads that take about equally long have the same kind.
     fn read_kind(query: &Self::Query) -> ReadKind;
 
+    /// Whether it is a read of a rule. That doesn't wait for the reads of clients, because the ruler bounds how many run.
+    fn is_for_rule(_query: &Self::Query) -> bool {
+        false
+    }
+
     /// Responds to a query from one replica, within `query_bytes` of memory. It blocks.
     fn execute(reader: Reader, query: &Self::Query, query_bytes: u64) -> Result<Self::Response, ApiError>;
 

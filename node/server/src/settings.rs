@@ -70,6 +70,7 @@ pub(crate) fn ruler_options(config: &Config, http_scheme: &str) -> RulerOptions 
         external_url: external_url.into(),
         evaluation_interval_ms: signed_millis(alerting.evaluation_interval),
         query_offset_ms: signed_millis(alerting.query_offset),
+        logql_query_offset_ms: signed_millis(alerting.logql_query_offset),
         max_rules: alerting.max_rules as usize,
         max_alerts: alerting.max_alerts as usize,
         max_alerts_bytes: alerting.max_alerts_bytes.0.try_into().unwrap_or(usize::MAX),
@@ -78,6 +79,7 @@ pub(crate) fn ruler_options(config: &Config, http_scheme: &str) -> RulerOptions 
         max_silences: alerting.max_silences as usize,
         max_events: alerting.max_events as usize,
         max_concurrent: alerting.max_concurrent as usize,
+        max_concurrent_logql: alerting.max_concurrent_logql as usize,
         no_majority_after: Some(alerting.no_majority_after).filter(|after| !after.is_zero()),
         folder: config.data_dir.clone(),
         seed: seed(config).unwrap_or_else(|error| {

@@ -118,6 +118,7 @@ fn run_template(input: &[u8]) -> bool {
         value_bytes: 256 << 10,
     };
     let of_rules = RuleFunctions {
+        lines: None,
         query: &samples,
         time_ms: NOW_MS,
         external_url: "http://quorate.test/a",
@@ -146,11 +147,13 @@ fn evaluate_rules(input: &[u8]) -> bool {
     let reading = Reading {
         features: Features::ALL,
         ignores_unknown_keys: false,
+        language: None,
     };
     let groups =
         read_rules(&text, reading).or_else(|_| read_rule_group(&text, reading).map(|group| vec![group]));
     let external_labels = BTreeMap::from([("site".to_owned(), "north".to_owned())]);
     let context = GroupContext {
+        lines: None,
         external_labels: Some(&external_labels),
         external_url: "http://quorate.test",
     };

@@ -23,6 +23,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::group::RULES_TABLE;
+use crate::languages::without_languages;
 use crate::message::{Call, Message, is_read};
 use crate::plan::may_call;
 use crate::ruler::Ruler;
@@ -47,6 +48,11 @@ impl RulerApi for Ruler {
                 let what = "rules and alerts need the newest formats; run `quorate cluster finalize` first";
                 return Err(ApiError::new(ErrorCode::Disabled, what));
             }
+            let request = if view.level < level::LINES {
+                without_languages(request)?
+            } else {
+                request
+            };
             if view.level < level::OWN_FUNCTIONS {
                 refuse_own_functions(&request)?;
             }
@@ -120,16 +126,9 @@ fn needs_revisions() -> ApiError {
 
 /// During an upgrade the leader may be of a release that can't evaluate Quorate's own functions.
 pub(crate) fn refuse_own_functions(request: &RulerRequest) -> Result<(), ApiError> {
-    let groups: Vec<&RuleGroup> = match request {
-        RulerRequest::PutRules { group, .. } => vec![group],
-        RulerRequest::ReplaceRules { groups, .. } => groups.iter().collect(),
-        RulerRequest::ApplyRules { namespaces, .. } => namespaces.values().flatten().collect(),
-        RulerRequest::ChangeRules(changes) => changes.iter().flat_map(RuleChange::groups).collect(),
-        _ => Vec::new(),
-    };
     let calls =
         |text: &str| quorate_promql::parse(text).is_ok_and(|expr| expr.calls(FunctionSpec::is_extension));
-    for group in groups {
+    for group in request.groups() {
         for rule in &group.rules {
             if may_call(&rule.expr, FunctionSpec::is_extension) && off_worker(true, || calls(&rule.expr)) {
                 let what = format!(

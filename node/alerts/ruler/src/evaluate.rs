@@ -10,21 +10,24 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use prometheus_client::metrics::counter::Counter;
 use quorate_alerting::rules::{
-    ActiveAlert, AlertState, AlertsSize, Evaluation, GroupContext, QueryError, RuleError, RuleGroup,
-    RuleKind, RuleResult, STALE, series_of_alerts,
+    ActiveAlert, AlertState, AlertsSize, Evaluation, GroupContext, Language, QueryError, RuleError,
+    RuleGroup, RuleKind, RuleResult, STALE, series_of_alerts,
 };
 use quorate_api::{ApiError, ParsedQuery, RuleQueries, RuleQuery, RuleQueryResult};
 use quorate_fault::mutant;
 use quorate_promql::value::{Value, VectorSample};
 use quorate_proto::ErrorCode;
+use quorate_records_api::LineApi;
 use quorate_ruler_api::{AlertLabeling, ExternalAlerting};
 use quorate_runtime::off_worker;
 use quorate_series::Labels;
 use tokio::runtime::Handle;
 
+use crate::alert_lines::{LINES_WITHIN, LineReader};
 use crate::backend::{Recorder, Sample};
 use crate::budget::{AlertBudget, Reservation};
-use crate::plan::{Planned, plan};
+use crate::logql;
+use crate::plan::{Expression, Planned, plan};
 use crate::record::{AlertSeries, Problem, is_out_of_capacity, write_each};
 use crate::tenant::GroupName;
 
@@ -94,6 +97,8 @@ pub(crate) struct Job {
     pub(crate) last_tick_ms: Option<i64>,
     /// Whether its samples may have been written already.
     pub(crate) may_be_repeat: bool,
+    /// Whether the tick before took long.
+    pub(crate) was_slow: bool,
     /// What each rule made at the tick before; after the evaluation, at this one.
     pub(crate) rules: Vec<RuleOutcome>,
 }
@@ -146,7 +151,7 @@ struct RuleStep<'a> {
     /// The place of the rule in its group.
     at: usize,
     planned: &'a Planned,
-    query: &'a Arc<ParsedQuery>,
+    query: &'a Expression,
     tick_ms: i64,
     /// The previous tick, if it has to be replayed to find the series that need a stale marker.
     replay_ms: Option<i64>,
@@ -161,12 +166,10 @@ impl RuleStep<'_> {
         self.version.group.rules[self.at].kind == RuleKind::Alerting
     }
 
-    fn queries(&self) -> impl Iterator<Item = RuleQuery> {
+    /// The times of its queries: that of the replay, if any, and that of the tick.
+    fn times_ms(&self) -> Vec<i64> {
         let ticks = self.replay_ms.into_iter().chain([self.tick_ms]);
-        ticks.map(|tick_ms| {
-            self.version
-                .query(self.query.clone(), tick_ms - self.version.offset_ms)
-        })
+        ticks.map(|tick_ms| tick_ms - self.version.offset_ms).collect()
     }
 }
 
@@ -174,6 +177,7 @@ impl RuleStep<'_> {
 #[derive(Clone)]
 pub(crate) struct Evaluator {
     pub(crate) queries: Arc<dyn RuleQueries>,
+    pub(crate) lines: Arc<dyn LineApi>,
     pub(crate) recorder: Arc<dyn Recorder>,
     pub(crate) external: Arc<dyn ExternalAlerting>,
     /// Most alerts of a rule.
@@ -193,12 +197,9 @@ impl Evaluator {
         let mut steps = off_worker(any_new, || self.steps(jobs));
         let has_alerts = steps.iter().any(RuleStep::is_alerting);
         for stage in steps.chunk_by_mut(|a, b| a.planned.stage == b.planned.stage) {
-            let queries = stage.iter().flat_map(RuleStep::queries).collect();
-            let mut responses = self
-                .queries
-                .evaluate_all(scope.tenant.clone(), queries)
-                .await?
-                .into_iter();
+            let responses = self.query(&scope.tenant, stage).await?;
+            self.read_lines(&scope.tenant, stage, &responses).await;
+            let mut responses = responses.into_iter();
             off_worker(true, || {
                 for step in &mut *stage {
                     let replayed = step.replay_ms.and_then(|_| responses.next());
@@ -215,6 +216,63 @@ impl Evaluator {
             recorded?;
         }
         Ok(())
+    }
+
+    /// The responses to the queries of a stage, in order. All rules of a bundle have the same language.
+    async fn query(
+        &self,
+        tenant: &Arc<str>,
+        stage: &[RuleStep<'_>],
+    ) -> Result<Vec<RuleQueryResult>, ApiError> {
+        let (mut queries, mut responses) = (Vec::new(), Vec::new());
+        for step in stage {
+            let version = step.version;
+            for time_ms in step.times_ms() {
+                match step.query {
+                    Expression::PromQl(query) => queries.push(version.query(query.clone(), time_ms)),
+                    // The scans of a group that is gone would hold their slot for nothing.
+                    Expression::LogQl(_) if version.is_obsolete.load(Ordering::Relaxed) => {
+                        return Err(ApiError::new(ErrorCode::Canceled, "the group was changed"));
+                    }
+                    Expression::LogQl(_) => {
+                        let (expr, within) = (&version.group.rules[step.at].expr, version.timeout());
+                        responses.push(logql::evaluate(&*self.lines, tenant, expr, time_ms, within).await?);
+                    }
+                }
+            }
+        }
+        if queries.is_empty() {
+            return Ok(responses);
+        }
+        self.queries.evaluate_all(tenant.clone(), queries).await
+    }
+
+    /// Reads the lines that annotations show. An alert whose lines can't be read goes on without them.
+    async fn read_lines(&self, tenant: &Arc<str>, stage: &[RuleStep<'_>], responses: &[RuleQueryResult]) {
+        let (deadline, mut end) = (tokio::time::Instant::now() + LINES_WITHIN, 0);
+        for step in stage {
+            end += 1 + usize::from(step.replay_ms.is_some());
+            let (Planned { compiled, lines, .. }, version) = (step.planned, step.version);
+            if let Expression::LogQl(query) = step.query
+                && compiled.shows_lines()
+                && let Some(response) = responses.get(end - 1)
+                && let Ok(Value::Vector(result)) = &response.value
+            {
+                let firing = off_worker(!result.is_empty(), || {
+                    compiled.firing_series(step.tick_ms, result, &step.done.alerts)
+                });
+                let reader = LineReader {
+                    lines: &*self.lines,
+                    tenant,
+                    time_ms: step.tick_ms - version.offset_ms,
+                    deadline,
+                };
+                if let Err(error) = reader.refresh(query, lines, &firing).await {
+                    let alert = &version.group.rules[step.at].name;
+                    tracing::warn!(%tenant, alert, %error, "the lines of an alert can't be read");
+                }
+            }
+        }
     }
 
     /// Stores the samples of recording rules. If storage is full or doesn't respond, a group with alerts goes on and the
@@ -310,15 +368,17 @@ impl Evaluator {
         let (started, version, tick_ms, done) = (Instant::now(), step.version, step.tick_ms, &mut *step.done);
         let query = |expr: &str| {
             let timeout = version.time_left(started)?;
-            self.template_query(&scope.tenant, expr, tick_ms, timeout)
+            self.template_query(&scope.tenant, version, expr, tick_ms, timeout)
         };
+        let lines = step.planned.lines.lock();
         let context = GroupContext {
+            lines: Some(&lines.by_series),
             external_labels: scope.labeling.as_ref().map(|labeling| labeling.external_labels()),
             external_url: &scope.url,
         };
         let before = done.alerts.clone();
         let rule = &version.group.rules[step.at];
-        let link_bytes = LazyCell::new(|| quorate_alerting::chart_link(&scope.url, &rule.expr).len());
+        let link_bytes = LazyCell::new(|| version.group.language.link(&scope.url, &rule.expr).len());
         let free_bytes = LazyCell::new(|| bytes_of(&before, *link_bytes).max(ALWAYS_BYTES));
         let mut reservation = scope.budget.reservation();
         let mut admit = |size: AlertsSize| {
@@ -372,23 +432,32 @@ impl Evaluator {
         done.took = response.took + started.elapsed();
     }
 
-    /// Runs the `query` of a template. It blocks.
+    /// Runs the `query` of a template. As in Loki, it has the language of its group. It blocks.
     fn template_query(
         &self,
         tenant: &Arc<str>,
+        version: &Version,
         expr: &str,
         time_ms: i64,
         timeout: Duration,
     ) -> Result<Vec<VectorSample>, QueryError> {
-        let query = ParsedQuery::parse(expr.to_owned(), self.queries.features());
-        let query = Arc::new(query?);
-        let query = RuleQuery {
-            query,
-            time_ms,
-            timeout,
+        let evaluated = match version.group.language {
+            Language::PromQl => {
+                let query = RuleQuery {
+                    query: Arc::new(ParsedQuery::parse(expr.to_owned(), self.queries.features())?),
+                    time_ms,
+                    timeout,
+                };
+                let evaluated = self.queries.evaluate_all(tenant.clone(), vec![query]);
+                Handle::current().block_on(evaluated).map(|mut all| all.pop())
+            }
+            Language::LogQl => {
+                let evaluated =
+                    logql::evaluate(&*self.lines, tenant, expr, time_ms - version.offset_ms, timeout);
+                Handle::current().block_on(evaluated).map(Some)
+            }
         };
-        let evaluated = Handle::current().block_on(self.queries.evaluate_all(tenant.clone(), vec![query]));
-        let response = evaluated.map_err(|error| error.message)?.pop();
+        let response = evaluated.map_err(|error| error.message)?;
         match response.map(|response| response.value).transpose()? {
             Some(Value::Vector(samples)) => Ok(samples),
             Some(Value::Scalar { value, .. }) => Ok(vec![VectorSample {

@@ -1,6 +1,7 @@
 //! The rules group: one Raft group of the cluster owns rules, alerts and notifications. Its leader evaluates rules, and
 //! decides and sends notifications; any node answers requests.
 
+mod alert_lines;
 mod api;
 mod backend;
 mod budget;
@@ -11,7 +12,9 @@ mod diagnoses;
 mod evaluate;
 mod group;
 mod health;
+mod languages;
 mod leader;
+mod logql;
 mod message;
 mod metrics;
 mod no_majority;
@@ -23,6 +26,7 @@ mod ruler;
 mod run;
 mod schedule;
 mod send;
+mod slots;
 mod succession;
 mod tenant;
 #[cfg(test)]

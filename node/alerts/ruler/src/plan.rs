@@ -6,17 +6,46 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use quorate_alerting::rules::{Compiled, Rule, RuleGroup, RuleKind};
+use parking_lot::Mutex;
+use quorate_alerting::rules::{Compiled, Language, QueryError, Rule, RuleGroup, RuleKind};
 use quorate_api::ParsedQuery;
+use quorate_logql::{MetricQuery, Query};
 use quorate_promql::Features;
 use quorate_promql::ast::functions::{FUNCTIONS, FunctionSpec};
 use quorate_series::Matcher;
 
+use crate::alert_lines::RecentLines;
+
+/// The parsed expression of a rule.
+pub(crate) enum Expression {
+    PromQl(Arc<ParsedQuery>),
+    LogQl(MetricQuery),
+}
+
+/// A LogQL query returns lines, where samples are needed.
+#[derive(Debug, thiserror::Error)]
+#[error("the query returns lines; put it into a function such as count_over_time")]
+struct NoSamples;
+
+impl Expression {
+    fn parse(text: &str, language: Language, features: Features) -> Result<Expression, QueryError> {
+        Ok(match language {
+            Language::PromQl => Expression::PromQl(Arc::new(ParsedQuery::parse(text.to_owned(), features)?)),
+            Language::LogQl => match quorate_logql::parse(text)? {
+                Query::Metrics(query) => Expression::LogQl(query),
+                Query::Lines(_) => return Err(NoSamples.into()),
+            },
+        })
+    }
+}
+
 /// A rule that is ready to be evaluated.
 pub(crate) struct Planned {
-    /// The expression was checked when it was stored, but this node may support less of PromQL.
-    pub(crate) query: Result<Arc<ParsedQuery>, quorate_promql::ParseError>,
+    /// The expression was checked when it was stored, but this node may support less of its language.
+    pub(crate) query: Result<Expression, QueryError>,
     pub(crate) compiled: Compiled,
+    /// What its annotations get from `lines`.
+    pub(crate) lines: Mutex<RecentLines>,
     /// From 0, without gaps.
     pub(crate) stage: usize,
 }
@@ -29,14 +58,13 @@ pub(crate) fn plan(group: &RuleGroup, features: Features) -> Vec<Planned> {
     let (mut all_readable, mut any_writable) = (0, 0);
     let mut planned = Vec::with_capacity(group.rules.len());
     for rule in &group.rules {
-        let query = ParsedQuery::parse(rule.expr.clone(), features);
-        let query = query.map(Arc::new);
+        let query = Expression::parse(&rule.expr, group.language, features);
         let compiled = Compiled::new(group, rule);
-        let reads = query
-            .as_deref()
-            .ok()
-            .filter(|_| !compiled.has_queries())
-            .and_then(metrics_read);
+        let reads = match &query {
+            Ok(Expression::PromQl(query)) if !compiled.has_queries() => metrics_read(query),
+            Ok(Expression::LogQl(_)) => Some(Vec::new()),
+            _ => None,
+        };
         let writes = metrics_written(rule);
         let reads_from = reads.as_ref().map_or(Some(&all_readable), |metrics| {
             metrics.iter().filter_map(|metric| readable.get(metric)).max()
@@ -61,6 +89,7 @@ pub(crate) fn plan(group: &RuleGroup, features: Features) -> Vec<Planned> {
         planned.push(Planned {
             query,
             compiled,
+            lines: Mutex::default(),
             stage,
         });
     }

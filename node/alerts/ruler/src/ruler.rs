@@ -8,12 +8,12 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_alerting::notify::{Context, Limits, NotifyConfig};
-use quorate_alerting::rules::RuleGroup;
+use quorate_alerting::rules::{Language, RuleGroup};
 use quorate_cluster::groups::{GroupClient, Replicas};
 use quorate_cluster::{CurrentView, Peers};
 use quorate_proto::DEFAULT_TENANT;
 use quorate_ruler_api::{AlertDiagnoser, RulerRequest};
-use quorate_runtime::{Bound, Clock, FairQueue, QueueOptions, Reserve};
+use quorate_runtime::{Bound, Clock, FairQueue, QueueOptions};
 use tokio::sync::mpsc;
 
 use crate::backend::{LocalReplica, Notifier};
@@ -22,6 +22,7 @@ use crate::diagnoses::Diagnoses;
 use crate::group::RULES_TABLE;
 use crate::message::{Call, DashboardCall};
 use crate::metrics::RulerMetrics;
+use crate::slots::Slots;
 
 /// The most changes that wait for the leader's loop.
 const MAX_CALLS: usize = 256;
@@ -39,8 +40,10 @@ pub struct RulerOptions {
     pub external_url: Arc<str>,
     /// The interval of rule groups that set none, in milliseconds.
     pub evaluation_interval_ms: i64,
-    /// The query offset of rule groups that set none, in milliseconds.
+    /// The query offset of PromQL groups that set none, in milliseconds.
     pub query_offset_ms: i64,
+    /// The query offset of LogQL groups that set none, in milliseconds.
+    pub logql_query_offset_ms: i64,
     /// Most rules of a tenant.
     pub max_rules: usize,
     /// Most alerts of one rule, and most alerts of a tenant that come from elsewhere.
@@ -55,8 +58,10 @@ pub struct RulerOptions {
     pub max_silences: usize,
     /// Most events that are kept of a tenant.
     pub max_events: usize,
-    /// Most groups that are evaluated at a time, besides one of each tenant.
+    /// Most PromQL groups that are evaluated at a time, besides one of each tenant.
     pub max_concurrent: usize,
+    /// Most LogQL groups that are evaluated at a time, besides one of each tenant.
+    pub max_concurrent_logql: usize,
     /// After how long without a majority this node sends `QuorateNoMajority`.
     pub no_majority_after: Option<Duration>,
     /// The base of relative paths in configurations.
@@ -80,8 +85,7 @@ pub struct Ruler {
     pub(crate) dashboard_inbox: Mutex<Option<mpsc::Sender<DashboardCall>>>,
     /// The notifications that this node is sending, by tenant and id.
     pub(crate) sending: Mutex<HashSet<(Arc<str>, String)>>,
-    /// It needs no limit on waiting evaluations, because a rule group has at most one.
-    pub(crate) evaluations: FairQueue,
+    pub(crate) slots: Slots,
     pub(crate) large_responses: FairQueue,
     pub(crate) counts: CountsCache,
     pub(crate) notifier: Arc<dyn Notifier>,
@@ -101,11 +105,7 @@ impl Ruler {
     ) -> Ruler {
         let (calls, inbox) = mpsc::channel(MAX_CALLS);
         Ruler {
-            evaluations: FairQueue::new(QueueOptions {
-                max_running: Bound::set_by("alerting.max_concurrent", options.max_concurrent),
-                reserve: Reserve::OnePerTenant,
-                ..QueueOptions::new("rule_evaluations", "evaluations of rules")
-            }),
+            slots: Slots::new(options.max_concurrent, options.max_concurrent_logql),
             notifier: Arc::new(quorate_notifier::NetworkNotifier::new(options.folder.clone())),
             client: GroupClient::new(RULES_TABLE.group, &replicas, peers, view.clone()),
             replicas,
@@ -131,8 +131,9 @@ impl Ruler {
     }
 
     /// Its queues, for metrics.
-    pub fn queues(&self) -> [&FairQueue; 2] {
-        [&self.evaluations, &self.large_responses]
+    pub fn queues(&self) -> [&FairQueue; 4] {
+        let [promql, logql, slow_logql] = self.slots.queues();
+        [promql, logql, slow_logql, &self.large_responses]
     }
 
     /// Its metrics.
@@ -182,6 +183,9 @@ impl Ruler {
 
     /// How far the queries and samples of a rule group lie before its ticks.
     pub(crate) fn query_offset_ms(&self, group: &RuleGroup) -> i64 {
-        group.query_offset_ms.unwrap_or(self.options.query_offset_ms)
+        group.query_offset_ms.unwrap_or(match group.language {
+            Language::PromQl => self.options.query_offset_ms,
+            Language::LogQl => self.options.logql_query_offset_ms,
+        })
     }
 }

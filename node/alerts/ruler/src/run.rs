@@ -9,6 +9,7 @@ use futures_util::stream::{self, BoxStream};
 use parking_lot::Mutex;
 use quorate_api::{RuleQueries, WriteApi};
 use quorate_cluster::table::Table;
+use quorate_records_api::LineApi;
 use quorate_ruler_api::ExternalAlerting;
 use tokio::sync::mpsc;
 
@@ -28,12 +29,13 @@ impl Ruler {
     pub fn run(
         self: Arc<Self>,
         queries: Arc<dyn RuleQueries>,
+        lines: Arc<dyn LineApi>,
         write: Arc<dyn WriteApi>,
         external: Arc<dyn ExternalAlerting>,
     ) -> BoxFuture<'static, ()> {
         let replicas = self.local_replicas();
         let recorder = Arc::new(record::Shards(write));
-        Box::pin(self.run_over(replicas, queries, recorder, external))
+        Box::pin(self.run_over(replicas, queries, lines, recorder, external))
     }
 
     /// The replicas that this node holds, one after another.
@@ -56,6 +58,7 @@ impl Ruler {
         self: Arc<Self>,
         mut replicas: BoxStream<'static, LocalReplica>,
         queries: Arc<dyn RuleQueries>,
+        lines: Arc<dyn LineApi>,
         recorder: Arc<dyn Recorder>,
         external: Arc<dyn ExternalAlerting>,
     ) {
@@ -64,6 +67,7 @@ impl Ruler {
         };
         let evaluator = Evaluator {
             queries,
+            lines,
             recorder,
             external,
             max_alerts: self.options.max_alerts,

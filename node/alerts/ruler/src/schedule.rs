@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use quorate_alerting::rules::{ActiveAlert, RuleGroup, next_tick, offset_ms};
+use quorate_alerting::rules::{ActiveAlert, Language, RuleGroup, next_tick, offset_ms};
 use quorate_fault::mutant;
 
 use crate::Ruler;
@@ -27,6 +27,8 @@ const RETRY_MS: i64 = 250;
 /// Groups are evaluated together while their last ticks took no longer than this in sum. A slower one is evaluated
 /// alone, and holds up no other.
 const BUNDLE_US: u64 = 250_000;
+/// A group whose last tick took longer than this counts as slow for its slot.
+const SLOW_US: u64 = 1_000_000;
 
 /// A rule group at the leader.
 struct Scheduled {
@@ -75,6 +77,8 @@ impl Scheduled {
             .progress
             .get(name)
             .filter(|progress| !progress.rules.is_empty());
+        let last = progress.into_iter().flat_map(|progress| &progress.rules);
+        let was_slow = last.map(|(_, took_us)| took_us).sum::<u64>() > SLOW_US;
         let rules = before.into_iter().zip(self.written.clone());
         let rules = rules.map(|(alerts, written)| RuleOutcome {
             error: String::new(),
@@ -90,6 +94,7 @@ impl Scheduled {
             tick_ms: self.next_tick_ms,
             last_tick_ms: progress.map(|progress| progress.last_tick_ms),
             may_be_repeat: !self.has_counted || self.retry_at_ms.is_some(),
+            was_slow,
             rules: rules.collect(),
         }
     }
@@ -188,11 +193,13 @@ impl Schedule {
                 .into_iter()
                 .flat_map(|progress| &progress.rules);
             let took_us: u64 = last.map(|(_, took_us)| took_us).sum();
-            // A new group may be slow, and one that failed may need a shard that the others don't.
+            // A new group may be slow, and one that failed may need a shard that the others don't. A scan of lines is
+            // slow whenever many of them arrive.
             if job.last_tick_ms.is_none()
                 || group.retry_at_ms.is_some()
                 || took_us > BUNDLE_US
                 || group.may_fit
+                || group.version.group.language == Language::LogQl
             {
                 bundles.push(vec![job]);
                 continue;

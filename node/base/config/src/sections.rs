@@ -391,9 +391,12 @@ section! {
         pub notify_file: Option<PathBuf> = None,
         /// How often rule groups without their own `interval` are evaluated.
         pub evaluation_interval: Duration = Duration::from_secs(60),
-        /// How far in the past rule groups without their own `query_offset` are evaluated, so that late
+        /// How far in the past PromQL rule groups without their own `query_offset` are evaluated, so that late
         /// samples still count.
         pub query_offset: Duration = Duration::ZERO,
+        /// How far in the past LogQL rule groups without their own `query_offset` are evaluated, so that the
+        /// lines which shippers still hold in their batches count.
+        pub logql_query_offset: Duration = Duration::from_secs(10),
         /// Maximum number of rules of a tenant.
         pub max_rules: u32 = 10_000,
         /// Maximum number of alerts of one rule. It also limits the alerts of a tenant that come from
@@ -410,8 +413,11 @@ section! {
         /// The number of events, such as fired alerts and sent notifications, that a tenant's alert history
         /// keeps.
         pub max_events: u32 = 10_000,
-        /// Maximum number of rule groups that are evaluated at once, in addition to one for each tenant.
+        /// Maximum number of PromQL rule groups that are evaluated at once, in addition to one for each tenant.
         pub max_concurrent: u32 = 16,
+        /// Maximum number of LogQL rule groups that are evaluated at once, in addition to one for each tenant.
+        /// Groups whose last evaluation took more than a second get only half of these slots.
+        pub max_concurrent_logql: u32 = 4,
         /// If false, no rule is evaluated while this node leads the rules group. Rules can still be changed,
         /// and notifications are still sent.
         pub evaluate_rules: bool = true,

@@ -68,7 +68,7 @@ impl Features {
         own_metrics::start(&context, paths.write.clone());
         own_spans::start(&context);
         let scraping = quorate_scrape_service::start(&context);
-        let ruler = start_ruler(&context, groups, paths, &scraping, cells.http_scheme);
+        let ruler = start_ruler(&context, groups, paths, &scraping, &logs, cells.http_scheme);
         // Clients choose what an analysis reads, so it counts as their tenant's queries.
         let analysis = Context {
             query: Arc::new(paths.queries.unobserved()),
@@ -161,6 +161,7 @@ fn start_ruler(
     groups: &Groups,
     paths: &Paths,
     scraping: &Arc<Scraping>,
+    logs: &Logs,
     http_scheme: &'static str,
 ) -> Arc<Ruler> {
     let ruler = Arc::new(Ruler::new(
@@ -175,9 +176,10 @@ fn start_ruler(
         .register(|registry| ruler.metrics().register(registry));
     context.metrics.observe_queues(ruler.queues());
     let (queries, write) = (Arc::new(paths.queries.clone()), context.write.clone());
-    context
-        .tasks
-        .essential("rules", ruler.clone().run(queries, write, scraping.clone()));
+    let run = ruler
+        .clone()
+        .run(queries, Arc::new(logs.for_rules()), write, scraping.clone());
+    context.tasks.essential("rules", run);
     ruler
 }
 

@@ -27,7 +27,11 @@ impl ReadOnlyCopies {
 
 impl RulerApi for ReadOnlyCopies {
     fn ask(&self, tenant: Arc<str>, request: RulerRequest) -> BoxFuture<'_, Result<RulerResponse, ApiError>> {
-        let object = match &request {
+        let change = match &request {
+            RulerRequest::InLanguages(_, change) => &**change,
+            change => change,
+        };
+        let object = match change {
             RulerRequest::PutRules { namespace, .. } | RulerRequest::ReplaceRules { namespace, .. } => {
                 namespace.strip_prefix(KUBERNETES_PREFIX)
             }

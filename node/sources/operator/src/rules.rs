@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_alerting::rules::{Reading, read_rule_file};
+use quorate_alerting::rules::{Language, Reading, read_rule_file};
 use quorate_config::Config;
 use serde_json::{Value, json};
 
@@ -34,6 +34,7 @@ impl Entry {
             let reading = Reading {
                 features: config.query_features(),
                 ignores_unknown_keys,
+                language: Some(Language::PromQl),
             };
             read_rule_file(&manifest, reading)
         };

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use quorate_alerting::notify::{
     Acknowledgement, Alert, Delivery, Event, NextEscalation, Silence, TemplateFile,
 };
-use quorate_alerting::rules::{ActiveAlert, RuleGroup};
+use quorate_alerting::rules::{ActiveAlert, Language, RuleGroup};
 use quorate_api::ApiError;
 use serde::{Deserialize, Serialize};
 
@@ -85,9 +85,33 @@ pub enum RulerRequest {
     PutSilenceIf(String, Silence, Precondition),
     /// Stores silences with their ids and times, if all preconditions hold.
     RestoreSilences(Vec<RestoredSilence>),
+    /// From format level 7 on: a change of rules that replaces and deletes only the stored groups in these languages. Any
+    /// other change of rules touches only those in PromQL.
+    InLanguages(Vec<Language>, Box<RulerRequest>),
 }
 
 impl RulerRequest {
+    /// Makes a change of rules apply to the stored groups in these languages.
+    #[must_use]
+    pub fn in_languages(self, languages: &[Language]) -> RulerRequest {
+        match languages {
+            [Language::PromQl] => self,
+            _ => RulerRequest::InLanguages(languages.to_vec(), Box::new(self)),
+        }
+    }
+
+    /// The rule groups that it stores.
+    pub fn groups(&self) -> Vec<&RuleGroup> {
+        match self {
+            RulerRequest::PutRules { group, .. } => vec![group],
+            RulerRequest::ReplaceRules { groups, .. } => groups.iter().collect(),
+            RulerRequest::ApplyRules { namespaces, .. } => namespaces.values().flatten().collect(),
+            RulerRequest::ChangeRules(changes) => changes.iter().flat_map(RuleChange::groups).collect(),
+            RulerRequest::InLanguages(_, request) => request.groups(),
+            _ => Vec::new(),
+        }
+    }
+
     /// `PutConfigIf`, or without a precondition `PutConfig`, which leaders of earlier releases know too.
     pub fn put_config(source: NotifySource, precondition: Precondition) -> RulerRequest {
         if precondition.is_empty() {

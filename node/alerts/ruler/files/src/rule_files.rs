@@ -292,6 +292,7 @@ mod tests {
     const READING: Reading = Reading {
         features: Features::ALL,
         ignores_unknown_keys: false,
+        language: None,
     };
     const RULES: &str = "groups: [{name: g, rules: [{alert: A, expr: up == 0}]}]";
 

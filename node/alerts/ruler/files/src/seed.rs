@@ -31,6 +31,7 @@ pub fn read_seed(config: &Config) -> anyhow::Result<(Vec<RulerRequest>, Vec<Stri
         let reading = Reading {
             features: config.query_features(),
             ignores_unknown_keys: false,
+            language: None,
         };
         let rules = RuleSet::read(std::slice::from_ref(path), &Naming::default(), reading).checked()?;
         if !rules.namespaces.is_empty() {

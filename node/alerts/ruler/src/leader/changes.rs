@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use quorate_alerting::notify::{Alert, DeliveryDetails, NotifyConfig, newer_feature};
-use quorate_alerting::rules::RuleGroup;
+use quorate_alerting::rules::{Language, RuleGroup};
 use quorate_api::ApiError;
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
@@ -15,6 +15,7 @@ use quorate_ruler_api::{
 use quorate_runtime::off_worker;
 
 use super::worker::Worker;
+use crate::languages::refuse_logql;
 use crate::message::Message;
 use crate::rows::Formats;
 use crate::tenant::{GroupName, Progress, read_config};
@@ -23,6 +24,9 @@ use crate::tenant::{GroupName, Progress, read_config};
 const MAX_RULES_BYTES: usize = 64 << 20;
 /// Alerts and groups whose change needs no thread of its own.
 const FEW: usize = 100;
+
+/// The groups that a change stores, and with `None` those that it deletes.
+type NewGroups = BTreeMap<GroupName, Option<RuleGroup>>;
 
 pub(super) fn refuse<T: Into<String>>(what: T) -> ApiError {
     ApiError::new(ErrorCode::BadData, what)
@@ -70,23 +74,12 @@ impl Worker {
 
     pub(super) fn change(&mut self, request: RulerRequest) -> Result<RulerResponse, ApiError> {
         match request {
-            RulerRequest::PutRules { namespace, group } => {
-                let name = GroupName {
-                    namespace,
-                    group: group.name.clone(),
-                };
-                off_worker(true, || self.put_rules([(name, Some(group))].into()))
-            }
-            RulerRequest::ReplaceRules { namespace, groups } => {
-                self.apply_rules([(namespace, groups)].into(), false)
-            }
-            RulerRequest::ApplyRules { namespaces, prune } => self.apply_rules(namespaces, prune),
+            RulerRequest::InLanguages(languages, request) => self.change_groups(&languages, *request),
             RulerRequest::PutAlerts(alerts) => off_worker(alerts.len() > FEW, || self.put_alerts(alerts)),
             RulerRequest::PutSilence { id, silence } => self.put_silence(id, silence),
             RulerRequest::ExpireSilence(id) => self.expire_silence(id),
             RulerRequest::Acknowledge(change) => off_worker(true, || self.acknowledge(&change)),
             RulerRequest::PutConfig(source) => off_worker(true, || self.put_config(source)),
-            RulerRequest::ChangeRules(changes) => off_worker(true, || self.change_rules(changes)),
             RulerRequest::PutConfigIf(source, precondition) => off_worker(true, || {
                 let stored = self.tenant.config_revision();
                 check(&precondition, "the notification configuration", stored)?;
@@ -97,8 +90,62 @@ impl Worker {
                 self.put_silence(Some(id), silence)
             }
             RulerRequest::RestoreSilences(silences) => off_worker(true, || self.restore_silences(silences)),
-            _ => Err(not_a_change()),
+            request => self.change_groups(&[Language::PromQl], request),
         }
+    }
+
+    /// Changes rules. Stored groups in other languages than these stay as they are.
+    fn change_groups(
+        &mut self,
+        languages: &[Language],
+        request: RulerRequest,
+    ) -> Result<RulerResponse, ApiError> {
+        if self.leadership.log.formats() < Formats::Level7 {
+            refuse_logql(&request)?;
+        }
+        off_worker(true, || {
+            let groups = match request {
+                RulerRequest::PutRules { namespace, group } => {
+                    let name = GroupName {
+                        namespace,
+                        group: group.name.clone(),
+                    };
+                    [(name, Some(group))].into()
+                }
+                RulerRequest::ReplaceRules { namespace, groups } => {
+                    self.applied([(namespace, groups)].into(), false)
+                }
+                RulerRequest::ApplyRules { namespaces, prune } => self.applied(namespaces, prune),
+                RulerRequest::ChangeRules(changes) => self.changed(languages, changes)?,
+                _ => return Err(not_a_change()),
+            };
+            let groups = self.without_other_languages(languages, groups)?;
+            self.put_rules(groups)
+        })
+    }
+
+    /// Leaves out the deletions of groups in other languages, and refuses to replace such a group.
+    fn without_other_languages(
+        &self,
+        languages: &[Language],
+        groups: NewGroups,
+    ) -> Result<NewGroups, ApiError> {
+        let mut own = NewGroups::new();
+        for (name, group) in groups {
+            let stored = self.tenant.rules.get(&name).map(|stored| stored.language);
+            match (stored.filter(|stored| !languages.contains(stored)), &group) {
+                (Some(_), None) => {}
+                (Some(stored), Some(new)) if new.language != stored => {
+                    return Err(refuse(format!(
+                        "the namespace {:?} has a group {:?} in {stored} already; give the group in {} another name or \
+                         namespace, or delete the stored one first",
+                        name.namespace, name.group, new.language
+                    )));
+                }
+                _ => drop(own.insert(name, group)),
+            }
+        }
+        Ok(own)
     }
 
     /// The stored groups of a namespace, by name.
@@ -111,7 +158,7 @@ impl Worker {
         self.tenant.rules.range(names)
     }
 
-    fn change_rules(&mut self, changes: Vec<RuleChange>) -> Result<RulerResponse, ApiError> {
+    fn changed(&self, languages: &[Language], changes: Vec<RuleChange>) -> Result<NewGroups, ApiError> {
         let mut groups = BTreeMap::new();
         for RuleChange {
             namespace,
@@ -127,7 +174,9 @@ impl Worker {
                 RuleEdit::Put(group) => (name_of(&group.name), Some(group)),
                 RuleEdit::Delete(name) => (name_of(&name), None),
                 RuleEdit::Replace(new) => {
-                    let stored = namespace_revision(self.groups_of(&namespace).map(|(_, group)| group));
+                    let stored = self.groups_of(&namespace).map(|(_, group)| group);
+                    let stored =
+                        namespace_revision(stored.filter(|group| languages.contains(&group.language)));
                     // An earlier attempt of the same request may have deleted it already.
                     if stored.is_some() || !new.is_empty() {
                         check(&precondition, format_args!("the namespace {namespace:?}"), stored)?;
@@ -144,7 +193,7 @@ impl Worker {
             }
             groups.insert(name, group);
         }
-        self.put_rules(groups)
+        Ok(groups)
     }
 
     /// Fails for a value that is too large to be stored before the upgrade is finalised.
@@ -160,18 +209,13 @@ impl Worker {
         Ok(())
     }
 
-    fn apply_rules(
-        &mut self,
-        namespaces: BTreeMap<String, Vec<RuleGroup>>,
-        prune: bool,
-    ) -> Result<RulerResponse, ApiError> {
+    fn applied(&self, namespaces: BTreeMap<String, Vec<RuleGroup>>, prune: bool) -> NewGroups {
         let known = self.tenant.rules.iter().map(|(name, _)| name);
         let gone = known.filter(|name| {
             (prune && quorate_ruler_api::is_prunable(&name.namespace))
                 || namespaces.contains_key(&name.namespace)
         });
-        let mut groups: BTreeMap<GroupName, Option<RuleGroup>> =
-            gone.map(|name| (name.clone(), None)).collect();
+        let mut groups: NewGroups = gone.map(|name| (name.clone(), None)).collect();
         for (namespace, new) in namespaces {
             for group in new {
                 let name = GroupName {
@@ -181,13 +225,10 @@ impl Worker {
                 groups.insert(name, Some(group));
             }
         }
-        off_worker(true, || self.put_rules(groups))
+        groups
     }
 
-    fn put_rules(
-        &mut self,
-        mut groups: BTreeMap<GroupName, Option<RuleGroup>>,
-    ) -> Result<RulerResponse, ApiError> {
+    fn put_rules(&mut self, mut groups: NewGroups) -> Result<RulerResponse, ApiError> {
         // An unchanged group keeps its schedule.
         groups.retain(|name, group| group.as_ref() != self.tenant.rules.get(name));
         self.check_rules(&groups)?;
@@ -210,7 +251,7 @@ impl Worker {
     }
 
     /// A change that makes nothing larger is always taken, also by a tenant that is over a limit.
-    fn check_rules(&self, groups: &BTreeMap<GroupName, Option<RuleGroup>>) -> Result<(), ApiError> {
+    fn check_rules(&self, groups: &NewGroups) -> Result<(), ApiError> {
         let new = || {
             groups
                 .iter()

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_alerting::notify::{Alert, Context};
-use quorate_alerting::rules::{ActiveAlert, AlertState};
+use quorate_alerting::rules::{ActiveAlert, AlertState, Rule, RuleGroup};
 
 use super::backlog::Backlog;
 use super::worker::Worker;
@@ -24,22 +24,20 @@ impl Worker {
             ..Backlog::default()
         };
         for ((name, at), alerts) in tenant.active.iter() {
-            let Some(rule) = tenant
-                .rules
-                .get(name)
-                .and_then(|group| group.rules.get(*at as usize))
+            let group = tenant.rules.get(name);
+            let Some((group, rule)) = group.and_then(|group| Some((group, group.rules.get(*at as usize)?)))
             else {
                 continue;
             };
             let firing = alerts.iter().filter(|alert| alert.state == AlertState::Firing);
             let changes = firing.map(|alert| (Transition::Fired, alert.clone())).collect();
-            self.backlog.push(changes, now_ms, self.link(&rule.expr));
+            self.backlog.push(changes, now_ms, self.link(group, rule));
         }
     }
 
     /// The link of a rule's alerts.
-    pub(super) fn link(&self, expr: &str) -> Arc<str> {
-        quorate_alerting::chart_link(&self.url, expr).into()
+    pub(super) fn link(&self, group: &RuleGroup, rule: &Rule) -> Arc<str> {
+        group.language.link(&self.url, &rule.expr).into()
     }
 
     /// Takes up to `max` alerts from the backlog.

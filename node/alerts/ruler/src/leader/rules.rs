@@ -86,7 +86,7 @@ impl Worker {
             // The tenant's own Alertmanagers must be notified when alerts that the previous leader sent them are
             // resolved.
             for ((_, at), alerts) in tenant.active.range((name.clone(), 0)..(name.clone(), u32::MAX)) {
-                let generator_url = self.link(&group.rules[*at as usize].expr);
+                let generator_url = self.link(group, &group.rules[*at as usize]);
                 self.evaluations
                     .set_bytes((name.clone(), *at), bytes_of(alerts, generator_url.len()));
                 self.uncommitted.rule_alerts.push(RuleAlerts {
@@ -204,8 +204,9 @@ impl Worker {
             };
             let leadership = self.leadership.clone();
             self.evaluations.running.spawn(async move {
-                let result = match leadership.ruler.evaluations.acquire(&scope.tenant, None).await {
-                    Ok(_permit) => leadership.evaluator.run(&scope, &mut jobs).await,
+                let slot = leadership.ruler.slots.acquire(&scope.tenant, &jobs).await;
+                let result = match slot {
+                    Ok(_permits) => leadership.evaluator.run(&scope, &mut jobs).await,
                     Err(error) => Err(error.into()),
                 };
                 drop(suspect);
@@ -266,7 +267,7 @@ impl Worker {
                     .deferred
                     .push((done.deferred, version.problems[at as usize].clone()));
             }
-            let generator_url = self.link(&rule.expr);
+            let generator_url = self.link(&version.group, rule);
             self.set_active((version.name.clone(), at), done.alerts.clone());
             self.count_broken_templates(rule, &done.changes);
             self.backlog
@@ -312,12 +313,9 @@ impl Worker {
         if Arc::ptr_eq(&before, &alerts) {
             return before;
         }
-        let rule = self
-            .tenant
-            .rules
-            .get(&key.0)
-            .and_then(|group| group.rules.get(key.1 as usize));
-        let link_bytes = rule.map_or(0, |rule| self.link(&rule.expr).len());
+        let group = self.tenant.rules.get(&key.0);
+        let rule = group.and_then(|group| Some((group, group.rules.get(key.1 as usize)?)));
+        let link_bytes = rule.map_or(0, |(group, rule)| self.link(group, rule).len());
         self.evaluations
             .set_bytes(key.clone(), bytes_of(&alerts, link_bytes));
         self.uncommitted.is_large |= alerts.len() > MANY_ALERTS;
@@ -373,20 +371,20 @@ impl Worker {
                 .map(|labels| (end_ms, stale_marker(labels)));
             // If this fails, the series end with the lookback of queries.
             drop(self.evaluations.series.write(ends.collect(), Default::default()));
-            self.deleted(identity, rule, &alerts, self.leadership.ruler.interval_ms(old));
+            self.deleted(identity, old, rule, &alerts);
         }
     }
 
-    fn deleted(&mut self, identity: Arc<str>, rule: &Rule, alerts: &[ActiveAlert], interval_ms: i64) {
+    fn deleted(&mut self, identity: Arc<str>, group: &RuleGroup, rule: &Rule, alerts: &[ActiveAlert]) {
         if rule.kind == RuleKind::Alerting {
-            let (now_ms, generator_url) = (self.now_ms(), self.link(&rule.expr));
+            let (now_ms, generator_url) = (self.now_ms(), self.link(group, rule));
             self.backlog
                 .push(changes(alerts, &[]), now_ms, generator_url.clone());
             self.uncommitted.rule_alerts.push(RuleAlerts {
                 tenant: self.name.clone(),
                 rule: identity,
                 tick_ms: now_ms,
-                interval_ms,
+                interval_ms: self.leadership.ruler.interval_ms(group),
                 generator_url,
                 alerts: Arc::default(),
                 is_deleted: true,

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use quorate_alerting::notify::{
     Alert, Episode, Group, GroupId, Intent, IntentState, Notifications, Reason, Silences,
 };
-use quorate_alerting::rules::ActiveAlert;
+use quorate_alerting::rules::{ActiveAlert, Language, RuleGroup};
 use quorate_alerting::{Annotations, Rows};
 use quorate_cluster::table::{self, Blob, Row, STAGED, Table};
 use quorate_fault::mutant;
@@ -237,7 +237,13 @@ pub(crate) fn load(rows: Stored, now_ms: i64) -> Result<Tenant, LoadError> {
     for (key, value) in &rows {
         let (_, about): (&str, RowKey) = postcard::from_bytes(key).map_err(LoadError::Key)?;
         match about {
-            RowKey::Rules(name) => rules.push((name, decode(FIRST, value)?)),
+            RowKey::Rules(name) => {
+                let mut group: RuleGroup = decode(FIRST, value)?;
+                if mutant!("rule_language_forgotten") {
+                    group.language = Language::PromQl;
+                }
+                rules.push((name, group));
+            }
             RowKey::Progress(name) => progress.push((name, decode(FIRST, value)?)),
             RowKey::Active(..) | RowKey::Alert(_) if mutant!("ends_forgotten_at_restart") => {}
             RowKey::Active(name, rule) => active.push(((name, rule), shared.active(decode(FIRST, value)?))),

@@ -1,7 +1,6 @@
 use quorate_alerting::notify::{
     Acknowledgement, ByIntegration, DeliveryDetails, Escalated, Event, EventKind, LogEntry, Wait,
 };
-use quorate_alerting::rules::RuleGroup;
 
 use super::*;
 use crate::tenant::Progress;
@@ -58,6 +57,35 @@ fn the_nonce_of_a_configuration_keeps_its_bytes() {
     let rows = saved(&mut tenant, Formats::Level7);
     assert_eq!(rows, [row(b"\x0b", b"\x01\xac\x02")]);
     assert_eq!(load(rows, 0).unwrap().source_nonce.get(&()), Some(&300));
+}
+
+fn tenant_with_rules(language: Language, query_offset_ms: Option<i64>) -> Tenant {
+    let group = RuleGroup {
+        language,
+        query_offset_ms,
+        ..crate::tests::group("{name: g, interval: 2ms, limit: 3, rules: [{record: r, expr: 1}]}")
+    };
+    let mut tenant = Tenant::default();
+    tenant.rules.put(name(), group);
+    tenant
+}
+
+#[test]
+fn a_rule_group_has_the_same_bytes_for_ever() {
+    // Those in PromQL are as format level 3 has them.
+    for (language, offset_ms, querying) in [
+        (Language::PromQl, None, &[0][..]),
+        (Language::PromQl, Some(5), &[1, 10]),
+        (Language::LogQl, None, &[2, 0]),
+        (Language::LogQl, Some(5), &[2, 1, 10]),
+    ] {
+        let mut tenant = tenant_with_rules(language, offset_ms);
+        let value = [b"\x01\x01g\x04", querying, b"\x03\0\x01\0\x01r\x011\0\0\0\0"].concat();
+        let rows = saved(&mut tenant, Formats::Level7);
+        assert_eq!(rows, [row(b"\0\x01n\x01g", &value)]);
+        let of_backup = crate::read_definitions(rows).unwrap().groups;
+        assert_eq!(Some(&of_backup[0].1), tenant.rules.get(&name()));
+    }
 }
 
 #[test]
@@ -248,6 +276,7 @@ proptest::proptest! {
     fn no_damage_makes_the_reader_panic(at: proptest::sample::Index, byte: u8) {
         let mut rows = saved(&mut notified_tenant(), Formats::Level6);
         rows.extend(saved(&mut acknowledged_tenant(), Formats::Level6));
+        rows.extend(saved(&mut tenant_with_rules(Language::LogQl, Some(5)), Formats::Level7));
         let (_, value) = at.get_mut(&mut rows);
         let mut damaged = value.to_vec();
         *at.get_mut(&mut damaged) = byte;

@@ -6,6 +6,7 @@ mod clock;
 mod dashboards;
 mod escalation;
 mod limits;
+mod logql;
 mod moves;
 mod revisions;
 mod schedule;
@@ -30,6 +31,7 @@ pub(crate) fn group(text: &str) -> RuleGroup {
     let reading = Reading {
         features: quorate_promql::Features::ALL,
         ignores_unknown_keys: false,
+        language: None,
     };
     read_rule_group(text, reading).unwrap()
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use quorate_api::{ApiError, RuleQueries, RuleQuery, RuleQueryResult};
 use quorate_controllers::reconcile::StepOutcome;
+use quorate_records_api::NoLines;
 use quorate_ruler_api::{NoExternalAlerting, RulerApi as _, RulerRequest, RulerResponse};
 use quorate_runtime::SystemClock;
 use quorate_testbed::{LIMIT, Layout, Node, Testbed, until};
@@ -57,11 +58,13 @@ fn start(node: &Node, tasks: &mut JoinSet<()>) -> Arc<Ruler> {
     ));
     node.serve(ruler.clone());
     let (series, external) = (Arc::new(NoSeries), Arc::new(NoExternalAlerting));
-    tasks.spawn(
-        ruler
-            .clone()
-            .run_over(ruler.local_replicas(), series.clone(), series, external),
-    );
+    tasks.spawn(ruler.clone().run_over(
+        ruler.local_replicas(),
+        series.clone(),
+        Arc::new(NoLines),
+        series,
+        external,
+    ));
     ruler
 }
 

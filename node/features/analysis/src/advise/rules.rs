@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_alerting::rules::{Rule, RuleKind};
+use quorate_alerting::rules::{Language, Rule, RuleKind};
 use quorate_api::{ApiError, parsing};
 use quorate_proto::ErrorCode;
 use quorate_query::ast::Expr;
@@ -73,7 +73,11 @@ impl ParsedRule {
 
 fn parse(groups: Vec<LoadedGroup>) -> Result<Vec<ParsedRule>, ApiError> {
     let mut all = Vec::new();
-    for loaded in groups {
+    // Rules in LogQL read no metric.
+    for loaded in groups
+        .into_iter()
+        .filter(|loaded| loaded.group.language == Language::PromQl)
+    {
         let (group, namespace) = (quoted(&loaded.group.name), quoted(&loaded.namespace));
         let place = format!("the group {group} of the namespace {namespace}");
         let mut states = loaded.rules.into_iter();

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use futures_util::TryStreamExt as _;
+use quorate_alerting::rules::Language;
 use quorate_api::{ApiError, parsing};
 use quorate_proto::ErrorCode;
 use quorate_ruler_api::{LoadedGroup, RulerApi, RulerRequest, RulerResponse};
@@ -31,7 +32,7 @@ pub(super) enum Sought {
 pub(super) struct Alert {
     pub(super) labels: AlertLabels,
     pub(super) active_at_ms: i64,
-    /// `None` if no rule of the tenant makes it.
+    /// `None` if no PromQL rule of the tenant makes it.
     pub(super) expr: Option<String>,
 }
 
@@ -144,7 +145,7 @@ pub(super) async fn find(
         ));
     }
     let mut of_rule = Vec::new();
-    let expr = chosen.rule.map(|(group, rule)| {
+    let expr = chosen.rule.and_then(|(group, rule)| {
         let group = &groups[group].group;
         of_rule.extend(
             group
@@ -153,7 +154,14 @@ pub(super) async fn find(
                 .chain(group.rules[rule].labels.keys())
                 .cloned(),
         );
-        group.rules[rule].expr.clone()
+        if group.language == Language::LogQl {
+            warnings.push(
+                "the alert's rule is in LogQL, so series are compared by the alert's time and labels only"
+                    .to_owned(),
+            );
+            return None;
+        }
+        Some(group.rules[rule].expr.clone())
     });
     Ok(Alert {
         labels: AlertLabels {

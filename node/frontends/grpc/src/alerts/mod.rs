@@ -293,7 +293,8 @@ impl Alerts for AlertsService {
             "replace the rules of namespace {namespace:?} by {} groups",
             response.groups
         );
-        let change = RulerRequest::ReplaceRules { namespace, groups };
+        let languages = rules::replaced_languages(&[], &groups)?;
+        let change = RulerRequest::ReplaceRules { namespace, groups }.in_languages(&languages);
         self.change(&request, what, change).await?;
         Ok(Response::new(response))
     }

@@ -1,11 +1,11 @@
 //! Applying rules and listing them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quorate_alerting::rules::{
-    AlertState, MAX_RULE_BYTES, Reading, RuleGroup, RuleKind, difference, read_rule_group, read_rules,
-    write_rule_group,
+    AlertState, Language, MAX_RULE_BYTES, Reading, RuleGroup, RuleKind, difference, read_rule_group,
+    read_rules, write_rule_group,
 };
 use quorate_api::ApiError;
 use quorate_proto::v1::rule_group_change::Kind;
@@ -49,6 +49,7 @@ impl AlertsService {
         Reading {
             features: self.0.features,
             ignores_unknown_keys: false,
+            language: None,
         }
     }
 
@@ -102,9 +103,9 @@ impl AlertsService {
                 rest.len()
             ),
         };
-        self.change(request, what, RulerRequest::ChangeRules(changes))
-            .await
-            .map(drop)
+        // Its clients see the groups of both languages, and so do their revisions.
+        let change = RulerRequest::ChangeRules(changes).in_languages(&Language::ALL);
+        self.change(request, what, change).await.map(drop)
     }
 
     pub(super) async fn apply_files(
@@ -115,6 +116,7 @@ impl AlertsService {
             files,
             prune,
             dry_run,
+            languages,
         } = request.get_ref();
         check_size(files.iter().map(|file| file.yaml.len()).sum())?;
         let mut namespaces = Namespaces::new();
@@ -127,6 +129,7 @@ impl AlertsService {
                 return Err(bad(format!("two files have the namespace {:?}", file.namespace)));
             }
         }
+        let languages = replaced_languages(languages, namespaces.values().flatten())?;
         let in_force = if *dry_run {
             Some(self.groups(request, RulerRequest::RuleGroups).await?)
         } else {
@@ -134,18 +137,44 @@ impl AlertsService {
                 tokio::time::timeout(COMPARE_TIMEOUT, self.groups(request, RulerRequest::RuleGroups)).await;
             listed.ok().and_then(Result::ok)
         };
-        let compare =
-            |in_force: &Vec<_>| off_worker(true, || changes(in_force, &namespaces, *prune, *dry_run));
-        let response = ApplyRuleFilesResponse {
-            is_compared: in_force.is_some(),
-            changes: in_force.as_ref().map(compare).unwrap_or_default(),
-        };
+        let mut response = ApplyRuleFilesResponse::default();
+        if let Some(in_force) = &in_force {
+            let is_pruned = |namespace: &str| *prune && quorate_ruler_api::is_prunable(namespace);
+            let (replaced, kept): (Vec<_>, Vec<_>) = in_force
+                .iter()
+                .filter(|old| is_pruned(&old.namespace) || namespaces.contains_key(&old.namespace))
+                .partition(|old| languages.contains(&old.group.language));
+            response = ApplyRuleFilesResponse {
+                is_compared: true,
+                changes: off_worker(true, || changes(&replaced, &namespaces, *dry_run)),
+                kept_groups: count(kept.len()),
+            };
+        }
         if !dry_run {
-            self.change(request, describe(&namespaces, *prune), change(namespaces, *prune))
+            let what = describe(&namespaces, *prune);
+            self.change(request, what, change(namespaces, *prune).in_languages(&languages))
                 .await?;
         }
         Ok(response)
     }
+}
+
+/// The languages whose stored groups give way to `groups`: those that are named, and those of the groups themselves.
+pub(super) fn replaced_languages<'a>(
+    named: &[String],
+    groups: impl IntoIterator<Item = &'a RuleGroup>,
+) -> Result<Vec<Language>, ApiError> {
+    let mut languages: BTreeSet<Language> = groups.into_iter().map(|group| group.language).collect();
+    for name in named {
+        languages.insert(
+            name.parse::<Language>()
+                .map_err(|error| bad(format!("languages: {error}")))?,
+        );
+    }
+    if languages.is_empty() {
+        languages.insert(Language::PromQl);
+    }
+    Ok(languages.into_iter().collect())
 }
 
 /// Each line of the error begins with `prefix`.
@@ -195,16 +224,9 @@ fn change(mut namespaces: Namespaces, prune: bool) -> RulerRequest {
 }
 
 /// The groups that differ, by namespace and name.
-fn changes(
-    in_force: &[LoadedGroup],
-    wanted: &Namespaces,
-    prune: bool,
-    with_lines: bool,
-) -> Vec<RuleGroupChange> {
+fn changes(replaced: &[&LoadedGroup], wanted: &Namespaces, with_lines: bool) -> Vec<RuleGroupChange> {
     let mut versions: BTreeMap<(&str, &str), [Option<&RuleGroup>; 2]> = BTreeMap::new();
-    for old in in_force.iter().filter(|old| {
-        (prune && quorate_ruler_api::is_prunable(&old.namespace)) || wanted.contains_key(&old.namespace)
-    }) {
+    for old in replaced {
         versions.entry((&old.namespace, &old.group.name)).or_default()[0] = Some(&old.group);
     }
     for (namespace, groups) in wanted {
@@ -277,6 +299,7 @@ fn group_status(namespace_revision: u64, group: LoadedGroup, with_yaml: bool) ->
         rules: rules.collect(),
         revision: group_revision(&group.group),
         namespace_revision,
+        language: group.group.language.as_str().to_owned(),
         namespace: group.namespace,
         name: group.group.name,
         interval_ms: group.interval_ms,

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use quorate_alerting::notify::{Acknowledgement, DeliveryState};
-use quorate_alerting::rules::{ActiveAlert, AlertState, Rule};
+use quorate_alerting::rules::{ActiveAlert, AlertState, Language, Rule};
 use quorate_ruler_api::{DispatchedAlert, LoadedGroup, Severity};
 use quorate_series::Labels;
 use schemars::JsonSchema;
@@ -31,6 +31,8 @@ pub(super) struct Entry<'a> {
     pub(super) since_ms: i64,
     /// Alerts that others post have none.
     pub(super) rule: Option<(&'a Rule, &'a ActiveAlert)>,
+    /// That of its rule, if it has one.
+    pub(super) language: Language,
     /// Pending alerts have none.
     pub(super) routed: Option<&'a DispatchedAlert>,
 }
@@ -90,10 +92,11 @@ pub(super) fn entries<'a>(groups: &'a [LoadedGroup], routed: &'a [DispatchedAler
     let mut entries = Vec::new();
     let mut firing: HashMap<&Labels, usize> = HashMap::new();
     let mut label_names: HashMap<&str, BTreeSet<&str>> = HashMap::new();
-    for (rule, state) in groups
-        .iter()
-        .flat_map(|group| group.group.rules.iter().zip(&group.rules))
-    {
+    let rules = groups.iter().flat_map(|loaded| {
+        let rules = loaded.group.rules.iter().zip(&loaded.rules);
+        rules.map(move |rule| (loaded.group.language, rule))
+    });
+    for (language, (rule, state)) in rules {
         for alert in &state.alerts {
             if alert.state == AlertState::Firing {
                 firing.insert(&alert.labels, entries.len());
@@ -105,6 +108,7 @@ pub(super) fn entries<'a>(groups: &'a [LoadedGroup], routed: &'a [DispatchedAler
                 annotations: &alert.annotations,
                 since_ms: alert.active_at_ms,
                 rule: Some((rule, alert)),
+                language,
                 routed: None,
             });
         }
@@ -128,6 +132,7 @@ pub(super) fn entries<'a>(groups: &'a [LoadedGroup], routed: &'a [DispatchedAler
                 annotations: &routed.alert.annotations,
                 since_ms: routed.alert.starts_at_ms,
                 rule: None,
+                language: Language::default(),
                 routed: Some(routed),
             }),
         }

@@ -1,8 +1,9 @@
-//! The HTTP routes of rules, alerts and notifications: Prometheus's, the ruler's, Alertmanager's and Quorate's own.
+//! The HTTP routes of rules, alerts and notifications: Prometheus's, Mimir's, Loki's, Alertmanager's and Quorate's own.
 
 mod acknowledge;
 mod alertmanager;
 mod call;
+mod dialect;
 mod entries;
 mod events;
 mod filters;
@@ -20,6 +21,7 @@ pub fn sections() -> Vec<Section> {
         routes::alerts(),
         acknowledge::section(),
         routes::rule_groups(),
+        routes::logql_rules(),
         alertmanager::routes::alerts(),
         alertmanager::routes::silences(),
         alertmanager::routes::configuration(),

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use axum::extract::{Request, State};
 use quorate_alerting::notify::all_match;
-use quorate_alerting::rules::{ActiveAlert, AlertState, Rule, RuleKind};
+use quorate_alerting::rules::{ActiveAlert, AlertState, Language, Rule, RuleKind};
 use quorate_api::ApiError;
 use quorate_http_server::app::App;
 use quorate_http_server::params::{Params, invalid};
@@ -22,21 +22,62 @@ use crate::call::RulerCall;
 use crate::json::{LabelSet, Time, exponent};
 
 pub(crate) async fn rules(State(app): State<App>, request: Request) -> JsonResult<RuleGroups<'static>> {
-    respond(&app, request, show_rules).await
+    respond(&app, request, Languages::ByDefault("promql"), show_rules).await
 }
 
 pub(crate) async fn alerts(State(app): State<App>, request: Request) -> JsonResult<RuleAlerts<'static>> {
-    respond(&app, request, show_alerts).await
+    respond(&app, request, Languages::ByDefault("all"), show_alerts).await
+}
+
+pub(crate) async fn logql_rules(State(app): State<App>, request: Request) -> JsonResult<RuleGroups<'static>> {
+    respond(&app, request, Languages::Only(Language::LogQl), show_rules).await
+}
+
+pub(crate) async fn logql_alerts(
+    State(app): State<App>,
+    request: Request,
+) -> JsonResult<RuleAlerts<'static>> {
+    respond(&app, request, Languages::Only(Language::LogQl), show_alerts).await
+}
+
+/// Which groups a route lists.
+#[derive(Clone, Copy)]
+enum Languages {
+    Only(Language),
+    /// Those of the parameter `language`, which has this default.
+    ByDefault(&'static str),
+}
+
+impl Languages {
+    /// `None` stands for all.
+    fn chosen(self, params: &Params) -> Result<Option<Language>, ApiError> {
+        let name = match self {
+            Languages::Only(language) => return Ok(Some(language)),
+            Languages::ByDefault(default) => params.get("language").unwrap_or(default),
+        };
+        let unknown = |_| {
+            invalid(
+                "language",
+                &format!("expected promql, logql or all, found {name:?}"),
+            )
+        };
+        (name != "all")
+            .then(|| name.parse::<Language>().map_err(unknown))
+            .transpose()
+    }
 }
 
 async fn respond<T>(
     app: &App,
     request: Request,
+    languages: Languages,
     show: fn(&Params, &[LoadedGroup]) -> JsonResult<T>,
 ) -> JsonResult<T> {
     let call = RulerCall::read(app, request).await?;
     let params = call.params()?;
-    let groups = call.rules(app).await?;
+    let language = languages.chosen(&params)?;
+    let mut groups = call.rules(app).await?;
+    groups.retain(|loaded| language.is_none_or(|language| language == loaded.group.language));
     off_worker(true, move || show(&params, &groups))
 }
 
@@ -53,6 +94,8 @@ pub(crate) struct RuleGroups<'a> {
 pub(crate) struct RuleGroup<'a> {
     name: &'a str,
     file: &'a str,
+    #[schemars(extend("enum" = ["promql", "logql"]))]
+    language: &'static str,
     rules: Vec<RuleJson<'a>>,
     interval: f64,
     limit: u64,
@@ -97,7 +140,7 @@ pub(crate) struct Alerting<'a> {
 pub(crate) struct RuleAlerts<'a> {
     #[serde(serialize_with = "write_alerts")]
     #[schemars(with = "Vec<RuleAlert>")]
-    alerts: Vec<&'a ActiveAlert>,
+    alerts: Vec<(Language, &'a ActiveAlert)>,
     #[serde(skip_serializing_if = "Option::is_none")]
     totals: Option<AlertTotals>,
 }
@@ -119,29 +162,39 @@ pub(crate) struct RuleAlert<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     keep_firing_since: Option<Time>,
     value: String,
+    /// The language of its rule.
+    #[schemars(extend("enum" = ["promql", "logql"]))]
+    language: &'static str,
 }
 
-fn write_alerts<S: Serializer>(alerts: &[&ActiveAlert], serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_seq(alerts.iter().map(|alert| RuleAlert {
+fn write_alerts<S: Serializer>(
+    alerts: &[(Language, &ActiveAlert)],
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(alerts.iter().map(|(language, alert)| RuleAlert {
         labels: LabelSet(&alert.labels),
         annotations: &alert.annotations,
         state: alert.state.as_str(),
         active_at: Time(alert.active_at_ms),
         keep_firing_since: Time::given(alert.keep_firing_since_ms),
         value: exponent(alert.value),
+        language: language.as_str(),
     }))
 }
 
 impl<'a> RuleAlerts<'a> {
-    fn of(all: impl Iterator<Item = &'a ActiveAlert> + Clone, limit: Option<usize>) -> RuleAlerts<'a> {
+    fn of(
+        all: impl Iterator<Item = (Language, &'a ActiveAlert)> + Clone,
+        limit: Option<usize>,
+    ) -> RuleAlerts<'a> {
         let Some(limit) = limit else {
             return RuleAlerts {
                 alerts: all.collect(),
                 totals: None,
             };
         };
-        let firing = all.clone().filter(|alert| alert.state == AlertState::Firing);
-        let pending = all.filter(|alert| alert.state == AlertState::Pending);
+        let firing = all.clone().filter(|(_, alert)| alert.state == AlertState::Firing);
+        let pending = all.filter(|(_, alert)| alert.state == AlertState::Pending);
         RuleAlerts {
             totals: Some(AlertTotals {
                 firing: firing.clone().count(),
@@ -152,9 +205,17 @@ impl<'a> RuleAlerts<'a> {
     }
 }
 
+fn alerts_of<'a>(
+    group: &'a LoadedGroup,
+    rule: &'a LoadedRule,
+) -> impl Iterator<Item = (Language, &'a ActiveAlert)> + Clone {
+    rule.alerts.iter().map(move |alert| (group.group.language, alert))
+}
+
 fn show_alerts(params: &Params, groups: &[LoadedGroup]) -> JsonResult<RuleAlerts<'static>> {
-    let rules = groups.iter().flat_map(|group| &group.rules);
-    let alerts = rules.flat_map(|rule| &rule.alerts);
+    let alerts = groups
+        .iter()
+        .flat_map(|group| group.rules.iter().flat_map(move |rule| alerts_of(group, rule)));
     Envelope::of(&RuleAlerts::of(alerts, params.count("limit_alerts")?))
 }
 
@@ -187,7 +248,7 @@ fn show_rules(params: &Params, groups: &[LoadedGroup]) -> JsonResult<RuleGroups<
         }
         let rules = group.group.rules.iter().zip(&group.rules);
         let rules = rules.filter(|(rule, _)| is_wanted(rule)).map(|(rule, state)| {
-            let alerts = (!without_alerts).then(|| RuleAlerts::of(state.alerts.iter(), limit));
+            let alerts = (!without_alerts).then(|| RuleAlerts::of(alerts_of(group, state), limit));
             show_rule(group, rule, state, alerts.unwrap_or_default())
         });
         let rules: Vec<RuleJson<'_>> = rules.collect();
@@ -197,6 +258,7 @@ fn show_rules(params: &Params, groups: &[LoadedGroup]) -> JsonResult<RuleGroups<
         shown.push(RuleGroup {
             name: &group.group.name,
             file: &group.namespace,
+            language: group.group.language.as_str(),
             rules,
             interval: seconds(group.interval_ms),
             limit: group.group.limit,
@@ -247,7 +309,10 @@ fn show_rule<'a>(
     });
     RuleJson {
         name: &rule.name,
-        query: parse(&rule.expr).map_or_else(|_| rule.expr.clone(), |expr| expr.to_string()),
+        query: match group.group.language {
+            Language::PromQl => parse(&rule.expr).map_or_else(|_| rule.expr.clone(), |expr| expr.to_string()),
+            Language::LogQl => rule.expr.trim().to_owned(),
+        },
         labels: group.group.labels.iter().chain(&rule.labels).collect(),
         // A group can be suspended before any of its evaluations has ended.
         health: match (group.last_tick_ms, state.last_error.as_str()) {

@@ -1,13 +1,15 @@
 //! Routes of the ruler: rules, their alerts, and what happened to them.
 
+use quorate_alerting::rules::Language;
 use quorate_http_server::routes::description::Body::{self, Data, Media};
 use quorate_http_server::routes::description::{ErrorFormat, Parameter, optional, required};
 use quorate_http_server::routes::parameters::{END, LIMIT, START};
 use quorate_http_server::routes::route::Method::{Delete, Get, Post};
-use quorate_http_server::routes::route::{READ, RULES, Section, route, typed_route};
+use quorate_http_server::routes::route::{READ, RULES, Route, Section, route, typed_route};
 use quorate_http_server::routes::schema::Schema::{self, Array, Boolean, Enum, Integer, Null, Text};
 use quorate_http_server::routes::schema::TEXTS;
 
+use crate::dialect::{Dialect, Loki, Mimir};
 use crate::{events, prometheus, ruler, summary};
 
 pub(super) const FILTER: Parameter = optional(
@@ -26,6 +28,7 @@ const LIMIT_ALERTS: Parameter = optional(
     Integer,
     "The maximum length of each list of alerts. Firing alerts come first, and `totals` counts all.",
 );
+const LANGUAGES: Schema = Enum(&["promql", "logql", "all"]);
 const RULE_FILTERS: &[Parameter] = &[
     optional(
         "type",
@@ -103,11 +106,12 @@ pub(super) fn alerts() -> Section {
         typed_route(&[Get], "/api/v1/rules", prometheus::rules)
             .guard(READ, "rules")
             .describe("List rules with their state")
-            .parameters(RULE_FILTERS),
+            .parameters(RULE_FILTERS)
+            .parameters(&[optional("language", LANGUAGES, "Return only groups in this language. Default: promql, which Prometheus's clients expect.")]),
         typed_route(&[Get], "/api/v1/alerts", prometheus::alerts)
             .guard(READ, "alerts")
             .describe("List pending and firing alerts")
-            .parameters(&[LIMIT_ALERTS]),
+            .parameters(&[LIMIT_ALERTS, optional("language", LANGUAGES, "Return only the alerts of rules in this language. Default: all.")]),
         typed_route(&[Get], "/api/v1/alert_summary", summary::summary)
             .guard(READ, "alerts")
             .describe("Count alerts and list the most urgent ones")
@@ -131,7 +135,8 @@ pub(super) fn alerts() -> Section {
     }
 }
 
-pub(super) fn rule_groups() -> Section {
+/// The routes that read and change rule groups, at the paths of all groups, of a namespace and of a group.
+fn group_routes<D: Dialect>([all, namespace, group]: [&'static str; 3]) -> [Route; 6] {
     const NAMESPACE: Parameter = required(
         "namespace",
         Text,
@@ -140,52 +145,121 @@ pub(super) fn rule_groups() -> Section {
     const NAME: Parameter = required("group", Text, "The name of the rule group.");
     const YAML: &[&str] = &["application/yaml"];
     const NAMESPACES: Body = Media(YAML, "a list of rule groups for each namespace");
-    let routes = [
-        route(&[Get], "/config/v1/rules", ruler::all)
+    let summary = |promql: &'static str, logql: &'static str| match D::LANGUAGE {
+        Language::PromQl => promql,
+        Language::LogQl => logql,
+    };
+    [
+        route(&[Get], all, ruler::all::<D>).guard(READ, "ruler").describe(
+            summary("Get all rule groups", "Get all LogQL rule groups"),
+            200,
+            NAMESPACES,
+        ),
+        route(&[Get], namespace, ruler::namespace::<D>)
             .guard(READ, "ruler")
-            .describe("Get all rule groups", 200, NAMESPACES),
-        route(&[Get], "/config/v1/rules/{namespace}", ruler::namespace)
-            .guard(READ, "ruler")
-            .describe("Get the rule groups of a namespace", 200, NAMESPACES)
+            .describe(
+                summary(
+                    "Get the rule groups of a namespace",
+                    "Get the LogQL rule groups of a namespace",
+                ),
+                200,
+                NAMESPACES,
+            )
             .with_etag()
             .parameters(&[NAMESPACE])
             .errors(&[404]),
-        route(&[Post], "/config/v1/rules/{namespace}", ruler::put)
+        route(&[Post], namespace, ruler::put::<D>)
             .guard(RULES, "ruler_change")
-            .describe("Set a rule group, or replace a namespace", 202, Data(Null))
+            .describe(
+                summary(
+                    "Set a rule group, or replace a namespace",
+                    "Set a LogQL rule group, or replace those of a namespace",
+                ),
+                202,
+                Data(Null),
+            )
             .conditional()
             .parameters(&[NAMESPACE])
             .request(Media(
                 YAML,
                 "one rule group, or a rule file with `groups` that replaces the whole namespace",
             )),
-        route(&[Delete], "/config/v1/rules/{namespace}", ruler::delete_namespace)
+        route(&[Delete], namespace, ruler::delete_namespace::<D>)
             .guard(RULES, "ruler_change")
-            .describe("Delete a namespace", 202, Data(Null))
+            .describe(
+                summary(
+                    "Delete a namespace",
+                    "Delete the LogQL rule groups of a namespace",
+                ),
+                202,
+                Data(Null),
+            )
             .conditional()
             .parameters(&[NAMESPACE])
             .errors(&[404]),
-        route(&[Get], "/config/v1/rules/{namespace}/{group}", ruler::group)
+        route(&[Get], group, ruler::group::<D>)
             .guard(READ, "ruler")
-            .describe("Get a rule group", 200, Media(YAML, "the rule group"))
+            .describe(
+                summary("Get a rule group", "Get a LogQL rule group"),
+                200,
+                Media(YAML, "the rule group"),
+            )
             .with_etag()
             .parameters(&[NAMESPACE, NAME])
             .errors(&[404]),
-        route(
-            &[Delete],
-            "/config/v1/rules/{namespace}/{group}",
-            ruler::delete_group,
-        )
-        .guard(RULES, "ruler_change")
-        .describe("Delete a rule group", 202, Data(Null))
-        .conditional()
-        .parameters(&[NAMESPACE, NAME])
-        .errors(&[404]),
-    ];
+        route(&[Delete], group, ruler::delete_group::<D>)
+            .guard(RULES, "ruler_change")
+            .describe(
+                summary("Delete a rule group", "Delete a LogQL rule group"),
+                202,
+                Data(Null),
+            )
+            .conditional()
+            .parameters(&[NAMESPACE, NAME])
+            .errors(&[404]),
+    ]
+}
+
+pub(super) fn rule_groups() -> Section {
+    let routes = group_routes::<Mimir>([
+        "/config/v1/rules",
+        "/config/v1/rules/{namespace}",
+        "/config/v1/rules/{namespace}/{group}",
+    ]);
     Section {
         title: "Rule configuration",
-        introduction: "These routes follow the API of Mimir's ruler, which Grafana and `mimirtool` use.",
+        introduction: "These routes follow the API of Mimir's ruler, which Grafana and `mimirtool` use. They see and change only groups in PromQL.",
         error_format: ErrorFormat::Prometheus,
         routes: routes.map(|route| route.also_below("/prometheus")).into(),
+    }
+}
+
+pub(super) fn logql_rules() -> Section {
+    let of_groups = group_routes::<Loki>([
+        "/loki/api/v1/rules",
+        "/loki/api/v1/rules/{namespace}",
+        "/loki/api/v1/rules/{namespace}/{group}",
+    ]);
+    let of_groups = of_groups.map(|route| {
+        let older = route.paths[0].replacen("/loki/api/v1", "/api/prom", 1);
+        route
+            .also_below("/logs")
+            .also_at(&[&older, &format!("/logs{older}")])
+    });
+    let of_state = [
+        typed_route(&[Get], "/logs/prometheus/api/v1/rules", prometheus::logql_rules)
+            .guard(READ, "rules")
+            .describe("List LogQL rules with their state")
+            .parameters(RULE_FILTERS),
+        typed_route(&[Get], "/logs/prometheus/api/v1/alerts", prometheus::logql_alerts)
+            .guard(READ, "alerts")
+            .describe("List the pending and firing alerts of LogQL rules")
+            .parameters(&[LIMIT_ALERTS]),
+    ];
+    Section {
+        title: "Rules in LogQL",
+        introduction: "These routes follow the API of Loki's ruler, which Grafana and `lokitool` use. They see and change only groups in LogQL.",
+        error_format: ErrorFormat::Prometheus,
+        routes: of_groups.into_iter().chain(of_state).collect(),
     }
 }

@@ -1,12 +1,13 @@
-//! The API by which Grafana, mimirtool and our own commands change rules.
+//! The API by which Grafana, mimirtool and lokitool change rules.
 
 use axum::extract::{Path, Request, State};
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
-use quorate_alerting::rules::{Reading, read_rule_group, read_rules, write_rule_group};
+use quorate_alerting::rules::{Language, Reading, read_rule_group, read_rules, write_rule_group};
 use quorate_api::ApiError;
 use quorate_http_server::app::App;
+use quorate_http_server::params::invalid;
 use quorate_http_server::precondition::{with_412, with_etag};
 use quorate_http_server::response;
 use quorate_promql::parse::quote;
@@ -16,6 +17,7 @@ use quorate_ruler_api::{
 };
 
 use crate::call::{HandlerResult, RulerCall, not_found, unexpected};
+use crate::dialect::Dialect;
 
 fn respond(result: HandlerResult) -> Response {
     result.unwrap_or_else(|error| with_412(response::failure(&error)))
@@ -25,11 +27,25 @@ fn yaml(text: String) -> Response {
     ([(CONTENT_TYPE, "application/yaml")], text).into_response()
 }
 
-async fn groups(app: &App, call: &RulerCall) -> Result<Vec<LoadedGroup>, ApiError> {
+async fn groups<D: Dialect>(app: &App, call: &RulerCall) -> Result<Vec<LoadedGroup>, ApiError> {
     match call.send(app, RulerRequest::RuleGroups).await? {
-        RulerResponse::Rules(groups) => Ok(groups),
+        RulerResponse::Rules(mut groups) => {
+            groups.retain(|loaded| loaded.group.language == D::LANGUAGE);
+            Ok(groups)
+        }
         other => Err(unexpected(&other)),
     }
+}
+
+/// Loki's parameter `labels` returns parts of groups. A client that got whole ones instead would act on the wrong rules.
+fn refuse_label_filter<D: Dialect>(call: &RulerCall) -> Result<(), ApiError> {
+    if D::LANGUAGE == Language::LogQl && call.params()?.get("labels").is_some() {
+        return Err(invalid(
+            "labels",
+            "it is not supported; use match[] of /logs/prometheus/api/v1/rules",
+        ));
+    }
+    Ok(())
 }
 
 /// Namespaces with their groups, as YAML.
@@ -47,22 +63,24 @@ fn show(groups: &[LoadedGroup]) -> String {
     if out.is_empty() { "{}\n".to_owned() } else { out }
 }
 
-pub(crate) async fn all(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn all<D: Dialect>(State(app): State<App>, request: Request) -> Response {
     let shown = async {
         let call = RulerCall::read(&app, request).await?;
-        Ok(yaml(show(&groups(&app, &call).await?)))
+        refuse_label_filter::<D>(&call)?;
+        Ok(yaml(show(&groups::<D>(&app, &call).await?)))
     };
     respond(shown.await)
 }
 
-pub(crate) async fn namespace(
+pub(crate) async fn namespace<D: Dialect>(
     State(app): State<App>,
     Path(namespace): Path<String>,
     request: Request,
 ) -> Response {
     let shown = async {
         let call = RulerCall::read(&app, request).await?;
-        let mut groups = groups(&app, &call).await?;
+        refuse_label_filter::<D>(&call)?;
+        let mut groups = groups::<D>(&app, &call).await?;
         groups.retain(|group| group.namespace == namespace);
         let revision = namespace_revision(groups.iter().map(|loaded| &loaded.group));
         let revision = revision.ok_or_else(|| not_found("no rule groups found"))?;
@@ -71,14 +89,14 @@ pub(crate) async fn namespace(
     respond(shown.await)
 }
 
-pub(crate) async fn group(
+pub(crate) async fn group<D: Dialect>(
     State(app): State<App>,
     Path((namespace, name)): Path<(String, String)>,
     request: Request,
 ) -> Response {
     let shown = async {
         let call = RulerCall::read(&app, request).await?;
-        let groups = groups(&app, &call).await?;
+        let groups = groups::<D>(&app, &call).await?;
         let found = groups
             .iter()
             .find(|group| group.namespace == namespace && group.group.name == name);
@@ -91,13 +109,18 @@ pub(crate) async fn group(
 }
 
 /// Takes one group, or a whole rule file, which replaces the namespace.
-pub(crate) async fn put(State(app): State<App>, Path(namespace): Path<String>, request: Request) -> Response {
+pub(crate) async fn put<D: Dialect>(
+    State(app): State<App>,
+    Path(namespace): Path<String>,
+    request: Request,
+) -> Response {
     let put = async {
         let call = RulerCall::read(&app, request).await?;
         let text = call.text()?;
         let reading = Reading {
             features: app.limits.features,
             ignores_unknown_keys: false,
+            language: Some(D::LANGUAGE),
         };
         let is_file = text
             .lines()
@@ -116,32 +139,39 @@ pub(crate) async fn put(State(app): State<App>, Path(namespace): Path<String>, r
             edit,
             precondition: call.precondition()?,
         };
-        call.change(&app, change.words(), change.into_request()).await?;
+        let (what, request) = (change.words(), change.into_request());
+        call.change(&app, what, request.in_languages(&[D::LANGUAGE]))
+            .await?;
         Ok((StatusCode::ACCEPTED, response::constant("null")).into_response())
     };
     respond(put.await)
 }
 
-pub(crate) async fn delete_namespace(
+pub(crate) async fn delete_namespace<D: Dialect>(
     State(app): State<App>,
     Path(namespace): Path<String>,
     request: Request,
 ) -> Response {
-    respond(delete(&app, namespace, None, request).await)
+    respond(delete::<D>(&app, namespace, None, request).await)
 }
 
-pub(crate) async fn delete_group(
+pub(crate) async fn delete_group<D: Dialect>(
     State(app): State<App>,
     Path((namespace, name)): Path<(String, String)>,
     request: Request,
 ) -> Response {
-    respond(delete(&app, namespace, Some(name), request).await)
+    respond(delete::<D>(&app, namespace, Some(name), request).await)
 }
 
 /// Deletes one group, or all groups of a namespace. The groups are read only for the 404 and the audit log.
-async fn delete(app: &App, namespace: String, name: Option<String>, request: Request) -> HandlerResult {
+async fn delete<D: Dialect>(
+    app: &App,
+    namespace: String,
+    name: Option<String>,
+    request: Request,
+) -> HandlerResult {
     let call = RulerCall::read(app, request).await?;
-    let groups = groups(app, &call).await?;
+    let groups = groups::<D>(app, &call).await?;
     let gone: Vec<&str> = groups
         .iter()
         .filter(|loaded| loaded.namespace == namespace)
@@ -160,6 +190,7 @@ async fn delete(app: &App, namespace: String, name: Option<String>, request: Req
         edit: name.map_or(RuleEdit::Replace(Vec::new()), RuleEdit::Delete),
         precondition: call.precondition()?,
     };
-    call.change(app, what, change.into_request()).await?;
+    call.change(app, what, change.into_request().in_languages(&[D::LANGUAGE]))
+        .await?;
     Ok((StatusCode::ACCEPTED, response::constant("null")).into_response())
 }

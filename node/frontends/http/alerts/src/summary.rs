@@ -131,6 +131,8 @@ pub(crate) struct SummaryAlert<'a> {
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct SummaryRule<'a> {
     query: &'a str,
+    #[schemars(extend("enum" = ["promql", "logql"]))]
+    language: &'static str,
     /// The labels that the rule sets.
     labels: &'a BTreeMap<String, String>,
     value: String,
@@ -176,6 +178,7 @@ fn show_alert<'a>(entry: &'a Entry<'_>) -> SummaryAlert<'a> {
         }),
         rule: entry.rule.map(|(rule, alert)| SummaryRule {
             query: rule.expr.trim(),
+            language: entry.language.as_str(),
             labels: &rule.labels,
             value: exponent(alert.value),
         }),

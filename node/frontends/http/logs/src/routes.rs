@@ -188,14 +188,5 @@ fn others() -> Vec<Route> {
         route(&[Get, Post], "/loki/api/v1/patterns", status::patterns)
             .guard(READ, "loki_status")
             .describe("Refuse to detect patterns in logs", 404, REASON),
-        route(&[Get], "/loki/api/v1/rules", status::rules)
-            .guard(READ, "loki_status")
-            .describe("Refuse to list rules in LogQL", 404, REASON)
-            .also_at(&["/logs/api/prom/rules", "/logs/prometheus/api/v1/rules", "/logs/prometheus/api/v1/alerts"]),
-        route(&[Get, Post], "/loki/api/v1/rules/{*group}", status::rules)
-            .guard(READ, "loki_status")
-            .describe("Refuse a rule group in LogQL", 404, REASON)
-            .also_at(&["/logs/api/prom/rules/{*group}"])
-            .parameters(&[required("group", Text, "A namespace, or a namespace and a group.")]),
     ]
 }

@@ -88,9 +88,3 @@ pub(crate) async fn patterns() -> Response {
         "Quorate doesn't detect patterns in logs",
     ))
 }
-
-/// Grafana concludes from the first words that the data source has no ruler.
-pub(crate) async fn rules() -> Response {
-    let text = "404 page not found: Quorate has no rules in LogQL; rules in PromQL are at /config/v1/rules";
-    failure(&ApiError::new(ErrorCode::NotFound, text))
-}

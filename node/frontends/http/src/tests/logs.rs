@@ -339,7 +339,6 @@ fn errors_are_plain_text_and_name_what_is_wrong() {
         ("detected_fields", &[SHOP, ("field_limit", "10001")], 400, "\"limit\""),
         ("tail", &[SHOP], 400, "needs a WebSocket"),
         ("patterns", &[SHOP], 404, "patterns"),
-        ("rules/test/test", &[], 404, "page not found: Quorate has no rules in LogQL"),
     ];
     for (route, params, status, words) in cases {
         let reply = logs.get(route, params, &[]);

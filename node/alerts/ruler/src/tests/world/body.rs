@@ -12,7 +12,7 @@ pub(super) struct Body {
 
 impl Body {
     /// Something takes a while, and the node may fail here.
-    async fn step(&self) {
+    pub(super) async fn step(&self) {
         let (pause, is_last) = {
             let mut state = self.world.state.lock();
             let is_last = !state.is_calm && state.leader == Some(self.node) && {
@@ -45,7 +45,7 @@ impl Body {
         }
     }
 
-    fn is_cut_off(&self) -> bool {
+    pub(super) fn is_cut_off(&self) -> bool {
         *self.world.state.lock().nodes[self.node].health.borrow() == Health::CutOff
     }
 }

@@ -1,6 +1,7 @@
 //! Three nodes, their log and their surroundings.
 
 mod body;
+mod lines;
 
 use std::future::pending;
 use std::sync::Arc;
@@ -148,6 +149,8 @@ struct State {
     ended_at_ms: i64,
     failures: Vec<(usize, i64)>,
     deliveries: Vec<Delivery>,
+    /// The log queries that were read.
+    searches: Vec<String>,
 }
 
 /// Everything, for one seed.
@@ -195,6 +198,7 @@ pub(super) fn options() -> RulerOptions {
         external_url: "http://quorate.test".into(),
         evaluation_interval_ms: INTERVAL_MS,
         query_offset_ms: 0,
+        logql_query_offset_ms: 0,
         max_rules: 10,
         max_alerts: 200,
         max_alerts_bytes: 300_000,
@@ -203,6 +207,7 @@ pub(super) fn options() -> RulerOptions {
         max_silences: 10,
         max_events: 10,
         max_concurrent: 4,
+        max_concurrent_logql: 4,
         no_majority_after: None,
         folder: "/".into(),
         seed: Vec::new(),
@@ -286,6 +291,7 @@ impl World {
                     ended_at_ms: 0,
                     failures: Vec::new(),
                     deliveries: Vec::new(),
+                    searches: Vec::new(),
                 })),
                 clock: VirtualClock(Instant::now()),
                 setting,
@@ -405,6 +411,10 @@ impl World {
         self.state.lock().deliveries.clone()
     }
 
+    pub(super) fn searches(&self) -> Vec<String> {
+        self.state.lock().searches.clone()
+    }
+
     /// The ruler of one of the nodes that run, whatever its health.
     pub(super) fn any_ruler(&self, choice: usize) -> Arc<Ruler> {
         let state = self.state.lock();
@@ -487,6 +497,7 @@ impl World {
         state.nodes[node].running = Some((ruler.clone(), table));
         tokio::spawn(ruler.run_over(
             stream::iter([replica]).boxed(),
+            Arc::new(body.clone()),
             Arc::new(body.clone()),
             Arc::new(body),
             Arc::new(NoExternalAlerting),

@@ -1,0 +1,145 @@
+//! The language of a rule group, and what an expression says about it.
+
+use std::fmt;
+use std::str::FromStr;
+
+use quorate_logql::{Query, QueryError};
+use quorate_promql::{Features, ParseError, parse_with};
+use serde::{Deserialize, Serialize};
+
+use crate::text::{chart_link, escape_query};
+
+/// The language of a rule group's expressions. Variants are serialised by position, so they are only appended.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Language {
+    /// Queries of series.
+    #[default]
+    PromQl,
+    /// Metric queries of log lines.
+    LogQl,
+}
+
+/// A text that names no language.
+#[derive(Debug, thiserror::Error)]
+#[error("expected promql or logql, found {0:?}")]
+pub struct UnknownLanguage(String);
+
+impl Language {
+    /// All languages.
+    pub const ALL: [Language; 2] = [Language::PromQl, Language::LogQl];
+
+    /// As in the key and the field `language`. It displays as in a sentence.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Language::PromQl => "promql",
+            Language::LogQl => "logql",
+        }
+    }
+
+    /// The URL at which the web UI shows an expression.
+    pub fn link(self, external_url: &str, expr: &str) -> String {
+        match self {
+            Language::PromQl => chart_link(external_url, expr),
+            Language::LogQl => {
+                let server = external_url.trim_end_matches('/');
+                format!("{server}/logs?query={}", escape_query(expr.trim()))
+            }
+        }
+    }
+}
+
+impl fmt::Display for Language {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(match self {
+            Language::PromQl => "PromQL",
+            Language::LogQl => "LogQL",
+        })
+    }
+}
+
+impl FromStr for Language {
+    type Err = UnknownLanguage;
+
+    fn from_str(text: &str) -> Result<Language, UnknownLanguage> {
+        let mut all = Language::ALL.into_iter();
+        all.find(|language| language.as_str().eq_ignore_ascii_case(text))
+            .ok_or_else(|| UnknownLanguage(text.to_owned()))
+    }
+}
+
+/// What LogQL makes of an expression.
+enum AsLogQl {
+    Samples,
+    Lines,
+    Invalid(QueryError),
+}
+
+/// What both languages make of an expression. Some, such as `rate({app="shop"}[5m])`, are valid in both.
+pub(super) struct Validity {
+    promql: Result<(), ParseError>,
+    logql: AsLogQl,
+    /// Whether a `|` follows a selector, as in a pipeline.
+    has_pipe: bool,
+    /// Whether it has selectors, and names no metric in them.
+    is_nameless: bool,
+}
+
+impl Validity {
+    pub(super) fn of(expr: &str, features: Features) -> Validity {
+        Validity {
+            promql: parse_with(expr, features).map(drop),
+            logql: match quorate_logql::parse(expr) {
+                Ok(Query::Metrics(_)) => AsLogQl::Samples,
+                Ok(Query::Lines(_)) => AsLogQl::Lines,
+                Err(error) => AsLogQl::Invalid(error),
+            },
+            has_pipe: expr
+                .split('}')
+                .skip(1)
+                .any(|rest| rest.trim_start().starts_with('|')),
+            is_nameless: expr.contains('{') && !expr.contains("__name__"),
+        }
+    }
+
+    /// The language that it was written in, if that can be told.
+    pub(super) fn language(&self) -> Option<Language> {
+        match (&self.promql, &self.logql) {
+            (Ok(()), AsLogQl::Samples) => None,
+            (Ok(()), _) => Some(Language::PromQl),
+            (Err(_), AsLogQl::Invalid(_)) => self.has_pipe.then_some(Language::LogQl),
+            (Err(_), _) => Some(Language::LogQl),
+        }
+    }
+
+    /// Whether it is valid in both languages, and would be unusual in PromQL.
+    pub(super) fn is_likely_logql(&self) -> bool {
+        self.is_nameless && self.promql.is_ok() && matches!(self.logql, AsLogQl::Samples)
+    }
+
+    /// What is wrong with it in a group of this language.
+    pub(super) fn error(&self, language: Language) -> Option<String> {
+        match (language, &self.promql, &self.logql) {
+            (Language::PromQl, Ok(()), _) | (Language::LogQl, _, AsLogQl::Samples) => None,
+            (Language::PromQl, Err(error), AsLogQl::Invalid(_)) => {
+                Some(format!("could not parse expression: {error}"))
+            }
+            (Language::PromQl, Err(_), _) => Some(
+                "the expression is LogQL, but its group is read as PromQL; put it into a group of LogQL rules, and \
+                 load that with `quorate rules apply` or through /loki/api/v1/rules"
+                    .to_owned(),
+            ),
+            (Language::LogQl, _, AsLogQl::Lines) => Some(
+                "the expression returns lines, and a rule needs numbers; count the lines, as in \
+                 sum(count_over_time({app=\"shop\"} |= \"error\" [5m]))"
+                    .to_owned(),
+            ),
+            (Language::LogQl, Ok(()), AsLogQl::Invalid(error)) => Some(format!(
+                "the expression is PromQL, but its group is read as LogQL ({error}); put it into a group of PromQL \
+                 rules, and load that with `quorate rules apply` or through /config/v1/rules"
+            )),
+            (Language::LogQl, Err(_), AsLogQl::Invalid(error)) => {
+                Some(format!("could not parse expression as LogQL: {error}"))
+            }
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! Runs the queries of LogQL rules.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_api::{ApiError, Caller, ReadOptions, RuleQueryResult};
+use quorate_logql::Times;
+use quorate_proto::ErrorCode;
+use quorate_records_api::LineApi;
+use tokio::time::{Instant, timeout};
+
+/// How long after its deadline a read may still say why it has failed.
+const GRACE: Duration = Duration::from_secs(1);
+
+/// Evaluates a metric query. An error means that the cluster can't answer at the moment.
+pub(crate) async fn evaluate(
+    lines: &dyn LineApi,
+    tenant: &Arc<str>,
+    expr: &str,
+    time_ms: i64,
+    within: Duration,
+) -> Result<RuleQueryResult, ApiError> {
+    let started = Instant::now();
+    let caller = Caller {
+        tenant: tenant.clone(),
+        deadline: (started + within).into_std(),
+    };
+    let read = lines.metrics(
+        &caller,
+        expr.to_owned(),
+        Times::Instant(time_ms),
+        ReadOptions::default(),
+    );
+    let value = match timeout(within + GRACE, read).await {
+        Ok(Ok((value, _))) => Ok(value),
+        Ok(Err(error)) if error.code != ErrorCode::Timeout => {
+            if error.code.retryable() || error.code == ErrorCode::Canceled {
+                return Err(error);
+            }
+            Err(error.message)
+        }
+        // A scan that timed out would do so again, and a retry would hold up its group for ever.
+        _ => Err(format!(
+            "the query was stopped after {}s; select fewer streams or a shorter range, or give the group a longer interval",
+            started.elapsed().as_secs()
+        )),
+    };
+    Ok(RuleQueryResult {
+        value,
+        took: started.elapsed(),
+    })
+}

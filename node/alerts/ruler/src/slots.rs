@@ -1,0 +1,65 @@
+//! The slots in which rule groups are evaluated.
+//!
+//! Enforces ALR-6.
+
+use quorate_alerting::rules::Language;
+use quorate_fault::mutant;
+use quorate_runtime::{Bound, FairQueue, Permit, QueueError, QueueOptions, Reserve};
+
+use crate::evaluate::Job;
+
+/// Each tenant has one slot of each kind, and all share the others. No limit on waiting evaluations is needed, because a rule
+/// group has at most one.
+pub(crate) struct Slots {
+    promql: FairQueue,
+    logql: FairQueue,
+    /// A slow LogQL group needs one of these too, so that such groups leave half of the slots to the quick ones.
+    slow_logql: FairQueue,
+}
+
+impl Slots {
+    pub(crate) fn new(max_promql: usize, max_logql: usize) -> Slots {
+        let queue = |name, max_running| {
+            FairQueue::new(QueueOptions {
+                max_running,
+                reserve: Reserve::OnePerTenant,
+                ..QueueOptions::new(name, "evaluations of rules")
+            })
+        };
+        Slots {
+            promql: queue(
+                "rule_evaluations",
+                Bound::set_by("alerting.max_concurrent", max_promql),
+            ),
+            logql: queue(
+                "logql_rule_evaluations",
+                Bound::set_by("alerting.max_concurrent_logql", max_logql),
+            ),
+            slow_logql: queue(
+                "slow_logql_rule_evaluations",
+                Bound::set_by("half of alerting.max_concurrent_logql", max_logql / 2),
+            ),
+        }
+    }
+
+    pub(crate) fn queues(&self) -> [&FairQueue; 3] {
+        [&self.promql, &self.logql, &self.slow_logql]
+    }
+
+    /// Waits for the slot of a bundle. A LogQL group is alone in its bundle.
+    pub(crate) async fn acquire(&self, tenant: &str, jobs: &[Job]) -> Result<Vec<Permit>, QueueError> {
+        let queues = match jobs {
+            _ if mutant!("logql_rules_share_slots") => vec![&self.promql],
+            [job] if job.version.group.language == Language::LogQl && job.was_slow => {
+                vec![&self.slow_logql, &self.logql]
+            }
+            [job] if job.version.group.language == Language::LogQl => vec![&self.logql],
+            _ => vec![&self.promql],
+        };
+        let mut permits = Vec::new();
+        for queue in queues {
+            permits.push(queue.acquire(tenant, None).await?);
+        }
+        Ok(permits)
+    }
+}
