@@ -30,6 +30,7 @@ mod large_traces;
 mod lifecycle;
 mod limits;
 mod log_reader;
+mod log_rules;
 mod logs;
 mod membership;
 mod moving;

@@ -55,7 +55,7 @@ function GroupSection({ group, nowMs, open }: { group: Group; nowMs: number; ope
         <AlertCounts firing={counts.firing} pending={counts.pending} />
       </span>
       <span class="when">
-        {plural(counts.rules, 'rule')} every {durationText(group.interval * 1e3)},{' '}
+        {plural(counts.rules, group.language === 'logql' ? 'LogQL rule' : 'rule')} every {durationText(group.interval * 1e3)},{' '}
         {Date.parse(lastEvaluation) > 0 ? (
           <>
             last <Ago time={lastEvaluation} nowMs={nowMs} />, took{' '}
@@ -147,7 +147,7 @@ function Groups({ groups, nowMs }: { groups: RuleGroup[]; nowMs: number }) {
 }
 
 export default function Rules() {
-  const { data, error } = useApi<RuleGroups>('rules', { limit_alerts: 0 });
+  const { data, error } = useApi<RuleGroups>('rules', { limit_alerts: 0, language: 'all' });
   return (
     <>
       <h1>Rules</h1>

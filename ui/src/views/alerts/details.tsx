@@ -219,7 +219,7 @@ export function AlertDetails({ alert }: { alert: Alert }) {
           <AlertHistory labels={matchersText(matchersFor(labels))} />
         </div>
       )}
-      {rule && <AlertChart alert={alert} rule={rule} />}
+      {rule?.language === 'promql' && <AlertChart alert={alert} rule={rule} />}
     </div>
   );
 }

@@ -3,6 +3,7 @@
 import { ErrorMessage, type State, StatusIcon } from '../../components';
 import { selectorOf } from '../../default_query';
 import { LabelList } from '../../labels';
+import { logsUrl } from '../../logs/links';
 import type { RuleGroups } from '../../openapi';
 import { useApi } from '../../status/load';
 import { Ago, Flag, Fold, Problem } from '../../status/parts';
@@ -25,6 +26,13 @@ interface RuleProps {
   rule: ListedRule;
 }
 
+/** The view that runs the expression of a rule. */
+function expressionLink({ group, rule }: RuleProps) {
+  return group.language === 'logql'
+    ? { href: logsUrl(rule.query), title: 'Open in Logs' }
+    : { href: urlOf('explore', { q: rule.query }), title: 'Open in Explore' };
+}
+
 /** The list of rules comes without alerts, of which there may be a million. */
 function RuleAlerts({ group, rule, total }: RuleProps & { total: number }) {
   const { data, error } = useApi<RuleGroups>('rules', {
@@ -32,6 +40,7 @@ function RuleAlerts({ group, rule, total }: RuleProps & { total: number }) {
     'rule_group[]': group.name,
     'rule_name[]': rule.name,
     limit_alerts: MAX_ALERTS,
+    language: group.language,
   });
   if (error) return <ErrorMessage error={error} />;
   if (!data) return <span class="faint loading">Loading…</span>;
@@ -76,7 +85,7 @@ function RuleDetails({ group, rule }: RuleProps) {
       </dd>
       <dt>Explore</dt>
       <dd class="links">
-        <a href={urlOf('explore', { q: query })}>The expression</a>
+        <a href={expressionLink({ group, rule }).href}>The expression</a>
         <a href={urlOf('explore', { q: history })}>{isAlerting ? 'When it fired' : 'The recorded series'}</a>
       </dd>
       {facts.flatMap(([title, value], at) =>
@@ -116,7 +125,7 @@ export function RuleRow({ group, rule }: RuleProps) {
   return (
     <li>
       <Fold summary={summary} content={() => <RuleDetails {...{ group, rule }} />} />
-      <a class="expression-link" href={urlOf('explore', { q: rule.query })} title="Open in Explore">
+      <a class="expression-link" {...expressionLink({ group, rule })}>
         {rule.query}
       </a>
       {rule.lastError && <Problem>{rule.lastError}</Problem>}
