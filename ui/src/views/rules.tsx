@@ -55,7 +55,8 @@ function GroupSection({ group, nowMs, open }: { group: Group; nowMs: number; ope
         <AlertCounts firing={counts.firing} pending={counts.pending} />
       </span>
       <span class="when">
-        {plural(counts.rules, group.language === 'logql' ? 'LogQL rule' : 'rule')} every {durationText(group.interval * 1e3)},{' '}
+        {plural(counts.rules, group.language === 'logql' ? 'LogQL rule' : 'rule')} every{' '}
+        {durationText(group.interval * 1e3)},{' '}
         {Date.parse(lastEvaluation) > 0 ? (
           <>
             last <Ago time={lastEvaluation} nowMs={nowMs} />, took{' '}

@@ -67,7 +67,15 @@ export function filtered(groups: Group[], health: string, search: string): Group
   if (!health && !search) return groups;
   return groups.flatMap((group) => {
     const isFound = matcher(search, (rule: Rule) =>
-      [group.file, group.name, group.language, rule.name, rule.query, labelsText(rule.labels), rule.lastError].join(' '),
+      [
+        group.file,
+        group.name,
+        group.language,
+        rule.name,
+        rule.query,
+        labelsText(rule.labels),
+        rule.lastError,
+      ].join(' '),
     );
     const rules = group.rules.filter((rule) => (!health || rule.health === health) && isFound(rule));
     return rules.length > 0 ? [{ ...group, rules }] : [];
