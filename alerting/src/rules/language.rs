@@ -101,7 +101,7 @@ impl Validity {
         }
     }
 
-    /// The language that it was written in, if that can be told.
+    /// The language that it was written in, unless it fits both or neither.
     pub(super) fn language(&self) -> Option<Language> {
         match (&self.promql, &self.logql) {
             (Ok(()), AsLogQl::Samples) => None,
