@@ -40,6 +40,8 @@ pub struct Logs {
     groups: Arc<RecordGroups<LineSignal>>,
     metrics: LineMetrics,
     cleaner: OnceLock<Weak<Cleaner>>,
+    /// Whether its caller is the ruler.
+    is_for_rules: bool,
 }
 
 impl Logs {
@@ -49,6 +51,17 @@ impl Logs {
             groups: Arc::new(RecordGroups::new(services, metrics)),
             metrics: LineMetrics::new(metrics),
             cleaner: OnceLock::new(),
+            is_for_rules: false,
+        }
+    }
+
+    /// The same lines for the ruler, which bounds its reads itself. The limits on a tenant's queries don't apply to them.
+    pub fn for_rules(&self) -> Logs {
+        Logs {
+            groups: self.groups.clone(),
+            metrics: self.metrics.clone(),
+            cleaner: OnceLock::new(),
+            is_for_rules: true,
         }
     }
 
@@ -75,6 +88,9 @@ impl Logs {
     }
 
     fn check_range(&self, caller: &Caller, window: Window) -> Result<(), ApiError> {
+        if self.is_for_rules {
+            return Ok(());
+        }
         TenantLimits::of(&*self.groups.services().view.known()?, &caller.tenant)
             .check_range(|| past_ms(window))
     }
@@ -85,6 +101,10 @@ impl Logs {
         query: ReadQuery,
         read: ReadOptions,
     ) -> Result<Vec<Response>, ApiError> {
+        if self.is_for_rules {
+            let query = ReadQuery::ForRule(Box::new(query));
+            return self.groups.read_for_rule(caller, query).await;
+        }
         let route = |placement: Placement| placement.groups().map(|group| (group, query.clone())).collect();
         self.groups.read(caller, read, route).await
     }
