@@ -292,6 +292,19 @@ groups:
           description: They exceed max_line_bytes or another limit, so a part of each may be lost.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateLinesTruncated.md
 
+      - alert: QuorateSocketDataDropped
+        # Port scans cause the reasons that are left out.
+        expr: |
+          sum by (instance, protocol, reason) (
+            increase(quorate_socket_drops_total{reason!~"forbidden|handshake|broken_connection|bad_data"}[10m])
+          ) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has dropped data that came by {{ $labels.protocol }}"
+          description: The reason is {{ $labels.reason }}. The senders get no response, so they don't send it again.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSocketDataDropped.md
+
       - alert: QuorateNotificationsFail
         # Attempts can be up to 10 minutes apart.
         expr: |

@@ -393,6 +393,25 @@ tests:
               description: They exceed max_line_bytes or another limit, so a part of each may be lost.
               runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateLinesTruncated.md
 
+  - name: datagrams are dropped
+    interval: 1m
+    input_series:
+      - series: quorate_socket_drops_total{instance="a:7400", protocol="syslog", reason="overloaded"}
+        values: 0x5 40x20
+      - series: quorate_socket_drops_total{instance="a:7400", protocol="syslog", reason="forbidden"}
+        values: 0+1x25
+    alert_rule_test:
+      - {eval_time: 5m, alertname: QuorateSocketDataDropped}
+      - eval_time: 7m
+        alertname: QuorateSocketDataDropped
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "a:7400", protocol: syslog, reason: overloaded}
+            exp_annotations:
+              summary: a:7400 has dropped data that came by syslog
+              description: The reason is overloaded. The senders get no response, so they don't send it again.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSocketDataDropped.md
+      - {eval_time: 20m, alertname: QuorateSocketDataDropped}
+
   - name: a receiver can't be reached
     interval: 1m
     input_series:

@@ -5,7 +5,7 @@
 //!   other frontend through the same checks.
 //! * [`push`] reads what other agents send: OpenTelemetry, Influx, Graphite and more.
 //! * [`spans`] reads and writes OpenTelemetry's spans, and reads Zipkin's and Jaeger's.
-//! * [`lines`] reads log lines from Loki's push, OpenTelemetry and JSON lines.
+//! * [`lines`] reads log lines from Loki's push, OpenTelemetry, JSON lines and syslog.
 //! * [`SeriesRef::raw_labels`] is the key of the series cache, hashed by [`CacheHasher`]. On a hit
 //!   nothing else of the labels is looked at.
 //! * [`SeriesRef::canonicalize`], on a miss, validates the labels and writes the canonical bytes by

@@ -8,7 +8,7 @@ use quorate_span::Text;
 
 use super::decoded::{DecodedLines, LineContext, LineLimits};
 use super::fields::{self, Room};
-use super::level::{self, LEVELS};
+use super::level::{self, LEVELS, Level};
 use super::time::Time;
 use crate::DecodeError;
 use crate::texts::{ALLOCATION_BYTES, Texts};
@@ -58,7 +58,7 @@ pub(super) struct Source {
 /// The text of a line, within its limit.
 pub(super) struct LineText {
     text: String,
-    truncated_bytes: usize,
+    pub(super) truncated_bytes: usize,
 }
 
 /// The state of one request.
@@ -66,6 +66,12 @@ pub(super) struct Builder {
     pub(super) texts: Texts,
     /// The structured metadata of the next line.
     pub(super) fields: Vec<Label>,
+    /// The level of the next line, if its protocol says what it is.
+    pub(super) known_level: Option<Level>,
+    /// Labels that every stream gets, in place of its own of these names.
+    pub(super) added_labels: Vec<Label>,
+    /// The same for the structured metadata of every line.
+    pub(super) added_fields: Vec<Label>,
     pub(super) limits: LineLimits,
     now_ns: u64,
     decoded: DecodedLines,
@@ -83,6 +89,9 @@ impl Builder {
         Builder {
             texts: Texts::new(MEMORY_LIMIT, context.max_memory_bytes, request_bytes),
             fields: Vec::new(),
+            known_level: None,
+            added_labels: Vec::new(),
+            added_fields: Vec::new(),
             limits: LineLimits {
                 // No longer text leaves room for the rest of a line.
                 line_bytes: context.limits.line_bytes.min(LineLimits::MEMORY_BYTES / 2),
@@ -154,6 +163,7 @@ impl Builder {
         mut labels: Vec<Label>,
         mut shared: Vec<Label>,
     ) -> Result<Source, DecodeError> {
+        labels.extend_from_slice(&self.added_labels);
         labels.retain(|(_, value)| !value.is_empty());
         fields::keep_last(&mut labels);
         if !labels.iter().any(|(name, _)| *name == self.service_name) {
@@ -263,7 +273,10 @@ impl Builder {
         preferred: usize,
     ) -> Result<(), DecodeError> {
         let first_preferred = self.fields.len() - preferred;
-        let level = self.level(source, &text.text);
+        let level = match self.known_level.take() {
+            Some(level) => self.levels[level as usize].clone(),
+            None => self.level(source, &text.text),
+        };
         self.lacks_a_time |= !matches!(time, Time::Own(_));
         let time_ns = match time {
             Time::Own(time_ns) => time_ns,
@@ -282,6 +295,8 @@ impl Builder {
             self.texts.spend(size_of::<Label>() + level.len())?;
             self.fields.push((self.detected_level.clone(), level));
         }
+        self.texts.spend(size_of_val(&self.added_fields[..]))?;
+        self.fields.extend_from_slice(&self.added_fields);
         let preferred = self.fields.len() - first_preferred;
         fields::keep_last(&mut self.fields);
         let room = Room {

@@ -30,7 +30,7 @@ pub struct LineContext<'a> {
     pub max_memory_bytes: usize,
     /// The time of lines that have none, in nanoseconds since the Unix epoch.
     pub now_ns: u64,
-    /// Names and values from the URL. Only JSON lines have any.
+    /// Names and values from the URL. Only JSON lines and syslog have any.
     pub parameters: &'a [(String, String)],
 }
 

@@ -6,7 +6,8 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::builder::{Builder, MEMORY_LIMIT};
 use super::decoded::{DecodedLines, LineContext};
-use super::{json_lines, loki, loki_json, otlp};
+use super::time::Time;
+use super::{json_lines, loki, loki_json, otlp, syslog};
 use crate::{DecodeError, push};
 
 /// What a request with lines is written in. The numbers are a part of fingerprints, on which all versions must agree.
@@ -22,6 +23,19 @@ pub enum LineFormat {
     OtlpJson = 4,
     /// A JSON object or any other text on each line, or a list of objects.
     JsonLines = 5,
+    /// One message of syslog.
+    Syslog = 8,
+    /// The text of one line, which may have newlines.
+    Text = 9,
+}
+
+/// Names and values that all lines of a body get. They replace those of the same names in the body.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Additions<'a> {
+    /// Labels of the streams.
+    pub labels: &'a [(String, String)],
+    /// Structured metadata. It is kept before any other if not all fields fit.
+    pub fields: &'a [(&'a str, &'a str)],
 }
 
 impl LineFormat {
@@ -31,6 +45,8 @@ impl LineFormat {
             LineFormat::Loki | LineFormat::LokiJson => "loki",
             LineFormat::Otlp | LineFormat::OtlpJson => "otlp",
             LineFormat::JsonLines => "jsonl",
+            LineFormat::Syslog => "syslog",
+            LineFormat::Text => "text",
         }
     }
 
@@ -39,7 +55,28 @@ impl LineFormat {
     /// # Errors
     /// If the body as a whole or a parameter can't be read, or the lines take more than [`LineContext::max_memory_bytes`].
     pub fn decode(self, body: &[u8], context: &LineContext<'_>) -> Result<DecodedLines, DecodeError> {
+        self.decode_with(body, context, Additions::default())
+    }
+
+    /// Like [`LineFormat::decode`], and adds to each line. The fingerprint doesn't cover the additions.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn decode_with(
+        self,
+        body: &[u8],
+        context: &LineContext<'_>,
+        additions: Additions<'_>,
+    ) -> Result<DecodedLines, DecodeError> {
         let mut builder = Builder::new(context, body.len());
+        for (name, value) in additions.labels {
+            let label = builder.label(name.as_bytes(), value.as_bytes())?;
+            builder.added_labels.push(label);
+        }
+        for (name, value) in additions.fields {
+            builder.field(name.as_bytes(), value.as_bytes())?;
+        }
+        builder.added_fields = std::mem::take(&mut builder.fields);
         let mut seed = self as u64;
         match self {
             LineFormat::Loki => loki::decode(body, &mut builder)?,
@@ -54,6 +91,15 @@ impl LineFormat {
                 let options = json_lines::Options::of(context.parameters)?;
                 seed = options.hash(seed);
                 json_lines::decode(&valid_text(body, context)?, &options, &mut builder)?;
+            }
+            LineFormat::Syslog => syslog::decode_one(body, context, &mut builder)?,
+            LineFormat::Text => {
+                let text = body
+                    .strip_suffix(b"\r\n")
+                    .or(body.strip_suffix(b"\n"))
+                    .unwrap_or(body);
+                let source = builder.source(Vec::new(), Vec::new())?;
+                builder.add(&source, Time::Missing, builder.text(text, text.len()), 0)?;
             }
         }
         Ok(builder.finish(|| xxh3_64_with_seed(body, seed)))

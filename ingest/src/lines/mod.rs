@@ -11,7 +11,8 @@ mod level;
 mod loki;
 mod loki_json;
 mod otlp;
+pub mod syslog;
 mod time;
 
 pub use decoded::{DecodedLines, LineContext, LineLimits};
-pub use format::LineFormat;
+pub use format::{Additions, LineFormat};

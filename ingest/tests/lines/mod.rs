@@ -5,6 +5,7 @@ mod levels;
 mod limits;
 mod loki;
 mod otlp;
+mod syslog;
 
 use proptest::prelude::*;
 use proptest::sample::Index;

@@ -5,6 +5,7 @@
 use std::hint::black_box;
 
 use quorate_allocations::peak_of;
+use quorate_ingest::lines::syslog::{Framer, MAX_FRAME_BYTES};
 use quorate_ingest::lines::{LineContext, LineFormat, LineLimits};
 use quorate_ingest::push::otlp::Translation;
 use quorate_ingest::push::{Context, Format, Naming, statsd};
@@ -37,6 +38,7 @@ pub enum Decoder {
     Push(Format),
     Spans(SpanFormat),
     Lines(LineFormat),
+    SyslogFrames,
     Statsd,
     Snappy,
     RemoteWrite,
@@ -56,6 +58,9 @@ pub const DECODERS: &[(&str, Decoder)] = &[
     ("otlp_logs", Lines(LineFormat::Otlp)),
     ("otlp_logs_json", Lines(LineFormat::OtlpJson)),
     ("log_lines", Lines(LineFormat::JsonLines)),
+    ("log_text", Lines(LineFormat::Text)),
+    ("syslog", Lines(LineFormat::Syslog)),
+    ("syslog_frames", SyslogFrames),
     ("influx", Push(Format::Influx)),
     ("graphite", Push(Format::Graphite)),
     ("graphite_pickle", Push(Format::GraphitePickle)),
@@ -117,6 +122,7 @@ impl Decoder {
             ("labels", "host"),
             ("groups", "1"),
             ("message", "msg"),
+            ("time_zone", "Europe/Berlin"),
         ];
         let parameters = parameters.map(|(name, value)| (name.into(), value.into()));
         let context = Context {
@@ -152,6 +158,7 @@ impl Decoder {
             Push(format) => format.decode(body, context, &mut batch).map(drop),
             Spans(format) => return spans(format, body),
             Lines(format) => return lines(format, body, context.parameters),
+            SyslogFrames => return syslog_frames(body),
             Statsd => {
                 let mut gathered = statsd::Gathered::new(2 * LIMITS.max_decompressed_bytes);
                 _ = gathered.add(body, context, &mut batch);
@@ -239,6 +246,31 @@ fn lines(format: LineFormat, body: &[u8], parameters: &[(String, String)]) -> us
         }
     }
     decoded.lines.len()
+}
+
+/// A connection gives the same messages however it is divided among reads, and each that isn't blank gives a line.
+fn syslog_frames(body: &[u8]) -> usize {
+    let split = |piece_bytes| {
+        let (mut framer, mut messages) = (Framer::default(), Vec::new());
+        let mut found = |message: &[u8], cut_bytes| messages.push((message.to_vec(), cut_bytes));
+        for mut rest in body.chunks(piece_bytes) {
+            while !rest.is_empty() {
+                rest = framer.read(rest, &mut found);
+            }
+        }
+        framer.finish(&mut found);
+        messages.shrink_to_fit();
+        messages
+    };
+    let messages = split(usize::MAX);
+    assert_eq!(messages, split(1 + body.len() % 7));
+    for (message, _) in &messages {
+        assert!(message.len() <= MAX_FRAME_BYTES);
+        // A longer one may exceed the memory of this check.
+        let needs_a_line = message.len() < 256 && message.iter().any(u8::is_ascii_graphic);
+        assert!(lines(LineFormat::Syslog, message, &[]) == 1 || !needs_a_line);
+    }
+    messages.len()
 }
 
 /// No line changes how another one is read, also in a batch that was used before.

@@ -51,10 +51,19 @@ section! {
         pub statsd_listen: Option<SocketAddr> = None,
         /// The TCP address for Zabbix senders and active agents. The usual port is 10051.
         pub zabbix_listen: Option<SocketAddr> = None,
+        /// The TCP and UDP address for syslog. The usual port is 514.
+        pub syslog_listen: Option<SocketAddr> = None,
+        /// The address for syslog over TLS, with the certificate of the HTTP port. The usual port is 6514.
+        pub syslog_tls_listen: Option<SocketAddr> = None,
+        /// Requires a certificate of the cluster that may write to `sockets.tenant` from each sender of syslog
+        /// over TLS. That port then uses `certificates_dir`, even if `web_config_file` is set.
+        pub syslog_client_certificates: bool = false,
+        /// The time zone of syslog messages whose times name none, such as Europe/Berlin.
+        pub syslog_time_zone: String = "UTC".into(),
         /// The networks that may send in addition to loopback, such as 10.0.0.0/8. Give a list, or separate
         /// the values by commas.
         pub allow_from: List<IpNet> = List(Vec::new()),
-        /// The tenant that gets the samples.
+        /// The tenant that gets the samples and log lines.
         pub tenant: String = "default".into(),
         /// Maximum number of open connections on all these ports together. Further connections are closed at
         /// once.
@@ -62,7 +71,7 @@ section! {
         /// A connection that sends nothing for this long is closed.
         pub idle_timeout: Duration = Duration::from_secs(3_600),
         /// How long samples are buffered and retried while the cluster can't store them. Senders of these
-        /// protocols never resend.
+        /// protocols never resend. Syslog messages are held without a time limit.
         pub hold_timeout: Duration = Duration::from_secs(600),
         /// How often the aggregated StatsD values are stored.
         pub statsd_flush_interval: Duration = Duration::from_secs(10),
@@ -112,6 +121,10 @@ pub enum SocketProtocol {
     Statsd,
     /// Zabbix's senders and active agents.
     Zabbix,
+    /// Syslog over TCP and UDP.
+    Syslog,
+    /// Syslog over TLS.
+    SyslogTls,
 }
 
 impl SocketsConfig {
@@ -129,6 +142,8 @@ impl SocketsConfig {
             (OpenTsdb, "sockets.opentsdb_listen", self.opentsdb_listen),
             (Statsd, "sockets.statsd_listen", self.statsd_listen),
             (Zabbix, "sockets.zabbix_listen", self.zabbix_listen),
+            (Syslog, "sockets.syslog_listen", self.syslog_listen),
+            (SyslogTls, "sockets.syslog_tls_listen", self.syslog_tls_listen),
         ];
         all.into_iter()
             .filter_map(|(protocol, key, address)| Some((protocol, key, address?)))

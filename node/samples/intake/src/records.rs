@@ -64,7 +64,10 @@ impl Request {
 }
 
 /// Calls `decoder` with a body that is not compressed, and with the most memory that its records may take.
-pub(crate) fn decode<T: Send>(
+///
+/// # Errors
+/// Those of `decoder`.
+pub fn decode<T: Send>(
     body: &[u8],
     max_decompressed_bytes: usize,
     decoder: impl FnOnce(&[u8], usize) -> Result<T, DecodeError> + Send,

@@ -27,7 +27,7 @@ pub use tasks::{Kind, Tasks, until};
 use quorate_config::{Config, Diagnostic, Loaded, Origin};
 use quorate_http::{App, Backend, HttpLimits, serve};
 use quorate_metrics::{Metrics, VERSION};
-use quorate_sockets::Sockets;
+use quorate_sockets::{Services, Sockets};
 use shutdown::Shutdown;
 use signals::Signals;
 
@@ -88,7 +88,7 @@ where
     Descriptors::set_members(join::members(&config));
     raise_limit(&config);
     let tls = Arc::new(open_tls(&config, loaded.origins.get("certificates_dir"))?);
-    let mut sockets = Sockets::bind(config.clone()).await?;
+    let mut sockets = Sockets::bind(config.clone(), tls.clone()).await?;
     if config.shared_opentsdb_address().is_some() {
         sockets.pass_http_to(listeners.http.share());
     }
@@ -211,7 +211,14 @@ fn serve_sockets(
     metrics: Arc<Metrics>,
 ) -> DropGuard {
     let (stop, running) = (CancellationToken::new(), backend.running("sockets"));
-    let serving = sockets.serve(core.apis().write, Arc::new(SystemClock), metrics, stop.clone());
+    let apis = core.apis();
+    let services = Services {
+        write: apis.write,
+        lines: apis.lines,
+        clock: Arc::new(SystemClock),
+        metrics,
+    };
+    let serving = sockets.serve(services, stop.clone());
     tasks.spawn("sockets", Kind::Passing, async move |closing| {
         let _running = running;
         until(closing, serving).await

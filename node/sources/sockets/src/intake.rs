@@ -6,13 +6,17 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use quorate_access::Tls;
 use quorate_api::{ApiError, Caller, WriteApi, WriteReport, hold};
 use quorate_config::{Config, SocketProtocol};
+use quorate_ingest::lines::syslog::Zone;
 use quorate_ingest::push::statsd::Gathered;
 use quorate_ingest::push::{Context, Decoded, Format, Naming};
 use quorate_ingest::{Batch, Pace};
 use quorate_intake::{Options, Received, Request};
 use quorate_metrics::Metrics;
+use quorate_proto::ErrorCode;
+use quorate_records_api::LineApi;
 use quorate_runtime::Clock;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -22,12 +26,27 @@ use crate::metrics::{SocketMetrics, name};
 /// The pause after a socket has failed, for example because there are too many open files.
 const FAILURE_PAUSE: Duration = Duration::from_millis(100);
 
+/// Any page can make a browser send lines to a port, as the body of a request. So such a connection is refused.
+pub(crate) const NO_HTTP: &str = "this port speaks no HTTP; send that to http_listen";
+
 /// The result of storing what a client has sent.
 pub(crate) type Outcome = Result<(WriteReport, Decoded), ApiError>;
 
 /// When a reader's previous write ended, if it has made one.
 #[derive(Default)]
 pub(crate) struct LastWrite(Option<Instant>);
+
+/// What the ports need of their node.
+pub struct Services {
+    /// Stores samples.
+    pub write: Arc<dyn WriteApi>,
+    /// Stores log lines.
+    pub lines: Arc<dyn LineApi>,
+    /// The wall clock.
+    pub clock: Arc<dyn Clock>,
+    /// What `/metrics` shows.
+    pub metrics: Arc<Metrics>,
+}
 
 pub(crate) struct Intake {
     pub(crate) config: Arc<Config>,
@@ -38,6 +57,9 @@ pub(crate) struct Intake {
     pub(crate) connection_permits: Arc<Semaphore>,
     pub(crate) statsd: Mutex<Gathered>,
     pub(crate) stop: CancellationToken,
+    pub(crate) lines: Arc<dyn LineApi>,
+    pub(crate) tls: Arc<Tls>,
+    pub(crate) syslog_zone: Zone,
     write: Arc<dyn WriteApi>,
     naming: Naming,
 }
@@ -45,11 +67,17 @@ pub(crate) struct Intake {
 impl Intake {
     pub(crate) fn new(
         config: Arc<Config>,
-        write: Arc<dyn WriteApi>,
-        clock: Arc<dyn Clock>,
-        metrics: Arc<Metrics>,
+        tls: Arc<Tls>,
+        syslog_zone: Zone,
+        services: Services,
         stop: CancellationToken,
     ) -> Intake {
+        let Services {
+            write,
+            lines,
+            clock,
+            metrics,
+        } = services;
         Intake {
             socket_metrics: SocketMetrics::new(&metrics),
             connection_permits: Arc::new(Semaphore::new(config.sockets.max_connections as usize)),
@@ -59,6 +87,9 @@ impl Intake {
             clock,
             metrics,
             stop,
+            lines,
+            tls,
+            syslog_zone,
             write,
         }
     }
@@ -116,6 +147,9 @@ impl Intake {
                 SocketProtocol::OpenTsdb => Format::OpenTsdb,
                 SocketProtocol::Zabbix => Format::Zabbix,
                 SocketProtocol::Statsd => return Ok(self.statsd.lock().add(bytes, context, batch)?),
+                SocketProtocol::Syslog | SocketProtocol::SyslogTls => {
+                    return Err(ApiError::new(ErrorCode::Internal, "syslog has no samples"));
+                }
             };
             let _tree = self
                 .metrics

@@ -1,13 +1,16 @@
-//! The frontend for protocols with ports of their own: Graphite, Influx, OpenTSDB, StatsD and Zabbix.
+//! The frontend for protocols with ports of their own: Graphite, Influx, OpenTSDB, StatsD, Zabbix and syslog.
 //!
 //! They have no credentials, so addresses decide who may send. All but Zabbix have no acknowledgement either: while
-//! the cluster can't store, their samples are held and their connections aren't read.
+//! the cluster can't store, what they have sent is held and their connections aren't read.
 
+mod batch;
+mod datagrams;
 mod frames;
 mod intake;
 mod lines;
 mod metrics;
 mod statsd;
+mod syslog;
 #[cfg(test)]
 mod tests;
 
@@ -17,16 +20,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use quorate_api::WriteApi;
+use quorate_access::Tls;
 use quorate_config::{Config, SocketProtocol};
-use quorate_metrics::Metrics;
-use quorate_runtime::Clock;
+use quorate_ingest::lines::syslog::Zone;
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use self::intake::Intake;
+pub use self::intake::Services;
 
 /// How long a stopping node tries to store what it has read.
 const LAST_WRITES: Duration = Duration::from_secs(3);
@@ -34,6 +37,8 @@ const LAST_WRITES: Duration = Duration::from_secs(3);
 /// The ports that the configuration names, bound.
 pub struct Sockets {
     config: Arc<Config>,
+    tls: Arc<Tls>,
+    syslog_zone: Zone,
     ports: Vec<Port>,
 }
 
@@ -51,7 +56,13 @@ impl Sockets {
     ///
     /// # Errors
     /// Names the address that can't be bound, and its key.
-    pub async fn bind(config: Arc<Config>) -> io::Result<Sockets> {
+    pub async fn bind(config: Arc<Config>, tls: Arc<Tls>) -> io::Result<Sockets> {
+        if config.sockets.syslog_tls_listen.is_some() && !tls.has_certificate() {
+            return Err(io::Error::other(
+                "sockets.syslog_tls_listen needs certificates_dir, or tls_server_config in web_config_file",
+            ));
+        }
+        let syslog_zone = Zone::named(&config.sockets.syslog_time_zone).map_err(io::Error::other)?;
         let mut ports = Vec::new();
         for (protocol, key, address) in config.sockets.listeners() {
             let named = |error| io::Error::other(format!("can't listen on {address} ({key}): {error}"));
@@ -59,7 +70,12 @@ impl Sockets {
             tracing::info!(key, address = %port.address, "listening");
             ports.push(port);
         }
-        Ok(Sockets { config, ports })
+        Ok(Sockets {
+            config,
+            tls,
+            syslog_zone,
+            ports,
+        })
     }
 
     /// Makes OpenTSDB's port pass the connections that speak HTTP to `server`.
@@ -73,22 +89,22 @@ impl Sockets {
         }
     }
 
-    /// Stores what arrives through `write`, until `stop` is cancelled.
-    pub fn serve(
-        self,
-        write: Arc<dyn WriteApi>,
-        clock: Arc<dyn Clock>,
-        metrics: Arc<Metrics>,
-        stop: CancellationToken,
-    ) -> BoxFuture<'static, ()> {
+    /// Stores what arrives, until `stop` is cancelled.
+    pub fn serve(self, services: Services, stop: CancellationToken) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            let intake = Arc::new(Intake::new(self.config, write, clock, metrics, stop.clone()));
+            let intake = Arc::new(Intake::new(
+                self.config,
+                self.tls,
+                self.syslog_zone,
+                services,
+                stop.clone(),
+            ));
             let mut readers = JoinSet::new();
             for port in self.ports {
                 intake.socket_metrics.listening(port.protocol, port.address);
                 readers.spawn(accept(intake.clone(), port.protocol, port.tcp, port.http));
                 if let Some(udp) = port.udp {
-                    readers.spawn(lines::datagrams(intake.clone(), port.protocol, udp));
+                    readers.spawn(datagrams::serve(intake.clone(), port.protocol, udp));
                 }
             }
             let out_of_time = async {
@@ -97,7 +113,7 @@ impl Sockets {
             };
             tokio::select! {
                 () = statsd::flush_until(&intake, readers.join_all()) => {}
-                () = out_of_time => tracing::warn!("samples that came by sockets were not stored before the node stopped"),
+                () = out_of_time => tracing::warn!("not all that came by sockets was stored before the node stopped"),
             }
         })
     }
@@ -109,7 +125,7 @@ impl Port {
             let tcp = TcpListener::bind(wanted).await?;
             let address = tcp.local_addr()?;
             let udp = match protocol {
-                SocketProtocol::GraphitePickle | SocketProtocol::Zabbix => None,
+                SocketProtocol::GraphitePickle | SocketProtocol::Zabbix | SocketProtocol::SyslogTls => None,
                 _ => match UdpSocket::bind(address).await {
                     // The kernel has chosen a port that is free only for TCP.
                     Err(error) if wanted.port() == 0 && error.kind() == io::ErrorKind::AddrInUse => continue,
@@ -166,6 +182,8 @@ async fn accept(
             let ended = match protocol {
                 SocketProtocol::GraphitePickle => frames::pickles(&intake, stream).await,
                 SocketProtocol::Zabbix => frames::zabbix(&intake, stream).await,
+                SocketProtocol::Syslog => syslog::connection(&intake, protocol, stream, from.ip()).await,
+                SocketProtocol::SyslogTls => syslog::encrypted(&intake, stream, from.ip()).await,
                 _ => lines::connection(&intake, protocol, stream).await,
             };
             if let Err(error) = ended {

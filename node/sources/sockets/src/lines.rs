@@ -1,26 +1,16 @@
-//! Protocols of lines, over TCP and UDP. Lines are gathered for a moment, since a write costs the same for many as for one.
+//! Protocols of lines, over TCP. Lines are gathered for a moment, since a write costs the same for many as for one.
 
 use std::io;
-use std::sync::Arc;
-use std::time::Duration;
 
 use quorate_config::SocketProtocol;
 use quorate_metrics::VERSION;
-use quorate_runtime::LARGE_BODY_BYTES;
 use tokio::io::AsyncReadExt as _;
-use tokio::net::{TcpStream, UdpSocket};
-use tokio::sync::mpsc;
-use tokio::time::{Instant, timeout_at};
+use tokio::net::TcpStream;
 
-use crate::intake::{Intake, LastWrite, Outcome};
+use crate::batch::{BATCH_BYTES, LINGER};
+use crate::intake::{Intake, LastWrite, NO_HTTP, Outcome};
 
-/// Lines are stored when there are this many bytes, or the first has waited this long. No line can be longer.
-pub(crate) const BATCH_BYTES: usize = LARGE_BODY_BYTES;
-const LINGER: Duration = Duration::from_millis(100);
-/// Batches of datagrams that may wait for the cluster, of each port: at least 10 s, at most 32 MiB.
-const WAITING_BATCHES: usize = 100;
-const MAX_DATAGRAM_BYTES: usize = 64 << 10;
-
+/// No line can be longer than a batch.
 pub(crate) async fn connection(
     intake: &Intake,
     protocol: SocketProtocol,
@@ -29,11 +19,8 @@ pub(crate) async fn connection(
     let (mut buffer, mut in_long_line, mut last) = (Vec::new(), false, LastWrite::default());
     loop {
         let goes_on = fill(intake, &mut stream, &mut buffer).await;
-        // Any page can make a browser send lines to a port, as the body of a request.
         if buffer.starts_with(b"POST /") {
-            return Err(io::Error::other(
-                "this port speaks no HTTP; send that to http_listen",
-            ));
+            return Err(io::Error::other(NO_HTTP));
         }
         if in_long_line {
             let end = buffer.iter().position(|byte| *byte == b'\n');
@@ -100,41 +87,4 @@ fn respond_opentsdb(stream: &TcpStream, lines: &[u8], outcome: Outcome) {
         // Many clients never read, so nothing waits for them.
         let _unheard = stream.try_write(response.as_bytes());
     }
-}
-
-pub(crate) async fn datagrams(intake: Arc<Intake>, protocol: SocketProtocol, socket: UdpSocket) {
-    let (intake, (batches, mut waiting)) = (&*intake, mpsc::channel(WAITING_BATCHES));
-    let receive = async move {
-        let mut datagram = vec![0; MAX_DATAGRAM_BYTES];
-        while intake.stop.run_until_cancelled(socket.readable()).await.is_some() {
-            let (mut lines, due) = (Vec::new(), Instant::now() + LINGER);
-            while lines.len() < BATCH_BYTES
-                && let Ok(came) = timeout_at(due, socket.recv_from(&mut datagram)).await
-            {
-                if let Some((length, _)) = intake.admit(protocol, came).await {
-                    lines.extend_from_slice(&datagram[..length]);
-                    lines.push(b'\n');
-                }
-            }
-            if !lines.is_empty()
-                && batches
-                    .try_send((lines.into_boxed_slice(), intake.clock.now_ms()))
-                    .is_err()
-            {
-                intake.socket_metrics.dropped(
-                    protocol,
-                    "overloaded",
-                    "datagrams come faster than they are stored",
-                );
-            }
-        }
-    };
-    let store = async {
-        // The socket is read meanwhile, so a write that waits for others loses no datagram.
-        let mut last = LastWrite::default();
-        while let Some((lines, now_ms)) = waiting.recv().await {
-            let _logged = intake.receive(protocol, &lines, now_ms, &mut last).await;
-        }
-    };
-    tokio::join!(receive, store);
 }

@@ -39,7 +39,7 @@ impl SocketMetrics {
             );
             registry.register(
                 "quorate_socket_drops",
-                "Connections, datagrams and batches of lines that were dropped, by reason",
+                "Connections, datagrams, syslog messages and batches of samples that were dropped, by reason",
                 metrics.drops.clone(),
             );
         });
@@ -52,24 +52,54 @@ impl SocketMetrics {
             ("address", address.to_string()),
         ];
         self.listeners.get_or_create(&labels).set(1);
+        // These series start at 0, so that an alert sees their first increment.
+        for reason in ["overloaded", "kernel_buffer", "too_many_connections"] {
+            drop(
+                self.drops
+                    .get_or_create(&[("protocol", name(protocol)), ("reason", reason)]),
+            );
+        }
     }
 
     pub(crate) fn dropped(&self, protocol: SocketProtocol, reason: &'static str, what: impl Display) {
+        self.dropped_many(protocol, reason, 1, what);
+    }
+
+    pub(crate) fn dropped_many(
+        &self,
+        protocol: SocketProtocol,
+        reason: &'static str,
+        count: u64,
+        what: impl Display,
+    ) {
         self.drops
             .get_or_create(&[("protocol", name(protocol)), ("reason", reason)])
-            .inc();
+            .inc_by(count);
         self.log(protocol, reason, what);
     }
 
     pub(crate) fn log(&self, protocol: SocketProtocol, reason: &'static str, what: impl Display) {
-        let (protocol, mut logged) = (name(protocol), self.logged.lock());
-        if logged
-            .get(&[protocol, reason])
-            .is_none_or(|then| then.elapsed() >= LOG_PAUSE)
-        {
-            logged.insert([protocol, reason], Instant::now());
+        let protocol = name(protocol);
+        if self.is_due([protocol, reason]) {
             tracing::warn!(protocol, reason, %what, "not all that came by a socket is stored");
         }
+    }
+
+    /// Logs why messages are held.
+    pub(crate) fn waiting(&self, protocol: SocketProtocol, why: impl Display) {
+        let protocol = name(protocol);
+        if self.is_due([protocol, "waiting"]) {
+            tracing::warn!(protocol, %why, "messages that came by a socket have to wait");
+        }
+    }
+
+    fn is_due(&self, key: [&'static str; 2]) -> bool {
+        let mut logged = self.logged.lock();
+        let is_due = logged.get(&key).is_none_or(|then| then.elapsed() >= LOG_PAUSE);
+        if is_due {
+            logged.insert(key, Instant::now());
+        }
+        is_due
     }
 }
 
@@ -82,5 +112,7 @@ pub(crate) fn name(protocol: SocketProtocol) -> &'static str {
         SocketProtocol::OpenTsdb => "opentsdb",
         SocketProtocol::Statsd => "statsd",
         SocketProtocol::Zabbix => "zabbix",
+        SocketProtocol::Syslog => "syslog",
+        SocketProtocol::SyslogTls => "syslog_tls",
     }
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use quorate_api::check_tenant;
+use quorate_ingest::lines::syslog::Zone;
 
 use super::checker::Checker;
 use crate::sections::Config;
@@ -55,7 +56,25 @@ impl Checker<'_> {
             self.at_least(key, &time, Duration::from_secs(1));
             self.at_most(key, &time, Duration::from_secs(86_400));
         }
+        self.syslog(config);
         self.kafka(config);
+    }
+
+    fn syslog(&mut self, config: &Config) {
+        let (sockets, has_certificates) = (&config.sockets, config.certificates_dir.is_some());
+        if let Err(error) = Zone::named(&sockets.syslog_time_zone) {
+            self.require(&["sockets.syslog_time_zone"], false, || error.to_string());
+        }
+        self.require(
+            &["sockets.syslog_tls_listen"],
+            sockets.syslog_tls_listen.is_none() || has_certificates || config.web_config_file.is_some(),
+            || "expected certificates_dir or web_config_file too, for the certificate".into(),
+        );
+        self.require(
+            &["sockets.syslog_client_certificates"],
+            !sockets.syslog_client_certificates || has_certificates && sockets.syslog_tls_listen.is_some(),
+            || "expected sockets.syslog_tls_listen and certificates_dir too".into(),
+        );
     }
 
     fn kafka(&mut self, config: &Config) {

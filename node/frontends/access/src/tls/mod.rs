@@ -13,6 +13,7 @@ mod renewal;
 mod signed;
 mod socket;
 mod subject;
+mod syslog;
 mod watch;
 
 use std::io;
@@ -145,12 +146,12 @@ impl Tls {
 
     /// The scheme of links to the HTTP port.
     pub fn http_scheme(&self) -> &'static str {
-        let has_web_tls = self.web.as_ref().is_some_and(|web| web.tls().is_some());
-        if has_web_tls || self.certificates.is_some() {
-            "https"
-        } else {
-            "http"
-        }
+        if self.has_certificate() { "https" } else { "http" }
+    }
+
+    /// Whether the HTTP port has a certificate to show.
+    pub fn has_certificate(&self) -> bool {
+        self.certificates.is_some() || self.web.as_ref().is_some_and(|web| web.tls().is_some())
     }
 
     /// The requests that this node has refused.

@@ -1,12 +1,17 @@
 //! The ports as senders see them, with a made-up node behind.
 
+mod syslog;
+
 use std::io::Read as _;
 
 use parking_lot::Mutex;
 use quorate_api::*;
 use quorate_fakes::Fake;
 use quorate_ingest::Batch;
+use quorate_ingest::lines::DecodedLines;
+use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
+use quorate_records_api::{LineApi, NoLines, Reply};
 use quorate_runtime::SystemClock;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -23,6 +28,29 @@ struct Writes {
     values: Mutex<Vec<f64>>,
     /// The next writes fail so.
     failures: Mutex<Vec<ErrorCode>>,
+    /// Each attempt to store lines, and whether it has succeeded.
+    requests: Mutex<Vec<(DecodedLines, bool)>>,
+    /// Lines wait until this is cancelled.
+    outage: Mutex<Option<CancellationToken>>,
+}
+
+impl LineApi for Writes {
+    fn store<'a>(
+        &'a self,
+        protocol: &'static str,
+        caller: &'a Caller,
+        lines: &'a DecodedLines,
+    ) -> Reply<'a, ()> {
+        assert_eq!((protocol, &*caller.tenant), ("syslog", "team"));
+        let (failure, outage) = (self.failures.lock().pop(), self.outage.lock().clone());
+        Box::pin(async move {
+            if let Some(outage) = outage {
+                outage.cancelled().await;
+            }
+            self.requests.lock().push((lines.clone(), failure.is_none()));
+            failure.map_or(Ok(()), |code| Err(ApiError::new(code, "no").retry_after(1)))
+        })
+    }
 }
 
 impl Writes {
@@ -71,14 +99,22 @@ async fn serve(change: impl FnOnce(&mut Config)) -> Served {
         Metrics::new(&config),
         CancellationToken::new(),
     );
-    let sockets = Sockets::bind(Arc::new(config)).await.unwrap();
+    let sockets = Sockets::bind(Arc::new(config), Arc::new(Tls::none()))
+        .await
+        .unwrap();
     let address = sockets.ports[0].address;
     let writes = fake.clone();
     let node = Arc::new(Fake {
         on_write: Some(Box::new(move |caller, batch| writes.store(caller, batch))),
         ..Fake::default()
     });
-    let task = tokio::spawn(sockets.serve(node, Arc::new(SystemClock), metrics.clone(), stop.clone()));
+    let services = Services {
+        write: node,
+        lines: fake.clone(),
+        clock: Arc::new(SystemClock),
+        metrics: metrics.clone(),
+    };
+    let task = tokio::spawn(sockets.serve(services, stop.clone()));
     Served {
         address,
         fake,
@@ -144,7 +180,7 @@ async fn no_piece_of_a_line_is_taken_for_a_line() {
     let mut stream = TcpStream::connect(served.address).await.unwrap();
     stream.write_all(b"a 1\nb 2").await.unwrap();
     served.has_stored(&[1.0]).await;
-    let long = "x".repeat(2 * lines::BATCH_BYTES + 9);
+    let long = "x".repeat(2 * batch::BATCH_BYTES + 9);
     stream
         .write_all(format!("3\n{long} 9\nc 4\nd 5").as_bytes())
         .await
@@ -179,11 +215,17 @@ async fn connections_are_bounded_and_an_idle_one_blocks_no_other() {
 async fn other_addresses_are_turned_away() {
     let config = Arc::new(Config::default());
     let metrics = Metrics::new(&config);
+    let services = Services {
+        write: Arc::new(Fake::default()),
+        lines: Arc::new(NoLines),
+        clock: Arc::new(SystemClock),
+        metrics: metrics.clone(),
+    };
     let intake = Intake::new(
         config,
-        Arc::new(Fake::default()),
-        Arc::new(SystemClock),
-        metrics.clone(),
+        Arc::new(Tls::none()),
+        Zone::UTC,
+        services,
         CancellationToken::new(),
     );
     let stranger = Ok(((), "192.0.2.1:5".parse().unwrap()));

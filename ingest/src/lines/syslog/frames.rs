@@ -1,0 +1,100 @@
+//! Finds the messages in a connection. As RFC 6587 describes, each frame either begins with its length or ends with a newline.
+
+/// Only this much of a longer message is kept.
+pub const MAX_FRAME_BYTES: usize = 256 << 10;
+/// A longer number is no length.
+const MAX_DIGITS: usize = 9;
+/// A buffer up to this size is kept for the next message.
+const KEPT_BYTES: usize = 4 << 10;
+
+#[derive(Debug, Clone, Copy, Default)]
+enum State {
+    /// The bytes so far may be a length.
+    #[default]
+    Start,
+    /// This many bytes of the message are still to come.
+    Counted(usize),
+    UntilLineEnd,
+}
+
+/// Splits the bytes of one connection into messages, however they are divided among reads.
+#[derive(Debug, Default)]
+pub struct Framer {
+    state: State,
+    message: Vec<u8>,
+    cut_bytes: usize,
+}
+
+impl Framer {
+    /// Reads `input` up to the end of one message, and returns the rest. It calls `found` with that message, and with the
+    /// number of bytes that were cut from its end.
+    pub fn read<'a>(&mut self, mut input: &'a [u8], found: impl FnOnce(&[u8], usize)) -> &'a [u8] {
+        while let Some(&byte) = input.first() {
+            let (taken, skipped, is_whole) = match self.state {
+                State::Start => {
+                    input = &input[usize::from(self.begin(byte))..];
+                    continue;
+                }
+                State::Counted(left) => {
+                    let taken = left.min(input.len());
+                    self.state = State::Counted(left - taken);
+                    (taken, 0, taken == left)
+                }
+                // Python's SysLogHandler and some devices end a message with NUL.
+                State::UntilLineEnd => match memchr::memchr2(b'\n', 0, input) {
+                    Some(end) => (end, 1, true),
+                    None => (input.len(), 0, false),
+                },
+            };
+            let kept = taken.min(MAX_FRAME_BYTES - self.message.len());
+            self.message.extend_from_slice(&input[..kept]);
+            self.cut_bytes = self.cut_bytes.saturating_add(taken - kept);
+            input = &input[taken + skipped..];
+            if is_whole {
+                self.finish(found);
+                break;
+            }
+        }
+        input
+    }
+
+    /// Ends the current message, if one has begun. What is missing from its length counts as cut.
+    pub fn finish(&mut self, found: impl FnOnce(&[u8], usize)) {
+        let missing = match self.state {
+            State::Counted(left) => left,
+            State::Start | State::UntilLineEnd => 0,
+        };
+        if !self.message.is_empty() {
+            found(&self.message, self.cut_bytes.saturating_add(missing));
+        }
+        self.message.clear();
+        self.message.shrink_to(KEPT_BYTES);
+        (self.state, self.cut_bytes) = (State::Start, 0);
+    }
+
+    /// Looks at a byte at the start of a frame. Returns whether it has used it.
+    fn begin(&mut self, byte: u8) -> bool {
+        match (&self.message[..], byte) {
+            ([], b'\n' | b'\r' | 0) => return true,
+            // A line without a priority may begin with a number too, so only `<` shows that it was a length.
+            ([digits @ .., b' '], b'<') => {
+                let add = |length: usize, digit: &u8| length * 10 + usize::from(digit - b'0');
+                self.state = State::Counted(digits.iter().fold(0, add));
+                self.message.clear();
+                return false;
+            }
+            ([.., b' '], _) => {}
+            ([], b'1'..=b'9') | ([_, ..], b' ') => {
+                self.message.push(byte);
+                return true;
+            }
+            ([_, ..], b'0'..=b'9') if self.message.len() < MAX_DIGITS => {
+                self.message.push(byte);
+                return true;
+            }
+            _ => {}
+        }
+        self.state = State::UntilLineEnd;
+        false
+    }
+}

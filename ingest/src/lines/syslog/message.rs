@@ -1,0 +1,60 @@
+//! The parts of a message, in either format.
+
+use crate::lines::time::Time;
+use crate::push::scan;
+
+/// The byte order mark that RFC 5424 puts before a text in UTF-8.
+const BOM: &[u8] = b"\xef\xbb\xbf";
+
+/// A part that the message lacks is empty.
+pub(super) struct Message<'a> {
+    pub(super) time: Time,
+    pub(super) host: &'a [u8],
+    pub(super) app: &'a [u8],
+    pub(super) procid: &'a [u8],
+    pub(super) msgid: &'a [u8],
+    /// The number that Cisco's devices put first.
+    pub(super) sequence: &'a [u8],
+    /// Well-formed elements of RFC 5424.
+    pub(super) structured_data: &'a [u8],
+    pub(super) text: &'a [u8],
+}
+
+impl<'a> Message<'a> {
+    pub(super) fn of_text(text: &'a [u8]) -> Message<'a> {
+        Message {
+            time: Time::Missing,
+            host: b"",
+            app: b"",
+            procid: b"",
+            msgid: b"",
+            sequence: b"",
+            structured_data: b"",
+            text,
+        }
+    }
+}
+
+pub(super) fn without_bom(text: &[u8]) -> &[u8] {
+    text.strip_prefix(BOM).unwrap_or(text)
+}
+
+/// Splits after the first bytes that are `wanted`.
+pub(super) fn split_while(text: &[u8], wanted: impl Fn(&u8) -> bool) -> (&[u8], &[u8]) {
+    text.split_at(text.iter().take_while(|byte| wanted(byte)).count())
+}
+
+/// What comes before the first space, and what comes after it.
+pub(super) fn word(text: &[u8]) -> (&[u8], &[u8]) {
+    let (word, rest) = split_while(text, |byte| *byte != b' ');
+    (word, rest.get(1..).unwrap_or_default())
+}
+
+/// The number of at most `max_digits` that a text begins with, and the rest.
+pub(super) fn number(text: &[u8], max_digits: usize) -> Option<(i32, &[u8])> {
+    let (digits, rest) = split_while(text, u8::is_ascii_digit);
+    if !(1..=max_digits).contains(&digits.len()) {
+        return None;
+    }
+    Some((scan::digits(digits)?.try_into().ok()?, rest))
+}

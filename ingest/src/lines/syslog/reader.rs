@@ -1,0 +1,160 @@
+//! Makes a line of each message.
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::net::IpAddr;
+
+use super::message::{Message, number, without_bom};
+use super::times::{Times, Zone};
+use super::{rfc3164, rfc5424};
+use crate::DecodeError;
+use crate::lines::builder::{Builder, Source};
+use crate::lines::decoded::{DecodedLines, LineContext};
+use crate::lines::level::Level;
+
+/// By their numbers.
+const FACILITIES: [&str; 24] = [
+    "kern",
+    "user",
+    "mail",
+    "daemon",
+    "auth",
+    "syslog",
+    "lpr",
+    "news",
+    "uucp",
+    "cron",
+    "authpriv",
+    "ftp",
+    "ntp",
+    "security",
+    "console",
+    "solaris-cron",
+    "local0",
+    "local1",
+    "local2",
+    "local3",
+    "local4",
+    "local5",
+    "local6",
+    "local7",
+];
+/// By their numbers, with the names of `syslog.conf`.
+const SEVERITIES: [(&str, Level); 8] = [
+    ("emerg", Level::Fatal),
+    ("alert", Level::Critical),
+    ("crit", Level::Critical),
+    ("err", Level::Error),
+    ("warning", Level::Warn),
+    ("notice", Level::Info),
+    ("info", Level::Info),
+    ("debug", Level::Debug),
+];
+
+/// A message as it has arrived.
+#[derive(Debug, Clone, Copy)]
+pub struct Frame<'a> {
+    /// The message, without its length.
+    pub message: &'a [u8],
+    /// How many bytes are missing at its end.
+    pub cut_bytes: usize,
+    /// Where it came from. This is the host of a message that names none.
+    pub sender: Option<IpAddr>,
+}
+
+/// Makes a line of each message that isn't blank. The result has no fingerprint, because senders never repeat a batch.
+///
+/// # Errors
+/// Only if the lines take more than [`LineContext::max_memory_bytes`].
+pub fn decode(
+    frames: &[Frame<'_>],
+    zone: &Zone,
+    context: &LineContext<'_>,
+) -> Result<DecodedLines, DecodeError> {
+    let mut builder = Builder::new(context, frames.iter().map(|frame| frame.message.len()).sum());
+    read(frames, &Times::new(zone, context.now_ns), &mut builder)?;
+    Ok(DecodedLines {
+        fingerprint: None,
+        ..builder.finish(|| 0)
+    })
+}
+
+/// Reads a body that is one message. The parameter `time_zone` names the [`Zone`].
+pub(in crate::lines) fn decode_one(
+    message: &[u8],
+    context: &LineContext<'_>,
+    builder: &mut Builder,
+) -> Result<(), DecodeError> {
+    let named = context.parameters.iter().rfind(|(name, _)| name == "time_zone");
+    let zone = named.map_or(Ok(Zone::UTC), |(_, zone)| Zone::named(zone))?;
+    let frame = Frame {
+        message,
+        cut_bytes: 0,
+        sender: None,
+    };
+    read(&[frame], &Times::new(&zone, context.now_ns), builder)
+}
+
+fn read(frames: &[Frame<'_>], times: &Times<'_>, builder: &mut Builder) -> Result<(), DecodeError> {
+    let mut sources = HashMap::new();
+    for frame in frames {
+        let last = frame.message.iter().rposition(|byte| !b"\n\r\0".contains(byte));
+        let whole = without_bom(&frame.message[..last.map_or(0, |last| last + 1)]);
+        if whole.trim_ascii().is_empty() {
+            continue;
+        }
+        let (priority, message) = parse(whole, times);
+        let facility = priority.map_or("", |priority| FACILITIES[priority / 8]);
+        let sender = frame.sender.filter(|_| message.host.is_empty());
+        let source = match sources.entry((message.host, sender, message.app, facility)) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => new.insert(source(&message, sender, facility, builder)?),
+        };
+        rfc5424::add_fields(message.structured_data, builder)?;
+        let severity = priority.map(|priority| SEVERITIES[priority % 8]);
+        let header: [(&[u8], &[u8]); 4] = [
+            (b"sequence", message.sequence),
+            (b"msgid", message.msgid),
+            (b"procid", message.procid),
+            (b"severity", severity.map_or("", |(name, _)| name).as_bytes()),
+        ];
+        let mut preferred = 0;
+        for (name, value) in header.into_iter().filter(|(_, value)| !value.is_empty()) {
+            builder.field(name, value)?;
+            preferred += 1;
+        }
+        builder.known_level = severity.map(|(_, level)| level);
+        let mut text = builder.text(message.text, message.text.len());
+        text.truncated_bytes = text.truncated_bytes.saturating_add(frame.cut_bytes);
+        builder.add(source, message.time, text, preferred)?;
+    }
+    Ok(())
+}
+
+/// Returns the priority, which is less than 192, and the other parts.
+fn parse<'a>(whole: &'a [u8], times: &Times<'_>) -> (Option<usize>, Message<'a>) {
+    let (priority, rest) = match whole.strip_prefix(b"<").and_then(|rest| number(rest, 3)) {
+        Some((priority @ 0..192, [b'>', rest @ ..])) => (Some(priority as usize), rest),
+        _ => (None, whole),
+    };
+    let message = match rest.strip_prefix(b"1 ") {
+        Some(rest) => rfc5424::parse(rest, times).unwrap_or_else(|| Message::of_text(whole)),
+        None => rfc3164::parse(rest, priority.is_some(), times),
+    };
+    (priority, message)
+}
+
+fn source(
+    message: &Message<'_>,
+    sender: Option<IpAddr>,
+    facility: &str,
+    builder: &mut Builder,
+) -> Result<Source, DecodeError> {
+    let address = sender.map(|sender| sender.to_canonical().to_string());
+    let labels = vec![
+        builder.label(b"host", address.as_ref().map_or(message.host, String::as_bytes))?,
+        builder.label(b"app", message.app)?,
+        builder.label(b"facility", facility.as_bytes())?,
+    ];
+    builder.source(labels, Vec::new())
+}

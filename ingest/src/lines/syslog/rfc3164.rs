@@ -1,0 +1,115 @@
+//! The BSD format. RFC 3164 only describes what senders did, and each part may be missing. What isn't recognized stays in the text.
+
+use super::message::{Message, split_while, without_bom, word};
+use super::times::Times;
+use crate::lines::time::Time;
+
+/// The longest host name of DNS. It also bounds the other parts of the header.
+const MAX_NAME_BYTES: usize = 255;
+
+/// Reads what follows the priority, or a message that has none.
+pub(super) fn parse<'a>(text: &'a [u8], has_priority: bool, times: &Times<'_>) -> Message<'a> {
+    let mut message = Message::of_text(text);
+    let start = text.strip_prefix(b" ").unwrap_or(text);
+    if let Some((time, rest)) = time(start, times) {
+        message.time = time;
+        message.text = rest;
+        if !rest.starts_with(b":") {
+            host(&mut message);
+        }
+        message.text = after_separator(message.text);
+    } else if let Some(of_cisco) = cisco(start, times) {
+        message = of_cisco;
+    } else if !has_priority {
+        return message;
+    }
+    tag(&mut message);
+    message.msgid = mnemonic(message.text).unwrap_or_default();
+    message.text = without_bom(message.text);
+    message
+}
+
+fn time<'a>(text: &'a [u8], times: &Times<'_>) -> Option<(Time, &'a [u8])> {
+    times.rfc3164(text).or_else(|| {
+        let first = word(text).0;
+        let first = first.strip_suffix(b":").unwrap_or(first);
+        Some((times.rfc3339(first)?, &text[first.len()..]))
+    })
+}
+
+/// Skips a space, a colon and a space, as far as they are there.
+fn after_separator(mut text: &[u8]) -> &[u8] {
+    text = text.strip_prefix(b" ").unwrap_or(text);
+    match text {
+        [b':', b' ', rest @ ..] | [b':', rest @ ..] => rest,
+        _ => text,
+    }
+}
+
+fn is_host(name: &[u8]) -> bool {
+    let is_allowed = |byte: &u8| byte.is_ascii_alphanumeric() || b".-_:/@".contains(byte);
+    (1..=MAX_NAME_BYTES).contains(&name.len()) && name.iter().all(is_allowed) && !name.ends_with(b":")
+}
+
+/// Takes the word after the time, unless it is a tag or the whole text.
+fn host(message: &mut Message<'_>) {
+    let start = message.text.trim_ascii_start();
+    let (first, rest) = word(start);
+    let name = match first.strip_suffix(b":") {
+        Some(name) if mnemonic(rest).is_some() => name,
+        _ => first,
+    };
+    if is_host(name) && !rest.is_empty() {
+        (message.host, message.text) = (name, &start[name.len()..]);
+    }
+}
+
+/// Reads a header like `52: router1: 000048: *Mar  1 18:46:11.123 UTC: `, of which only the first colon is certain.
+fn cisco<'a>(mut text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>> {
+    let mut message = Message::of_text(text);
+    for position in 0..3 {
+        let (first, rest) = word(text);
+        match first.strip_suffix(b":")? {
+            digits if digits.len() <= 20 && digits.iter().all(u8::is_ascii_digit) => {
+                if message.sequence.is_empty() {
+                    message.sequence = digits;
+                }
+            }
+            name if position == 1 && is_host(name) => message.host = name,
+            _ => return None,
+        }
+        text = rest;
+        if let Some((time, rest)) = time(text, times) {
+            (message.time, message.text) = (time, after_separator(rest));
+            return Some(message);
+        }
+        if mnemonic(text).is_some() {
+            return Some(Message { text, ..message });
+        }
+    }
+    None
+}
+
+/// Takes `app: `, `app[12]: ` or `app[12] ` from the start of the text.
+fn tag(message: &mut Message<'_>) {
+    let is_allowed = |byte: &u8| byte.is_ascii_alphanumeric() || b".-_/@+()".contains(byte);
+    let (app, rest) = split_while(message.text, is_allowed);
+    let (procid, rest) = match rest {
+        [b'[', rest @ ..] => match split_while(rest, is_allowed) {
+            (procid, [b']', rest @ ..]) if matches!(rest, [] | [b':' | b' ', ..]) => (procid, rest),
+            _ => return,
+        },
+        [b':'] | [b':', b' ', ..] => (&b""[..], rest),
+        _ => return,
+    };
+    if (1..=MAX_NAME_BYTES).contains(&app.len()) && procid.len() <= MAX_NAME_BYTES {
+        (message.app, message.procid, message.text) = (app, procid, after_separator(rest));
+    }
+}
+
+/// The kind of one of Cisco's messages, such as `LINK-3-UPDOWN` in `%LINK-3-UPDOWN: Interface…`.
+fn mnemonic(text: &[u8]) -> Option<&[u8]> {
+    let is_allowed = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_".contains(byte);
+    let (name, rest) = split_while(text.strip_prefix(b"%")?, is_allowed);
+    (rest.starts_with(b":") && name.contains(&b'-') && name.len() <= MAX_NAME_BYTES).then_some(name)
+}

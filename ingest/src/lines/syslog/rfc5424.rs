@@ -1,0 +1,114 @@
+//! The format of RFC 5424.
+
+use super::message::{Message, split_while, without_bom, word};
+use super::times::Times;
+use crate::DecodeError;
+use crate::lines::builder::Builder;
+use crate::lines::time::Time;
+
+/// The longest name of an element or a parameter. The RFC allows 32 bytes, which some senders exceed.
+const MAX_NAME_BYTES: usize = 128;
+
+/// Reads what follows the version. `None` if the header is malformed.
+pub(super) fn parse<'a>(text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>> {
+    let (time, mut rest) = match word(text) {
+        (b"-", rest) => (Time::Missing, rest),
+        (time, rest) => (times.rfc3339(time)?, rest),
+    };
+    let mut next = || {
+        let part;
+        (part, rest) = word(rest);
+        match part {
+            b"" => None,
+            b"-" => Some(&b""[..]),
+            _ => Some(part),
+        }
+    };
+    let (host, app, procid, msgid) = (next()?, next()?, next()?, next()?);
+    let (structured_data, text) = match rest {
+        [b'-'] => (&b""[..], &b""[..]),
+        [b'-', b' ', text @ ..] => (&b""[..], text),
+        _ => match elements(rest, &mut |_, _, _| {}) {
+            // Without a text, the elements are all that there is to read.
+            Some([] | [b' ']) => (rest, rest),
+            Some([b' ', text @ ..]) => (&rest[..rest.len() - text.len()], text),
+            // Heroku sends no such part at all. A malformed one stays in the text too.
+            _ => (&b""[..], rest),
+        },
+    };
+    Some(Message {
+        time,
+        host,
+        app,
+        procid,
+        msgid,
+        structured_data,
+        ..Message::of_text(without_bom(text))
+    })
+}
+
+fn name(text: &[u8]) -> Option<(&[u8], &[u8])> {
+    let (name, rest) = split_while(text, |byte| byte.is_ascii_graphic() && !b"=]\"".contains(byte));
+    (1..=MAX_NAME_BYTES).contains(&name.len()).then_some((name, rest))
+}
+
+/// Calls `found` with the element, the name and the escaped value of each parameter, and returns the rest. An element
+/// without parameters has one without a name.
+fn elements<'a>(
+    mut text: &'a [u8],
+    found: &mut impl FnMut(&'a [u8], &'a [u8], &'a [u8]),
+) -> Option<&'a [u8]> {
+    loop {
+        let (id, mut rest) = name(text.strip_prefix(b"[")?)?;
+        if rest.starts_with(b"]") {
+            // A text like `[main] started` is no element. Those without `@` are registered, and have parameters.
+            id.contains(&b'@').then(|| found(id, b"", b"true"))?;
+        }
+        while let Some(parameter) = rest.strip_prefix(b" ") {
+            let (name, quoted) = name(parameter)?;
+            let value = quoted.strip_prefix(b"=\"")?;
+            let mut end = 0;
+            while *value.get(end)? != b'"' {
+                end += 1 + usize::from(value[end] == b'\\');
+            }
+            found(id, name, &value[..end]);
+            rest = &value[end + 1..];
+        }
+        text = rest.strip_prefix(b"]")?;
+        if !text.starts_with(b"[") {
+            return Some(text);
+        }
+    }
+}
+
+/// Adds the field `ELEMENT_NAME` for each parameter. The values of a repeated one are joined by commas.
+pub(super) fn add_fields(structured_data: &[u8], builder: &mut Builder) -> Result<(), DecodeError> {
+    let mut parameters = Vec::new();
+    elements(structured_data, &mut |id, name, value| {
+        parameters.push((id, name, value));
+    });
+    parameters.sort_by_key(|(id, name, _)| (*id, *name));
+    let (mut key, mut joined) = (Vec::new(), Vec::new());
+    for repeats in parameters.chunk_by(|one, next| (one.0, one.1) == (next.0, next.1)) {
+        let (id, name, _) = repeats[0];
+        key.clear();
+        key.extend_from_slice(id);
+        key.extend((!name.is_empty()).then_some(b'_'));
+        key.extend_from_slice(name);
+        joined.clear();
+        for (position, (_, _, value)) in repeats.iter().enumerate() {
+            joined.extend((position > 0).then_some(b','));
+            unescape(value, &mut joined);
+        }
+        builder.field(&key, &joined)?;
+    }
+    Ok(())
+}
+
+/// Before any other character, a backslash stands for itself.
+fn unescape(mut value: &[u8], plain: &mut Vec<u8>) {
+    while let [b'\\', byte @ (b'"' | b'\\' | b']'), rest @ ..] | [byte, rest @ ..] = value {
+        plain.push(*byte);
+        value = rest;
+    }
+}

@@ -1,0 +1,174 @@
+//! The times of messages. Those of RFC 3164 have neither a year nor a zone.
+
+use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
+
+use super::message::{number, split_while};
+use crate::DecodeError;
+use crate::canonical::shown;
+use crate::lines::time::Time;
+
+const MONTHS: [&[u8]; 12] = [
+    b"jan", b"feb", b"mar", b"apr", b"may", b"jun", b"jul", b"aug", b"sep", b"oct", b"nov", b"dec",
+];
+/// A time without a year may be this far in the future, because the sender's clock may be wrong. Otherwise it is in the past.
+const MAX_AHEAD_S: i64 = 31 * 86_400;
+/// No time of RFC 3339 is longer.
+const MAX_TIME_BYTES: usize = 40;
+
+/// The time zone of senders whose times name none.
+#[derive(Debug, Clone)]
+pub struct Zone(TimeZone);
+
+impl Zone {
+    /// Coordinated Universal Time.
+    pub const UTC: Zone = Zone(TimeZone::UTC);
+
+    /// Finds a zone of the IANA database, such as `Europe/Berlin`.
+    ///
+    /// # Errors
+    /// If there is none of that name.
+    pub fn named(name: &str) -> Result<Zone, DecodeError> {
+        TimeZone::get(name).map(Zone).map_err(|_| {
+            let found = shown(name.as_bytes());
+            DecodeError::Unreadable(format!(
+                "expected a time zone like UTC or Europe/Berlin, found {found}"
+            ))
+        })
+    }
+}
+
+/// Reads times, and completes them by the time of their arrival.
+pub(super) struct Times<'a> {
+    zone: &'a TimeZone,
+    now: Timestamp,
+    year: i16,
+}
+
+impl<'a> Times<'a> {
+    pub(super) fn new(zone: &'a Zone, now_ns: u64) -> Times<'a> {
+        let now = Timestamp::from_nanosecond(now_ns.into()).unwrap_or(Timestamp::UNIX_EPOCH);
+        Times {
+            zone: &zone.0,
+            now,
+            year: zone.0.to_datetime(now).year(),
+        }
+    }
+
+    /// Reads a word like `2003-10-11T22:14:15.003Z`. `None` if it doesn't look like that.
+    pub(super) fn rfc3339(&self, word: &[u8]) -> Option<Time> {
+        let (_year, [b'-', _, _, b'-', _, _, b'T' | b't', ..]) = number(word, 4)? else {
+            return None;
+        };
+        let text = std::str::from_utf8(word).ok();
+        let text = text.filter(|text| text.len() <= MAX_TIME_BYTES)?;
+        let local = || self.instant(text.parse().ok()?, self.zone);
+        Some(own_or_invalid(text.parse().ok().or_else(local), word))
+    }
+
+    /// Reads the time like `Oct 11 22:14:15` that a text begins with, and returns the rest. It may have a fraction, a year
+    /// in one of three places, and the marks and the zone that Cisco adds.
+    pub(super) fn rfc3164<'t>(&self, text: &'t [u8]) -> Option<(Time, &'t [u8])> {
+        let unmarked = match text {
+            [b'*' | b'.', rest @ ..] => rest,
+            _ => text,
+        };
+        let (first_year, rest) = leading_year(unmarked);
+        let (month, rest) = rest.split_at_checked(3)?;
+        let month = MONTHS.iter().position(|name| name.eq_ignore_ascii_case(month))?;
+        let (day, rest) = number(rest.strip_prefix(b" ")?.trim_ascii_start(), 2)?;
+        let (middle_year, rest) = leading_year(rest.strip_prefix(b" ")?);
+        let (hour, rest) = number(rest, 2)?;
+        let (minute, rest) = number(rest.strip_prefix(b":")?, 2)?;
+        let (second, rest) = number(rest.strip_prefix(b":")?, 2)?;
+        let (nanosecond, rest) = fraction(rest)?;
+        let (year, rest) = match first_year.or(middle_year) {
+            Some(year) => (Some(year), rest),
+            None => self.trailing_year(rest),
+        };
+        let (is_utc, rest) = cisco_zone(rest);
+        if !matches!(rest, [] | [b' ' | b':', ..]) {
+            return None;
+        }
+        let utc = TimeZone::UTC;
+        let zone = if is_utc { &utc } else { self.zone };
+        // Each has at most two digits. 60 is a leap second.
+        let second = second - i32::from(second == 60);
+        let [day, hour, minute, second] = [day, hour, minute, second].map(|part| part as i8);
+        let in_year = |year| {
+            let local = DateTime::new(year, month as i8 + 1, day, hour, minute, second, nanosecond);
+            self.instant(local.ok()?, zone)
+        };
+        let instant = match year {
+            Some(year) => in_year(year),
+            None => (self.year - 1..=self.year + 1)
+                .rev()
+                .filter_map(in_year)
+                .find(|instant| instant.as_second() - self.now.as_second() <= MAX_AHEAD_S),
+        };
+        Some((own_or_invalid(instant, &text[..text.len() - rest.len()]), rest))
+    }
+
+    /// A number after the time may also begin the text, so it is a year only if it is about the current one.
+    fn trailing_year<'t>(&self, text: &'t [u8]) -> (Option<i16>, &'t [u8]) {
+        match text.strip_prefix(b" ").and_then(|text| number(text, 4)) {
+            Some((year, rest @ [b' ' | b':', ..])) if year.abs_diff(self.year.into()) <= 1 => {
+                (Some(year as i16), rest)
+            }
+            _ => (None, text),
+        }
+    }
+
+    /// When clocks are set back, an hour comes twice. The one that is nearer to the arrival counts.
+    fn instant(&self, local: DateTime, zone: &TimeZone) -> Option<Timestamp> {
+        let both = [
+            zone.to_ambiguous_timestamp(local).earlier(),
+            zone.to_ambiguous_timestamp(local).later(),
+        ];
+        let distance_s = |instant: &Timestamp| instant.as_second().abs_diff(self.now.as_second());
+        both.into_iter().flatten().min_by_key(distance_s)
+    }
+}
+
+fn own_or_invalid(instant: Option<Timestamp>, sent: &[u8]) -> Time {
+    match instant.map(|instant| Time::of_ns(instant.as_nanosecond())) {
+        None | Some(Time::Invalid(_)) => Time::Invalid(String::from_utf8_lossy(sent).into()),
+        Some(time) => time,
+    }
+}
+
+fn leading_year(text: &[u8]) -> (Option<i16>, &[u8]) {
+    match number(text, 4) {
+        Some((year @ 1_970.., [b' ', rest @ ..])) => (Some(year as i16), rest),
+        _ => (None, text),
+    }
+}
+
+/// The nanoseconds of a fraction like `.123`, or 0 if the text doesn't begin with one.
+fn fraction(text: &[u8]) -> Option<(i32, &[u8])> {
+    let Some(digits) = text.strip_prefix(b".") else {
+        return Some((0, text));
+    };
+    let (fraction, rest) = number(digits, 9)?;
+    Some((
+        fraction * 10_i32.pow((9 + rest.len() - digits.len()) as u32),
+        rest,
+    ))
+}
+
+/// Skips a zone like the one in ` CET: %SYS-5-…`, and says whether it is UTC. Other abbreviations have several meanings.
+fn cisco_zone(text: &[u8]) -> (bool, &[u8]) {
+    let (name, rest) = split_while(
+        text.strip_prefix(b" ").unwrap_or_default(),
+        u8::is_ascii_uppercase,
+    );
+    let is_utc = matches!(name, b"UTC" | b"GMT");
+    if is_utc && matches!(rest, [b':' | b' ', ..])
+        || (3..=4).contains(&name.len()) && rest.starts_with(b": %")
+    {
+        (is_utc, rest)
+    } else {
+        (false, text)
+    }
+}

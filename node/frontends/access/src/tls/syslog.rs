@@ -1,0 +1,52 @@
+//! The TLS of syslog's port (RFC 5425).
+
+use std::io;
+use std::sync::Arc;
+
+use quorate_api::Role;
+use rustls::ServerConfig;
+use tokio::net::TcpStream;
+
+use super::{Socket, Subject, Tls};
+
+impl Tls {
+    /// Begins a connection with the TLS of the HTTP port. With `writes_to`, it uses the cluster's certificates instead, and
+    /// the client has to show one that may write to this tenant.
+    pub async fn accept_syslog(&self, stream: TcpStream, writes_to: Option<&str>) -> io::Result<Socket> {
+        if writes_to.is_none()
+            && let Some(config) = self.web.as_ref().and_then(|web| web.tls())
+        {
+            let stream = self.handshake(for_syslog(&config), stream).await?;
+            return Ok(Socket::without_login(stream));
+        }
+        let Some(own) = &self.certificates else {
+            return Err(io::Error::other("this node has no certificate"));
+        };
+        let current = own.current.load_full();
+        let stream = self.handshake(for_syslog(&current.http), stream).await?;
+        let socket = Socket::encrypted(stream, own, &current);
+        if let Some(tenant) = writes_to {
+            let remote = socket.remote();
+            let is_user =
+                matches!(&remote.subject, Some(Subject::User { cluster, .. }) if *cluster == own.cluster);
+            if !is_user
+                || !remote
+                    .scopes
+                    .iter()
+                    .any(|scope| scope.allows(Role::Write, Some(tenant)))
+            {
+                let why = format!("it has shown no client certificate with the role write@{tenant}");
+                return Err(io::Error::new(io::ErrorKind::PermissionDenied, why));
+            }
+        }
+        Ok(socket)
+    }
+}
+
+fn for_syslog(of_http: &ServerConfig) -> Arc<ServerConfig> {
+    let mut config = of_http.clone();
+    config.alpn_protocols.clear();
+    // Many senders never read. With an unread ticket, closing would reset the connection and discard their last messages.
+    config.send_tls13_tickets = 0;
+    Arc::new(config)
+}

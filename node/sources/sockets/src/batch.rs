@@ -1,0 +1,73 @@
+//! Messages that are stored together.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use quorate_ingest::lines::syslog::Frame;
+use quorate_runtime::LARGE_BODY_BYTES;
+
+/// Messages are stored when they take this many bytes, or the first has waited this long.
+pub(crate) const BATCH_BYTES: usize = LARGE_BODY_BYTES;
+pub(crate) const LINGER: Duration = Duration::from_millis(100);
+
+/// Datagrams, or the frames of a connection.
+#[derive(Default)]
+pub(crate) struct Messages {
+    /// All messages, each followed by a newline.
+    pub(crate) bytes: Vec<u8>,
+    places: Vec<Place>,
+}
+
+struct Place {
+    length: usize,
+    cut_bytes: usize,
+    sender: IpAddr,
+}
+
+impl Messages {
+    pub(crate) fn push(&mut self, message: &[u8], cut_bytes: usize, sender: IpAddr) {
+        self.bytes.extend_from_slice(message);
+        self.bytes.push(b'\n');
+        self.places.push(Place {
+            length: message.len(),
+            cut_bytes,
+            sender,
+        });
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.places.len()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.places.is_empty()
+    }
+
+    /// Since each message counts with its place, tiny ones fill a batch too.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.bytes.len() + size_of_val(&self.places[..])
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        self.memory_bytes() >= BATCH_BYTES
+    }
+
+    pub(crate) fn shrink_to_fit(&mut self) {
+        self.bytes.shrink_to_fit();
+        self.places.shrink_to_fit();
+    }
+
+    pub(crate) fn frames(&self) -> Vec<Frame<'_>> {
+        let mut start = 0;
+        let frames = self.places.iter().map(|place| {
+            let message = &self.bytes[start..start + place.length];
+            start += place.length + 1;
+            Frame {
+                message,
+                cut_bytes: place.cut_bytes,
+                sender: Some(place.sender),
+            }
+        });
+        frames.collect()
+    }
+}
