@@ -376,6 +376,16 @@ pub const TESTED: &[Tested] = &[
         "a_tail_that_was_replaced_during_a_restart_is_read",
     ),
     (
+        "kafka_lines_doubled",
+        "node/tests/push/kafka_lines.rs",
+        "every_line_is_stored_once_when_its_reader_is_killed",
+    ),
+    (
+        "equal_kafka_messages_merged",
+        "node/sources/kafka/src/lines.rs",
+        "a_message_gives_the_same_lines_in_any_batch_and_no_other_message_gives_them",
+    ),
+    (
         "unreachable_kafka_not_reported",
         "node/tests/push/kafka_leaders.rs",
         "a_node_that_cannot_reach_kafka_gives_its_partition_up",

@@ -3,9 +3,11 @@
 mod kafka;
 mod kafka_brokers;
 mod kafka_leaders;
+mod kafka_lines;
 mod large;
 mod pushgateway;
 mod script;
+mod syslog;
 
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};

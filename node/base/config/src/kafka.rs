@@ -4,9 +4,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use quorate_api::check_tenant;
+use quorate_ingest::lines::LineFormat;
 use quorate_ingest::push::Format;
 use quorate_ingest::spans::SpanFormat;
 
+use super::kafka_lines::LineOptions;
 use super::push::{List, Listed};
 use super::setting::{leaf, section, wrong};
 use super::values::{HostPort, KafkaStart, SaslMechanism};
@@ -17,8 +19,10 @@ section! {
         /// The bootstrap brokers, as host:port. Give a list, or separate the values by commas.
         pub brokers: List<HostPort> = List(Vec::new()),
         /// The topics to consume, as `TOPIC=FORMAT` or `TOPIC=FORMAT@TENANT`. The formats are remote_write,
-        /// otlp, otlp_json, influx, graphite, opentsdb, collectd, text and json_lines for samples, and
-        /// otlp_spans and otlp_spans_json for spans. Give a list, or separate the values by commas.
+        /// otlp, otlp_json, influx, graphite, opentsdb, collectd, text and json_lines for samples,
+        /// otlp_spans and otlp_spans_json for spans, and otlp_logs, otlp_logs_json, json_logs, text_logs and
+        /// syslog for log lines. The last five take options, as in `json_logs[message=msg&labels=host,app]`.
+        /// Give a list, or separate the values by commas.
         pub topics: List<KafkaTopic> = List(Vec::new()),
         /// Where to start in a partition that has no stored offset: earliest or latest.
         pub start: KafkaStart = KafkaStart::Earliest,
@@ -70,8 +74,10 @@ pub struct KafkaTopic {
     pub name: String,
     /// The format of its messages.
     pub format: MessageFormat,
-    /// The tenant that gets the samples or spans.
+    /// The tenant that gets the samples, spans or lines.
     pub tenant: String,
+    /// How its messages become lines. Other formats have no options.
+    pub options: LineOptions,
 }
 
 /// The format of a message.
@@ -83,9 +89,11 @@ pub enum MessageFormat {
     Push(Format),
     /// An OTLP request with spans.
     Spans(SpanFormat),
+    /// One or more log lines.
+    Lines(LineFormat),
 }
 
-const FORMATS: [(&str, MessageFormat); 11] = [
+const FORMATS: [(&str, MessageFormat); 16] = [
     ("remote_write", MessageFormat::RemoteWrite),
     ("otlp", MessageFormat::Push(Format::Otlp)),
     ("otlp_json", MessageFormat::Push(Format::OtlpJson)),
@@ -97,6 +105,11 @@ const FORMATS: [(&str, MessageFormat); 11] = [
     ("json_lines", MessageFormat::Push(Format::JsonLines)),
     ("otlp_spans", MessageFormat::Spans(SpanFormat::Protobuf)),
     ("otlp_spans_json", MessageFormat::Spans(SpanFormat::Json)),
+    ("otlp_logs", MessageFormat::Lines(LineFormat::Otlp)),
+    ("otlp_logs_json", MessageFormat::Lines(LineFormat::OtlpJson)),
+    ("json_logs", MessageFormat::Lines(LineFormat::JsonLines)),
+    ("text_logs", MessageFormat::Lines(LineFormat::Text)),
+    ("syslog", MessageFormat::Lines(LineFormat::Syslog)),
 ];
 /// Kafka's own bound.
 const MAX_TOPIC_BYTES: usize = 249;
@@ -116,7 +129,18 @@ impl Listed for KafkaTopic {
 
     fn read(text: &str) -> Result<Self, String> {
         let (name, rest) = text.split_once('=').unwrap_or_default();
-        let (format, tenant) = rest.split_once('@').unwrap_or((rest, "default"));
+        // An option may contain `@`.
+        let (rest, options) = match rest
+            .split_once('[')
+            .map(|(format, rest)| (format, rest.rsplit_once(']')))
+        {
+            None => (rest.to_owned(), ""),
+            Some((format, Some((options, tenant)))) if tenant.is_empty() || tenant.starts_with('@') => {
+                (format!("{format}{tenant}"), options)
+            }
+            Some(_) => return Err(wrong("options like app=json_logs[message=msg]@team-a", text)),
+        };
+        let (format, tenant) = rest.split_once('@').unwrap_or((&rest, "default"));
         let is_name = name
             .bytes()
             .all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
@@ -133,7 +157,13 @@ impl Listed for KafkaTopic {
             .iter()
             .find(|(known, _)| *known == format)
             .ok_or_else(unknown)?;
+        let options = match known.1 {
+            MessageFormat::Lines(format) => LineOptions::read(format, options)?,
+            _ if options.is_empty() => LineOptions::default(),
+            _ => return Err(wrong("options only with a format of log lines", text)),
+        };
         Ok(KafkaTopic {
+            options,
             name: name.into(),
             format: known.1,
             tenant: tenant.into(),
@@ -146,9 +176,10 @@ impl std::fmt::Display for KafkaTopic {
         let known = FORMATS.iter().find(|(_, format)| *format == self.format);
         write!(
             out,
-            "{}={}@{}",
+            "{}={}{}@{}",
             self.name,
             known.map_or("", |known| known.0),
+            self.options,
             self.tenant
         )
     }

@@ -225,6 +225,46 @@ fn each_contradiction_is_named_with_its_line() {
             "kafka: {topics: a=avro}\n",
             "q.yaml:3:17: kafka.topics: expected one of remote_write",
         ),
+        (
+            ONE,
+            "kafka: {topics: 'a=influx[extra_label=b=c]'}\n",
+            "expected options only with a format of log lines",
+        ),
+        (
+            ONE,
+            "kafka: {topics: 'a=text_logs[message=b]'}\n",
+            "expected options among extra_label",
+        ),
+        (
+            ONE,
+            "kafka: {topics: 'a=json_logs[extra_label=b]'}\n",
+            "expected extra_label=NAME=VALUE",
+        ),
+        (
+            ONE,
+            "kafka: {topics: 'a=syslog[time_zone=Mars]'}\n",
+            "expected a time zone",
+        ),
+        (
+            ONE,
+            "kafka: {topics: 'a=json_logs[message=b'}\n",
+            "expected options like",
+        ),
+        (
+            ONE,
+            "sockets: {syslog_time_zone: Mars}\n",
+            "sockets.syslog_time_zone: expected a time zone",
+        ),
+        (
+            ONE,
+            "sockets: {syslog_tls_listen: '127.0.0.1:6514'}\n",
+            "expected certificates_dir or web_config_file",
+        ),
+        (
+            ONE,
+            "sockets: {syslog_client_certificates: true}\n",
+            "expected sockets.syslog_tls_listen and",
+        ),
         (ONE, "kafka: {tls_ca_file: a}\n", "kafka.tls: expected true"),
         (
             ONE,

@@ -11,7 +11,7 @@ use quorate_api::{QueryApi, WriteApi};
 use quorate_cluster::{DocumentStore, Ownership, Peers};
 use quorate_config::Config;
 use quorate_metrics::Metrics;
-use quorate_records_api::TraceApi;
+use quorate_records_api::{LineApi, TraceApi};
 use quorate_runtime::Clock;
 
 /// Runs the background tasks of a node.
@@ -43,6 +43,8 @@ pub struct Context {
     pub query: Arc<dyn QueryApi>,
     /// Stores and finds spans.
     pub traces: Arc<dyn TraceApi>,
+    /// Stores and finds log lines.
+    pub lines: Arc<dyn LineApi>,
 }
 
 impl Context {

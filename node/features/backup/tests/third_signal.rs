@@ -82,6 +82,7 @@ fn serve(node: &Node, gate: &Arc<Gate>, tasks: &mut JoinSet<()>) -> Served {
         write: Arc::new(Fake::default()),
         query: Arc::new(Fake::default()),
         traces: Fake::default().traces,
+        lines: Arc::new(quorate_fakes::lines::FakeLines::default()),
     };
     let services = NodeServices {
         config: context.config.clone(),

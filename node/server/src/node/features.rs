@@ -63,6 +63,7 @@ impl Features {
             write: paths.write.clone(),
             query: Arc::new(paths.queries.internal()),
             traces: traces.clone(),
+            lines: logs.clone(),
         };
 
         own_metrics::start(&context, paths.write.clone());

@@ -32,7 +32,12 @@ fn setup(config: &Config) -> LocalSetup {
     let kafka = &config.kafka;
     let topics = kafka.topics.0.iter();
     let mut consumed: BTreeSet<String> = topics
-        .map(|topic| format!("{} {:?} {}", topic.name, topic.format, topic.tenant))
+        .map(|topic| {
+            format!(
+                "{} {:?}{} {}",
+                topic.name, topic.format, topic.options, topic.tenant
+            )
+        })
         .collect();
     consumed.insert(kafka.generation.to_string());
     let mut setup = LocalSetup::from([("kafka.topics or kafka.generation".to_owned(), hash(&consumed))]);

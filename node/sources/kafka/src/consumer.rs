@@ -34,11 +34,12 @@ pub fn start(context: &Context) {
         documents: context.documents.clone(),
         write: context.write.clone(),
         traces: context.traces.clone(),
+        lines: context.lines.clone(),
         clock: context.clock.clone(),
         node_metrics: metrics.clone(),
         metrics: KafkaMetrics::new(metrics, config.kafka.topics.0.iter().map(|topic| &*topic.name)),
         write_permits: Semaphore::new(MAX_CONCURRENT_WRITES),
-        span_permits: Semaphore::new(MAX_CONCURRENT_WRITES),
+        record_permits: Semaphore::new(MAX_CONCURRENT_WRITES),
     });
     let (ownership, peers) = (context.ownership.clone(), context.peers.clone());
     let consume = async move {

@@ -1,4 +1,4 @@
-//! Reads samples and spans from topics of Kafka.
+//! Reads samples, spans and log lines from topics of Kafka.
 //!
 //! Each partition is a key of `Ownership`, and the node that owns the key reads it. Its offset is a replicated
 //! document, and moves only past samples that are stored. A message that is read again gives the same samples, which
@@ -6,12 +6,15 @@
 
 mod client;
 mod consumer;
+mod lines;
 mod messages;
 mod metrics;
 mod monitor;
 mod offset;
 mod partition;
+mod pending;
 mod position;
+mod repeats;
 mod spans;
 mod topology;
 

@@ -7,6 +7,9 @@ use quorate_runtime::Encoding;
 
 use crate::client::RecordReader;
 
+/// The label under which writes are counted.
+pub(crate) const PROTOCOL: &str = "kafka";
+
 /// Counts the outcomes of the messages in a batch.
 #[derive(Clone, Default)]
 pub(crate) struct Tally {

@@ -20,28 +20,39 @@ pub(crate) struct Offset {
     /// The leader epoch of the message before `next`. Any message there with a higher one has replaced what was read.
     pub epoch: Option<i32>,
     pub topic_id: Option<TopicId>,
+    /// In a topic with lines, a random number of the reader that has taken the partition last. It makes each takeover change
+    /// the document, so that the former reader notices it (KFK-4).
+    pub reader: Option<u64>,
 }
 
 impl Offset {
     pub(crate) fn decode(body: &DocumentBody) -> io::Result<Offset> {
-        let ((cluster_id, generation, next), (epoch, topic_id)) = framed::decode(MAGIC, VERSION, &body.0)
-            .or_else(|_| framed::decode(MAGIC, VERSION, &body.0).map(|fields| (fields, (None, None))))
-            .map_err(|why| io::Error::other(format!("the stored offset can't be read: {why}")))?;
+        let ((cluster_id, generation, next), (epoch, topic_id), reader) =
+            framed::decode(MAGIC, VERSION, &body.0)
+                .or_else(|_| {
+                    framed::decode(MAGIC, VERSION, &body.0).map(|(fields, optional)| (fields, optional, None))
+                })
+                .or_else(|_| {
+                    framed::decode(MAGIC, VERSION, &body.0).map(|fields| (fields, (None, None), None))
+                })
+                .map_err(|why| io::Error::other(format!("the stored offset can't be read: {why}")))?;
         Ok(Offset {
             cluster_id,
             generation,
             next,
             epoch,
             topic_id,
+            reader,
         })
     }
 
-    /// The epoch and the topic id come last, where releases that don't know them ignore them.
+    /// The epoch, the topic id and the reader come last, where releases that don't know them ignore them.
     pub(crate) fn encode(&self) -> io::Result<DocumentBody> {
         let fields = (&self.cluster_id, self.generation, self.next);
-        let bytes = match (self.epoch, self.topic_id) {
-            (None, None) => framed::encode(MAGIC, VERSION, &fields),
-            optional => framed::encode(MAGIC, VERSION, &(fields, optional)),
+        let bytes = match ((self.epoch, self.topic_id), self.reader) {
+            ((None, None), None) => framed::encode(MAGIC, VERSION, &fields),
+            (optional, None) => framed::encode(MAGIC, VERSION, &(fields, optional)),
+            (optional, reader) => framed::encode(MAGIC, VERSION, &(fields, optional, reader)),
         };
         Ok(DocumentBody(bytes.map_err(io::Error::other)?.into()))
     }
@@ -79,6 +90,7 @@ mod tests {
             next: 300,
             epoch: Some(7),
             topic_id: Some(*b"0123456789abcdef"),
+            reader: None,
         };
         let stored = offset.encode().unwrap();
         assert_eq!(
@@ -88,5 +100,13 @@ mod tests {
         assert_eq!(Offset::decode(&stored).unwrap(), offset);
         let earlier: (String, u32, i64) = framed::decode(MAGIC, 1, &stored.0).unwrap();
         assert_eq!(earlier, ("c".into(), 2, 300));
+
+        let taken = Offset {
+            reader: Some(5),
+            ..offset
+        };
+        let with_reader = taken.encode().unwrap();
+        assert_eq!(with_reader.0[9..], [&stored.0[9..], b"\x01\x05"].concat()[..]);
+        assert_eq!(Offset::decode(&with_reader).unwrap(), taken);
     }
 }

@@ -1,36 +1,39 @@
-//! Reads one partition: fetches, stores the samples or spans, and only then moves the offset (KFK-1).
+//! Reads one partition: fetches, stores the samples, spans or lines, and only then moves the offset (KFK-1).
 
 use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_api::{Caller, WriteApi};
+use quorate_api::{ApiError, Caller, WriteApi};
 use quorate_backoff::{Backoff, Retries};
 use quorate_cluster::DocumentStore;
 use quorate_cluster::meta::{DocumentChange, DocumentKind, DocumentOutcome};
 use quorate_config::{Config, KafkaStart, KafkaTopic, MessageFormat};
 use quorate_fault::mutant;
 use quorate_ingest::Batch;
+use quorate_ingest::lines::LineFormat;
 use quorate_ingest::push::{Context, Format, Naming};
 use quorate_ingest::spans::SpanFormat;
 use quorate_metrics::Metrics;
-use quorate_records_api::TraceApi;
+use quorate_proto::ErrorCode;
+use quorate_records_api::{LineApi, TraceApi};
 use quorate_runtime::{Clock, off_worker};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{sleep, timeout};
 
 use crate::client::{BrokerError, Fetched, Log, Records, connect, throttled};
-use crate::messages::{Batcher, Tally};
+use crate::lines::{self, Lines};
+use crate::messages::{Batcher, PROTOCOL, Tally};
 use crate::metrics::KafkaMetrics;
 use crate::monitor::DeniedTopics;
 use crate::offset::Offset;
+use crate::pending::{Pending, Signal};
 use crate::position::{self, Cause, Reset};
-use crate::spans::SpanMessages;
+use crate::repeats::{Repeats, UNCHECKED_WRITE};
+use crate::spans::Spans;
 use crate::topology::{Route, Topic};
 
-/// The label under which writes are counted.
-const PROTOCOL: &str = "kafka";
 /// The pause after a failure that leaves the connection open.
 const PAUSE: Duration = Duration::from_secs(1);
 /// The pauses while connections fail.
@@ -46,13 +49,23 @@ pub(crate) struct Shared {
     pub documents: DocumentStore,
     pub write: Arc<dyn WriteApi>,
     pub traces: Arc<dyn TraceApi>,
+    pub lines: Arc<dyn LineApi>,
     pub clock: Arc<dyn Clock>,
     pub node_metrics: Arc<Metrics>,
     pub metrics: KafkaMetrics,
     /// A partition holds a permit while it decodes or stores.
     pub write_permits: Semaphore,
-    /// The same for spans, so that samples never wait for them.
-    pub span_permits: Semaphore,
+    /// The same for spans and lines, so that samples never wait for them.
+    pub record_permits: Semaphore,
+}
+
+/// The next messages of a fetch, with spans or lines.
+struct Decoded<'a, S: Signal> {
+    messages: Pending<'a, S>,
+    /// The offset after them.
+    next: i64,
+    /// Whether the fetch has more, or why these can't be read.
+    are_left: io::Result<bool>,
 }
 
 pub(crate) struct Partition {
@@ -69,6 +82,7 @@ pub(crate) struct Partition {
     retries: Retries,
     /// A leader epoch that the leader has refused as too old.
     fenced_epoch: Option<i32>,
+    repeats: Repeats,
 }
 
 impl Partition {
@@ -83,6 +97,7 @@ impl Partition {
             committed: (Offset::default(), Instant::now()),
             retries: BACKOFF.retries(),
             fenced_epoch: None,
+            repeats: Repeats::default(),
         }
     }
 
@@ -115,7 +130,9 @@ impl Partition {
 
     async fn open(&self, route: &Route) -> io::Result<Log> {
         let budget = match self.topic.format {
-            MessageFormat::Spans(_) => self.shared.node_metrics.span_bytes_in_flight(),
+            MessageFormat::Spans(_) | MessageFormat::Lines(_) => {
+                self.shared.node_metrics.span_bytes_in_flight()
+            }
             MessageFormat::RemoteWrite | MessageFormat::Push(_) => self.shared.node_metrics.bytes_in_flight(),
         };
         let leader = route.leader.address.as_ref().ok_or_else(no_leader)?;
@@ -171,6 +188,10 @@ impl Partition {
 
     /// Fetches and stores. After the inner error, the connection can still be used.
     async fn read_once(&mut self, log: &mut Log) -> io::Result<io::Result<()>> {
+        let pause = self.repeats.pause(Instant::now());
+        if !pause.is_zero() {
+            sleep(pause).await;
+        }
         let reset = match log.fetch(self.offset.next).await? {
             Fetched::Records {
                 records,
@@ -183,6 +204,7 @@ impl Partition {
                     reset = position::find_truncation(log, &self.offset).await?;
                 }
                 if reset.is_none() {
+                    self.repeats.fetched(end);
                     return Ok(self.store_all(&records, end).await);
                 }
                 reset
@@ -201,6 +223,7 @@ impl Partition {
         let Some(Reset { cause, next }) = reset else {
             return Ok(());
         };
+        self.repeats.moved();
         let (metrics, former) = (
             &self.shared.metrics,
             std::mem::replace(&mut self.offset.next, next),
@@ -232,21 +255,31 @@ impl Partition {
         let stored = document
             .map(|document| Offset::decode(&document.body))
             .transpose()?;
-        if let Some(offset) = stored.filter(|offset| offset.counts_for(&route.cluster_id, config.generation))
-        {
-            (self.committed.0, self.offset, self.revision) = (offset.clone(), offset, revision);
-            return Ok(());
-        }
-        self.offset = Offset {
-            cluster_id: route.cluster_id.clone(),
-            generation: config.generation,
-            next: log.offset(config.start).await?,
-            epoch: log.leader_epoch.filter(|_| config.start == KafkaStart::Latest),
-            topic_id: route.topic_id,
+        let has_lines = matches!(self.topic.format, MessageFormat::Lines(_));
+        let (was_read, reader) = (stored.is_some(), has_lines.then(rand::random));
+        self.offset = match stored.filter(|offset| offset.counts_for(&route.cluster_id, config.generation)) {
+            Some(offset) if has_lines => Offset { reader, ..offset },
+            Some(offset) => {
+                (self.committed.0, self.offset, self.revision) = (offset.clone(), offset, revision);
+                return Ok(());
+            }
+            None => Offset {
+                cluster_id: route.cluster_id.clone(),
+                generation: config.generation,
+                next: log.offset(config.start).await?,
+                epoch: log.leader_epoch.filter(|_| config.start == KafkaStart::Latest),
+                topic_id: route.topic_id,
+                reader,
+            },
         };
-        // Commit at once: for the next reader, `start: latest` would give a later offset and skip messages.
+        // Commit at once: for the next reader, `start: latest` would give a later offset and skip messages. And a former reader
+        // of lines begins no write after this.
         self.revision = None;
-        self.commit(revision).await
+        self.commit(revision).await?;
+        if has_lines && was_read {
+            self.repeats.taken_over(Instant::now());
+        }
+        Ok(())
     }
 
     async fn commit(&mut self, expected: Option<u64>) -> io::Result<()> {
@@ -289,6 +322,7 @@ impl Partition {
                 MessageFormat::RemoteWrite => self.store_samples(records, None).await?,
                 MessageFormat::Push(format) => self.store_samples(records, Some(format)).await?,
                 MessageFormat::Spans(format) => self.store_spans(records, format).await?,
+                MessageFormat::Lines(format) => self.store_lines(records, format).await?,
             };
         }
     }
@@ -342,37 +376,111 @@ impl Partition {
         are_left
     }
 
-    /// Stores the spans of as many messages as may be in flight together. Returns whether some are left.
     async fn store_spans(&mut self, records: &Records, format: SpanFormat) -> io::Result<bool> {
         let shared = self.shared.clone();
-        let _permit = shared.span_permits.acquire().await;
-        let budget = shared.node_metrics.span_bytes_in_flight();
-        let max_bytes = shared
-            .write
-            .decode_limits(&self.topic.tenant)
-            .max_decompressed_bytes;
-        let mut messages = SpanMessages::new(
+        let _permit = shared.record_permits.acquire().await;
+        let spans = Spans {
+            api: &*shared.traces,
             format,
-            shared.traces.limits(&self.topic.tenant),
-            max_bytes,
-            budget,
+            limits: shared.traces.limits(&self.topic.tenant),
+            max_decompressed_bytes: self.max_decompressed_bytes(),
+        };
+        let batch = self.decode(records, spans, &shared)?;
+        self.store_batch(records, batch, &self.caller()).await
+    }
+
+    async fn store_lines(&mut self, records: &Records, format: LineFormat) -> io::Result<bool> {
+        let shared = self.shared.clone();
+        let _permit = shared.record_permits.acquire().await;
+        let only_missing = self.repeats.may_be_stored(self.offset.next);
+        let lines = Lines {
+            api: &*shared.lines,
+            format,
+            parameters: &shared.config.kafka.topics.0[self.topic_index].options.parameters,
+            labels: lines::labels(&self.topic),
+            partition: self.number.to_string(),
+            limits: shared.lines.limits(&self.topic.tenant),
+            max_decompressed_bytes: self.max_decompressed_bytes(),
+            now_ms: shared.clock.now_ms(),
+            only_missing,
+        };
+        let batch = self.decode(records, lines, &shared)?;
+        let mut caller = self.caller();
+        if !only_missing {
+            caller.deadline = caller.deadline.min(Instant::now() + UNCHECKED_WRITE);
+        }
+        // A node that was paused or cut off may not know yet that another one stores these messages.
+        let documents = shared.documents.latest().await.map_err(io::Error::other)?;
+        let document = documents.get(
+            DocumentKind::KafkaOffset,
+            &self.topic.tenant,
+            &self.document_name(),
         );
-        let mut next = self.offset.next;
+        if document.map(|document| document.revision) != self.revision {
+            self.revision = None;
+            return Err(io::Error::other("another node has read the partition meanwhile"));
+        }
+        if Instant::now() >= caller.deadline {
+            return Err(io::Error::other("the stored offset could not be read in time"));
+        }
+        let before = self.repeats;
+        self.repeats.writing(batch.next, Instant::now());
+        let outcome = self.store_batch(records, batch, &caller).await;
+        let cause = |error: &io::Error| Some(error.get_ref()?.downcast_ref::<ApiError>()?.code);
+        match outcome.as_ref().map_err(cause) {
+            Ok(_) => self.repeats.written(),
+            // The rate is checked before any line is sent.
+            Err(Some(ErrorCode::RateLimited)) => self.repeats = before,
+            Err(_) => {}
+        }
+        outcome
+    }
+
+    /// Decodes as many messages as may be in flight together.
+    fn decode<'a, S: Signal>(
+        &self,
+        records: &Records,
+        signal: S,
+        shared: &'a Shared,
+    ) -> io::Result<Decoded<'a, S>> {
+        let (max_bytes, budget) = (
+            self.max_decompressed_bytes(),
+            shared.node_metrics.span_bytes_in_flight(),
+        );
+        let (mut messages, mut next) = (Pending::new(signal, max_bytes, budget), self.offset.next);
         let are_left = off_worker(true, || records.read(&mut next, max_bytes, budget, &mut messages));
         if next == self.offset.next {
             return are_left.and(Err(no_whole_batch(next)));
         }
-        let stored = messages
-            .store(&*shared.traces, PROTOCOL, &self.caller())
-            .await
-            .map_err(io::Error::other)?;
+        Ok(Decoded {
+            messages,
+            next,
+            are_left,
+        })
+    }
+
+    /// Stores spans or lines. Returns whether some messages are left.
+    async fn store_batch<S: Signal>(
+        &mut self,
+        records: &Records,
+        batch: Decoded<'_, S>,
+        caller: &Caller,
+    ) -> io::Result<bool> {
+        let stored = batch.messages.store(caller).await.map_err(io::Error::other)?;
         self.count(stored.tally, stored.first_rejection);
         if let Some((offset, failure)) = stored.failure {
             self.advance(records, offset);
             return Err(io::Error::other(failure));
         }
-        self.advance(records, next);
-        are_left
+        self.advance(records, batch.next);
+        batch.are_left
+    }
+
+    fn max_decompressed_bytes(&self) -> usize {
+        self.shared
+            .write
+            .decode_limits(&self.topic.tenant)
+            .max_decompressed_bytes
     }
 
     /// Moves the offset past the records before `next`.

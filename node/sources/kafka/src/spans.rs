@@ -4,141 +4,43 @@
 //! and which messages are fetched together differs after a retry or a takeover.
 
 use futures_util::future::join_all;
-use quorate_api::{ApiError, BytesInFlight, Caller};
+use quorate_api::{ApiError, Caller};
 use quorate_ingest::spans::{DecodedSpans, SpanFormat, SpanLimits};
 use quorate_intake::spans::{decode, rejections};
 use quorate_records_api::TraceApi;
 
-use crate::client::RecordReader;
-use crate::messages::{Tally, encoding_of};
+use crate::messages::PROTOCOL;
+use crate::pending::Signal;
 
-/// At most this many messages are stored concurrently, so that small ones share a sync of the log.
-const MAX_MESSAGES: usize = 256;
-/// No further message is added once the spans take this much memory.
-const FULL_BYTES: usize = 4 << 20;
-
-struct Message {
-    offset: i64,
-    spans: DecodedSpans,
-    /// Counts the messages before this one.
-    before: Tally,
+/// The spans of one partition.
+pub(crate) struct Spans<'a> {
+    pub api: &'a dyn TraceApi,
+    pub format: SpanFormat,
+    pub limits: SpanLimits,
+    pub max_decompressed_bytes: usize,
 }
 
-/// Decoded messages that wait to be stored.
-pub(crate) struct SpanMessages<'a> {
-    format: SpanFormat,
-    limits: SpanLimits,
-    max_decompressed_bytes: usize,
-    budget: &'a BytesInFlight,
-    messages: Vec<Message>,
-    memory_bytes: usize,
-    tally: Tally,
-}
+impl Signal for Spans<'_> {
+    type Decoded = DecodedSpans;
+    /// They are stored concurrently, so that small ones share a sync of the log.
+    const MAX_MESSAGES: usize = 256;
 
-/// How far the messages are stored without a gap.
-pub(crate) struct Stored {
-    /// Counts the messages before `failure`.
-    pub tally: Tally,
-    pub first_rejection: Option<String>,
-    /// The first message that is not stored, by its offset. Reading must go on there.
-    pub failure: Option<(i64, ApiError)>,
-}
-
-impl<'a> SpanMessages<'a> {
-    pub(crate) fn new(
-        format: SpanFormat,
-        limits: SpanLimits,
-        max_decompressed_bytes: usize,
-        budget: &'a BytesInFlight,
-    ) -> Self {
-        SpanMessages {
-            format,
-            limits,
-            max_decompressed_bytes,
-            budget,
-            messages: Vec::new(),
-            memory_bytes: 0,
-            tally: Tally::default(),
-        }
+    fn decode(&self, _: i64, _: i64, value: &[u8]) -> Result<(DecodedSpans, usize), ApiError> {
+        let spans = decode(self.format, value, &self.limits, self.max_decompressed_bytes)?;
+        let memory_bytes = spans.memory_bytes;
+        Ok((spans, memory_bytes))
     }
 
-    fn decode(&self, value: &[u8]) -> Result<DecodedSpans, ApiError> {
-        let (max_bytes, mut charge) = (self.max_decompressed_bytes, self.budget.charge(0)?);
-        let unpacked = encoding_of(value).map(|encoding| encoding.unpack(value, max_bytes, &mut charge));
-        let unpacked = unpacked.transpose()?;
-        decode(
-            self.format,
-            unpacked.as_deref().unwrap_or(value),
-            &self.limits,
-            max_bytes,
-        )
-    }
-
-    /// Fails, with nothing stored, if the node has no memory for the spans.
-    pub(crate) async fn store(
-        self,
-        traces: &dyn TraceApi,
-        protocol: &'static str,
-        caller: &Caller,
-    ) -> Result<Stored, ApiError> {
-        let mut charge = self.budget.charge(0)?;
-        charge.grow_by_held(self.memory_bytes)?;
-        let writes = self
-            .messages
+    async fn store(&self, messages: Vec<DecodedSpans>, caller: &Caller) -> Result<(), (usize, ApiError)> {
+        let writes = messages
             .iter()
-            .map(|message| traces.store(protocol, caller, &message.spans));
-        let outcomes = join_all(writes).await;
-        let mut stored = Stored {
-            tally: self.tally,
-            first_rejection: None,
-            failure: None,
-        };
-        for (message, outcome) in self.messages.into_iter().zip(outcomes) {
-            if let Err(error) = outcome {
-                (stored.tally, stored.failure) = (message.before, Some((message.offset, error)));
-                break;
-            }
-            let rejection = || {
-                Some(format!(
-                    "offset {}: {}",
-                    message.offset,
-                    rejections(&message.spans)?
-                ))
-            };
-            stored.first_rejection = stored.first_rejection.or_else(rejection);
-        }
-        Ok(stored)
-    }
-}
-
-impl RecordReader for SpanMessages<'_> {
-    fn message(&mut self, offset: i64, _: i64, value: &[u8]) -> Result<bool, ApiError> {
-        // An empty message is a tombstone of a compacted topic.
-        if value.is_empty() {
-            return Ok(true);
-        }
-        if self.messages.len() == MAX_MESSAGES || self.memory_bytes >= FULL_BYTES {
-            return Ok(false);
-        }
-        match self.decode(value) {
-            Ok(spans) => {
-                self.memory_bytes += spans.memory_bytes;
-                let before = self.tally.clone();
-                self.messages.push(Message {
-                    offset,
-                    spans,
-                    before,
-                });
-                self.tally.messages += 1;
-            }
-            Err(error) if error.code.retryable() => return Err(error),
-            Err(error) => self.unreadable(offset, 1, &error.message),
-        }
-        Ok(true)
+            .map(|spans| self.api.store(PROTOCOL, caller, spans));
+        let mut outcomes = join_all(writes).await.into_iter().enumerate();
+        outcomes.try_for_each(|(position, outcome)| outcome.map_err(|error| (position, error)))
     }
 
-    fn unreadable(&mut self, offset: i64, messages: u64, why: &str) {
-        self.tally.add_unreadable(offset, messages, why);
+    fn rejection(spans: &DecodedSpans) -> Option<String> {
+        rejections(spans)
     }
 }
 
@@ -147,12 +49,15 @@ mod tests {
     use std::time::Instant;
 
     use futures_util::FutureExt as _;
+    use quorate_api::BytesInFlight;
     use quorate_fakes::traces::FakeTraces;
     use quorate_ingest::spans::encode_protobuf;
     use quorate_proto::ErrorCode;
     use quorate_span::{Span, SpanId, TraceId};
 
     use super::*;
+    use crate::client::RecordReader as _;
+    use crate::pending::{FULL_BYTES, Pending, Stored};
 
     /// A request with spans of these ids.
     fn request(ids: impl IntoIterator<Item = u64>) -> Vec<u8> {
@@ -164,8 +69,14 @@ mod tests {
         encode_protobuf(&Vec::from_iter(ids.into_iter().map(span)))
     }
 
-    fn reader(budget: &BytesInFlight) -> SpanMessages<'_> {
-        SpanMessages::new(SpanFormat::Protobuf, SpanLimits::DEFAULT, 8 << 20, budget)
+    fn reader<'a>(budget: &'a BytesInFlight, fake: &'a FakeTraces) -> Pending<'a, Spans<'a>> {
+        let spans = Spans {
+            api: fake,
+            format: SpanFormat::Protobuf,
+            limits: SpanLimits::DEFAULT,
+            max_decompressed_bytes: 8 << 20,
+        };
+        Pending::new(spans, 8 << 20, budget)
     }
 
     /// Reads the messages from an offset on, and stores them.
@@ -175,7 +86,7 @@ mod tests {
         budget: &BytesInFlight,
         fake: &FakeTraces,
     ) -> Result<Stored, ApiError> {
-        let mut messages = reader(budget);
+        let mut messages = reader(budget, fake);
         for (offset, value) in all.iter().enumerate().skip(from) {
             assert!(messages.message(offset as i64, 0, value)?);
         }
@@ -183,7 +94,7 @@ mod tests {
             tenant: "a".into(),
             deadline: Instant::now(),
         };
-        messages.store(fake, "kafka", &caller).now_or_never().unwrap()
+        messages.store(&caller).now_or_never().unwrap()
     }
 
     /// Checks KFK-1.
@@ -232,10 +143,10 @@ mod tests {
 
     #[test]
     fn the_messages_in_flight_are_bounded_by_number_and_memory() {
-        let budget = BytesInFlight::new(1 << 20);
+        let (budget, fake) = (BytesInFlight::new(1 << 20), FakeTraces::default());
         let many = (FULL_BYTES / size_of::<Span>()) as u64 + 1;
-        for (value, expected) in [(request([1]), MAX_MESSAGES), (request(1..=many), 1)] {
-            let mut messages = reader(&budget);
+        for (value, expected) in [(request([1]), Spans::MAX_MESSAGES), (request(1..=many), 1)] {
+            let mut messages = reader(&budget, &fake);
             let taken = (0..).take_while(|offset| messages.message(*offset, 0, &value).unwrap());
             assert_eq!(taken.count(), expected);
         }

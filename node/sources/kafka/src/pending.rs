@@ -1,0 +1,132 @@
+//! Messages with spans or lines, between their fetch and their store.
+
+use quorate_api::{ApiError, BytesInFlight, Caller};
+
+use crate::client::RecordReader;
+use crate::messages::{Tally, encoding_of};
+
+/// No further message is added once the decoded ones take this much memory.
+pub(crate) const FULL_BYTES: usize = 4 << 20;
+
+/// What differs between spans and lines.
+pub(crate) trait Signal: Sync {
+    /// What one message contains.
+    type Decoded: Send + Sync;
+    /// At most this many messages are stored together.
+    const MAX_MESSAGES: usize;
+
+    /// Decodes a message that is not compressed. Returns the memory that the result takes too.
+    fn decode(&self, offset: i64, time_ms: i64, value: &[u8]) -> Result<(Self::Decoded, usize), ApiError>;
+
+    /// Stores messages. A failure has the position of the first one that may not be stored.
+    fn store(
+        &self,
+        messages: Vec<Self::Decoded>,
+        caller: &Caller,
+    ) -> impl Future<Output = Result<(), (usize, ApiError)>> + Send;
+
+    /// Says what a message has lost for good.
+    fn rejection(_: &Self::Decoded) -> Option<String> {
+        None
+    }
+}
+
+struct Place {
+    offset: i64,
+    /// Counts the messages before this one.
+    before: Tally,
+}
+
+/// Decoded messages that wait to be stored.
+pub(crate) struct Pending<'a, S: Signal> {
+    signal: S,
+    max_decompressed_bytes: usize,
+    budget: &'a BytesInFlight,
+    messages: Vec<S::Decoded>,
+    places: Vec<Place>,
+    memory_bytes: usize,
+    tally: Tally,
+    first_rejection: Option<(i64, String)>,
+}
+
+/// How far the messages are stored without a gap.
+pub(crate) struct Stored {
+    /// Counts the messages before `failure`.
+    pub tally: Tally,
+    pub first_rejection: Option<String>,
+    /// The first message that is not stored, by its offset. Reading must go on there.
+    pub failure: Option<(i64, ApiError)>,
+}
+
+impl<'a, S: Signal> Pending<'a, S> {
+    pub(crate) fn new(signal: S, max_decompressed_bytes: usize, budget: &'a BytesInFlight) -> Self {
+        Pending {
+            signal,
+            max_decompressed_bytes,
+            budget,
+            messages: Vec::new(),
+            places: Vec::new(),
+            memory_bytes: 0,
+            tally: Tally::default(),
+            first_rejection: None,
+        }
+    }
+
+    fn decode(&self, offset: i64, time_ms: i64, value: &[u8]) -> Result<(S::Decoded, usize), ApiError> {
+        let (max_bytes, mut charge) = (self.max_decompressed_bytes, self.budget.charge(0)?);
+        let unpacked = encoding_of(value).map(|encoding| encoding.unpack(value, max_bytes, &mut charge));
+        let unpacked = unpacked.transpose()?;
+        self.signal
+            .decode(offset, time_ms, unpacked.as_deref().unwrap_or(value))
+    }
+
+    /// Fails, with nothing stored, if the node has no memory for the messages.
+    pub(crate) async fn store(mut self, caller: &Caller) -> Result<Stored, ApiError> {
+        let mut charge = self.budget.charge(0)?;
+        charge.grow_by_held(self.memory_bytes)?;
+        let (mut tally, mut failure, mut end) = (self.tally, None, i64::MAX);
+        if !self.messages.is_empty()
+            && let Err((position, error)) = self.signal.store(self.messages, caller).await
+        {
+            let Place { offset, before } = self.places.swap_remove(position);
+            (tally, failure, end) = (before, Some((offset, error)), offset);
+        }
+        let first_rejection = self.first_rejection.filter(|(offset, _)| *offset < end);
+        Ok(Stored {
+            tally,
+            first_rejection: first_rejection.map(|(offset, why)| format!("offset {offset}: {why}")),
+            failure,
+        })
+    }
+}
+
+impl<S: Signal> RecordReader for Pending<'_, S> {
+    fn message(&mut self, offset: i64, time_ms: i64, value: &[u8]) -> Result<bool, ApiError> {
+        // An empty message is a tombstone of a compacted topic.
+        if value.is_empty() {
+            return Ok(true);
+        }
+        if self.messages.len() == S::MAX_MESSAGES || self.memory_bytes >= FULL_BYTES {
+            return Ok(false);
+        }
+        match self.decode(offset, time_ms, value) {
+            Ok((decoded, memory_bytes)) => {
+                self.memory_bytes += memory_bytes;
+                if self.first_rejection.is_none() {
+                    self.first_rejection = S::rejection(&decoded).map(|why| (offset, why));
+                }
+                self.messages.push(decoded);
+                let before = self.tally.clone();
+                self.places.push(Place { offset, before });
+                self.tally.messages += 1;
+            }
+            Err(error) if error.code.retryable() => return Err(error),
+            Err(error) => self.unreadable(offset, 1, &error.message),
+        }
+        Ok(true)
+    }
+
+    fn unreadable(&mut self, offset: i64, messages: u64, why: &str) {
+        self.tally.add_unreadable(offset, messages, why);
+    }
+}

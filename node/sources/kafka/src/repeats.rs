@@ -1,0 +1,89 @@
+//! Knows which messages of a partition with lines may be stored already (KFK-4).
+
+use std::time::{Duration, Instant};
+
+/// A write that doesn't look for stored lines gets only this much time, counted from the check that its reader still has the
+/// partition. It is no setting, because the next reader relies on it.
+pub(crate) const UNCHECKED_WRITE: Duration = Duration::from_secs(4);
+/// The time for such a write to be committed or lost after its deadline.
+const SETTLING: Duration = Duration::from_secs(1);
+
+/// Where earlier writes, of this reader or of another, may have stored messages that are read now.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Repeats {
+    /// No message from this offset on is stored.
+    end: i64,
+    /// Whether `end` has to be taken from the next fetch.
+    is_end_unknown: bool,
+    /// Until then an earlier write may still add lines, which a search for stored ones would miss.
+    unsettled_until: Option<Instant>,
+}
+
+impl Repeats {
+    /// Any message that the partition has by now may be stored, or be on its way there.
+    pub(crate) fn taken_over(&mut self, now: Instant) {
+        self.moved();
+        self.unsettled_until = Some(now + UNCHECKED_WRITE + SETTLING);
+    }
+
+    /// The offset has moved, possibly back to stored messages.
+    pub(crate) fn moved(&mut self) {
+        self.is_end_unknown = true;
+    }
+
+    /// How long to wait before the next fetch.
+    pub(crate) fn pause(&self, now: Instant) -> Duration {
+        self.unsettled_until
+            .map_or(Duration::ZERO, |until| until.saturating_duration_since(now))
+    }
+
+    /// A fetch has shown where the partition ends.
+    pub(crate) fn fetched(&mut self, end: i64) {
+        if std::mem::take(&mut self.is_end_unknown) {
+            self.end = end;
+        }
+    }
+
+    pub(crate) fn may_be_stored(&self, offset: i64) -> bool {
+        offset < self.end
+    }
+
+    /// A write of the messages before `end` begins. This is noted first, because the write may be dropped at any point.
+    pub(crate) fn writing(&mut self, end: i64, now: Instant) {
+        self.end = self.end.max(end);
+        self.unsettled_until = Some(now + UNCHECKED_WRITE + SETTLING);
+    }
+
+    /// That write has succeeded.
+    pub(crate) fn written(&mut self) {
+        self.unsettled_until = None;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_messages_that_an_earlier_write_may_have_had_cost_a_read() {
+        let (mut repeats, now) = (Repeats::default(), Instant::now());
+        repeats.fetched(100);
+        assert!(!repeats.may_be_stored(0));
+        repeats.writing(10, now);
+        repeats.written();
+        assert!(!repeats.may_be_stored(10) && repeats.pause(now).is_zero());
+
+        // This write fails.
+        repeats.writing(20, now);
+        assert!(repeats.may_be_stored(19) && !repeats.may_be_stored(20));
+        assert!(repeats.pause(now) > UNCHECKED_WRITE);
+
+        let later = now + Duration::from_secs(60);
+        assert!(repeats.pause(later).is_zero());
+        repeats.taken_over(later);
+        assert!(repeats.pause(later) > UNCHECKED_WRITE);
+        repeats.fetched(200);
+        repeats.fetched(300);
+        assert!(repeats.may_be_stored(199) && !repeats.may_be_stored(200));
+    }
+}
