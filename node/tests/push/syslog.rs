@@ -7,7 +7,6 @@ use std::process::Command;
 
 use quorate_test_support::Server;
 
-use crate::logs::ALL;
 use crate::support::commands::{output, succeeded, with_input};
 use crate::support::secured::{Node, certificates, certificates_of};
 use crate::support::{assert_contains, free_address, is_missing, quorate, wait_for, wait_until};
@@ -104,5 +103,5 @@ fn messages_come_by_udp_tcp_and_tls_and_outlive_a_shutdown() {
         log.contains("no client certificate with the role write@default")
     });
     assert_contains!(found(&node, r#"{host="web"}"#, 2), "anonymous", "writer");
-    found(&node, ALL, 7);
+    found(&node, r#"{host=~".+"}"#, 7);
 }
