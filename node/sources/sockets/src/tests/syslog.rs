@@ -15,7 +15,7 @@ impl Served {
         let all = self.metrics.render().unwrap();
         all.lines()
             .find_map(|line| line.strip_prefix(&start)?.parse().ok())
-            .unwrap()
+            .unwrap_or(0)
     }
 
     /// Lines wait until the result is cancelled.
