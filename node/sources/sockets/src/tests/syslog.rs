@@ -81,11 +81,13 @@ async fn each_datagram_is_stored_or_counted() {
     let served = serve_syslog().await;
     let outage = served.begin_outage();
     let udp = UdpSocket::bind("127.0.0.1:0").await.unwrap();
-    let (message, mut sent) = (format!("<13>two\n{}", "x".repeat(60_000)), 0);
+    let (message, mut sent) = (format!("<13>two lines\n{}", "x".repeat(60_000)), 0);
     while served.drops("overloaded") == 0 {
-        udp.send_to(message.as_bytes(), served.address).await.unwrap();
-        sent += 1;
-        tokio::task::yield_now().await;
+        for _ in 0..50 {
+            udp.send_to(message.as_bytes(), served.address).await.unwrap();
+            sent += 1;
+            tokio::task::yield_now().await;
+        }
     }
     outage.cancel();
     let dropped = || served.drops("overloaded") + served.drops("kernel_buffer");
