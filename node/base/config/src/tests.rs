@@ -228,42 +228,42 @@ fn each_contradiction_is_named_with_its_line() {
         (
             ONE,
             "kafka: {topics: 'a=influx[extra_label=b=c]'}\n",
-            "expected options only with a format of log lines",
+            "q.yaml:3:17: kafka.topics: expected options only with a format of log lines",
         ),
         (
             ONE,
             "kafka: {topics: 'a=text_logs[message=b]'}\n",
-            "expected options among extra_label",
+            "q.yaml:3:17: kafka.topics: expected options among extra_label",
         ),
         (
             ONE,
             "kafka: {topics: 'a=json_logs[extra_label=b]'}\n",
-            "expected extra_label=NAME=VALUE",
+            "q.yaml:3:17: kafka.topics: expected extra_label=NAME=VALUE",
         ),
         (
             ONE,
             "kafka: {topics: 'a=syslog[time_zone=Mars]'}\n",
-            "expected a time zone",
+            "q.yaml:3:17: kafka.topics: expected a time zone",
         ),
         (
             ONE,
             "kafka: {topics: 'a=json_logs[message=b'}\n",
-            "expected options like",
+            "q.yaml:3:17: kafka.topics: expected options like",
         ),
         (
             ONE,
             "sockets: {syslog_time_zone: Mars}\n",
-            "sockets.syslog_time_zone: expected a time zone",
+            "q.yaml:3:11: sockets.syslog_time_zone: expected a time zone",
         ),
         (
             ONE,
             "sockets: {syslog_tls_listen: '127.0.0.1:6514'}\n",
-            "expected certificates_dir or web_config_file",
+            "q.yaml:3:11: sockets.syslog_tls_listen: expected certificates_dir or",
         ),
         (
             ONE,
             "sockets: {syslog_client_certificates: true}\n",
-            "expected sockets.syslog_tls_listen and",
+            "q.yaml:3:11: sockets.syslog_client_certificates: expected sockets.syslog_tls_listen and",
         ),
         (ONE, "kafka: {tls_ca_file: a}\n", "kafka.tls: expected true"),
         (

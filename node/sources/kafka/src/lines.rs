@@ -1,6 +1,6 @@
 //! Decodes and stores messages with log lines.
 //!
-//! A message often has only one line, so many go into one request. Which ones do differs after a retry or a takeover, so the
+//! A message often has only one line, so a request has many. Which ones it has differs after a retry or a takeover, so the
 //! store can't recognize the request. Instead, a message always gives the same lines, which no other message gives, and where
 //! it may be stored already, only the missing ones are added (KFK-4).
 
