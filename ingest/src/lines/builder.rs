@@ -58,7 +58,7 @@ pub(super) struct Source {
 /// The text of a line, within its limit.
 pub(super) struct LineText {
     text: String,
-    truncated_bytes: usize,
+    pub(super) truncated_bytes: usize,
 }
 
 /// The state of one request.
@@ -68,6 +68,10 @@ pub(super) struct Builder {
     pub(super) fields: Vec<Label>,
     /// The level of the next line, if its protocol says what it is.
     pub(super) known_level: Option<Level>,
+    /// Labels that every stream gets, in place of its own of these names.
+    pub(super) added_labels: Vec<Label>,
+    /// The same for the structured metadata of every line.
+    pub(super) added_fields: Vec<Label>,
     pub(super) limits: LineLimits,
     now_ns: u64,
     decoded: DecodedLines,
@@ -86,6 +90,8 @@ impl Builder {
             texts: Texts::new(MEMORY_LIMIT, context.max_memory_bytes, request_bytes),
             fields: Vec::new(),
             known_level: None,
+            added_labels: Vec::new(),
+            added_fields: Vec::new(),
             limits: LineLimits {
                 // No longer text leaves room for the rest of a line.
                 line_bytes: context.limits.line_bytes.min(LineLimits::MEMORY_BYTES / 2),
@@ -157,6 +163,7 @@ impl Builder {
         mut labels: Vec<Label>,
         mut shared: Vec<Label>,
     ) -> Result<Source, DecodeError> {
+        labels.extend_from_slice(&self.added_labels);
         labels.retain(|(_, value)| !value.is_empty());
         fields::keep_last(&mut labels);
         if !labels.iter().any(|(name, _)| *name == self.service_name) {
@@ -288,6 +295,8 @@ impl Builder {
             self.texts.spend(size_of::<Label>() + level.len())?;
             self.fields.push((self.detected_level.clone(), level));
         }
+        self.texts.spend(size_of_val(&self.added_fields[..]))?;
+        self.fields.extend_from_slice(&self.added_fields);
         let preferred = self.fields.len() - first_preferred;
         fields::keep_last(&mut self.fields);
         let room = Room {

@@ -13,8 +13,9 @@ mod level;
 mod loki;
 mod loki_json;
 mod otlp;
+pub mod syslog;
 mod time;
 
 pub use bulk::{BulkAction, BulkItem, DecodedBulk};
 pub use decoded::{DecodedLines, LineContext, LineLimits};
-pub use format::{LineFormat, decode_bulk};
+pub use format::{Additions, LineFormat, decode_bulk};

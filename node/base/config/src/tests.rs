@@ -225,6 +225,46 @@ fn each_contradiction_is_named_with_its_line() {
             "kafka: {topics: a=avro}\n",
             "q.yaml:3:17: kafka.topics: expected one of remote_write",
         ),
+        (
+            ONE,
+            "kafka: {topics: 'a=influx[extra_label=b=c]'}\n",
+            "q.yaml:3:17: kafka.topics: expected options only with a format of log lines",
+        ),
+        (
+            ONE,
+            "kafka: {topics: 'a=text_logs[message=b]'}\n",
+            "q.yaml:3:17: kafka.topics: expected options among extra_label",
+        ),
+        (
+            ONE,
+            "kafka: {topics: 'a=json_logs[extra_label=b]'}\n",
+            "q.yaml:3:17: kafka.topics: expected extra_label=NAME=VALUE",
+        ),
+        (
+            ONE,
+            "kafka: {topics: 'a=syslog[time_zone=Mars]'}\n",
+            "q.yaml:3:17: kafka.topics: expected a time zone",
+        ),
+        (
+            ONE,
+            "kafka: {topics: 'a=json_logs[message=b'}\n",
+            "q.yaml:3:17: kafka.topics: expected options like",
+        ),
+        (
+            ONE,
+            "sockets: {syslog_time_zone: Mars}\n",
+            "q.yaml:3:11: sockets.syslog_time_zone: expected a time zone",
+        ),
+        (
+            ONE,
+            "sockets: {syslog_tls_listen: '127.0.0.1:6514'}\n",
+            "q.yaml:3:11: sockets.syslog_tls_listen: expected certificates_dir or",
+        ),
+        (
+            ONE,
+            "sockets: {syslog_client_certificates: true}\n",
+            "q.yaml:3:11: sockets.syslog_client_certificates: expected sockets.syslog_tls_listen and",
+        ),
         (ONE, "kafka: {tls_ca_file: a}\n", "kafka.tls: expected true"),
         (
             ONE,
