@@ -14,7 +14,7 @@ pub enum QueryError {
     /// [`EvalOptions::abort`](quorate_promql::value::EvalOptions::abort) has ended it.
     #[error("the query was canceled, or has timed out")]
     Aborted,
-    /// Its [`Reservation`](quorate_query::source::Reservation) has no memory for it, for this reason.
+    /// Its [`Engine`](crate::Engine) has no memory for it, for this reason.
     #[error("{0}")]
     Refused(String),
 }

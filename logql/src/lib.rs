@@ -15,7 +15,9 @@ mod text;
 
 pub use error::QueryError;
 pub use lines::{LineQuery, Pipeline};
-pub use metrics::{Aggregator, LineSource, MetricPlan, MetricQuery, Partial, RangePlan, Times};
+pub use metrics::{
+    Aggregator, Engine, LineSource, MetricPlan, MetricQuery, OPERANDS, Operation, Partial, RangePlan, Times,
+};
 pub use query::{Query, parse, parse_lines};
 pub use stages::Stop;
 pub use text::units::{is_duration, is_size};

@@ -85,7 +85,16 @@ impl LineFormat {
         match self {
             LineFormat::Loki => loki::decode(body, &mut builder)?,
             LineFormat::LokiJson => loki_json::decode(&valid_text(body, context)?, &mut builder)?,
-            LineFormat::Bulk => return Ok(decode_bulk(body, context)?.lines),
+            LineFormat::Bulk => {
+                return Ok(bulk::decode(
+                    &valid_text(body, context)?,
+                    body,
+                    context.parameters,
+                    seed,
+                    builder,
+                )?
+                .lines);
+            }
             LineFormat::Otlp => otlp::decode(body, &mut builder)?,
             LineFormat::OtlpJson => {
                 let (json, max_bytes) = (valid_text(body, context)?, context.max_memory_bytes);

@@ -1,6 +1,7 @@
 //! Queries that return samples.
 
 mod aggregator;
+mod engine;
 mod operators;
 mod partial;
 mod plan;
@@ -11,6 +12,7 @@ mod times;
 mod windows;
 
 pub use aggregator::Aggregator;
+pub use engine::{Engine, OPERANDS, Operation};
 pub use partial::Partial;
 pub use plan::{MetricPlan, MetricQuery};
 pub use range::RangePlan;

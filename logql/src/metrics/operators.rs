@@ -1,22 +1,17 @@
 //! Vector operators. PromQL's engine evaluates each, with the results of its operands as the source.
 
-use std::sync::Arc;
-
 use quorate_promql::ast::BinaryOp;
-use quorate_promql::value::{EvalOptions, MatrixSeries, SourceError, Value};
-use quorate_query::source::Reservation;
-use quorate_query::{SampleColumns, SelectRequest, SeriesCursor, Source, eval_instant, eval_range};
+use quorate_promql::value::{EvalOptions, MatrixSeries, Value};
 use quorate_series::number::format_number;
 use quorate_series::quote::quote;
 use quorate_series::{Labels, LabelsBuilder};
 
-use super::times::Steps;
+use super::engine::{Engine, OPERANDS, Operation};
+use super::times::{Steps, Times};
 use crate::error::QueryError;
 use crate::syntax::tree::{Aggregation, Binary, LabelReplace, divisor};
 
 pub(super) const POINT_BYTES: usize = size_of::<(i64, f64)>();
-/// The metric names under which the engine asks for the operands.
-const NAMES: [&str; 2] = ["left", "right"];
 
 pub(super) type Matrix = Vec<MatrixSeries>;
 
@@ -36,46 +31,6 @@ pub(super) fn series_bytes(matrix: &[MatrixSeries]) -> usize {
     size_of_val(matrix) + each.sum::<usize>()
 }
 
-struct Operands([Vec<Arc<MatrixSeries>>; 2], Option<Arc<dyn Reservation>>);
-
-/// The reservation of a query for one of its operators, with the bytes that the query holds besides.
-#[derive(Debug)]
-struct Beside(Arc<dyn Reservation>, u64);
-
-impl Reservation for Beside {
-    fn reserve(&self, bytes: u64) -> Result<(), SourceError> {
-        self.0.reserve(self.1 + bytes)
-    }
-}
-
-struct Cursor(Arc<MatrixSeries>);
-
-impl Source for Operands {
-    fn select(&self, request: &SelectRequest<'_>) -> Result<Vec<Box<dyn SeriesCursor>>, SourceError> {
-        let is_right = request.matchers.iter().any(|matcher| matcher.value() == NAMES[1]);
-        let series = self.0[usize::from(is_right)].iter();
-        Ok(series
-            .map(|series| Box::new(Cursor(series.clone())) as _)
-            .collect())
-    }
-
-    fn reservation(&self) -> Option<Arc<dyn Reservation>> {
-        self.1.clone()
-    }
-}
-
-impl SeriesCursor for Cursor {
-    fn labels(&self) -> &Labels {
-        &self.0.labels
-    }
-
-    fn samples(&mut self, out: &mut SampleColumns) -> Result<(), SourceError> {
-        out.timestamps.extend(&self.0.timestamps_ms);
-        out.values.extend(&self.0.values);
-        Ok(())
-    }
-}
-
 fn name_list<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
     let quoted: Vec<_> = names.into_iter().map(|name| quote(name.as_bytes())).collect();
     format!("({})", quoted.join(","))
@@ -85,7 +40,7 @@ fn name_list<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
 pub(super) struct Evaluation<'a> {
     pub(super) steps: Steps,
     pub(super) options: &'a EvalOptions<'a>,
-    pub(super) reservation: Option<Arc<dyn Reservation>>,
+    pub(super) engine: &'a dyn Engine,
 }
 
 impl Evaluation<'_> {
@@ -93,10 +48,7 @@ impl Evaluation<'_> {
         if bytes as u64 > self.options.max_memory_bytes {
             return Err(QueryError::out_of_memory(self.options.max_memory_bytes));
         }
-        let reserved = self
-            .reservation
-            .as_ref()
-            .map_or(Ok(()), |it| it.reserve(bytes as u64));
+        let reserved = self.engine.reserve(bytes as u64);
         reserved.map_err(|error| QueryError::Refused(error.to_string()))
     }
 
@@ -138,31 +90,29 @@ impl Evaluation<'_> {
         };
         let expr =
             quorate_promql::parse(query).map_err(|error| QueryError::Invalid(error.message().to_owned()))?;
-        let beside = |all| Arc::new(Beside(all, held_bytes as u64)) as _;
-        let source = Operands(
-            operands.map(|operand| operand.into_iter().map(Arc::new).collect()),
-            self.reservation.clone().map(beside),
-        );
         let Steps {
             start_ms,
             step_ms,
             count,
             is_instant,
         } = self.steps;
-        let evaluated = if is_instant {
-            eval_instant(&expr, &source, start_ms, &options)
+        let times = if is_instant {
+            Times::Instant(start_ms)
         } else {
-            eval_range(
-                &expr,
-                &source,
-                (start_ms, self.steps.time_ms(count - 1), step_ms),
-                &options,
-            )
+            Times::Range {
+                start_ms,
+                end_ms: self.steps.time_ms(count - 1),
+                step_ms,
+            }
         };
-        match evaluated
-            .map_err(|error| QueryError::of_engine(error, self.options.max_memory_bytes))?
-            .value
-        {
+        let evaluated = self.engine.evaluate(Operation {
+            expr: &expr,
+            operands,
+            times,
+            options: &options,
+            held_bytes: held_bytes as u64,
+        });
+        match evaluated.map_err(|error| QueryError::of_engine(error, self.options.max_memory_bytes))? {
             Value::Matrix(matrix) => Ok(matrix),
             Value::Vector(samples) => {
                 let series = samples.into_iter().map(|sample| MatrixSeries {
@@ -192,7 +142,7 @@ impl Evaluation<'_> {
         };
         let count = it.count.map(|count| format!("{count},")).unwrap_or_default();
         self.promql(
-            &format!("{} {grouping} ({count}{})", it.name, NAMES[0]),
+            &format!("{} {grouping} ({count}{})", it.name, OPERANDS[0]),
             [inner, Vec::new()],
             held_bytes,
         )
@@ -227,7 +177,7 @@ impl Evaluation<'_> {
             }
         }
         let [left, right] =
-            [0, 1].map(|side| numbers[side].map_or_else(|| NAMES[side].to_owned(), format_number));
+            [0, 1].map(|side| numbers[side].map_or_else(|| OPERANDS[side].to_owned(), format_number));
         self.promql(&format!("({left}) {operator} ({right})"), operands, held_bytes)
     }
 

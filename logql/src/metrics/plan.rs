@@ -4,9 +4,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use quorate_promql::value::{EvalError, EvalOptions, LimitKind, MatrixSeries, Value, VectorSample};
-use quorate_query::source::Reservation;
 use quorate_series::Labels;
 
+use super::engine::Engine;
 use super::operators::{Evaluation, Matrix, series_bytes};
 use super::partial::Partial;
 use super::range::RangePlan;
@@ -91,12 +91,12 @@ impl MetricPlan {
         &self.ranges
     }
 
-    /// `partials` has, for each range, those of all groups. `reservation` grows with the memory that it needs.
+    /// `partials` has, for each range, those of all groups.
     pub fn evaluate(
         &self,
         mut partials: Vec<Vec<Partial>>,
         options: &EvalOptions<'_>,
-        reservation: Option<Arc<dyn Reservation>>,
+        engine: &dyn Engine,
     ) -> Result<Value, QueryError> {
         if self.steps.count > options.max_steps {
             let (limit, max) = (LimitKind::Steps, options.max_steps);
@@ -117,7 +117,7 @@ impl MetricPlan {
         let evaluation = Evaluation {
             steps: self.steps,
             options,
-            reservation,
+            engine,
         };
         let mut matrix = self.matrix(&self.expr, &mut partials, &evaluation, 0)?;
         if !(self.sorts && self.steps.is_instant) {

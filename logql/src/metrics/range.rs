@@ -95,10 +95,16 @@ impl RangePlan {
             })?;
         }
         for samples in merged.samples.chunk_by(|one, next| one.series == next.series) {
-            windows::of_samples(&self.range, &self.slices, samples, |step, value| {
-                evaluation.check_abort()?;
-                add(samples[0].series, step, value)
-            })?;
+            windows::of_samples(
+                &self.range,
+                &self.slices,
+                samples,
+                evaluation.engine,
+                |step, value| {
+                    evaluation.check_abort()?;
+                    add(samples[0].series, step, value)
+                },
+            )?;
         }
         if self.range.op == RangeOp::Absent {
             let present = matrix.first().map_or(&[][..], |series| &series.timestamps_ms);

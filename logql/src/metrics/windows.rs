@@ -2,8 +2,7 @@
 
 use std::ops::Range;
 
-use quorate_query::eval::quantile;
-
+use super::engine::Engine;
 use super::partial::{Cell, Sample, Summary};
 use super::times::Slices;
 use crate::syntax::tree::{self, RangeOp};
@@ -79,6 +78,7 @@ pub(super) fn of_samples<E>(
     range: &tree::Range,
     slices: &Slices,
     samples: &[Sample],
+    engine: &dyn Engine,
     mut visit: impl FnMut(u64, f64) -> Result<(), E>,
 ) -> Result<(), E> {
     let numbers: Vec<u64> = samples
@@ -95,7 +95,7 @@ pub(super) fn of_samples<E>(
         };
         values.clear();
         values.extend(samples[places].iter().map(|sample| sample.value));
-        visit(step, quantile(phi, &mut values))
+        visit(step, engine.quantile(phi, &mut values))
     })
 }
 

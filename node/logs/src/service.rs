@@ -13,6 +13,7 @@ use quorate_ingest::lines::{DecodedLines, LineLimits};
 use quorate_line::{Direction, Label};
 use quorate_line_store::{Cursor, PageRequest, Tail, merge_pages};
 use quorate_logql::{Partial, Times};
+use quorate_logql_engine::PromQlEngine;
 use quorate_metrics::Metrics;
 use quorate_promql::value::{Abort, EvalOptions, Value};
 use quorate_proto::ErrorCode;
@@ -345,7 +346,7 @@ impl LineApi for Logs {
                 // The series that are made of the partial results take about as much as these.
                 lease.grow_to(2 * held_bytes as u64)?;
                 Ok((
-                    plan.evaluate(partials, &options, Some(lease))
+                    plan.evaluate(partials, &options, &PromQlEngine(Some(lease)))
                         .map_err(query_error)?,
                     scanned,
                 ))

@@ -240,6 +240,7 @@ fn libraries_and_the_cluster_do_not_depend_on_the_query_engine() {
     for name in [
         "relabel",
         "go-template",
+        "logql",
         "alerting",
         "config",
         "cluster",

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use quorate_line::{Entry, Label, Line, LineBatch, LineStream, Needs, matches};
 use quorate_logql::{LineQuery, MetricPlan, Query, QueryError, RangePlan, Times, parse};
+use quorate_logql_engine::PromQlEngine;
 use quorate_promql::value::{EvalOptions, Value};
 
 /// Reads `name=value,name=value`.
@@ -89,7 +90,7 @@ pub fn samples(
     plan.evaluate(
         plan.ranges().iter().map(of_range).collect::<Result<_, _>>()?,
         options,
-        None,
+        &PromQlEngine::default(),
     )
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use quorate_line::{Line, Needs};
 use quorate_logql::{MetricPlan, Query, QueryError, Times, parse};
 use quorate_logql_checks::{batch, line, samples};
+use quorate_logql_engine::PromQlEngine;
 use quorate_promql::value::{Abort, EvalOptions, SourceError, Value};
 use quorate_query::source::Reservation;
 
@@ -287,7 +288,11 @@ fn what_operators_make_is_reserved() {
         ("vector(1) + vector(2)", many, 1 << 20, 33_000),
     ] {
         let run = |bytes| {
-            plan(query, times).evaluate(Vec::new(), &EvalOptions::default(), Some(Arc::new(Grant(bytes))))
+            plan(query, times).evaluate(
+                Vec::new(),
+                &EvalOptions::default(),
+                &PromQlEngine(Some(Arc::new(Grant(bytes)))),
+            )
         };
         assert!(run(enough).is_ok(), "{query}");
         let refused = run(too_little).unwrap_err();

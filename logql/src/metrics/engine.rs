@@ -1,0 +1,35 @@
+//! What a metric query needs of PromQL's engine. Crates that only read LogQL, such as `alerting`, need none.
+
+use quorate_promql::ast::Expr;
+use quorate_promql::value::{EvalError, EvalOptions, MatrixSeries, SourceError, Value};
+
+use super::times::Times;
+
+/// The metric names by which an [`Operation`] selects its operands.
+pub const OPERANDS: [&str; 2] = ["left", "right"];
+
+/// One vector operator.
+pub struct Operation<'a> {
+    /// The operator in PromQL.
+    pub expr: &'a Expr,
+    /// The series of each of the [`OPERANDS`].
+    pub operands: [Vec<MatrixSeries>; 2],
+    /// When it is evaluated.
+    pub times: Times,
+    /// Its limits.
+    pub options: &'a EvalOptions<'a>,
+    /// The memory that the query holds besides what the operator takes.
+    pub held_bytes: u64,
+}
+
+/// Computes what LogQL shares with PromQL, for one query.
+pub trait Engine {
+    /// Makes the query's share of the node's memory at least `bytes` large. It may block until there is room.
+    fn reserve(&self, bytes: u64) -> Result<(), SourceError>;
+
+    /// The result of an operator.
+    fn evaluate(&self, operation: Operation<'_>) -> Result<Value, EvalError>;
+
+    /// The φ-quantile of values, which it reorders.
+    fn quantile(&self, phi: f64, values: &mut [f64]) -> f64;
+}
