@@ -278,6 +278,10 @@ bench-traces: ## Measure what spans cost and how fast they are found: make bench
 bench-logs: ## Measure what log lines cost and how fast they are found: make bench-logs ARGS="--peer PATH --loki PATH"
 	$(call benchmark,logs,build)
 
+.PHONY: bench-agent
+bench-agent: ## Measure what the agent takes to ship a log line: make bench-agent ARGS="--fluent-bit PATH"
+	$(call benchmark,agent,build)
+
 .PHONY: bench-analysis
 bench-analysis: ## Measure the hit rates and the cost of the analyzer: make bench-analysis ARGS="nab FOLDER"
 	$(call benchmark,analysis,build)

@@ -32,6 +32,7 @@ completions() { # completions SHELL PATH
 
 put 755 "$binary" usr/bin/quorate
 put 644 deploy/systemd/quorate.service usr/lib/systemd/system/quorate.service
+put 644 deploy/systemd/quorate-agent.service usr/lib/systemd/system/quorate-agent.service
 put 644 deploy/debian/quorate.yaml etc/quorate/quorate.yaml
 put 644 deploy/quorate.example.yaml usr/share/doc/quorate/examples/quorate.example.yaml
 for example in prometheus.yml alerts.yml alertmanager.yml rules/forecasts.yml rules/hosts.yml rules/quorate.yml rules/watchdog.yml \

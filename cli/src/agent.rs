@@ -1,26 +1,31 @@
-//! `quorate agent`: collects metrics on a machine without a node, and buffers them while the cluster is unreachable.
+//! `quorate agent`: collects metrics and logs on a machine without a node, and buffers them while the cluster is unreachable.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use quorate_access::Descriptors;
-use quorate_agent::{Agent, AgentOptions, RemoteWrite};
+use quorate_agent::{Agent, AgentOptions, LogsConfig, LogsOptions, RemoteWrite, preview_logs};
 use quorate_config::Config;
 use quorate_outgoing::{Client, HttpConfig, Secret};
 use quorate_scrape::ScrapeOptions;
+use rustix::process::{Resource, getrlimit};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::connect::parse_duration;
 use super::login::{LoginArgs, Token};
 use super::{print, scrape};
 
+/// The most log files that stay open. They get a quarter of the limit of descriptors, and scrape targets the rest.
+const MAX_OPEN_LOG_FILES: u64 = 8_192;
+
 /// Flags of `quorate agent`.
 #[derive(Debug, Args)]
 pub struct AgentArgs {
-    /// Comma-separated HTTP URLs of nodes, such as http://node-1:7400. Samples are sent to one that is reachable.
-    #[arg(long, required = true, value_delimiter = ',', value_parser = write_url, value_name = "URL")]
+    /// Comma-separated HTTP URLs of nodes, such as http://node-1:7400. Data is sent to one that is reachable.
+    #[arg(long, required_unless_present = "logs_dry_run", value_delimiter = ',', value_parser = write_url, value_name = "URL")]
     url: Vec<String>,
     /// A file with credentials and TLS settings in the format of Prometheus's http_config. Its credentials override
     /// those from the environment.
@@ -34,21 +39,101 @@ pub struct AgentArgs {
     /// Scrape the targets in this Prometheus configuration file. SIGHUP reloads it.
     #[arg(long, value_name = "FILE")]
     scrape: Option<PathBuf>,
-    /// The directory in which samples are buffered until the cluster has stored them.
-    #[arg(long, value_name = "DIR")]
-    buffer_dir: PathBuf,
-    /// Size of the buffer in MiB. When it is full, the oldest samples are dropped.
+    /// The directory in which samples and log lines are buffered until the cluster has stored them.
+    #[arg(long, required_unless_present = "logs_dry_run", value_name = "DIR")]
+    buffer_dir: Option<PathBuf>,
+    /// Size of the buffer of samples in MiB. When it is full, the oldest samples are dropped.
     #[arg(long, default_value_t = 1_024, value_parser = clap::value_parser!(u32).range(1..), value_name = "MIB")]
     buffer_mib: u32,
     /// How often to collect host metrics.
     #[arg(long, default_value = "15s", value_parser = parse_duration, value_name = "DURATION")]
     interval: Duration,
-    /// The `instance` label of host metrics. Default: HOSTNAME:9100, as for node_exporter.
+    /// The `instance` label of host metrics and logs. Default: HOSTNAME:9100, as for node_exporter.
     #[arg(long, value_name = "NAME")]
     instance: Option<String>,
     /// Don't collect host metrics.
     #[arg(long)]
     no_host: bool,
+    /// Follow the log files that match this glob, such as '/var/log/*.log'. Quote it, so that files which appear later
+    /// match too. Can be repeated.
+    #[arg(long, value_name = "GLOB")]
+    logs: Vec<String>,
+    /// Follow systemd's journal.
+    #[arg(long)]
+    journal: bool,
+    /// A YAML file with log files and the journal to follow, and their labels, formats and encodings.
+    #[arg(long, value_name = "FILE")]
+    logs_config_file: Option<PathBuf>,
+    /// Size of the buffer of log lines in MiB. When it is full, reading stops.
+    #[arg(long, default_value_t = 1_024, value_parser = clap::value_parser!(u32).range(1..), value_name = "MIB")]
+    logs_buffer_mib: u32,
+    /// Print the time, labels and text of each line in the log files as JSON, and exit. Nothing is sent or stored, and
+    /// the journal is not read.
+    #[arg(long)]
+    logs_dry_run: bool,
+}
+
+impl AgentArgs {
+    fn instance(&self) -> String {
+        (self.instance.clone()).unwrap_or_else(|| format!("{}:9100", hostname()))
+    }
+
+    fn logs(&self) -> anyhow::Result<LogsOptions> {
+        let mut config = LogsConfig::default();
+        if let Some(file) = &self.logs_config_file {
+            let folder = file.parent().unwrap_or(Path::new(""));
+            config = LogsConfig::read(&quorate_config::read_file(file)?, folder).map_err(|errors| {
+                let lines = errors.iter().map(|error| format!("{}:{error}", file.display()));
+                anyhow!(Vec::from_iter(lines).join("\n"))
+            })?;
+        }
+        for glob in &self.logs {
+            config.add_files(glob).context("--logs")?;
+        }
+        if self.journal {
+            config.add_journal();
+        }
+        let descriptors = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+        Ok(LogsOptions {
+            config,
+            labels: [("host".into(), hostname()), ("instance".into(), self.instance())].into(),
+            max_buffer_bytes: u64::from(self.logs_buffer_mib) << 20,
+            max_open_files: (descriptors / 4).min(MAX_OPEN_LOG_FILES) as usize,
+        })
+    }
+}
+
+fn hostname() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into()
+}
+
+/// A line as `--logs-dry-run` prints it.
+#[derive(serde::Serialize)]
+struct PrintedLine<'a> {
+    time: String,
+    labels: BTreeMap<&'a str, &'a str>,
+    text: &'a str,
+}
+
+fn print_logs(logs: &LogsOptions) -> anyhow::Result<()> {
+    ensure!(
+        !logs.config.is_empty(),
+        "--logs-dry-run needs --logs or --logs-config-file"
+    );
+    let unreadable = preview_logs(&logs.config, &logs.labels, |line| {
+        let labels = line.stream.labels().iter();
+        print::line(serde_json::to_string(&PrintedLine {
+            time: jiff::Timestamp::from_nanosecond(line.time_ns.into())?.to_string(),
+            labels: labels.map(|(name, value)| (&**name, &**value)).collect(),
+            text: &line.text,
+        })?)
+    })?;
+    ensure!(
+        unreadable == 0,
+        "{} can't be read",
+        print::counted(unreadable, "file")
+    );
+    Ok(())
 }
 
 fn write_url(text: &str) -> Result<String, &'static str> {
@@ -70,6 +155,9 @@ fn write_url(text: &str) -> Result<String, &'static str> {
 /// Runs `quorate agent` until a signal ends it.
 pub async fn run(args: AgentArgs) -> anyhow::Result<()> {
     ensure!(!args.interval.is_zero(), "--interval has to be longer than 0");
+    let Some(buffer_dir) = args.buffer_dir.as_ref().filter(|_| !args.logs_dry_run) else {
+        return print_logs(&args.logs()?);
+    };
     let read = || args.scrape.as_deref().map(scrape::read_jobs).transpose();
     let config = read()?.unwrap_or_default();
     let (mut hangup, mut interrupt, mut terminate) = (
@@ -77,20 +165,21 @@ pub async fn run(args: AgentArgs) -> anyhow::Result<()> {
         signal(SignalKind::interrupt())?,
         signal(SignalKind::terminate())?,
     );
-    let hostname = || format!("{}:9100", rustix::system::uname().nodename().to_string_lossy());
     // Each target needs a file descriptor for its connection.
     let defaults = Config::default();
     quorate_access::raise_limit(&defaults);
     let options = AgentOptions {
-        buffer_dir: args.buffer_dir.clone(),
+        buffer_dir: buffer_dir.clone(),
         max_buffer_bytes: u64::from(args.buffer_mib) << 20,
-        instance: args.instance.clone().unwrap_or_else(hostname),
+        instance: args.instance(),
         interval: args.interval,
         gathers_host: !args.no_host,
         scrape: ScrapeOptions::new(&defaults, Descriptors::of(&defaults).tables),
     };
-    let agent = Agent::start(options, remote_write(&args)?);
-    let agent = agent.with_context(|| format!("can't open the buffer in {}", args.buffer_dir.display()))?;
+    let agent = match Agent::start(options, args.logs()?, remote_write(&args)?) {
+        Err(error) if error.kind() == std::io::ErrorKind::InvalidInput => return Err(error.into()),
+        agent => agent.with_context(|| format!("can't open the buffer in {}", buffer_dir.display()))?,
+    };
     agent.configure(&config);
     tracing::info!(jobs = ?config.job_names(), "the agent is running");
     loop {

@@ -66,7 +66,7 @@ pub enum Command {
     Scrape(crate::scrape::ScrapeArgs),
     /// Relabel, deduplicate and aggregate pushed samples.
     Cleaning(crate::cleaning::CleaningArgs),
-    /// Collect host metrics, scrape targets, and send both through an on-disk buffer.
+    /// Collect host metrics, scrape targets, follow logs, and send all through an on-disk buffer.
     Agent(crate::agent::AgentArgs),
     /// Check, test and apply recording and alerting rules.
     #[command(alias = "rule")]

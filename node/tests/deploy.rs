@@ -258,22 +258,25 @@ fn the_unit_forbids_bootstrapping_once_the_node_has_been_a_member() {
 }
 
 #[test]
-fn systemd_takes_the_unit() {
-    // It wants the binary to be there.
-    let unit = text("systemd/quorate.service").replace("/usr/bin/quorate", env!("CARGO_BIN_EXE_quorate"));
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("quorate.service");
-    std::fs::write(&path, unit).unwrap();
-    let path = path.to_str().unwrap();
-    let Some(output) = tool("systemd-analyze", &["verify", path]) else {
-        return;
-    };
-    let complaints: Vec<String> = said(&output)
-        .lines()
-        .filter(|line| line.contains("quorate.service"))
-        .map(Into::into)
-        .collect();
-    assert_eq!(complaints, Vec::<String>::new());
+fn systemd_takes_the_units() {
+    for name in ["quorate.service", "quorate-agent.service"] {
+        // It wants the binary to be there.
+        let unit =
+            text(&format!("systemd/{name}")).replace("/usr/bin/quorate", env!("CARGO_BIN_EXE_quorate"));
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join(name);
+        std::fs::write(&path, unit).unwrap();
+        let path = path.to_str().unwrap();
+        let Some(output) = tool("systemd-analyze", &["verify", path]) else {
+            return;
+        };
+        let complaints: Vec<String> = said(&output)
+            .lines()
+            .filter(|line| line.contains(name))
+            .map(Into::into)
+            .collect();
+        assert_eq!(complaints, Vec::<String>::new());
+    }
 }
 
 #[test]

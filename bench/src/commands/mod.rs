@@ -1,5 +1,6 @@
 //! The subcommands of the program `bench`, one for each benchmark.
 
+mod agent;
 mod backup;
 mod cost;
 mod dashboard;
@@ -27,6 +28,7 @@ use clap::Parser;
 #[derive(Debug, Parser)]
 #[command(name = "bench")]
 enum Command {
+    Agent(agent::Args),
     Analysis(crate::analysis::Args),
     Backup(backup::Args),
     Cost(cost::Args),
@@ -54,6 +56,7 @@ enum Command {
 /// Runs the benchmark that the command line names.
 pub fn run() -> Result<()> {
     match Command::parse() {
+        Command::Agent(args) => agent::run(&args),
         Command::Analysis(args) => args.run(),
         Command::Backup(args) => backup::run(&args),
         Command::Cost(args) => cost::run(&args),

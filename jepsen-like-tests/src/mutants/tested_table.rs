@@ -11,6 +11,21 @@ pub const TESTED: &[Tested] = &[
         "a_voter_that_lags_is_no_second_copy",
     ),
     (
+        "agent_trusts_size",
+        "node/tests/agent_logs.rs",
+        "lines_of_rotated_files_count_once_across_kills",
+    ),
+    (
+        "agent_sends_uncommitted",
+        "cli/agent/src/logs/queue.rs",
+        "a_request_whose_places_were_not_stored_is_never_sent",
+    ),
+    (
+        "agent_resend_doubled",
+        "cli/agent/src/logs/ship.rs",
+        "a_request_that_may_be_stored_and_forgotten_asks_for_its_missing_lines",
+    ),
+    (
         "bootstrap_not_forbidden",
         "node/cluster/src/formation/decision.rs",
         "one_node_that_forbids_it_stops_a_bootstrap_and_no_join",

@@ -2,6 +2,7 @@
 
 use quorate_api::ApiError;
 use quorate_ingest::lines::{LineContext, LineFormat};
+use quorate_proto::ErrorCode;
 use quorate_records_api::LineApi;
 
 use crate::records::Request;
@@ -28,6 +29,7 @@ pub async fn receive(
     body: impl AsRef<[u8]>,
 ) -> Result<Option<String>, ApiError> {
     let (format, limits) = (options.format, lines.limits(&request.caller.tenant));
+    let only_missing = only_missing(&options)?;
     let decoder = |body: &[u8], max_memory_bytes| {
         let context = LineContext {
             limits,
@@ -39,9 +41,10 @@ pub async fn receive(
         };
         format.decode(body, &context)
     };
-    let decoded = request.read(body, format == LineFormat::Loki, decoder, |decoded| {
+    let mut decoded = request.read(body, format == LineFormat::Loki, decoder, |decoded| {
         decoded.memory_bytes
     })?;
+    decoded.only_missing |= only_missing;
     lines.store(format.protocol(), &request.caller, &decoded).await?;
     Ok((decoded.truncated > 0).then(|| {
         format!(
@@ -52,4 +55,17 @@ pub async fn receive(
             limits.fields
         )
     }))
+}
+
+/// Whether Loki's push has the parameter `only_missing=true`.
+fn only_missing(options: &Options<'_>) -> Result<bool, ApiError> {
+    let is_loki = matches!(options.format, LineFormat::Loki | LineFormat::LokiJson);
+    let mut parameters = options.parameters.iter();
+    match parameters.rfind(|(name, _)| is_loki && name == "only_missing") {
+        None => Ok(false),
+        Some((_, value)) => value.parse().map_err(|_| {
+            let what = format!("the parameter only_missing must be true or false, not \"{value:.40}\"");
+            ApiError::new(ErrorCode::BadData, what)
+        }),
+    }
 }

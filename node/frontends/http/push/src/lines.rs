@@ -30,7 +30,8 @@ pub(crate) async fn loki(State(app): State<App>, mut request: Request) -> Respon
     {
         request.headers_mut().remove(CONTENT_ENCODING);
     }
-    without_content(receive(&app, Ok(format), &[], request).await)
+    let (parameters, request) = parameters(request);
+    without_content(receive(&app, Ok(format), &parameters, request).await)
 }
 
 pub(crate) async fn export(State(app): State<App>, request: Request) -> Response {
@@ -46,12 +47,16 @@ pub(crate) async fn export(State(app): State<App>, request: Request) -> Response
 }
 
 pub(crate) async fn import(State(app): State<App>, request: Request) -> Response {
+    let (parameters, request) = parameters(request);
+    without_content(receive(&app, Ok(LineFormat::JsonLines), &parameters, request).await)
+}
+
+fn parameters(request: Request) -> (Vec<(String, String)>, Request) {
     let (head, body) = request.into_parts();
-    let parameters: Vec<_> = form_urlencoded::parse(long_uri::query(&head))
+    let parameters = form_urlencoded::parse(long_uri::query(&head))
         .into_owned()
         .collect();
-    let request = Request::from_parts(head, body);
-    without_content(receive(&app, Ok(LineFormat::JsonLines), &parameters, request).await)
+    (parameters, Request::from_parts(head, body))
 }
 
 /// These senders expect 204, so only the marks of the lines and the node's metrics show a truncation.

@@ -80,6 +80,11 @@ const EVENTS: &[Parameter] = &[
         "The field with the timestamp. Default: `@timestamp`, `time`, `timestamp` or `date`.",
     ),
 ];
+const LOKI_PUSH: &[Parameter] = &[optional(
+    "only_missing",
+    Boolean,
+    "Store only the lines that equal no stored line in stream, time, text and metadata. It makes a resend harmless, and costs a read.",
+)];
 const JSON_LINES: &[Parameter] = &[
     optional(
         "time",
@@ -198,6 +203,7 @@ pub(crate) fn lines() -> Section {
         .guard(WRITE, "loki_push")
         .describe("Store log lines by Loki's push", 204, Empty)
         .also_below("/logs")
+        .parameters(LOKI_PUSH)
         .request(Media(
             PROTOBUF_OR_JSON,
             "a `PushRequest`, as protobuf in a snappy block or as JSON",

@@ -111,6 +111,22 @@ fn the_decoder_gets_the_tenant_the_parameters_and_the_nodes_time() {
 }
 
 #[test]
+fn a_push_can_ask_that_only_its_missing_lines_are_stored() {
+    let (server, stored) = storing(1 << 20);
+    let push = |query: &str| server.post(&format!("{PUSH}{query}"), &[JSON], LOKI_JSON).status;
+    let queries = [
+        "",
+        "?only_missing=true",
+        "?only_missing=false",
+        "?only_missing=yes",
+    ];
+    assert_eq!(queries.map(push), [204, 204, 204, 400]);
+    let requests = stored.requests.lock();
+    let asked = Vec::from_iter(requests.iter().map(|(_, _, decoded)| decoded.only_missing));
+    assert_eq!(asked, [false, true, false]);
+}
+
+#[test]
 fn a_line_of_ten_megabytes_is_truncated_with_a_warning() {
     let (server, stored) = storing(64 << 20);
     let reply = server.post("/v1/logs", &[JSON], &otlp_json(&"x".repeat(10_000_000)));

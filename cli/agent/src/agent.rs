@@ -1,7 +1,4 @@
-//! The agent: sends host metrics and scraped metrics to a cluster through an on-disk buffer.
-
-mod buffer;
-mod send;
+//! The agent: sends host metrics, scraped metrics and logs to a cluster through on-disk buffers.
 
 use std::future::ready;
 use std::io;
@@ -20,11 +17,12 @@ use tokio::sync::{Notify, watch};
 use tokio::task::{JoinSet, block_in_place};
 use tokio::time::MissedTickBehavior;
 
+use crate::buffer::Buffer;
 use crate::gather::Gatherer;
+use crate::logs::{LogsOptions, Shipping, Stats};
 use crate::points::Points;
 use crate::push::now_ms;
-use buffer::Buffer;
-pub use send::RemoteWrite;
+use crate::send::{RemoteWrite, Sender};
 
 /// The longest time that samples stay in memory before they are written to the buffer.
 const FLUSH_INTERVAL: Duration = Duration::from_secs(1);
@@ -52,26 +50,40 @@ pub struct AgentOptions {
 pub struct Agent {
     outbox: Arc<Outbox>,
     scraper: Scraper,
+    logs: Option<Shipping>,
     tasks: JoinSet<()>,
 }
 
 impl Agent {
-    /// Starts collecting, and sends what an earlier run left in the buffer. Fails if the buffer can't be opened.
-    pub fn start(options: AgentOptions, remote_write: RemoteWrite) -> io::Result<Agent> {
+    /// Starts collecting, and sends what an earlier run left in the buffer. Fails if the buffer can't be opened, or if
+    /// there are logs and a URL has an unknown path.
+    pub fn start(options: AgentOptions, logs: LogsOptions, remote_write: RemoteWrite) -> io::Result<Agent> {
         let outbox = Arc::new(Outbox {
-            buffer: Mutex::new(Buffer::open(&options.buffer_dir, options.max_buffer_bytes)?),
+            buffer: Mutex::new(Buffer::open(
+                &options.buffer_dir,
+                options.max_buffer_bytes,
+                "samples",
+            )?),
             gathered: Mutex::default(),
             flushed: Notify::new(),
             refused: AtomicU64::new(0),
         });
         let scraper = Scraper::new(outbox.clone(), options.scrape.clone());
         let mut tasks = JoinSet::new();
+        let logs = Shipping::start(
+            logs,
+            &options.buffer_dir.join("logs"),
+            remote_write.clone(),
+            &mut tasks,
+        )?;
         tasks.spawn(outbox.clone().keep_flushing());
-        tasks.spawn(outbox.clone().keep_sending(remote_write));
-        tasks.spawn(outbox.clone().keep_gathering(options));
+        tasks.spawn(outbox.clone().keep_sending(Sender::of_samples(remote_write)));
+        let log_stats = logs.as_ref().map(|logs| logs.stats.clone());
+        tasks.spawn(outbox.clone().keep_gathering(options, log_stats));
         Ok(Agent {
             outbox,
             scraper,
+            logs,
             tasks,
         })
     }
@@ -81,11 +93,14 @@ impl Agent {
         self.scraper.configure("", config);
     }
 
-    /// Stops the agent. Unsent samples stay in the buffer.
+    /// Stops the agent. Unsent samples and lines stay in the buffer.
     pub async fn stop(mut self) {
         self.scraper.stop();
         self.tasks.shutdown().await;
         self.outbox.flush();
+        if let Some(logs) = self.logs {
+            logs.stop().await;
+        }
     }
 }
 
@@ -133,10 +148,10 @@ impl Outbox {
     }
 
     /// Sends one request at a time, oldest first, because nodes reject samples that are too far out of order.
-    async fn keep_sending(self: Arc<Self>, mut remote_write: RemoteWrite) {
+    async fn keep_sending(self: Arc<Self>, mut sender: Sender) {
         loop {
             while let Some((number, request)) = self.with_buffer(Buffer::oldest) {
-                let is_accepted = remote_write.send(&request).await;
+                let is_accepted = sender.send(&request).await;
                 self.refused.fetch_add(u64::from(!is_accepted), Ordering::Relaxed);
                 self.with_buffer(|buffer| buffer.remove(number));
             }
@@ -144,7 +159,7 @@ impl Outbox {
         }
     }
 
-    async fn keep_gathering(self: Arc<Self>, options: AgentOptions) {
+    async fn keep_gathering(self: Arc<Self>, options: AgentOptions, log_stats: Option<Arc<Stats>>) {
         let (mut gatherer, mut before) = (Gatherer::new(options.instance.clone()), Points::default());
         let mut ticks = tokio::time::interval(options.interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
@@ -158,6 +173,9 @@ impl Outbox {
                 "quorate_agent_refused_requests_total",
                 self.refused.load(Ordering::Relaxed) as f64,
             );
+            for (metric, value) in log_stats.iter().flat_map(|stats| stats.metrics()) {
+                own.plain(metric, value as f64);
+            }
             let mut points = own.of_target("quorate-agent", &options.instance);
             if options.gathers_host {
                 points.extend(gatherer.gather(&[], now_ms, options.interval).await);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 /// Magic and version. The CRC-32C of the request follows.
 const HEAD: &[u8] = b"QAGB\x01";
@@ -13,14 +14,17 @@ const BLOCK_BYTES: u64 = 4_096;
 /// Memory for requests that can't be written to disk. The metrics that report a full disk must still be sent.
 const MAX_UNWRITTEN_BYTES: usize = 64 << 20;
 
-/// A queue that drops its oldest requests when it is full.
-pub(super) struct Buffer {
+/// A queue of requests. [`Buffer::push`] drops the oldest ones when it is full.
+pub(crate) struct Buffer {
     folder: PathBuf,
+    /// What the requests hold, for messages.
+    content: &'static str,
     max_bytes: u64,
     /// The size of each request, by sequence number.
     waiting: BTreeMap<u64, u64>,
     unwritten: BTreeMap<u64, Vec<u8>>,
-    next: u64,
+    /// The sequence number of the next request.
+    pub next: u64,
     pub bytes: u64,
     /// The number of requests that were dropped for lack of space, or were corrupt.
     pub lost: u64,
@@ -28,7 +32,7 @@ pub(super) struct Buffer {
 }
 
 impl Buffer {
-    pub(super) fn open(folder: &Path, max_bytes: u64) -> io::Result<Buffer> {
+    pub(crate) fn open(folder: &Path, max_bytes: u64, content: &'static str) -> io::Result<Buffer> {
         fs::create_dir_all(folder)?;
         let lock = File::create(folder.join("LOCK"))?;
         lock.try_lock()
@@ -46,6 +50,7 @@ impl Buffer {
         }
         Ok(Buffer {
             folder: folder.to_owned(),
+            content,
             max_bytes,
             next: waiting.keys().last().map_or(0, |last| last + 1),
             bytes: waiting.values().sum(),
@@ -56,9 +61,8 @@ impl Buffer {
         })
     }
 
-    pub(super) fn push(&mut self, request: Vec<u8>) {
-        let content = [HEAD, &crc32c::crc32c(&request).to_le_bytes(), &request].concat();
-        let (number, bytes) = (self.next, (content.len() as u64).next_multiple_of(BLOCK_BYTES));
+    pub(crate) fn push(&mut self, request: Vec<u8>) {
+        let (number, bytes) = (self.next, disk_bytes(request.len()));
         while self.bytes + bytes > self.max_bytes
             && let Some(&oldest) = self.waiting.keys().next()
         {
@@ -67,7 +71,7 @@ impl Buffer {
         self.next += 1;
         self.bytes += bytes;
         self.waiting.insert(number, bytes);
-        if let Err(error) = self.write(number, &content) {
+        if let Err(error) = self.write(number, &request) {
             tracing::warn!(%error, "the buffer can't be written; samples are kept in memory");
             self.unwritten.insert(number, request);
             while self.unwritten.values().map(Vec::len).sum::<usize>() > MAX_UNWRITTEN_BYTES
@@ -78,8 +82,37 @@ impl Buffer {
         }
     }
 
+    /// Whether a request of this size fits without dropping another. One always does.
+    pub(crate) fn has_room(&self, request_bytes: usize) -> bool {
+        self.waiting.is_empty() || self.bytes + disk_bytes(request_bytes) <= self.max_bytes
+    }
+
+    /// Writes a request, and queues it if `commit` then succeeds. That gets the number which follows the request's.
+    pub(crate) fn push_if(
+        &mut self,
+        request: &[u8],
+        commit: impl FnOnce(u64) -> io::Result<()>,
+    ) -> io::Result<()> {
+        self.write(self.next, request)?;
+        commit(self.next + 1)?;
+        self.waiting.insert(self.next, disk_bytes(request.len()));
+        self.bytes += disk_bytes(request.len());
+        self.next += 1;
+        Ok(())
+    }
+
+    pub(crate) fn requests(&self) -> usize {
+        self.waiting.len()
+    }
+
+    /// When a request was written. If that is unknown, it was long ago.
+    pub(crate) fn written(&self, number: u64) -> SystemTime {
+        let written = fs::metadata(self.path(number)).and_then(|metadata| metadata.modified());
+        written.unwrap_or(SystemTime::UNIX_EPOCH)
+    }
+
     /// Returns the oldest request and its sequence number, without removing it.
-    pub(super) fn oldest(&mut self) -> Option<(u64, Vec<u8>)> {
+    pub(crate) fn oldest(&mut self) -> Option<(u64, Vec<u8>)> {
         loop {
             let number = *self.waiting.keys().next()?;
             if let Some(request) = self.unwritten.get(&number) {
@@ -97,7 +130,7 @@ impl Buffer {
         }
     }
 
-    pub(super) fn remove(&mut self, number: u64) {
+    pub(crate) fn remove(&mut self, number: u64) {
         self.bytes -= self.waiting.remove(&number).unwrap_or(0);
         self.unwritten.remove(&number);
         // If removal fails, the request is sent again after a restart, which is harmless.
@@ -105,14 +138,14 @@ impl Buffer {
     }
 
     fn discard(&mut self, number: u64, why: &str) {
-        tracing::warn!(file = %self.path(number).display(), why, "samples were dropped");
+        tracing::warn!(file = %self.path(number).display(), why, "{} were dropped", self.content);
         self.lost += 1;
         self.remove(number);
     }
 
-    fn write(&self, number: u64, content: &[u8]) -> io::Result<()> {
+    fn write(&self, number: u64, request: &[u8]) -> io::Result<()> {
         let mut file = File::create(self.path(number))?;
-        file.write_all(content)?;
+        file.write_all(&[HEAD, &crc32c::crc32c(request).to_le_bytes(), request].concat())?;
         file.sync_all()?;
         File::open(&self.folder)?.sync_all()
     }
@@ -120,6 +153,10 @@ impl Buffer {
     fn path(&self, number: u64) -> PathBuf {
         self.folder.join(format!("{number:020}{SUFFIX}"))
     }
+}
+
+fn disk_bytes(request_bytes: usize) -> u64 {
+    ((HEAD.len() + size_of::<u32>() + request_bytes) as u64).next_multiple_of(BLOCK_BYTES)
 }
 
 fn request_in(content: &[u8]) -> Option<&[u8]> {
@@ -140,7 +177,7 @@ mod tests {
     fn the_file_format_is_stable_and_all_corruption_is_detected() {
         let golden = b"QAGB\x01\x83\x92\x06\xe3123456789";
         let folder = tempfile::tempdir().unwrap();
-        Buffer::open(folder.path(), u64::MAX)
+        Buffer::open(folder.path(), u64::MAX, "samples")
             .unwrap()
             .push(b"123456789".into());
         assert_eq!(
@@ -160,15 +197,15 @@ mod tests {
     #[test]
     fn the_newest_requests_outlive_the_agent_in_order() {
         let folder = tempfile::tempdir().unwrap();
-        let mut buffer = Buffer::open(folder.path(), 3 * BLOCK_BYTES).unwrap();
+        let mut buffer = Buffer::open(folder.path(), 3 * BLOCK_BYTES, "samples").unwrap();
         (0..5).for_each(|number| buffer.push(vec![number]));
         assert_eq!(buffer.lost, 2);
-        assert!(Buffer::open(folder.path(), 0).is_err());
+        assert!(Buffer::open(folder.path(), 0, "samples").is_err());
         fs::write(buffer.path(3), "QAG").unwrap();
         // A child that another test has forked may still hold the descriptor, so closing doesn't release the lock.
         buffer._lock.unlock().unwrap();
 
-        let mut buffer = Buffer::open(folder.path(), u64::MAX).unwrap();
+        let mut buffer = Buffer::open(folder.path(), u64::MAX, "samples").unwrap();
         // This one can't be written.
         fs::create_dir(buffer.path(5)).unwrap();
         (5..7).for_each(|number| buffer.push(vec![number]));

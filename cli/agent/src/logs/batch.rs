@@ -1,0 +1,172 @@
+//! Encodes lines as Loki's `PushRequest`.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use quorate_series::varint::{self, Reader};
+
+use super::clock::Clock;
+
+/// A request is sent once it has this size.
+const FULL_BYTES: usize = 1 << 20;
+/// The default of `max_line_bytes` on a node. A longer text is split.
+pub(super) const MAX_LINE_BYTES: usize = 256 << 10;
+/// The keys of the fields 1, 2 and 3 with a length.
+const FIRST: u8 = 0x0a;
+const SECOND: u8 = 0x12;
+const THIRD: u8 = 0x1a;
+
+/// A request that is being filled.
+#[derive(Debug, Default)]
+pub(super) struct Batch {
+    /// The streams before the last one.
+    closed: Vec<u8>,
+    /// The content of the last stream, and where its labels are in that.
+    stream: Vec<u8>,
+    labels: Range<usize>,
+    pub lines: u64,
+    /// The number of texts that were split.
+    pub split: u64,
+}
+
+impl Batch {
+    /// Adds a line, in several pieces if it is too long. `text` is UTF-8, and `metadata` is from [`metadata`].
+    #[inline]
+    pub(super) fn push(
+        &mut self,
+        labels: &str,
+        clock: &mut Clock,
+        time_ns: u64,
+        mut text: &[u8],
+        metadata: &[u8],
+    ) {
+        self.split += u64::from(text.len() > MAX_LINE_BYTES);
+        while !text.is_empty() {
+            let mut end = text.len().min(MAX_LINE_BYTES);
+            while end > 1 && text.get(end).is_some_and(|byte| byte & 0xc0 == 0x80) {
+                end -= 1;
+            }
+            let mut given_ns = clock.distinct(time_ns);
+            // A node recognizes a repeated request only if one of its times is finer than a millisecond.
+            while self.lines == 0 && given_ns.is_multiple_of(1_000_000) {
+                given_ns = clock.distinct(time_ns);
+            }
+            self.entry(labels.as_bytes(), given_ns, &text[..end], metadata);
+            text = &text[end..];
+        }
+    }
+
+    #[inline]
+    fn entry(&mut self, labels: &[u8], time_ns: u64, text: &[u8], metadata: &[u8]) {
+        let (seconds, nanos) = (time_ns / 1_000_000_000, time_ns % 1_000_000_000);
+        let time_bytes = 2 + varint_bytes(seconds) + varint_bytes(nanos);
+        let entry_bytes = 2 + time_bytes + 1 + varint_bytes(text.len() as u64) + text.len() + metadata.len();
+        let out = self.next_entry(labels);
+        out.push(SECOND);
+        varint::put_u64(out, entry_bytes as u64);
+        out.extend_from_slice(&[FIRST, time_bytes as u8, 0x08]);
+        varint::put_u64(out, seconds);
+        out.push(0x10);
+        varint::put_u64(out, nanos);
+        field(out, SECOND, text);
+        out.extend_from_slice(metadata);
+    }
+
+    /// Counts an entry, and returns the content of the stream to which it must be appended.
+    #[inline]
+    fn next_entry(&mut self, labels: &[u8]) -> &mut Vec<u8> {
+        if self.stream.get(self.labels.clone()) != Some(labels) {
+            self.close_stream();
+            field(&mut self.stream, FIRST, labels);
+            self.labels = self.stream.len() - labels.len()..self.stream.len();
+        }
+        self.lines += 1;
+        &mut self.stream
+    }
+
+    fn close_stream(&mut self) {
+        if !self.stream.is_empty() {
+            field(&mut self.closed, FIRST, &self.stream);
+            self.stream.clear();
+        }
+    }
+
+    pub(super) fn size_bytes(&self) -> usize {
+        self.closed.len() + self.stream.len()
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.size_bytes() >= FULL_BYTES
+    }
+
+    pub(super) fn encoded(&mut self) -> &[u8] {
+        self.close_stream();
+        &self.closed
+    }
+
+    /// The body of a request.
+    pub(super) fn compressed(&mut self) -> Vec<u8> {
+        let packed = snap::raw::Encoder::new().compress_vec(self.encoded());
+        packed.expect("snappy takes 4 GiB, and a batch has a few MiB")
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.closed.clear();
+        self.stream.clear();
+        (self.lines, self.split) = (0, 0);
+    }
+
+    /// Divides the lines of a body that [`Batch::compressed`] has made. The second half is empty if there is one line.
+    pub(super) fn halves(body: &[u8]) -> [Batch; 2] {
+        let request = snap::raw::Decoder::new().decompress_vec(body).unwrap_or_default();
+        let entries = || {
+            fields(&request).flat_map(|stream| {
+                let labels = fields(stream).next().unwrap_or_default();
+                fields(stream).skip(1).map(move |entry| (labels, entry))
+            })
+        };
+        let (mut halves, middle) = (<[Batch; 2]>::default(), entries().count().div_ceil(2));
+        for (number, (labels, entry)) in entries().enumerate() {
+            let half = &mut halves[usize::from(number >= middle)];
+            field(half.next_entry(labels), SECOND, entry);
+        }
+        halves
+    }
+}
+
+/// Appends a field of structured metadata.
+pub(super) fn metadata(out: &mut Vec<u8>, name: &str, value: &[u8]) {
+    let bytes = |part: usize| 1 + varint_bytes(part as u64) + part;
+    out.push(THIRD);
+    varint::put_u64(out, (bytes(name.len()) + bytes(value.len())) as u64);
+    field(out, FIRST, name.as_bytes());
+    field(out, SECOND, value);
+}
+
+/// Labels as Loki's push has them. Those with an empty value are left out.
+pub(super) fn label_string(labels: &BTreeMap<String, String>) -> String {
+    let pair = |(name, value): (&String, &String)| {
+        (!value.is_empty()).then(|| format!("{name}={}", quorate_series::quote::quote(value.as_bytes())))
+    };
+    format!(
+        "{{{}}}",
+        Vec::from_iter(labels.iter().filter_map(pair)).join(", ")
+    )
+}
+
+#[inline]
+fn field(out: &mut Vec<u8>, key: u8, content: &[u8]) {
+    out.push(key);
+    varint::put_bytes(out, content);
+}
+
+/// The contents of the fields of a message in which all have a length.
+fn fields(message: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let mut reader = Reader::new(message);
+    std::iter::from_fn(move || reader.u8().and_then(|_| reader.bytes()))
+}
+
+#[inline]
+fn varint_bytes(value: u64) -> usize {
+    (value | 1).ilog2() as usize / 7 + 1
+}

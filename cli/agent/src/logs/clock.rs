@@ -1,0 +1,73 @@
+//! Gives the lines of one stream different times, so that a node never takes two equal lines for one that was resent.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use serde::{Deserialize, Serialize};
+
+/// A line that is older than an earlier one is moved by at most this much.
+const MAX_SHIFT_NS: u64 = 999_999;
+
+/// The times that a stream has used.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Clock {
+    /// The latest time that a line has had, before any shift.
+    pub latest_ns: u64,
+    /// The latest time that was given out.
+    pub given_ns: u64,
+    /// The number of lines that were shifted.
+    pub shifted: u64,
+}
+
+impl Clock {
+    /// The time to store for a line that has `time_ns`.
+    #[inline]
+    pub(super) fn distinct(&mut self, time_ns: u64) -> u64 {
+        if time_ns > self.given_ns {
+            (self.latest_ns, self.given_ns) = (time_ns, time_ns);
+            return time_ns;
+        }
+        self.shifted += 1;
+        if time_ns >= self.latest_ns {
+            (self.latest_ns, self.given_ns) = (time_ns, self.given_ns + 1);
+            return self.given_ns;
+        }
+        // Moving it behind the latest line could falsify its time by hours. No earlier line has this shift.
+        time_ns + 1 + self.shifted % MAX_SHIFT_NS
+    }
+
+    /// A clock that has seen what both have.
+    pub(super) fn merged(self, other: Clock) -> Clock {
+        Clock {
+            latest_ns: self.latest_ns.max(other.latest_ns),
+            given_ns: self.given_ns.max(other.given_ns),
+            shifted: self.shifted.max(other.shifted),
+        }
+    }
+}
+
+/// Nanoseconds since the Unix epoch, or 0 for an earlier time.
+pub(super) fn unix_ns(time: SystemTime) -> u64 {
+    let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
+    u64::try_from(since.as_nanos()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn times_in_any_order_stay_close_and_become_distinct(times_ms in prop::collection::vec(1..6_u64, 0..200)) {
+            let (mut clock, mut seen) = (Clock::default(), HashSet::new());
+            for time_ms in times_ms {
+                let given_ns = clock.distinct(time_ms * 1_000_000);
+                prop_assert_eq!(given_ns / 1_000_000, time_ms);
+                prop_assert!(seen.insert(given_ns));
+            }
+        }
+    }
+}

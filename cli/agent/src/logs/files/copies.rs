@@ -1,0 +1,97 @@
+//! Decides whether a file with an unknown inode has new lines, or is a copy of one that is followed.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::time::{Duration, Instant};
+
+use super::content::{self, HEAD_BYTES, key_of};
+use super::file::Followed;
+use super::listing::age;
+use super::survey::Met;
+use crate::logs::clock::unix_ns;
+
+/// A file with a merely similar name may be another program's, with the same first lines. It counts as a copy only while
+/// it has changed this recently.
+const SIMILAR_COPY: Duration = Duration::from_secs(60);
+
+/// How a file continues one that is lost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Succession {
+    /// It has all that was read, and maybe more.
+    Whole,
+    /// It was copied before the last lines were written and read.
+    Short,
+}
+
+pub(super) fn open(met: &Met) -> io::Result<File> {
+    content::open(&met.path, key_of(&met.metadata))
+}
+
+/// Whether `met` is a copy of `original` that may still be in the making.
+pub(super) fn is_copy(met: &Met, original: &Followed) -> io::Result<bool> {
+    let is_younger = |born_ns| key_of(&met.metadata).born_ns >= born_ns;
+    if !original.place.key.is_some_and(|key| is_younger(key.born_ns))
+        || original.lost.is_some() && original.handle.is_none()
+        || !met.has_rotated_name && age(&met.metadata) > SIMILAR_COPY
+    {
+        return Ok(false);
+    }
+    let copy = open(met)?;
+    original.with_file(|file| content::is_prefix(&copy, file))
+}
+
+/// Notices whether `original` was truncated. This must follow [`is_copy`]: if a truncation has made that false, this sees it.
+pub(super) fn verify(original: &mut Followed, now: Instant) -> io::Result<()> {
+    if original.lost.is_some() && original.handle.is_none() {
+        return Ok(());
+    }
+    original.verify(now)
+}
+
+/// Whether `met` continues `lost` in this way.
+pub(super) fn succeeds(met: &Met, lost: &Followed, how: Succession) -> io::Result<bool> {
+    let (position, key) = (&lost.place.position, key_of(&met.metadata));
+    // Numbers of devices can change at a reboot.
+    let is_same_inode =
+        (lost.place.key).is_some_and(|old| (old.inode, old.born_ns) == (key.inode, key.born_ns));
+    let has_evidence = position.head.bytes > 0 || !lost.held.is_empty();
+    let is_plausible = if met.path == lost.place.origin {
+        // A new file may well begin with the same header as the old one.
+        how == Succession::Whole && position.head.bytes as usize >= HEAD_BYTES
+    } else {
+        let is_truncated = lost.place.key.is_none();
+        is_truncated && met.has_rotated_name
+            || has_evidence && (is_truncated || met.has_rotated_name || how == Succession::Whole)
+    };
+    if lost.lost.is_none() || !(is_same_inode || is_plausible && !lost.place.is_rotated) {
+        return Ok(false);
+    }
+    let file = open(met)?;
+    if let Some(old) = &lost.handle
+        && (old.metadata()?.nlink() > 0 || !content::is_prefix(old, &file)?)
+    {
+        return Ok(false);
+    }
+    let size = file.metadata()?.len();
+    match how {
+        Succession::Whole => {
+            let mut buffer = vec![0; lost.held.len()];
+            let after = content::read(&file, position.offset, &mut buffer)?;
+            Ok(size > 0
+                && size >= position.offset
+                && lost.held.starts_with(after)
+                && position.is_in(&file)?)
+        }
+        Succession::Short => {
+            let made_ns = match key.born_ns {
+                0 => met.metadata.modified().map(unix_ns)?,
+                born_ns => born_ns,
+            };
+            let has_no_head = size < position.start + u64::from(position.head.bytes);
+            Ok((1..position.offset).contains(&size)
+                && made_ns <= position.read_ns
+                && (has_no_head && met.has_rotated_name || position.head.is_in(&file, position.start)?))
+        }
+    }
+}

@@ -1,0 +1,194 @@
+//! Expands globs, and remembers what it has looked at, so that one `stat` of each directory shows whether to do it again.
+
+use std::collections::{BTreeMap, HashMap};
+use std::ffi::OsString;
+use std::fs::{self, FileType, Metadata};
+use std::io;
+use std::os::unix::fs::{DirEntryExt as _, MetadataExt as _};
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::time::{Duration, SystemTime};
+
+use glob::Pattern;
+
+use crate::logs::config::AS_A_SHELL;
+
+/// Times of files are coarse. A directory that changed this recently may change again and keep its time.
+const RACY: Duration = Duration::from_millis(50);
+
+/// What differs after a file or directory has changed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Stamp {
+    inode: u64,
+    pub size: u64,
+    changed: (i64, i64),
+}
+
+impl Stamp {
+    pub(super) fn of(metadata: &Metadata) -> Stamp {
+        Stamp {
+            inode: metadata.ino(),
+            size: metadata.len(),
+            changed: (metadata.ctime(), metadata.ctime_nsec()),
+        }
+    }
+}
+
+/// How long ago the content was last changed.
+pub(super) fn age(metadata: &Metadata) -> Duration {
+    let since = |time| SystemTime::now().duration_since(time).ok();
+    metadata.modified().ok().and_then(since).unwrap_or_default()
+}
+
+pub(super) struct Entry {
+    pub name: OsString,
+    pub inode: u64,
+    kind: FileType,
+}
+
+/// The paths whose change calls for a new listing.
+#[derive(Default)]
+pub(super) struct Watched {
+    stamps: Vec<(PathBuf, Option<Stamp>)>,
+    is_racy: bool,
+}
+
+impl Watched {
+    pub(super) fn add(&mut self, path: &Path, metadata: Option<&Metadata>) {
+        self.is_racy |=
+            metadata.is_some_and(|metadata| (Duration::from_nanos(1)..RACY).contains(&age(metadata)));
+        self.stamps.push((path.to_owned(), metadata.map(Stamp::of)));
+    }
+
+    pub(super) fn has_changed(&self) -> bool {
+        let differs =
+            |(path, stamp): &(PathBuf, _)| fs::metadata(path).ok().as_ref().map(Stamp::of) != *stamp;
+        self.is_racy || self.stamps.iter().any(differs)
+    }
+}
+
+/// One look at the directories.
+#[derive(Default)]
+pub(super) struct Listing {
+    directories: HashMap<PathBuf, Rc<[Entry]>>,
+    pub watched: Watched,
+    /// The paths that exist and can't be read, with the cause.
+    pub failures: BTreeMap<PathBuf, String>,
+}
+
+impl Listing {
+    /// The entries of a directory, which is read only once.
+    pub(super) fn entries(&mut self, directory: &Path) -> Rc<[Entry]> {
+        if let Some(entries) = self.directories.get(directory) {
+            return entries.clone();
+        }
+        self.watched.add(directory, fs::metadata(directory).ok().as_ref());
+        let entry = |entry: io::Result<fs::DirEntry>| {
+            let entry = entry?;
+            Ok(Entry {
+                name: entry.file_name(),
+                inode: entry.ino(),
+                kind: entry.file_type()?,
+            })
+        };
+        let read =
+            fs::read_dir(directory).and_then(|entries| entries.map(entry).collect::<io::Result<Rc<[_]>>>());
+        let entries = self.unless_failed(directory, read).unwrap_or_default();
+        self.directories.insert(directory.to_owned(), entries.clone());
+        entries
+    }
+
+    /// Records an error, unless it only means that nothing is there.
+    pub(super) fn unless_failed<T>(&mut self, path: &Path, result: io::Result<T>) -> Option<T> {
+        if let Err(error) = &result
+            && !matches!(
+                error.kind(),
+                io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
+            )
+        {
+            self.failures.insert(path.to_owned(), explain(error));
+        }
+        result.ok()
+    }
+
+    /// The paths that a glob matches, each with what it is after symbolic links.
+    pub(super) fn expand(&mut self, glob: &Pattern) -> Vec<(PathBuf, PathBuf)> {
+        let mut parts = Vec::from_iter(glob.as_str().split('/').filter(|part| !part.is_empty()));
+        if parts.last() == Some(&"**") {
+            parts.push("*");
+        }
+        let Some(Ok(last)) = parts.pop().map(Pattern::new) else {
+            return Vec::new();
+        };
+        let directories = (parts.iter()).fold(vec![PathBuf::from("/")], |parents, part| {
+            self.below(parents, part)
+        });
+        let mut found = Vec::new();
+        for directory in directories {
+            let entries = self.entries(&directory);
+            let Ok(real) = fs::canonicalize(&directory) else {
+                continue;
+            };
+            for entry in entries
+                .iter()
+                .filter(|entry| matches(&last, entry) && !entry.kind.is_dir())
+            {
+                let path = directory.join(&entry.name);
+                if !entry.kind.is_symlink() {
+                    found.push((path, real.join(&entry.name)));
+                } else if let Some(target) = self.unless_failed(&path, fs::canonicalize(&path)) {
+                    found.push((path, target));
+                } else {
+                    self.watched.add(&path, None);
+                }
+            }
+        }
+        found.sort();
+        found
+    }
+
+    /// The directories in `parents` that one part of a glob matches.
+    fn below(&mut self, mut parents: Vec<PathBuf>, part: &str) -> Vec<PathBuf> {
+        if Pattern::escape(part) == part {
+            return parents.iter().map(|parent| parent.join(part)).collect();
+        }
+        if part == "**" {
+            // It follows no symbolic links, which could form a cycle.
+            let mut next = 0;
+            while let Some(parent) = parents.get(next).cloned() {
+                let entries = self.entries(&parent);
+                let directories = entries.iter().filter(|entry| entry.kind.is_dir());
+                parents.extend(directories.map(|entry| parent.join(&entry.name)));
+                next += 1;
+            }
+            return parents;
+        }
+        let Ok(pattern) = Pattern::new(part) else {
+            return Vec::new();
+        };
+        let mut found = Vec::new();
+        for parent in parents {
+            let entries = self.entries(&parent);
+            let directories = entries
+                .iter()
+                .filter(|entry| !entry.kind.is_file() && matches(&pattern, entry));
+            found.extend(directories.map(|entry| parent.join(&entry.name)));
+        }
+        found
+    }
+}
+
+fn matches(pattern: &Pattern, entry: &Entry) -> bool {
+    pattern.matches_with(&entry.name.to_string_lossy(), AS_A_SHELL)
+}
+
+/// An error, with its remedy if there is a usual one.
+pub(super) fn explain(error: &io::Error) -> String {
+    match error.kind() {
+        io::ErrorKind::PermissionDenied => {
+            "permission denied; add the agent's user to the group of the file, or give it CAP_DAC_READ_SEARCH"
+                .into()
+        }
+        _ => error.to_string(),
+    }
+}

@@ -1,0 +1,126 @@
+//! What the path of a file says: its labels, and of which file it may be a rotated one.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+const COMPRESSED: [&[u8]; 6] = [b".gz", b".zst", b".xz", b".bz2", b".lz4", b".zip"];
+/// After `-` or `_`, fewer digits are more likely a port or the number of a worker than a date.
+const DATE_DIGITS: usize = 6;
+
+/// The name without the extension of a compressed file, if it has one.
+pub(super) fn decompressed(name: &[u8]) -> Option<&[u8]> {
+    COMPRESSED
+        .iter()
+        .find_map(|extension| name.strip_suffix(*extension))
+}
+
+/// The names from which a rotation may have made this one, as `a.log.1` and `a.log-20240305` from `a.log`.
+pub(super) fn rotated_from(name: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let in_suffix = |byte: &&u8| byte.is_ascii_digit() || b".-_:T".contains(byte);
+    let first = name.len() - name.iter().rev().take_while(in_suffix).count();
+    (first.max(1)..name.len()).filter_map(move |at| {
+        let is_suffix = match &name[at..] {
+            [b'.', b'0'..=b'9', ..] => true,
+            rest @ [b'-' | b'_', b'0'..=b'9', ..] => {
+                rest.iter().filter(|byte| byte.is_ascii_digit()).count() >= DATE_DIGITS
+            }
+            _ => false,
+        };
+        is_suffix.then_some(&name[..at])
+    })
+}
+
+/// The name without its extension.
+pub(super) fn stem(name: &[u8]) -> &[u8] {
+    &name[..memchr::memrchr(b'.', name)
+        .filter(|at| *at > 0)
+        .unwrap_or(name.len())]
+}
+
+/// The stems of the names that this one resembles, as `a.1.log` and `a.log.old` resemble `a.log`. The longest is first.
+pub(super) fn resembled_stems(name: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let ends = (1..name.len())
+        .rev()
+        .filter(move |at| !name[*at].is_ascii_alphanumeric());
+    ends.map(move |at| &name[..at])
+}
+
+/// The labels that a path gives.
+pub(super) fn labels(path: &Path) -> BTreeMap<String, String> {
+    let path = path.to_string_lossy();
+    let parts = Vec::from_iter(path.split('/'));
+    let of_pod =
+        |namespace, pod, container| vec![("namespace", namespace), ("pod", pod), ("container", container)];
+    let known = match parts[..] {
+        [.., "pods", pod, container, _] => match Vec::from_iter(pod.split('_'))[..] {
+            [namespace, pod, _uid] => Some(of_pod(namespace, pod, container)),
+            _ => None,
+        },
+        [.., "containers", name] => match Vec::from_iter(name.split('_'))[..] {
+            [pod, namespace, rest] => {
+                (rest.rsplit_once('-')).map(|(container, _id)| of_pod(namespace, pod, container))
+            }
+            _ => None,
+        },
+        [.., "containers", id, name] if name.starts_with(id) && name.contains("-json.log") => Some(vec![
+            ("job", "docker"),
+            ("container_id", id.get(..12).unwrap_or(id)),
+        ]),
+        _ => None,
+    };
+    let mut labels = known.unwrap_or_else(|| {
+        let name = parts
+            .last()
+            .and_then(|name| name.split('.').next())
+            .unwrap_or_default();
+        let undated = name.trim_end_matches(|last: char| last.is_ascii_digit() || "-_".contains(last));
+        let is_numbered = name[undated.len()..].starts_with(['-', '_']);
+        vec![("job", if is_numbered { undated } else { name })]
+    });
+    labels.push(("filename", &path));
+    (labels.into_iter())
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paths_give_labels() {
+        let pod = "container=web-1 namespace=shop pod=cart-5d";
+        for (path, expected) in [
+            ("/var/log/pods/shop_cart-5d_1f-2e/web-1/0.log", pod),
+            ("/host/log/containers/cart-5d_shop_web-1-9a8b.log", pod),
+            (
+                "/d/containers/0123456789abcdef/0123456789abcdef-json.log",
+                "container_id=0123456789ab job=docker",
+            ),
+            ("/var/log/shop-2024-03-05.log", "job=shop"),
+            ("/var/log/pods/fail2ban/x/php8.log", "job=php8"),
+        ] {
+            let mut labels = labels(Path::new(path));
+            assert_eq!(labels.remove("filename").unwrap(), path);
+            let pairs = Vec::from_iter(labels.iter().map(|(name, value)| format!("{name}={value}")));
+            assert_eq!(pairs.join(" "), expected);
+        }
+    }
+
+    #[test]
+    fn only_numbers_and_dates_mark_a_rotated_name() {
+        let first = |name: &'static str| rotated_from(name.as_bytes()).next();
+        for name in [
+            "a.log.1",
+            "a.log-20240305",
+            "a.log.2024-03-05.1",
+            "a.log.20240305-140709",
+        ] {
+            assert_eq!(first(name), Some(&b"a.log"[..]), "{name}");
+        }
+        assert_eq!(
+            ["a.log", "worker-1", "access_8080", "a.1.log"].map(first),
+            [None; 4]
+        );
+    }
+}

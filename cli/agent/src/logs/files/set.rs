@@ -1,0 +1,508 @@
+//! All files that are followed: how they are found, polled and forgotten.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::rc::{Rc, Weak};
+use std::time::{Duration, Instant};
+
+use super::content::key_of;
+use super::copies::{self, Succession};
+use super::file::{Followed, POLL, Polled, Shared, Stream, Unsaved, report_unreadable};
+use super::listing::{Listing, Watched};
+use super::names;
+use super::survey::{Met, Root, Survey};
+use crate::logs::batch::{Batch, label_string};
+use crate::logs::config::{Source, Start};
+use crate::logs::places::{Change, Place, Position, State};
+use crate::logs::stats::Stats;
+use crate::logs::text::container::STREAMS;
+
+/// The most files, with the rotated ones.
+pub(super) const MAX_FILES: usize = 50_000;
+/// Directories are listed at least this often, even if none seems to have changed.
+const SCAN: Duration = Duration::from_secs(30);
+/// The pause after a scan is this many times as long as the scan, within the bounds.
+const SCAN_PAUSES: u32 = 50;
+const MAX_SCAN_PAUSE: Duration = Duration::from_secs(3);
+/// A listing can miss a file that is being renamed, so a lost file is looked for this often and this long.
+const LOST_SCANS: u32 = 3;
+const LOST_TIMEOUT: Duration = Duration::from_secs(2);
+/// The same if its directory is missing, which may be mounted later.
+const UNMOUNTED_TIMEOUT: Duration = Duration::from_secs(600);
+/// How long an open file is read after its last change, if it was deleted or moved to another directory.
+const DELETED_TIMEOUT: Duration = Duration::from_secs(10);
+const MOVED_TIMEOUT: Duration = Duration::from_secs(300);
+
+pub(in crate::logs) struct Files<'a> {
+    sources: &'a [Source],
+    /// The labels of all streams.
+    labels: &'a BTreeMap<String, String>,
+    stats: &'a Stats,
+    max_files: usize,
+    max_open: usize,
+    /// A later file has a higher id, so rotated files are read first.
+    files: BTreeMap<u64, Followed>,
+    next_id: u64,
+    /// Where a round of polls goes on that a full batch has interrupted.
+    next_polled: u64,
+    streams: HashMap<PathBuf, Weak<Stream>>,
+    shared: Shared,
+    expanded: BTreeSet<String>,
+    /// The changes that belong to no file of `files`.
+    unsaved: Vec<Change>,
+    watched: Watched,
+    failures: BTreeMap<PathBuf, String>,
+    /// The earliest and the latest time of the next scan.
+    next_scan: (Instant, Instant),
+    needs_scan: bool,
+}
+
+impl<'a> Files<'a> {
+    pub(in crate::logs) fn new(
+        sources: &'a [Source],
+        labels: &'a BTreeMap<String, String>,
+        stats: &'a Stats,
+        max_open: usize,
+        state: &State,
+        now: Instant,
+    ) -> Files<'a> {
+        let mut files = Files {
+            sources,
+            labels,
+            stats,
+            max_files: MAX_FILES,
+            max_open,
+            files: BTreeMap::new(),
+            next_id: state.files.keys().last().map_or(0, |last| last + 1),
+            next_polled: 0,
+            streams: HashMap::new(),
+            shared: Shared::default(),
+            expanded: state.globs.clone(),
+            unsaved: Vec::new(),
+            watched: Watched::default(),
+            failures: BTreeMap::new(),
+            next_scan: (now, now),
+            needs_scan: true,
+        };
+        for (id, place) in &state.files {
+            let Some(source) = sources.iter().position(|source| source.matches(&place.path)) else {
+                files.unsaved.push(Change::Forgotten(*id));
+                continue;
+            };
+            let stream = files.stream(&place.path, source);
+            stream.clock.set(stream.clock.get().merged(place.position.clock));
+            let mut file = Followed::new(place.clone(), stream, now);
+            (file.unsaved, file.lost) = (Unsaved::Nothing, Some((now, 0)));
+            files.files.insert(*id, file);
+        }
+        files
+    }
+
+    /// Lets no line wait for a continuation.
+    pub(in crate::logs) fn expect_no_growth(&mut self) {
+        self.shared.is_final = true;
+    }
+
+    #[cfg(test)]
+    pub(super) fn limit(&mut self, max_files: usize) {
+        self.max_files = max_files;
+    }
+
+    fn stream(&mut self, path: &Path, source: usize) -> Rc<Stream> {
+        if let Some(stream) = self.streams.get(path).and_then(Weak::upgrade) {
+            return stream;
+        }
+        let labels = STREAMS.map(|stream| {
+            let mut labels = self.labels.clone();
+            labels.insert("stream".into(), stream.into());
+            labels.extend(names::labels(path));
+            labels.extend(self.sources[source].labels.clone());
+            label_string(&labels)
+        });
+        let clock = Cell::default();
+        let stream = Rc::new(Stream {
+            source,
+            labels,
+            clock,
+        });
+        self.streams.insert(path.to_owned(), Rc::downgrade(&stream));
+        stream
+    }
+
+    /// Polls the files that are due, until `batch` is full. Returns whether there is more to read at once.
+    pub(in crate::logs) fn read(&mut self, batch: &mut Batch, now: Instant) -> bool {
+        let open = self.files.values().filter(|file| file.handle.is_some()).count();
+        self.shared.free_descriptors = self.max_open.saturating_sub(open);
+        let first = std::mem::take(&mut self.next_polled);
+        let mut has_more = first > 0;
+        for (id, file) in self.files.range_mut(first..).filter(|(_, file)| file.due <= now) {
+            if batch.is_full() {
+                self.next_polled = *id;
+                return true;
+            }
+            let polled = file.poll(
+                &self.sources[file.stream.source].reading,
+                &mut self.shared,
+                batch,
+                now,
+            );
+            has_more |= polled == Polled::More;
+            self.needs_scan |= polled == Polled::Lost;
+        }
+        let refused = self.files.values().filter(|file| file.refusal.is_some()).count();
+        self.stats.files.set((self.files.len() - refused) as u64);
+        self.stats
+            .unreadable_files
+            .set((refused + self.failures.len()) as u64);
+        has_more
+    }
+
+    /// Looks for new, renamed and copied files, if anything suggests that there are some.
+    pub(in crate::logs) fn scan_if_due(&mut self, batch: &mut Batch, now: Instant) {
+        if now < self.next_scan.0 {
+            return;
+        }
+        self.next_scan.0 = now + POLL;
+        if self.needs_scan || now >= self.next_scan.1 || self.watched.has_changed() {
+            let began = Instant::now();
+            self.scan(batch, now);
+            let pause = (began.elapsed() * SCAN_PAUSES).clamp(POLL, MAX_SCAN_PAUSE);
+            self.next_scan = (now + pause, now + SCAN);
+        }
+    }
+
+    fn scan(&mut self, batch: &mut Batch, now: Instant) {
+        self.needs_scan = false;
+        let known = self.files.values().map(|file| Root {
+            path: file.place.path.clone(),
+            origin: file.place.origin.clone(),
+            source: file.stream.source,
+            is_first: false,
+        });
+        let inodes = self.files.values().filter_map(|file| Some(file.place.key?.inode));
+        let mut survey = Survey::take(self.sources, &self.expanded, known, &HashSet::from_iter(inodes));
+        let mut unknown = self.recognize(std::mem::take(&mut survey.met), &survey.listing, now);
+        unknown.sort_by_key(|met| (key_of(&met.metadata).born_ns, met.metadata.modified().ok()));
+        let mut origins = HashSet::new();
+        if !unknown.is_empty() {
+            origins.extend(self.files.values().map(|file| file.place.origin.clone()));
+        }
+        // An original must be followed before its copy can be recognized.
+        let (related, unrelated) = unknown.into_iter().partition(|met| met.relative.is_some());
+        for unknown in [unrelated, related] {
+            for met in self.without_copies(unknown, &mut survey.listing, batch, now) {
+                self.follow(met, &origins, &mut survey.listing, now);
+            }
+        }
+        self.forget_lost(&survey, batch, now);
+        for (path, why) in &survey.listing.failures {
+            if self.failures.get(path) != Some(why) {
+                report_unreadable(path, why);
+            }
+        }
+        (self.watched, self.failures) = (survey.listing.watched, survey.listing.failures);
+        let globs = self.sources.iter().flat_map(|source| &source.paths);
+        let globs = BTreeSet::from_iter(globs.map(|glob| glob.as_str().to_owned()));
+        if globs != self.expanded {
+            self.unsaved.push(Change::Globs(globs.clone()));
+            self.expanded = globs;
+        }
+    }
+
+    /// Updates where each followed file is, and returns the others.
+    fn recognize(&mut self, mut all: Vec<Met>, listing: &Listing, now: Instant) -> Vec<Met> {
+        let ids = self
+            .files
+            .iter()
+            .filter_map(|(id, file)| Some((file.place.key?, *id)));
+        let ids: HashMap<_, _> = ids.collect();
+        // Of several links to one file, one that a glob matches counts.
+        all.sort_by_key(|met| (met.own.is_none(), met.relative.is_some()));
+        let (mut seen, mut unknown) = (HashSet::new(), Vec::new());
+        for met in all.into_iter().filter(|met| seen.insert(key_of(&met.metadata))) {
+            let Some(id) = ids.get(&key_of(&met.metadata)) else {
+                unknown.push(met);
+                continue;
+            };
+            // A file that was renamed to an unrelated name is a root from now on, so that its own rotations are seen.
+            let is_new_root =
+                |root: &Rc<Root>| met.relative.is_none() && self.files[id].place.origin != root.origin;
+            let root = met.own.filter(is_new_root);
+            let root = root.map(|root| (self.stream(&root.path, root.source), root));
+            if let Some(file) = self.files.get_mut(id) {
+                if let Some((stream, root)) = root {
+                    (file.place.path, file.place.origin) = (root.path.clone(), root.origin.clone());
+                    (file.stream, file.unsaved) = (stream, Unsaved::Place);
+                }
+                file.found(met.path, &met.metadata, now);
+            }
+        }
+        for file in self.files.values_mut() {
+            let mut paths = file.place.origin.ancestors();
+            if !file.place.key.is_some_and(|key| seen.contains(&key))
+                && !paths.any(|path| listing.failures.contains_key(path))
+            {
+                file.lost.get_or_insert((now, 0)).1 += 1;
+            }
+        }
+        unknown
+    }
+
+    /// Lets copies succeed the files that are lost, and returns the files that have lines of their own.
+    fn without_copies(
+        &mut self,
+        unknown: Vec<Met>,
+        listing: &mut Listing,
+        batch: &mut Batch,
+        now: Instant,
+    ) -> Vec<Met> {
+        if unknown.is_empty() {
+            return unknown;
+        }
+        let mut families = HashMap::<PathBuf, Vec<u64>>::new();
+        for (id, file) in &self.files {
+            families.entry(file.place.origin.clone()).or_default().push(*id);
+        }
+        let family = |root: &Option<Rc<Root>>| {
+            let ids = root.as_ref().and_then(|root| families.get(&root.origin));
+            ids.map_or(&[][..], Vec::as_slice)
+        };
+        // Each has its verdict so far: whether it has to wait, or the error that has prevented a verdict.
+        let judged = unknown
+            .into_iter()
+            .map(|met| (self.has_to_wait(&met, family(&met.relative), now), met));
+        let mut judged = Vec::from_iter(judged);
+        for how in [Succession::Whole, Succession::Short] {
+            judged.retain_mut(|(verdict, met)| {
+                for id in family(&met.relative).iter().chain(family(&met.own)) {
+                    match self.succeed(*id, met, how, batch, now) {
+                        Ok(true) => return false,
+                        Ok(false) => {}
+                        Err(error) => *verdict = Err(error),
+                    }
+                }
+                true
+            });
+        }
+        let mut own = Vec::new();
+        for (verdict, met) in judged
+            .into_iter()
+            .filter(|(_, met)| met.own.is_some() || met.has_rotated_name)
+        {
+            // A file that was renamed meanwhile is met again.
+            self.needs_scan |= verdict
+                .as_ref()
+                .is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
+            match listing.unless_failed(&met.path, verdict) {
+                Some(false) => own.push(met),
+                _ => listing.watched.add(&met.path, Some(&met.metadata)),
+            }
+        }
+        own
+    }
+
+    /// Whether `met` may be a copy of a file of `family` that has not been truncated yet.
+    fn has_to_wait(&mut self, met: &Met, family: &[u64], now: Instant) -> io::Result<bool> {
+        if met.own.is_none() && !met.has_rotated_name {
+            return Ok(true);
+        }
+        let mut is_copy = met.relative.is_some() && met.metadata.len() == 0;
+        for id in family {
+            // A file that can't be read has no lines that a copy could repeat.
+            let Some(file) = self.files.get_mut(id).filter(|file| file.refusal.is_none()) else {
+                continue;
+            };
+            if !is_copy && !file.place.is_rotated {
+                is_copy = copies::is_copy(met, file)?;
+                copies::verify(file, now)?;
+                self.needs_scan |= file.place.key.is_none();
+            }
+        }
+        Ok(is_copy && !self.shared.is_final)
+    }
+
+    fn succeed(
+        &mut self,
+        id: u64,
+        met: &Met,
+        how: Succession,
+        batch: &mut Batch,
+        now: Instant,
+    ) -> io::Result<bool> {
+        let Some(file) = self.files.get_mut(&id) else {
+            return Ok(false);
+        };
+        if !copies::succeeds(met, file, how)? {
+            return Ok(false);
+        }
+        let copy = copies::open(met)?;
+        let (metadata, end) = (copy.metadata()?, Position::at_end(&copy)?);
+        let kept = metadata
+            .len()
+            .max(file.place.position.offset + file.held.len() as u64);
+        if let missing_bytes @ 1.. = file.place.position.size.saturating_sub(kept) {
+            self.stats.losses.add(1);
+            let what =
+                "lines were lost, because they were written between the copy of a file and its truncation";
+            tracing::warn!(file = ?file.place.path, missing_bytes, "{what}");
+        }
+        file.salvage(
+            metadata.len(),
+            &self.sources[file.stream.source].reading,
+            &mut self.shared,
+            batch,
+        );
+        if how == Succession::Short {
+            file.place.position = end;
+        }
+        file.continue_in(met.path.clone(), &metadata, now);
+        Ok(true)
+    }
+
+    /// Begins to follow a file. `origins` are those that were followed before this scan.
+    fn follow(&mut self, met: Met, origins: &HashSet<PathBuf>, listing: &mut Listing, now: Instant) {
+        let Some(root) = (if met.has_rotated_name {
+            &met.relative
+        } else {
+            &met.own
+        }) else {
+            return;
+        };
+        if self.files.len() >= self.max_files {
+            let why = format!(
+                "the agent follows {} files already; narrow the globs",
+                self.max_files
+            );
+            listing
+                .failures
+                .insert(met.path.parent().unwrap_or(&met.path).to_owned(), why);
+            return;
+        }
+        let is_first = met.own.as_ref().unwrap_or(root).is_first && !origins.contains(&root.origin);
+        let starts_at_end = self.sources[root.source].start == Start::End && !self.shared.is_final;
+        let mut position = Position::default();
+        if is_first && (starts_at_end || met.own.is_none()) {
+            (position.offset, position.start) = (met.metadata.len(), met.metadata.len());
+            position = copies::open(&met)
+                .and_then(|file| Position::at_end(&file))
+                .unwrap_or(position);
+        }
+        let place = Place {
+            path: root.path.clone(),
+            origin: root.origin.clone(),
+            key: Some(key_of(&met.metadata)),
+            is_rotated: false,
+            position,
+        };
+        let mut file = Followed::new(place, self.stream(&root.path, root.source), now);
+        file.continue_in(met.path, &met.metadata, now);
+        self.files.insert(self.next_id, file);
+        self.next_id += 1;
+    }
+
+    fn forget_lost(&mut self, survey: &Survey, batch: &mut Batch, now: Instant) {
+        self.files.retain(|id, file| {
+            let Some((since, scans)) = file.lost else {
+                return true;
+            };
+            let lost_for = now.saturating_duration_since(since);
+            if let Some(metadata) = file.handle.as_ref().and_then(|handle| handle.metadata().ok()) {
+                let timeout = if metadata.nlink() == 0 {
+                    DELETED_TIMEOUT
+                } else {
+                    MOVED_TIMEOUT
+                };
+                let is_read = metadata.len() <= file.place.position.offset || file.refusal.is_some();
+                if !is_read || lost_for.min(file.idle(now)) < timeout {
+                    self.needs_scan |= is_read && metadata.nlink() == 0;
+                    return true;
+                }
+            } else {
+                let is_unmounted = file
+                    .place
+                    .origin
+                    .parent()
+                    .is_some_and(|directory| !directory.exists());
+                if scans < LOST_SCANS
+                    || lost_for
+                        < if is_unmounted {
+                            UNMOUNTED_TIMEOUT
+                        } else {
+                            LOST_TIMEOUT
+                        }
+                {
+                    self.needs_scan |= !is_unmounted;
+                    return true;
+                }
+                self.stats.losses.add(report_loss(file, survey).into());
+                file.salvage(
+                    0,
+                    &self.sources[file.stream.source].reading,
+                    &mut self.shared,
+                    batch,
+                );
+            }
+            self.unsaved.push(Change::Forgotten(*id));
+            false
+        });
+        self.streams.retain(|_, stream| stream.strong_count() > 0);
+    }
+
+    /// How the places differ from the stored ones.
+    pub(in crate::logs) fn changes(&self) -> Vec<Change> {
+        let of_files = self.files.iter().filter_map(|(id, file)| match file.unsaved {
+            Unsaved::Nothing => None,
+            Unsaved::Position => Some(Change::Moved(*id, file.stored_position())),
+            Unsaved::Place => {
+                let position = file.stored_position();
+                Some(Change::Placed(
+                    *id,
+                    Place {
+                        position,
+                        ..file.place.clone()
+                    },
+                ))
+            }
+        });
+        self.unsaved.iter().cloned().chain(of_files).collect()
+    }
+
+    /// Notes that the changes are stored.
+    pub(in crate::logs) fn saved(&mut self) {
+        self.unsaved.clear();
+        self.files
+            .values_mut()
+            .for_each(|file| file.unsaved = Unsaved::Nothing);
+    }
+}
+
+/// Says what may be missing of a file whose content is gone. Returns whether anything may be.
+fn report_loss(file: &Followed, survey: &Survey) -> bool {
+    let unread_bytes = file.unread_bytes().saturating_sub(file.held.len() as u64);
+    let is_refused = file.refusal.is_some();
+    if unread_bytes == 0 && (file.place.is_rotated || is_refused) {
+        return false;
+    }
+    let outcome = if unread_bytes > 0 { "were" } else { "may have been" };
+    let cause = match file.place.key {
+        None => "was truncated, and no copy of it was found",
+        Some(_) => "was deleted or moved away while the agent didn't have it open",
+    };
+    let compressed = survey.compressed.get(&file.place.origin).into_iter().flatten();
+    let newest = compressed.max_by_key(|path| path.metadata().and_then(|metadata| metadata.modified()).ok());
+    let advice = newest.map(|path| {
+        format!(
+            "; {path:?} may have them, but compressed files are not read, so use logrotate's `delaycompress`"
+        )
+    });
+    tracing::warn!(
+        file = ?file.place.path,
+        offset = file.place.position.offset,
+        "lines {outcome} lost, because the file {cause}{}",
+        advice.unwrap_or_default()
+    );
+    true
+}

@@ -1,0 +1,133 @@
+//! Finds the files that the globs match, and those beside them that may have been rotated from them.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::fs::{self, Metadata};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use super::listing::Listing;
+use super::names;
+use crate::logs::config::Source;
+
+/// A path to which a program writes.
+#[derive(Debug)]
+pub(super) struct Root {
+    /// As a glob has matched it, and after symbolic links.
+    pub path: PathBuf,
+    pub origin: PathBuf,
+    pub source: usize,
+    /// Whether its glob is expanded for the first time.
+    pub is_first: bool,
+}
+
+/// A regular file.
+pub(super) struct Met {
+    pub path: PathBuf,
+    pub metadata: Metadata,
+    /// Itself, if a glob matches it.
+    pub own: Option<Rc<Root>>,
+    /// The root that has a similar name.
+    pub relative: Option<Rc<Root>>,
+    /// Whether its name is that of `relative` with the suffix of a rotation.
+    pub has_rotated_name: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Survey {
+    pub listing: Listing,
+    pub met: Vec<Met>,
+    /// The rotated files that are compressed, by the origin of their root.
+    pub compressed: HashMap<PathBuf, Vec<PathBuf>>,
+}
+
+/// The roots of a directory by their names, and whether a glob matches each now.
+type Roots = BTreeMap<Vec<u8>, (Rc<Root>, bool)>;
+
+impl Survey {
+    /// `known` are the roots of the files that are followed, and `inodes` find those that were renamed to any name.
+    pub(super) fn take(
+        sources: &[Source],
+        expanded: &BTreeSet<String>,
+        known: impl Iterator<Item = Root>,
+        inodes: &HashSet<u64>,
+    ) -> Survey {
+        let (mut survey, mut directories) = (Survey::default(), BTreeMap::<PathBuf, Roots>::new());
+        let mut add = |root: Root, is_matched| {
+            if let (Some(directory), Some(name)) = (root.origin.parent(), root.origin.file_name()) {
+                let roots = directories.entry(directory.to_owned()).or_default();
+                (roots.entry(name.as_bytes().to_owned())).or_insert_with(|| (Rc::new(root), is_matched));
+            }
+        };
+        for (number, source) in sources.iter().enumerate() {
+            for glob in &source.paths {
+                let (found, is_first) = (survey.listing.expand(glob), !expanded.contains(glob.as_str()));
+                if is_first && found.is_empty() {
+                    tracing::warn!(glob = glob.as_str(), "no file matches yet");
+                }
+                for (path, origin) in found.into_iter().filter(|(path, _)| !source.excludes(path)) {
+                    let root = Root {
+                        path,
+                        origin,
+                        source: number,
+                        is_first,
+                    };
+                    add(root, true);
+                }
+            }
+        }
+        known.for_each(|root| add(root, false));
+        for (directory, roots) in &directories {
+            survey.look_at(directory, roots, inodes);
+        }
+        survey
+    }
+
+    fn look_at(&mut self, directory: &Path, roots: &Roots, inodes: &HashSet<u64>) {
+        let stems: HashMap<_, _> = roots
+            .iter()
+            .map(|(name, (root, _))| (names::stem(name), root))
+            .collect();
+        for entry in self.listing.entries(directory).iter() {
+            let (name, path) = (entry.name.as_bytes(), || directory.join(&entry.name));
+            let root = roots.get(name);
+            let own = root.filter(|(_, is_matched)| *is_matched).map(|(root, _)| root);
+            let decompressed = names::decompressed(name);
+            let rotated = names::rotated_from(decompressed.unwrap_or(name)).find_map(|name| roots.get(name));
+            let rotated = rotated.map(|(root, _)| root);
+            if let (Some(root), Some(_)) = (rotated, decompressed) {
+                self.compressed
+                    .entry(root.origin.clone())
+                    .or_default()
+                    .push(path());
+            }
+            let similar = || {
+                let mut similar = names::resembled_stems(name).filter_map(|stem| stems.get(stem).copied());
+                similar.find(|root| root.origin.file_name() != Some(entry.name.as_os_str()))
+            };
+            let relative = decompressed.is_none().then(|| rotated.or_else(similar)).flatten();
+            if root.is_none() && relative.is_none() && !inodes.contains(&entry.inode) {
+                continue;
+            }
+            let path = path();
+            let metadata = match fs::metadata(&path) {
+                Err(_) if root.is_none() => None,
+                result => self.listing.unless_failed(&path, result),
+            };
+            match metadata {
+                Some(metadata) if metadata.is_file() => self.met.push(Met {
+                    path,
+                    metadata,
+                    own: own.cloned(),
+                    relative: relative.cloned(),
+                    has_rotated_name: rotated.is_some() && relative.is_some(),
+                }),
+                Some(metadata) if own.is_some() && !metadata.is_dir() => {
+                    let why = "it is a pipe, socket or device; leave it out with `exclude`";
+                    self.listing.failures.insert(path, why.into());
+                }
+                _ => {}
+            }
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! The loop of the thread that reads files and the journal into the buffer.
+
+use std::collections::BTreeMap;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::time::{Duration, Instant};
+
+use super::batch::Batch;
+use super::config::LogsConfig;
+use super::files::{Files, POLL};
+use super::journal::Journal;
+use super::places::Places;
+use super::queue::{Queue, Stall};
+
+/// How often a batch that isn't full is stored.
+const COMMIT: Duration = Duration::from_secs(1);
+/// Each request takes a file, so there are fewer once this many wait.
+const BACKLOG_REQUESTS: usize = 30;
+const BACKLOG_COMMIT: Duration = Duration::from_secs(10);
+/// A cluster that is slower than the files stops the reading again and again. That is reported only this often.
+const STALL_REPORT: Duration = Duration::from_secs(60);
+
+struct Follower<'a> {
+    files: Files<'a>,
+    journal: Option<Journal<'a>>,
+    batch: Batch,
+    queue: &'a Queue,
+    places: Places,
+}
+
+/// Reads until the sender of `stop` is dropped.
+pub(super) fn follow(
+    config: &LogsConfig,
+    labels: &BTreeMap<String, String>,
+    max_open_files: usize,
+    queue: &Queue,
+    places: Places,
+    stop: &Receiver<()>,
+) {
+    let (stats, state, mut next_commit) = (&*queue.stats, &places.state, Instant::now());
+    let mut follower = Follower {
+        files: Files::new(&config.files, labels, stats, max_open_files, state, next_commit),
+        journal: (config.journal.as_ref())
+            .map(|source| Journal::new(source, labels, stats, state.journal.clone())),
+        batch: Batch::default(),
+        queue,
+        places,
+    };
+    let (mut is_stalled, mut is_reported, mut next_report) = (false, false, next_commit);
+    loop {
+        let now = Instant::now();
+        follower.files.scan_if_due(&mut follower.batch, now);
+        let has_more = !is_stalled && follower.read(now);
+        if is_stalled || follower.batch.is_full() || now >= next_commit {
+            let stall = follower.commit().err();
+            is_stalled = stall.is_some();
+            stats.paused.set(is_stalled.into());
+            next_commit = now
+                + if queue.requests() < BACKLOG_REQUESTS {
+                    COMMIT
+                } else {
+                    BACKLOG_COMMIT
+                };
+            match stall {
+                Some(stall) if !is_reported && now >= next_report => {
+                    tracing::warn!(
+                        "reading has stopped, because {stall}; files that are deleted meanwhile may lose lines"
+                    );
+                    (is_reported, next_report) = (true, now + STALL_REPORT);
+                }
+                None if std::mem::take(&mut is_reported) => tracing::info!("reading goes on"),
+                _ => {}
+            }
+        }
+        let pause = if has_more && !is_stalled {
+            Duration::ZERO
+        } else {
+            POLL
+        };
+        if stop.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
+            // Lines that can't be stored now are read again at the next start.
+            let _is_stored = follower.commit();
+            return;
+        }
+    }
+}
+
+impl Follower<'_> {
+    /// Returns whether there is more to read at once.
+    fn read(&mut self, now: Instant) -> bool {
+        let batch = &mut self.batch;
+        let journal_has_more = self
+            .journal
+            .as_mut()
+            .is_some_and(|journal| journal.read(batch, now));
+        self.files.read(batch, now) || journal_has_more
+    }
+
+    fn commit(&mut self) -> Result<(), Stall> {
+        let mut changes = self.files.changes();
+        changes.extend(self.journal.as_ref().and_then(Journal::change));
+        if !changes.is_empty() || self.batch.lines > 0 {
+            self.queue.commit(&mut self.batch, &mut self.places, &changes)?;
+            self.files.saved();
+            self.journal.iter_mut().for_each(Journal::saved);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,24 @@
+//! Ships the lines of files and of the journal (`docs/reference/agent-logs.md`).
+//!
+//! One thread reads them into a buffer on disk, and one task sends that. They share no lock with the samples.
+
+mod batch;
+mod clock;
+mod config;
+mod export_format;
+mod files;
+mod follow;
+mod journal;
+mod places;
+mod preview;
+mod queue;
+mod ship;
+mod shipping;
+mod stats;
+mod text;
+
+pub use config::{GlobError, LogsConfig};
+pub use preview::preview_logs;
+pub use shipping::LogsOptions;
+pub(crate) use shipping::Shipping;
+pub(crate) use stats::Stats;

@@ -1,0 +1,308 @@
+//! The file in which the agent stores how far it has read (`docs/reference/formats.md`).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use super::clock::Clock;
+
+/// Magic and version.
+const HEAD: &[u8] = b"QAGP\x01";
+/// The file is written anew when its changes exceed this size, and four times that of its first record.
+const MIN_REWRITE_BYTES: usize = 1 << 20;
+
+/// What identifies a file as long as it exists.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) struct FileKey {
+    pub device: u64,
+    pub inode: u64,
+    /// It differs when an inode is reused. It is 0 if the file system doesn't have it.
+    pub born_ns: u64,
+}
+
+/// The length and CRC-32C of some bytes of a file.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Mark {
+    pub bytes: u32,
+    pub checksum: u32,
+}
+
+/// How far a file has been read, and what it had up to there.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Position {
+    /// The first byte that is in no request.
+    pub offset: u64,
+    /// The first byte after the NULs with which a file may begin.
+    pub start: u64,
+    /// The bytes from `start` on.
+    pub head: Mark,
+    /// The bytes before `offset`.
+    pub tail: Mark,
+    /// The size of the file when it was last read, and the time of that.
+    pub size: u64,
+    pub read_ns: u64,
+    pub clock: Clock,
+}
+
+/// The place of the agent in one file.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Place {
+    /// The path that a glob has matched, from which the labels come.
+    #[serde(with = "path_bytes")]
+    pub path: PathBuf,
+    /// The same after symbolic links. Rotated files are beside it.
+    #[serde(with = "path_bytes")]
+    pub origin: PathBuf,
+    /// `None` if the file was truncated, and its copy is being looked for.
+    pub key: Option<FileKey>,
+    pub is_rotated: bool,
+    pub position: Position,
+}
+
+/// Where the journal is read from.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum JournalPlace {
+    /// No entry has been read. This is the first second to read, since the Unix epoch.
+    Since(u64),
+    After(String, Clock),
+}
+
+/// The order of the variants is a part of the format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Change {
+    Placed(u64, Place),
+    Moved(u64, Position),
+    Forgotten(u64),
+    Globs(BTreeSet<String>),
+    Journal(JournalPlace),
+}
+
+/// All that the file says.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct State {
+    /// The requests below this number have the lines up to these places.
+    pub next_request: u64,
+    pub files: BTreeMap<u64, Place>,
+    /// The globs that have been expanded before.
+    pub globs: BTreeSet<String>,
+    pub journal: Option<JournalPlace>,
+}
+
+impl State {
+    pub(super) fn apply(&mut self, next_request: u64, changes: Vec<Change>) {
+        self.next_request = next_request;
+        for change in changes {
+            match change {
+                Change::Placed(id, place) => drop(self.files.insert(id, place)),
+                Change::Moved(id, position) => {
+                    if let Some(place) = self.files.get_mut(&id) {
+                        place.position = position;
+                    }
+                }
+                Change::Forgotten(id) => drop(self.files.remove(&id)),
+                Change::Globs(globs) => self.globs = globs,
+                Change::Journal(place) => self.journal = Some(place),
+            }
+        }
+    }
+
+    fn encoded(&self) -> Vec<u8> {
+        let files = self.files.iter();
+        let mut changes = Vec::from_iter(files.map(|(id, place)| Change::Placed(*id, place.clone())));
+        changes.push(Change::Globs(self.globs.clone()));
+        changes.extend(self.journal.clone().map(Change::Journal));
+        [HEAD, &record(self.next_request, &changes)].concat()
+    }
+
+    /// Reads up to the first record that a crash has torn. The first one can't be torn, because it is renamed into place.
+    fn decoded(content: &[u8]) -> Option<State> {
+        let mut rest = content.strip_prefix(HEAD)?;
+        let mut state = None::<State>;
+        while let Some((next_request, changes)) = next_record(&mut rest) {
+            state.get_or_insert_default().apply(next_request, changes);
+        }
+        state
+    }
+}
+
+fn record(next_request: u64, changes: &[Change]) -> Vec<u8> {
+    let content = postcard::to_allocvec(&(next_request, changes)).expect("all lengths are known");
+    let length = (content.len() as u32).to_le_bytes();
+    let checksum = crc32c::crc32c_append(crc32c::crc32c(&length), &content);
+    [&length[..], &checksum.to_le_bytes(), &content].concat()
+}
+
+fn next_record(rest: &mut &[u8]) -> Option<(u64, Vec<Change>)> {
+    let (length, after) = rest.split_first_chunk::<4>()?;
+    let (checksum, after) = after.split_first_chunk::<4>()?;
+    let (content, after) = after.split_at_checked(u32::from_le_bytes(*length) as usize)?;
+    *rest = after;
+    let is_intact = crc32c::crc32c_append(crc32c::crc32c(length), content).to_le_bytes() == *checksum;
+    is_intact.then(|| postcard::from_bytes(content).ok())?
+}
+
+/// The open file.
+pub(super) struct Places {
+    folder: PathBuf,
+    pub state: State,
+    /// The file, and how many bytes may still be appended. It is `None` if its end may be torn.
+    appending: Option<(File, usize)>,
+}
+
+impl Places {
+    pub(super) fn open(folder: &Path) -> io::Result<Places> {
+        let path = folder.join("places");
+        let state = match fs::read(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => State::default(),
+            content => State::decoded(&content?).ok_or_else(|| {
+                io::Error::other(format!(
+                    "{} is damaged or from a newer release; if you delete it, the logs are read as at the first start",
+                    path.display()
+                ))
+            })?,
+        };
+        Ok(Places {
+            folder: folder.to_owned(),
+            state,
+            appending: None,
+        })
+    }
+
+    /// Makes the changes durable. After an error, they must be part of the next call.
+    pub(super) fn commit(&mut self, next_request: u64, changes: &[Change]) -> io::Result<()> {
+        let record = record(next_request, changes);
+        self.state.apply(next_request, changes.to_vec());
+        self.appending = Some(match self.appending.take() {
+            Some((mut file, room)) if record.len() <= room => {
+                file.write_all(&record)?;
+                file.sync_data()?;
+                (file, room - record.len())
+            }
+            _ => self.rewrite()?,
+        });
+        Ok(())
+    }
+
+    fn rewrite(&self) -> io::Result<(File, usize)> {
+        let (content, new) = (self.state.encoded(), self.folder.join("places.new"));
+        let mut file = File::create(&new)?;
+        file.write_all(&content)?;
+        file.sync_all()?;
+        fs::rename(new, self.folder.join("places"))?;
+        File::open(&self.folder)?.sync_all()?;
+        Ok((file, MIN_REWRITE_BYTES.max(4 * content.len())))
+    }
+}
+
+/// A path need not be UTF-8.
+mod path_bytes {
+    use std::ffi::OsString;
+    use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+    use std::path::{Path, PathBuf};
+
+    use serde::{Deserialize as _, Deserializer, Serializer};
+
+    pub(super) fn serialize<S: Serializer>(path: &Path, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_bytes(path.as_os_str().as_bytes())
+    }
+
+    pub(super) fn deserialize<'a, D: Deserializer<'a>>(deserializer: D) -> Result<PathBuf, D::Error> {
+        Vec::deserialize(deserializer).map(|bytes| OsString::from_vec(bytes).into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsString;
+    use std::os::unix::ffi::OsStringExt as _;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// Each field has another value, so that the golden file notices if two are swapped.
+    fn change(kind: u8, id: u64, number: u64) -> Change {
+        let at = |step: u64| number.wrapping_add(step);
+        let mark = |step| Mark {
+            bytes: at(step) as u32,
+            checksum: at(step + 1) as u32,
+        };
+        let clock = Clock {
+            latest_ns: at(8),
+            given_ns: at(9),
+            shifted: at(10),
+        };
+        let position = Position {
+            offset: at(0),
+            start: at(1),
+            head: mark(2),
+            tail: mark(4),
+            size: at(6),
+            read_ns: at(7),
+            clock,
+        };
+        let place = Place {
+            path: "/var/log/a.log".into(),
+            origin: OsString::from_vec(b"/mnt/\xff.log".into()).into(),
+            key: Some(FileKey {
+                device: at(11),
+                inode: at(12),
+                born_ns: at(13),
+            }),
+            is_rotated: number.is_multiple_of(2),
+            position,
+        };
+        match kind {
+            0 => Change::Placed(id, place),
+            1 => Change::Moved(id, position),
+            2 => Change::Forgotten(id),
+            3 => Change::Globs([format!("/var/log/{number}*")].into()),
+            4 => Change::Journal(JournalPlace::Since(number)),
+            _ => Change::Journal(JournalPlace::After(format!("s={number}"), clock)),
+        }
+    }
+
+    #[test]
+    fn the_format_is_stable_and_a_damaged_first_record_is_refused() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut places = Places::open(folder.path()).unwrap();
+        places.commit(1, &[change(0, 7, 100), change(3, 0, 5)]).unwrap();
+        let later = [1, 2, 4, 5].map(|kind| change(kind, 7, 200));
+        places.commit(2, &later).unwrap();
+        let path = folder.path().join("places");
+        let mut content = fs::read(&path).unwrap();
+        quorate_golden::check("places", &content);
+        content[20] ^= 1;
+        fs::write(&path, content).unwrap();
+        let error = Places::open(folder.path()).err().unwrap();
+        assert!(error.to_string().contains("places is damaged"), "{error}");
+    }
+
+    proptest! {
+        #[test]
+        fn a_torn_or_damaged_file_gives_a_committed_state_or_none(
+            commits in prop::collection::vec(prop::collection::vec((0..6_u8, 0..4_u64, any::<u64>()), 0..5), 0..6),
+            damage in any::<prop::sample::Index>(),
+        ) {
+            let mut states = vec![State::default()];
+            let mut content = states[0].encoded();
+            for (number, commit) in (1..).zip(commits) {
+                let changes = Vec::from_iter(commit.into_iter().map(|(kind, id, number)| change(kind, id, number)));
+                content.extend(record(number, &changes));
+                let mut state = states[states.len() - 1].clone();
+                state.apply(number, changes);
+                prop_assert_eq!(State::decoded(&state.encoded()), Some(state.clone()));
+                states.push(state);
+            }
+            prop_assert_eq!(State::decoded(&content), states.pop());
+            let bit = damage.index(content.len() * 8);
+            let torn = State::decoded(&content[..bit / 8]);
+            content[bit / 8] ^= 1 << (bit % 8);
+            prop_assert_eq!(&State::decoded(&content), &torn);
+            prop_assert!(torn.is_none_or(|state| states.contains(&state)));
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! The buffer of requests with lines, and how a request and the places after it become durable together.
+//!
+//! The request is synced first. The record of the places, which names it, commits both. Only then is it sent.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use parking_lot::Mutex;
+use quorate_fault::mutant;
+use tokio::sync::Notify;
+
+use super::batch::Batch;
+use super::places::{Change, Places};
+use super::stats::Stats;
+use crate::buffer::Buffer;
+
+/// Why a batch was not stored.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Stall {
+    #[error("the buffer of logs is full (--logs-buffer-mib)")]
+    Full,
+    #[error("the buffer of logs can't be written: {0}")]
+    Disk(#[from] io::Error),
+}
+
+/// A request that waits to be sent.
+pub(super) struct Waiting {
+    pub number: u64,
+    pub body: Vec<u8>,
+    /// When it was written, if that was in an earlier run, which may have sent it.
+    pub written_earlier: Option<SystemTime>,
+}
+
+pub(super) struct Queue {
+    buffer: Mutex<Buffer>,
+    /// The number of the first request of this run.
+    first_own: u64,
+    pub committed: Notify,
+    pub stats: Arc<Stats>,
+}
+
+impl Queue {
+    pub(super) fn open(folder: &Path, max_bytes: u64, stats: Arc<Stats>) -> io::Result<(Queue, Places)> {
+        let mut buffer = Buffer::open(folder, max_bytes, "lines")?;
+        let places = Places::open(folder)?;
+        let uncommitted = places.state.next_request;
+        if buffer.next > uncommitted + 1 {
+            tracing::warn!(
+                ?folder,
+                "the stored places are damaged or missing, so lines may be sent twice"
+            );
+        } else if !mutant!("agent_sends_uncommitted") {
+            // Its lines are read again. The next request overwrites its file, in case that can't be removed.
+            buffer.remove(uncommitted);
+            buffer.next = uncommitted;
+        }
+        buffer.next = buffer.next.max(uncommitted);
+        stats.buffer_bytes.set(buffer.bytes);
+        let queue = Queue {
+            first_own: buffer.next,
+            buffer: Mutex::new(buffer),
+            committed: Notify::new(),
+            stats,
+        };
+        Ok((queue, places))
+    }
+
+    /// Stores the lines of `batch` with the places after them, and empties it.
+    pub(super) fn commit(
+        &self,
+        batch: &mut Batch,
+        places: &mut Places,
+        changes: &[Change],
+    ) -> Result<(), Stall> {
+        if batch.lines == 0 {
+            let next = self.buffer.lock().next;
+            return Ok(places.commit(next, changes)?);
+        }
+        if !self.buffer.lock().has_room(batch.size_bytes()) {
+            return Err(Stall::Full);
+        }
+        let (body, mut buffer) = (batch.compressed(), self.buffer.lock());
+        buffer.push_if(&body, |next| places.commit(next, changes))?;
+        self.stats.buffer_bytes.set(buffer.bytes);
+        self.stats.lines.add(batch.lines);
+        self.stats.split_lines.add(batch.split);
+        self.committed.notify_one();
+        batch.clear();
+        Ok(())
+    }
+
+    pub(super) fn requests(&self) -> usize {
+        self.buffer.lock().requests()
+    }
+
+    pub(super) fn oldest(&self) -> Option<Waiting> {
+        let mut buffer = self.buffer.lock();
+        let oldest = buffer.oldest();
+        self.stats.losses.add(std::mem::take(&mut buffer.lost));
+        oldest.map(|(number, body)| Waiting {
+            number,
+            body,
+            written_earlier: (number < self.first_own).then(|| buffer.written(number)),
+        })
+    }
+
+    pub(super) fn remove(&self, number: u64) {
+        let mut buffer = self.buffer.lock();
+        buffer.remove(number);
+        self.stats.buffer_bytes.set(buffer.bytes);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::logs::clock::Clock;
+
+    fn commit(queue: &Queue, places: &mut Places, text: &str) -> Result<(), Stall> {
+        let mut batch = Batch::default();
+        batch.push("{}", &mut Clock::default(), 1, text.as_bytes(), &[]);
+        queue.commit(&mut batch, places, &[])
+    }
+
+    #[test]
+    fn a_request_whose_places_were_not_stored_is_never_sent() {
+        let folder = tempfile::tempdir().unwrap();
+        let open = || Queue::open(folder.path(), u64::MAX, Arc::default()).unwrap();
+        let (queue, mut places) = open();
+        commit(&queue, &mut places, "a").unwrap();
+        let stored = fs::read(folder.path().join("places")).unwrap();
+        commit(&queue, &mut places, "b").unwrap();
+        // The agent was killed between the request and its record. A forked child of another test may hold the lock.
+        fs::write(folder.path().join("places"), stored).unwrap();
+        fs::remove_file(folder.path().join("LOCK")).unwrap();
+        let (queue, _) = open();
+        assert_eq!(queue.requests(), 1);
+        assert!(queue.oldest().unwrap().written_earlier.is_some());
+    }
+
+    #[test]
+    fn a_full_buffer_drops_nothing_and_takes_nothing() {
+        let folder = tempfile::tempdir().unwrap();
+        let (queue, mut places) = Queue::open(folder.path(), 8_192, Arc::default()).unwrap();
+        let outcomes = ["a", "b", "c"].map(|text| commit(&queue, &mut places, text));
+        assert!(matches!(outcomes, [Ok(()), Ok(()), Err(Stall::Full)]));
+        assert_eq!((queue.requests(), places.state.next_request), (2, 2));
+        queue.remove(0);
+        commit(&queue, &mut places, "c").unwrap();
+    }
+}

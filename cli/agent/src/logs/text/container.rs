@@ -1,0 +1,75 @@
+//! The formats in which container runtimes write the output of a container.
+
+use quorate_line::quoted;
+
+use crate::logs::config::Format;
+
+/// The values of the label `stream`, by the number that a [`Record`] has.
+pub(in crate::logs) const STREAMS: [&str; 3] = ["", "stdout", "stderr"];
+
+/// One line of a file.
+pub(super) struct Record<'a> {
+    pub text: &'a [u8],
+    pub stream: usize,
+    /// The time that the runtime has written.
+    pub time: &'a [u8],
+    /// Whether the next record of the stream has the rest of the text.
+    pub is_partial: bool,
+}
+
+/// The format of a file that has this line.
+pub(super) fn detect(line: &[u8]) -> Format {
+    if docker(line, &mut Vec::new()).is_some() {
+        Format::Docker
+    } else if cri(line).is_some() {
+        Format::Cri
+    } else {
+        Format::Plain
+    }
+}
+
+/// `TIME STREAM TAGS TEXT`, where the first tag is `P` for a partial text and `F` for a full one.
+#[inline]
+pub(super) fn cri(line: &[u8]) -> Option<Record<'_>> {
+    let mut parts = line.splitn(4, |byte| *byte == b' ');
+    let time = parts.next().filter(|time| time.get(10) == Some(&b'T'))?;
+    let stream = stream(parts.next()?)?;
+    let is_partial = match parts.next()? {
+        [tag @ (b'P' | b'F')] | [tag @ (b'P' | b'F'), b':', ..] => *tag == b'P',
+        _ => return None,
+    };
+    let text = parts.next().unwrap_or_default();
+    Some(Record {
+        text: if is_partial { text } else { without_cr(text) },
+        stream,
+        time,
+        is_partial,
+    })
+}
+
+/// `{"log":"TEXT\n","stream":"STREAM","time":"TIME"}`, with `attrs` before the time if there are any. A partial text lacks
+/// its `\n`.
+#[inline]
+pub(super) fn docker<'a>(line: &'a [u8], buffer: &'a mut Vec<u8>) -> Option<Record<'a>> {
+    let (text, rest) = quoted::split(line.strip_prefix(b"{\"log\":\"")?, b'"')?;
+    let (name, rest) = quoted::split(rest.strip_prefix(b",\"stream\":\"")?, b'"')?;
+    let rest = rest.trim_ascii_end().strip_suffix(b"\"}")?;
+    let (key, time) = rest.split_at(memchr::memrchr(b'"', rest)? + 1);
+    let text = quoted::unescaped(text, buffer);
+    let whole = text.strip_suffix(b"\n").map(without_cr);
+    key.ends_with(b"\"time\":\"").then_some(Record {
+        text: whole.unwrap_or(text),
+        stream: stream(name)?,
+        time,
+        is_partial: whole.is_none(),
+    })
+}
+
+fn stream(name: &[u8]) -> Option<usize> {
+    (1..STREAMS.len()).find(|number| STREAMS[*number].as_bytes() == name)
+}
+
+/// A container with a terminal writes CRLF.
+fn without_cr(text: &[u8]) -> &[u8] {
+    text.strip_suffix(b"\r").unwrap_or(text)
+}

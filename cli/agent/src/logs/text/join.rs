@@ -1,0 +1,328 @@
+//! Joins the records of a chunk into lines.
+
+use std::ops::Range;
+
+use super::container::{self, Record, STREAMS};
+use super::encoding;
+use super::stack_trace::Trace;
+use super::time::{NoTime, Times};
+use crate::logs::batch::MAX_LINE_BYTES;
+use crate::logs::config::{Encoding, Format, Multiline, Reading, TimeFormat};
+
+/// A line of a container waits for its continuation while the other stream writes at most this much.
+const MAX_INTERLEAVED_BYTES: usize = 64 << 10;
+
+/// What is done with the end of a chunk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::logs) enum Flush {
+    /// The last line waits for one that continues it.
+    Nothing,
+    /// Only a line without an end waits.
+    Ended,
+    /// Only an incomplete character waits.
+    Overlong,
+    /// Nothing waits.
+    All,
+}
+
+/// Something about a file that its user should hear once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(in crate::logs) enum Notice {
+    #[error(
+        "a line is not UTF-8, and is read as Windows-1252 unless it has valid characters too; set `encoding`"
+    )]
+    NotUtf8,
+    #[error("a line has invalid UTF-8, which is replaced by U+FFFD; check `encoding`")]
+    InvalidUtf8,
+    #[error("a line is longer than 256 KiB, and is sent in pieces")]
+    Overlong,
+    #[error(
+        "the last line has no end, and is sent as it is; if its writer is slow, raise `line_end_timeout`"
+    )]
+    Unended,
+    #[error("a line is not in the format of the container runtime, and is sent as it is; check `format`")]
+    WrongFormat,
+    #[error(
+        "the order of day, month and year is unclear, so lines get the time of reading; set `time_format`"
+    )]
+    AmbiguousTime,
+    #[error("a line's time is in the future, so it gets the time of reading; check `time_zone`")]
+    TimeAhead,
+    #[error("a line has no time in `time_format`, so it gets the time of reading")]
+    NoTime,
+}
+
+/// Bytes of a file that begin with a line.
+pub(in crate::logs) struct Chunk<'a> {
+    pub bytes: &'a [u8],
+    pub encoding: Encoding,
+    pub flush: Flush,
+    pub now_ns: u64,
+}
+
+/// One or more records.
+struct Line {
+    stream: usize,
+    /// Where its records are in the chunk.
+    records: Range<usize>,
+    /// Where its text is in that of the stream.
+    text: Range<usize>,
+    first_line_bytes: usize,
+    count: usize,
+    trace: Trace,
+    /// The runtime's times of the first and the last record, or 0.
+    times_ns: (u64, u64),
+}
+
+#[derive(Default)]
+struct Stream {
+    text: Vec<u8>,
+    /// The line that the next may continue.
+    open: Option<Line>,
+    /// The records of a text whose rest is missing.
+    partial: Option<Line>,
+}
+
+/// The buffers that all files share, so that a line costs no allocation.
+#[derive(Default)]
+pub(in crate::logs) struct Parser {
+    streams: [Stream; STREAMS.len()],
+    lines: Vec<Line>,
+    converted: String,
+    unescaped: Vec<u8>,
+    /// What the last chunk has shown.
+    pub notices: Vec<Notice>,
+}
+
+impl Parser {
+    /// Passes the stream, own time and text of each complete line to `emit`. Returns how many bytes these lines had.
+    pub(in crate::logs) fn parse(
+        &mut self,
+        chunk: &Chunk<'_>,
+        reading: &Reading,
+        mut emit: impl FnMut(usize, Option<u64>, &[u8]),
+    ) -> usize {
+        self.notices.clear();
+        self.lines.clear();
+        let mut times = Times::new(&reading.time_zone, chunk.now_ns);
+        let read = self.read_records(chunk, reading, &mut times);
+        let consumed = self.finish(read, chunk.flush);
+        let mut previous_ns = None;
+        for line in self.lines.iter().filter(|line| line.records.end <= consumed) {
+            let text = &self.streams[line.stream].text[line.text.clone()];
+            let first = &text[..line.first_line_bytes];
+            let time_ns = match &reading.time_format {
+                _ if line.times_ns.0 > 0 => Ok(line.times_ns.0),
+                TimeFormat::Auto => times.find(first),
+                TimeFormat::Strftime(format) => times.find_by(format, first),
+                TimeFormat::Off => Err(NoTime::Missing),
+            };
+            match time_ns {
+                Ok(time_ns) => previous_ns = Some(time_ns),
+                // It belongs with the line before it.
+                Err(NoTime::Missing) if previous_ns.is_some() => {}
+                Err(NoTime::Missing) if !matches!(reading.time_format, TimeFormat::Strftime(_)) => {}
+                Err(why) => {
+                    previous_ns = None;
+                    let notice = match why {
+                        NoTime::Missing => Notice::NoTime,
+                        NoTime::Ambiguous => Notice::AmbiguousTime,
+                        NoTime::Ahead => Notice::TimeAhead,
+                    };
+                    note(&mut self.notices, notice);
+                }
+            }
+            if text.len() > MAX_LINE_BYTES {
+                note(&mut self.notices, Notice::Overlong);
+            }
+            emit(line.stream, previous_ns, text);
+        }
+        consumed
+    }
+
+    /// Returns where the last record ends.
+    fn read_records(&mut self, chunk: &Chunk<'_>, reading: &Reading, times: &mut Times<'_>) -> usize {
+        let (bytes, encoding) = (chunk.bytes, chunk.encoding);
+        let format = match reading.format {
+            Format::Auto => container::detect(&bytes[..memchr::memchr(b'\n', bytes).unwrap_or(bytes.len())]),
+            format => format,
+        };
+        let valid_bytes = match encoding {
+            Encoding::Utf8 => std::str::from_utf8(bytes).map_or_else(|error| error.valid_up_to(), str::len),
+            _ => 0,
+        };
+        self.streams.iter_mut().for_each(|stream| stream.text.clear());
+        let mut at = 0;
+        while at < bytes.len() {
+            let rest = &bytes[at..];
+            let end = encoding::line_end(rest, encoding, format == Format::Plain);
+            let (length, with_end) = match (end, chunk.flush) {
+                (Some(end), _) => end,
+                (None, Flush::All) => (rest.len(), rest.len()),
+                (None, Flush::Overlong) if at == 0 => {
+                    <(_, _)>::from([encoding::whole_characters(rest, encoding); 2])
+                }
+                (None, _) => break,
+            };
+            let mut line = &rest[..length];
+            if at + length > valid_bytes {
+                let is_detected = reading.encoding.is_none();
+                if encoding::convert(line, encoding, is_detected, &mut self.converted) {
+                    note(
+                        &mut self.notices,
+                        if is_detected {
+                            Notice::NotUtf8
+                        } else {
+                            Notice::InvalidUtf8
+                        },
+                    );
+                }
+                line = self.converted.as_bytes();
+            }
+            let mut line = encoding::without_padding(line);
+            if end.is_none() && chunk.flush == Flush::All {
+                match line.strip_suffix(b"\r") {
+                    Some(ended) => line = ended,
+                    None if line.is_empty() => {}
+                    None => note(&mut self.notices, Notice::Unended),
+                }
+            }
+            let record = match format {
+                Format::Docker => container::docker(line, &mut self.unescaped),
+                Format::Cri => container::cri(line),
+                Format::Auto | Format::Plain => None,
+            };
+            if record.is_none() && format != Format::Plain && !line.is_empty() {
+                note(&mut self.notices, Notice::WrongFormat);
+            }
+            let time_ns = record
+                .as_ref()
+                .map_or(0, |record| times.written(record.time).unwrap_or(0));
+            let record = record.unwrap_or(Record {
+                text: line,
+                stream: 0,
+                time: b"",
+                is_partial: false,
+            });
+            let stream = record.stream;
+            self.streams[stream].add(&record, at..at + with_end, time_ns, reading, &mut self.lines);
+            at += with_end;
+            if format != Format::Plain {
+                self.close_overtaken(stream, at, time_ns, reading);
+            }
+        }
+        at
+    }
+
+    /// Keeps a quiet stream from holding back a busy one.
+    fn close_overtaken(&mut self, busy: usize, at: usize, time_ns: u64, reading: &Reading) {
+        let timeout_ns = reading.multiline_timeout.as_nanos() as u64;
+        let is_overtaken = |line: &mut Line| {
+            line.stream != busy
+                && (at - line.records.end > MAX_INTERLEAVED_BYTES
+                    || time_ns.saturating_sub(line.times_ns.1) > timeout_ns)
+        };
+        for stream in &mut self.streams {
+            self.lines.extend(stream.open.take_if(is_overtaken));
+        }
+    }
+
+    /// Returns the last offset up to `read` that is within no line, and before all that wait.
+    fn finish(&mut self, read: usize, flush: Flush) -> usize {
+        let mut consumed = read;
+        for stream in &mut self.streams {
+            let parts = [
+                (stream.open.take(), Flush::Ended),
+                (stream.partial.take(), Flush::Overlong),
+            ];
+            for (line, needed) in parts {
+                match line {
+                    Some(line) if flush >= needed => self.lines.push(line),
+                    Some(line) => consumed = consumed.min(line.records.start),
+                    None => {}
+                }
+            }
+        }
+        self.lines.sort_unstable_by_key(|line| line.records.start);
+        for line in self.lines.iter().rev() {
+            if line.records.start < consumed && consumed < line.records.end {
+                consumed = line.records.start;
+            }
+        }
+        consumed
+    }
+}
+
+impl Stream {
+    #[inline]
+    fn add(
+        &mut self,
+        record: &Record<'_>,
+        at: Range<usize>,
+        time_ns: u64,
+        reading: &Reading,
+        done: &mut Vec<Line>,
+    ) {
+        let mut line = self.partial.take().unwrap_or_else(|| {
+            self.text.push(b'\n');
+            Line {
+                stream: record.stream,
+                records: at.clone(),
+                text: self.text.len()..self.text.len(),
+                first_line_bytes: 0,
+                count: 1,
+                trace: Trace::None,
+                times_ns: (time_ns, time_ns),
+            }
+        });
+        self.text.extend_from_slice(record.text);
+        (line.records.end, line.text.end) = (at.end, self.text.len());
+        line.first_line_bytes = line.text.len();
+        if record.is_partial {
+            self.partial = Some(line);
+            return;
+        }
+        let text = &self.text[line.text.clone()];
+        // A blank line is kept only if the lines around it are joined.
+        if text.iter().all(u8::is_ascii_whitespace) {
+            if let Some(open) = &mut self.open {
+                open.records.end = at.end;
+            }
+            return;
+        }
+        if let Some(open) = &mut self.open
+            && let Some(trace) = continued(open.trace, text, &reading.multiline)
+        {
+            if open.count < reading.max_lines && line.text.end - open.text.start <= MAX_LINE_BYTES {
+                (open.records.end, open.text.end, open.times_ns.1) = (at.end, line.text.end, time_ns);
+                (open.count, open.trace) = (open.count + 1, trace);
+                return;
+            }
+            line.trace = trace;
+        } else {
+            line.trace = Trace::after_first(text);
+        }
+        match reading.multiline {
+            Multiline::Off => done.push(line),
+            _ => done.extend(self.open.replace(line)),
+        }
+    }
+}
+
+/// The state after `text`, if it continues the line before it.
+#[inline]
+fn continued(trace: Trace, text: &[u8], multiline: &Multiline) -> Option<Trace> {
+    match multiline {
+        Multiline::StackTraces => trace.after(text),
+        Multiline::FirstLine(first) => {
+            (!first.is_match(&String::from_utf8_lossy(text))).then_some(Trace::None)
+        }
+        Multiline::Off => None,
+    }
+}
+
+fn note(notices: &mut Vec<Notice>, notice: Notice) {
+    if !notices.contains(&notice) {
+        notices.push(notice);
+    }
+}

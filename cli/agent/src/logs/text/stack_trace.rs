@@ -1,0 +1,128 @@
+//! Recognizes the lines that continue a stack trace of Java, Python, Go, Node.js, .NET, Ruby or Rust.
+
+use memchr::memmem;
+
+/// What the lines that have been joined so far end in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Trace {
+    /// An ordinary line, which a trace may follow.
+    None,
+    /// Frames, between which any indented line may stand.
+    Frames,
+    /// A header whose message is on the next line.
+    Header,
+    /// Python's frames, after which the exception follows without indentation.
+    Python,
+    /// Python's sentence between two tracebacks.
+    Chained,
+    /// Go's frames, whose functions have no indentation.
+    Go,
+}
+
+const FRAMES: [&[u8]; 7] = [
+    b"at ",
+    b"... ",
+    b"from ",
+    b"--->",
+    b"--- End of",
+    b"Suppressed:",
+    b"Caused by:",
+];
+const UNINDENTED: [&[u8]; 7] = [
+    b"Caused by:",
+    b"--- End of",
+    b"stack backtrace:",
+    b"Stack backtrace:",
+    b"note: run with `RUST_BACKTRACE",
+    b"note: Some details are omitted",
+    b"Node.js v",
+];
+const CHAINS: [&[u8]; 2] = [
+    b"During handling of the above exception",
+    b"The above exception was the direct cause",
+];
+const TRACEBACK: &[u8] = b"Traceback (most recent call last)";
+
+impl Trace {
+    /// The state after the first line of a text.
+    #[inline]
+    pub(super) fn after_first(line: &[u8]) -> Trace {
+        match line.first() {
+            Some(b'T') if line.starts_with(TRACEBACK) => Trace::Python,
+            Some(b'p' | b'f') if starts_with_any(line, &[b"panic: ", b"fatal error: "]) => Trace::Go,
+            Some(b'g') if is_goroutine(line) => Trace::Go,
+            Some(b't') if line.starts_with(b"thread '") && memmem::find(line, b" panicked at ").is_some() => {
+                if line.ends_with(b":") {
+                    Trace::Header
+                } else {
+                    Trace::Frames
+                }
+            }
+            _ => Trace::None,
+        }
+    }
+
+    /// The state after `line`, or `None` if that begins a new text. `line` is not blank.
+    #[inline]
+    pub(super) fn after(self, line: &[u8]) -> Option<Trace> {
+        match (self, *line.first()?) {
+            (Trace::Header, _) => Some(Trace::Frames),
+            // Nearly all ordinary lines begin with a time or are JSON.
+            (Trace::None, b'0'..=b'9' | b'{' | b'[' | b'<') => None,
+            (Trace::None, b' ' | b'\t') => {
+                let frame = line.trim_ascii_start();
+                (starts_with_any(frame, &FRAMES) || is_ruby_frame(frame)).then_some(Trace::Frames)
+            }
+            (_, b' ' | b'\t') => Some(self),
+            _ => self.after_unindented(line),
+        }
+    }
+
+    fn after_unindented(self, line: &[u8]) -> Option<Trace> {
+        let first_word = line.split(|byte| matches!(byte, b' ' | b':')).next()?;
+        if line.starts_with(TRACEBACK) {
+            return matches!(self, Trace::None | Trace::Chained).then_some(Trace::Python);
+        }
+        if starts_with_any(line, &CHAINS) {
+            return Some(Trace::Chained);
+        }
+        if is_goroutine(line) {
+            return Some(Trace::Go);
+        }
+        let continues = match self {
+            Trace::Python => is_name(first_word),
+            Trace::Go => {
+                let is_call = line.ends_with(b")") && first_word.contains(&b'(');
+                let others: [&[u8]; 4] = [b"created by ", b"[signal ", b"exit status ", b"runtime stack:"];
+                return (is_call || starts_with_any(line, &others)).then_some(Trace::Go);
+            }
+            Trace::None => is_exception(first_word),
+            _ => line == b"}",
+        };
+        (continues || starts_with_any(line, &UNINDENTED) || is_ruby_frame(line)).then_some(Trace::Frames)
+    }
+}
+
+fn starts_with_any(line: &[u8], starts: &[&[u8]]) -> bool {
+    starts.iter().any(|start| line.starts_with(start))
+}
+
+fn is_goroutine(line: &[u8]) -> bool {
+    line.starts_with(b"goroutine ") && line.ends_with(b"]:")
+}
+
+fn is_name(word: &[u8]) -> bool {
+    let is_part =
+        |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'$' | b'<' | b'>');
+    word.first().is_some_and(|first| !first.is_ascii_digit()) && word.iter().all(is_part)
+}
+
+/// A class with its package, as Java's and .NET's loggers print it below their message.
+fn is_exception(word: &[u8]) -> bool {
+    let endings: [&[u8]; 3] = [b"Exception", b"Error", b"Throwable"];
+    endings.iter().any(|ending| word.ends_with(ending)) && word.contains(&b'.') && is_name(word)
+}
+
+fn is_ruby_frame(line: &[u8]) -> bool {
+    line.ends_with(b"'") && memmem::find(line, b".rb:").is_some() && memmem::find(line, b":in ").is_some()
+}

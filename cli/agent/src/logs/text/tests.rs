@@ -1,0 +1,160 @@
+use proptest::prelude::*;
+
+use super::container::STREAMS;
+use super::encoding::{NotText, detect};
+use super::{Chunk, Flush, Notice, Parser};
+use crate::logs::config::{Multiline, Reading};
+
+const NOW_NS: u64 = 1_800_000_000_000_000_000;
+
+/// Each is one line. They are written after the forms that the runtimes print.
+const TRACES: [&str; 12] = [
+    "2024-03-05 14:07:09 ERROR failed\njava.lang.IllegalStateException: no\n\tat a.B.c(B.java:1)\n\tSuppressed: a.E: x\n\t\tat a.B.d(B.java:2)\nCaused by: java.io.IOException\n\t... 3 more",
+    "Traceback (most recent call last):\n  File \"a.py\", line 1, in <module>\n    f()\nKeyError: 'a'\n\nDuring handling of the above exception, another exception occurred:\n\nTraceback (most recent call last):\n  File \"a.py\", line 3, in <module>\nValueError",
+    "ERROR:root:failed\nTraceback (most recent call last):\n  File \"a.py\", line 1, in f\nrequests.exceptions.Timeout: slow",
+    "panic: runtime error: nil\n[signal SIGSEGV: segmentation violation]\n\ngoroutine 1 [running]:\nmain.(*T).f(0x0, {0x1, 0x2})\n\t/a/main.go:5 +0x1d\ncreated by main.main in goroutine 1\n\t/a/main.go:9 +0x2\nexit status 2",
+    "Error: ENOENT: no such file\n    at open (node:fs:1:2)\n    at async main (/a.js:3:4) {\n  errno: -2,\n  code: 'ENOENT'\n}",
+    "Unhandled exception. System.Exception: outer\n ---> System.IO.IOException: inner\n   at A.B() in /a.cs:line 1\n   --- End of inner exception stack trace ---\n   at A.C()\n--- End of stack trace from previous location ---\n   at A.Main()",
+    "a.rb:2:in `f': no (RuntimeError)\n\tfrom a.rb:5:in `<main>'",
+    "E, [2024-03-05T14:07:09 #1] ERROR -- : no (RuntimeError)\n/a.rb:2:in 'Object#f'\n/a.rb:5:in '<main>'",
+    "thread 'main' panicked at src/main.rs:2:5:\nassertion failed\n  left: 1\nstack backtrace:\n   0: rust_begin_unwind\n             at /rustc/a.rs:1:2\nnote: Some details are omitted, run with `RUST_BACKTRACE=full`",
+    "an ordinary line (really)",
+    "   12 indented, and no frame",
+    "{\"msg\":\"é\"}",
+];
+
+type Lines = Vec<(&'static str, String)>;
+
+/// Reads `bytes` as if the file grew to each of these sizes.
+fn read(bytes: &[u8], sizes: &[usize], reading: &Reading) -> (Lines, Vec<Notice>) {
+    let (mut parser, mut lines, mut offset) = (Parser::default(), Vec::new(), 0);
+    let growing = sizes.iter().map(|size| (*size, Flush::Nothing));
+    for (size, flush) in growing.chain([(bytes.len(), Flush::All)]) {
+        let chunk = Chunk {
+            bytes: &bytes[offset..size],
+            encoding: detect(bytes, reading.encoding).unwrap(),
+            flush,
+            now_ns: NOW_NS,
+        };
+        offset += parser.parse(&chunk, reading, |stream, _, text| {
+            lines.push((STREAMS[stream], String::from_utf8(text.into()).unwrap()));
+        });
+    }
+    assert_eq!(offset, bytes.len());
+    (lines, parser.notices)
+}
+
+fn texts(bytes: &[u8], sizes: &[usize]) -> Vec<String> {
+    let (lines, _) = read(bytes, sizes, &Reading::default());
+    lines.into_iter().map(|(_, text)| text).collect()
+}
+
+fn utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
+    text.encode_utf16().flat_map(bytes).collect()
+}
+
+#[test]
+fn encodings_and_line_ends_give_the_same_lines_however_the_file_grows() {
+    let text = TRACES.join("\n") + "\n";
+    let marked = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    for bytes in [
+        text.clone().into_bytes(),
+        text.trim_end().into(),
+        text.replace('\n', "\r").into(),
+        marked.clone().into(),
+        utf16(&marked, u16::to_le_bytes),
+        utf16(&marked, u16::to_be_bytes),
+        utf16(&text, u16::to_le_bytes),
+        text.chars().map(|character| character as u8).collect(),
+        text.replace("an ordinary", "\0\0\0\0an ordinary").into(),
+    ] {
+        assert_eq!(texts(&bytes, &[]), TRACES);
+        assert_eq!(texts(&bytes, &Vec::from_iter(0..bytes.len())), TRACES);
+    }
+    let (lines, notices) = read(b"\x80 5\nlast", &[], &Reading::default());
+    assert_eq!(
+        (&*lines[0].1, notices),
+        ("€ 5", vec![Notice::NotUtf8, Notice::Unended])
+    );
+}
+
+#[test]
+fn what_is_no_text_is_recognized() {
+    assert_eq!(detect(b"\x1f\x8b\x08\0", None), Err(NotText::Compressed("gzip")));
+    assert_eq!(detect(b"\xff\xfe\0\0a\0\0\0", None), Err(NotText::Utf32));
+    assert_eq!(
+        detect(&b"\x07\0\0\0pts/1\0\0".repeat(4), None),
+        Err(NotText::Binary)
+    );
+}
+
+#[test]
+fn a_first_line_pattern_joins_up_to_the_limit() {
+    let reading = Reading {
+        multiline: Multiline::FirstLine(Box::new(quorate_series::regex::Search::new(r"^\d").unwrap())),
+        max_lines: 3,
+        ..Reading::default()
+    };
+    let (lines, _) = read(b"1\na\n2\nb\nc\nd\ne\n3\n", &[], &reading);
+    let texts = Vec::from_iter(lines.iter().map(|(_, text)| text));
+    assert_eq!(texts, ["1\na", "2\nb\nc", "d\ne", "3"]);
+}
+
+#[test]
+fn partial_records_and_traces_of_a_container_are_joined_across_the_other_stream() {
+    let records = [
+        ("stdout", "a long ", true),
+        ("stderr", "Error: \"no\"", false),
+        ("stdout", "line", false),
+        ("stderr", "    at f (a.js:1:1)", false),
+        ("stdout", "", false),
+        ("stdout", "next", false),
+    ];
+    let time = "2024-03-05T14:07:09.123456789Z";
+    let cri = records.map(|(stream, text, is_partial)| {
+        format!("{time} {stream} {} {text}\n", if is_partial { "P" } else { "F" })
+    });
+    let docker = records.map(|(stream, text, is_partial)| {
+        let text = format!("{text}{}", if is_partial { "" } else { "\r\n" });
+        format!(
+            "{{\"log\":{text:?},\"stream\":\"{stream}\",\"attrs\":{{\"a\":\"b\"}},\"time\":\"{time}\"}}\n"
+        )
+    });
+    let expected = [
+        ("stdout", "a long line"),
+        ("stderr", "Error: \"no\"\n    at f (a.js:1:1)"),
+        ("stdout", "next"),
+    ];
+    for file in [cri.concat(), docker.concat()] {
+        for sizes in [Vec::new(), Vec::from_iter(0..file.len())] {
+            let (lines, notices) = read(file.as_bytes(), &sizes, &Reading::default());
+            assert_eq!(lines, expected.map(|(stream, text)| (stream, text.to_owned())));
+            assert_eq!(notices, []);
+        }
+    }
+}
+
+proptest! {
+    #[test]
+    fn each_record_of_interleaved_streams_is_in_one_line(
+        records in prop::collection::vec((1..3_usize, 0..3_usize, 0..3_u8), 0..30),
+        step in 1..200_usize,
+    ) {
+        let record = |(number, (stream, kind, second)): (usize, &(usize, usize, u8))| {
+            let (stream, start) = (STREAMS[*stream], ["F ", "P ", "F \tat "][*kind]);
+            format!("2024-03-05T14:07:0{second}Z {stream} {start}<{number}>\n")
+        };
+        let file = String::from_iter(records.iter().enumerate().map(record));
+        let all = texts(file.as_bytes(), &Vec::from_iter((0..file.len()).step_by(step))).concat();
+        for number in 0..records.len() {
+            prop_assert_eq!(all.matches(&format!("<{number}>")).count(), 1);
+        }
+    }
+
+    #[test]
+    fn any_bytes_give_valid_text(bytes in prop::collection::vec(prop::sample::select(&b"\n\r \0a\xff\xfe\xd8\xc3\xa9"[..]), 0..40)) {
+        if detect(&bytes, None).is_ok() {
+            texts(&bytes, &[bytes.len() / 2]);
+        }
+    }
+}

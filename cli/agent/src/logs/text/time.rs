@@ -1,0 +1,498 @@
+//! Finds the time that a line has in its text.
+
+use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::fmt::strtime::BrokenDownTime;
+use jiff::tz::{Offset, TimeZone};
+
+const SECOND_NS: u64 = 1_000_000_000;
+/// A time must begin within this many bytes of a line that is no JSON.
+const SEARCHED_BYTES: usize = 128;
+/// How far a line's time may be ahead of the machine's.
+const MAX_AHEAD_S: i64 = 600;
+const MONTHS: [&[u8; 3]; 12] = [
+    b"Jan", b"Feb", b"Mar", b"Apr", b"May", b"Jun", b"Jul", b"Aug", b"Sep", b"Oct", b"Nov", b"Dec",
+];
+const JSON_KEYS: [&[u8]; 9] = [
+    b"time",
+    b"ts",
+    b"timestamp",
+    b"@timestamp",
+    b"@t",
+    b"t",
+    b"date",
+    b"datetime",
+    b"asctime",
+];
+/// Lower-case words that may stand before a time. After any other, a date is a part of the message.
+const LEVELS: [&[u8]; 7] = [
+    b"trace", b"debug", b"info", b"warn", b"warning", b"error", b"fatal",
+];
+
+/// Why a time in a line is not used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum NoTime {
+    Missing,
+    /// Day and month may be in either order.
+    Ambiguous,
+    Ahead,
+}
+
+/// Year, month and day. The year is 0 if the line has none.
+type Date = (i16, i8, i8);
+/// A date with hour, minute and the offset in seconds.
+type Minute = (Date, i8, i8, Option<i32>);
+
+/// Reads the times of lines that were read at the same moment.
+pub(super) struct Times<'a> {
+    zone: &'a TimeZone,
+    now_s: i64,
+    /// Successive lines mostly have the same minute, and looking it up in the zone is slow.
+    last: Option<(Minute, i64)>,
+}
+
+impl<'a> Times<'a> {
+    pub(super) fn new(zone: &'a TimeZone, now_ns: u64) -> Times<'a> {
+        Times {
+            zone,
+            now_s: (now_ns / SECOND_NS).cast_signed(),
+            last: None,
+        }
+    }
+
+    /// Finds a time in one of the common formats.
+    #[inline]
+    pub(super) fn find(&mut self, line: &[u8]) -> Result<u64, NoTime> {
+        if line.first() == Some(&b'{') {
+            return self.in_json(line);
+        }
+        let line = &line[..line.len().min(SEARCHED_BYTES + 48)];
+        if line.get(10) == Some(&b'.') && line[0] == b'1' {
+            return self.number(line);
+        }
+        if let Some(at) = line
+            .starts_with(b"type=")
+            .then(|| memchr::memchr(b'(', line))
+            .flatten()
+        {
+            return self.number(&line[at + 1..]);
+        }
+        self.written(line)
+    }
+
+    /// Reads a date with a time of day.
+    #[inline]
+    pub(super) fn written(&mut self, text: &[u8]) -> Result<u64, NoTime> {
+        let mut outcome = Err(NoTime::Missing);
+        for colon in memchr::memchr_iter(b':', text).take_while(|colon| *colon < SEARCHED_BYTES) {
+            if let Some(found) = self.around(text, colon) {
+                outcome = found;
+                break;
+            }
+        }
+        outcome
+    }
+
+    /// Finds a time in a format of strftime, at the start of one of the first words.
+    pub(super) fn find_by(&mut self, format: &str, line: &[u8]) -> Result<u64, NoTime> {
+        let is_start = |at: &usize| *at == 0 || !line[at - 1].is_ascii_alphanumeric() && line[*at] != b' ';
+        let mut starts = (0..line.len().min(SEARCHED_BYTES)).filter(is_start);
+        let found = starts.find_map(|at| {
+            let (time, _) = BrokenDownTime::parse_prefix(format, &line[at..]).ok()?;
+            if let Some(exact) = time.timestamp() {
+                return Some((exact.as_second(), exact.subsec_nanosecond()));
+            }
+            let (date, clock) = (
+                (time.year().unwrap_or(0), time.month()?, time.day()?),
+                time.to_time().ok()?,
+            );
+            let minute = (
+                date,
+                clock.hour(),
+                clock.minute(),
+                time.offset().map(Offset::seconds),
+            );
+            Some((
+                self.seconds(minute)? + i64::from(clock.second()),
+                clock.subsec_nanosecond(),
+            ))
+        });
+        let (seconds, nanos) = found.ok_or(NoTime::Missing)?;
+        self.checked(seconds, nanos.unsigned_abs().into())
+    }
+
+    fn in_json(&mut self, line: &[u8]) -> Result<u64, NoTime> {
+        for colon in memchr::memchr_iter(b':', line) {
+            let Some(before) = line[..colon].strip_suffix(b"\"") else {
+                continue;
+            };
+            let is_key = |key: &&[u8]| {
+                before
+                    .strip_suffix(*key)
+                    .is_some_and(|rest| rest.ends_with(b"\""))
+            };
+            if !JSON_KEYS.iter().any(is_key) {
+                continue;
+            }
+            let value = line[colon + 1..].trim_ascii_start();
+            let value = value.strip_prefix(b"\"").unwrap_or(value);
+            let value = &value[..memchr::memchr(b'"', value).unwrap_or(value.len())];
+            match self.number(value).or_else(|_| self.written(value)) {
+                Err(NoTime::Missing) => {}
+                found => return found,
+            }
+        }
+        Err(NoTime::Missing)
+    }
+
+    /// Seconds, milliseconds, microseconds or nanoseconds since 1970, of a time after 2001.
+    fn number(&self, text: &[u8]) -> Result<u64, NoTime> {
+        let digits = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
+        if !matches!(digits, 10 | 13 | 16 | 19) {
+            return Err(NoTime::Missing);
+        }
+        let nanos = match &text[10..] {
+            [b'.', rest @ ..] => fraction(rest).0,
+            rest => fraction(rest).0,
+        };
+        let seconds = (text[..10].iter()).fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0'));
+        self.checked(seconds, nanos)
+    }
+
+    /// Reads the time whose hour ends at `colon`. `None` means that no time of day is there.
+    #[inline]
+    fn around(&mut self, text: &[u8], colon: usize) -> Option<Result<u64, NoTime>> {
+        let (minute, rest) = (two_digits(&text[colon + 1..])?, &text[colon + 3..]);
+        let (mut before, mut rest) = (Backwards(&text[..colon]), rest);
+        let mut hour = before.number(1, 2)? as i8;
+        let (mut second, mut nanos) = (0, 0);
+        if let Some(seconds) = rest.strip_prefix(b":") {
+            (second, rest) = (two_digits(seconds)?, &seconds[2..]);
+            if let [b'.' | b',' | b':', digits @ ..] = rest {
+                let (value, length) = fraction(digits);
+                (nanos, rest) = (value, &digits[length..]);
+            }
+        }
+        if let [b' ', half @ (b'A' | b'P'), b'M', after @ ..] = rest {
+            (hour, rest) = (hour % 12 + if *half == b'P' { 12 } else { 0 }, after);
+        }
+        let Some(mut date) = before.date()? else {
+            return Some(Err(NoTime::Ambiguous));
+        };
+        if !before.allows_time() || second > 60 {
+            return Some(Err(NoTime::Missing));
+        }
+        let (offset, rest) = offset(rest);
+        if date.0 == 0 {
+            date.0 = year_after(rest).unwrap_or(0);
+        }
+        let seconds = self.seconds((date, hour, minute, offset))?;
+        Some(self.checked(seconds + i64::from(second), nanos))
+    }
+
+    #[inline]
+    fn seconds(&mut self, minute: Minute) -> Option<i64> {
+        if self.last.is_none_or(|(known, _)| known != minute) {
+            self.last = Some((minute, self.looked_up(minute)?));
+        }
+        self.last.map(|(_, seconds)| seconds)
+    }
+
+    fn looked_up(&self, ((year, month, day), hour, minute, offset): Minute) -> Option<i64> {
+        let in_year = |year| {
+            let time = DateTime::new(year, month, day, hour, minute, 0, 0).ok()?;
+            if let Some(offset) = offset {
+                return Some(
+                    Offset::from_seconds(offset)
+                        .ok()?
+                        .to_timestamp(time)
+                        .ok()?
+                        .as_second(),
+                );
+            }
+            // An hour is repeated when summer time ends. A line can't be from a pass that is yet to come.
+            let either = self.zone.to_ambiguous_timestamp(time);
+            let (earlier, later) = (
+                either.earlier().ok()?.as_second(),
+                either.later().ok()?.as_second(),
+            );
+            Some(if later <= self.now_s + MAX_AHEAD_S {
+                later
+            } else {
+                earlier
+            })
+        };
+        if year != 0 {
+            return in_year(year);
+        }
+        let this_year = self
+            .zone
+            .to_datetime(Timestamp::from_second(self.now_s).ok()?)
+            .year();
+        let mut candidates = (this_year - 4..=this_year + 1).rev().filter_map(in_year);
+        candidates.find(|seconds| *seconds <= self.now_s + 2 * 86_400)
+    }
+
+    #[inline]
+    fn checked(&self, seconds: i64, nanos: u64) -> Result<u64, NoTime> {
+        match seconds {
+            ..=0 => Err(NoTime::Missing),
+            _ if seconds > self.now_s + MAX_AHEAD_S => Err(NoTime::Ahead),
+            _ => Ok(seconds.cast_unsigned() * SECOND_NS + nanos),
+        }
+    }
+}
+
+/// The text before a time of day, which is read from its end.
+struct Backwards<'a>(&'a [u8]);
+
+impl Backwards<'_> {
+    /// `None` means that no date is there, and `Some(None)` that it is ambiguous.
+    #[inline]
+    fn date(&mut self) -> Option<Option<Date>> {
+        self.byte(b"T :_-")?;
+        self.byte(b",");
+        let length = self.0.len();
+        let last = self.number(1, 8)?;
+        let (year, month, day) = match length - self.0.len() {
+            8 => (last / 10_000, last / 100 % 100, last % 100),
+            // klog writes the level and `MMDD`.
+            4 if matches!(self.0, [b'I' | b'W' | b'E' | b'F']) => (0, last / 100, last % 100),
+            4 => match self.before_year()? {
+                Some((month, day)) => (last, month, day),
+                None => return Some(None),
+            },
+            1 | 2 => match self.byte(b" -/.")? {
+                b' ' => {
+                    self.byte(b" ");
+                    (0, self.month()?, last)
+                }
+                separator => {
+                    let month = self.number(1, 2).or_else(|| self.month())?;
+                    self.byte(&[separator])?;
+                    match self.number(4, 4) {
+                        Some(year) => (year, month, last),
+                        None => return self.number(1, 2).map(|_| None),
+                    }
+                }
+            },
+            _ => return None,
+        };
+        Some(Some((year as i16, month as i8, day as i8)))
+    }
+
+    /// The month and day that stand before a year.
+    fn before_year(&mut self) -> Option<Option<(u32, u32)>> {
+        let separator = self.byte(b" -/.")?;
+        if let Some(month) = self.month() {
+            self.byte(&[separator])?;
+            return Some(Some((month, self.number(1, 2)?)));
+        }
+        self.byte(b",");
+        let second = self.number(1, 2)?;
+        self.byte(&[separator])?;
+        if let Some(month) = self.month() {
+            return Some(Some((month, second)));
+        }
+        // With dots, the day is always first. The order is not guessed from values above 12, because the times of a file
+        // would then be right on some days only.
+        let first = self.number(1, 2)?;
+        Some((separator == b'.').then_some((second, first)))
+    }
+
+    /// Whether a date after this text is the time of the line, and not a part of its message.
+    #[inline]
+    fn allows_time(&self) -> bool {
+        let before = self.0.strip_suffix(b"\"").unwrap_or(self.0);
+        let Some((&last @ (b' ' | b'='), before)) = before.split_last() else {
+            return true;
+        };
+        let word = before.rsplit(|byte| *byte == b' ').next().unwrap_or_default();
+        match last {
+            b'=' => JSON_KEYS.contains(&word),
+            _ => word.is_empty() || !word.iter().all(u8::is_ascii_lowercase) || LEVELS.contains(&word),
+        }
+    }
+
+    #[inline]
+    fn byte(&mut self, any_of: &[u8]) -> Option<u8> {
+        let (last, rest) = self.0.split_last().filter(|(last, _)| any_of.contains(last))?;
+        self.0 = rest;
+        Some(*last)
+    }
+
+    /// A run of digits whose length is within the bounds.
+    #[inline]
+    fn number(&mut self, min: usize, max: usize) -> Option<u32> {
+        let length = self
+            .0
+            .iter()
+            .rev()
+            .take_while(|byte| byte.is_ascii_digit())
+            .count();
+        let (rest, digits) = self.0.split_at(self.0.len() - length);
+        (min..=max).contains(&length).then(|| {
+            self.0 = rest;
+            digits
+                .iter()
+                .fold(0, |sum, digit| sum * 10 + u32::from(digit - b'0'))
+        })
+    }
+
+    fn month(&mut self) -> Option<u32> {
+        let (rest, name) = self.0.split_last_chunk::<3>()?;
+        let number = MONTHS.iter().position(|month| month.eq_ignore_ascii_case(name))?;
+        self.0 = rest;
+        Some(number as u32 + 1)
+    }
+}
+
+#[inline]
+fn two_digits(text: &[u8]) -> Option<i8> {
+    match text {
+        [tens @ b'0'..=b'9', ones @ b'0'..=b'9', ..] => Some(((tens - b'0') * 10 + (ones - b'0')) as i8),
+        _ => None,
+    }
+}
+
+/// The nanoseconds that the digits after a decimal point mean, and the number of these digits.
+#[inline]
+fn fraction(text: &[u8]) -> (u64, usize) {
+    let length = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
+    let used = &text[..length.min(9)];
+    let value = used
+        .iter()
+        .fold(0, |sum, digit| sum * 10 + u64::from(digit - b'0'));
+    (value * 10_u64.pow(9 - used.len() as u32), length)
+}
+
+/// The offset in seconds that follows a time of day, and the rest.
+#[inline]
+fn offset(text: &[u8]) -> (Option<i32>, &[u8]) {
+    let unspaced = text.strip_prefix(b" ").unwrap_or(text);
+    let named = unspaced
+        .strip_prefix(b"UTC")
+        .or_else(|| unspaced.strip_prefix(b"GMT"));
+    if let [sign @ (b'+' | b'-'), digits @ ..] = named.unwrap_or(unspaced)
+        && let Some(hours @ 0..=14) = two_digits(digits)
+    {
+        let rest = digits[2..].strip_prefix(b":").unwrap_or(&digits[2..]);
+        let minutes = two_digits(rest);
+        // After a space, a short number belongs to the message.
+        if minutes.is_some() || unspaced.len() == text.len() {
+            let seconds = i32::from(hours) * 3_600 + i32::from(minutes.unwrap_or(0)) * 60;
+            let rest = &rest[minutes.map_or(0, |_| 2)..];
+            return (Some(if *sign == b'-' { -seconds } else { seconds }), rest);
+        }
+    }
+    match named.or_else(|| text.strip_prefix(b"Z")) {
+        Some(rest) => (Some(0), rest),
+        None => (None, text),
+    }
+}
+
+/// The year at the end of `Mon Jan  2 15:04:05 2006`.
+fn year_after(text: &[u8]) -> Option<i16> {
+    match text {
+        [b' ', year @ ..] if !year.get(4).is_some_and(u8::is_ascii_alphanumeric) => {
+            let century = two_digits(year).filter(|century| matches!(century, 19 | 20))?;
+            Some(i16::from(century) * 100 + i16::from(two_digits(&year[2..])?))
+        }
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn ns(text: &str) -> u64 {
+        text.parse::<Timestamp>().unwrap().as_nanosecond() as u64
+    }
+
+    fn find(line: &str, now: &str) -> Result<u64, NoTime> {
+        Times::new(&TimeZone::get("Europe/Berlin").unwrap(), ns(now)).find(line.as_bytes())
+    }
+
+    #[test]
+    fn the_common_formats_give_the_same_time() {
+        let whole = [
+            "2024-03-05T13:07:09Z a",
+            "2024-03-05 14:07:09 a",
+            "2024-03-05 14:07:09 -12 degrees",
+            "2024/03/05 14:07:09 [error] a",
+            "2024-03-05 13:07:09 UTC [12] LOG: a",
+            "2024-03-05T08:07:09-05:00 a",
+            "20240305 14:07:09 a",
+            "2001:db8::12:34 - bob [05/Mar/2024:15:07:09 +0200] \"GET /\"",
+            "Mar  5 14:07:09 host sshd[1]: a",
+            "[Tue Mar 05 14:07:09 2024] [error] a",
+            "Tue, 05 Mar 2024 13:07:09 GMT a",
+            "Mar 05, 2024 2:07:09 PM org.Main run",
+            "05.03.2024 14:07:09 a",
+            "level=info ts=2024-03-05T13:07:09Z msg=a",
+            "time=\"2024-03-05T14:07:09+01:00\" level=info",
+        ];
+        let with_fraction = [
+            "INFO  [main] 2024-03-05 14:07:09,250 a",
+            "I0305 14:07:09.250000       1 main.go:1] a",
+            "05-Mar-2024 14:07:09.250 INFO a",
+            "1:M 05 Mar 2024 14:07:09.250 * a",
+            "1709644029.250 12 TCP_MISS",
+            "type=LOGIN msg=audit(1709644029.250:7): a",
+            r#"{"level":30,"time":1709644029250,"msg":"a"}"#,
+            r#"{"ts":1709644029.25}"#,
+            r#"{"until":"2020-01-01T00:00:00Z", "@timestamp": "2024-03-05T13:07:09.25Z"}"#,
+        ];
+        for (lines, time) in [
+            (&whole[..], "2024-03-05T13:07:09Z"),
+            (&with_fraction, "2024-03-05T13:07:09.25Z"),
+        ] {
+            for line in lines {
+                assert_eq!(find(line, "2024-06-01T00:00Z"), Ok(ns(time)), "{line}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_doubtful_time_is_not_used() {
+        for (line, why) in [
+            ("03/05/2024 14:07:09 a", NoTime::Ambiguous),
+            ("24/03/05 14:07:09 a", NoTime::Ambiguous),
+            ("2024-06-01T05:00:00Z a", NoTime::Ahead),
+            ("the certificate expired at 2019-01-01 00:00:00", NoTime::Missing),
+            ("msg=a until=2019-01-01T00:00:00Z", NoTime::Missing),
+            ("2024-02-30 14:07:09 a", NoTime::Missing),
+        ] {
+            assert_eq!(find(line, "2024-06-01T00:00Z"), Err(why), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_missing_year_and_a_repeated_hour_are_not_in_the_future() {
+        for (line, now, time) in [
+            ("Dec 31 23:00:00 a", "2024-01-01T00:00Z", "2023-12-31T22:00Z"),
+            ("2024-10-27 02:30:00", "2024-10-27T00:30Z", "2024-10-27T00:30Z"),
+            ("2024-10-27 02:30:00", "2024-10-27T01:30Z", "2024-10-27T01:30Z"),
+        ] {
+            assert_eq!(find(line, now), Ok(ns(time)), "{line} at {now}");
+        }
+    }
+
+    #[test]
+    fn a_given_format_is_found_after_other_words() {
+        let zone = TimeZone::UTC;
+        let mut times = Times::new(&zone, ns("2024-06-01T00:00Z"));
+        let found = times.find_by("%m/%d/%Y %I:%M:%S %p", b"WARN [03/05/2024 02:07:09 PM] a");
+        assert_eq!(found, Ok(ns("2024-03-05T14:07:09Z")));
+    }
+
+    proptest! {
+        #[test]
+        fn no_line_causes_a_panic(line in r#"(\{"ts":|type=\(|[0-9]{1,10}|[0-9]{2}:[0-9]{2}|2024-01-01 |Mar| PM|UTC|[-+:., /TZ"=é]){0,14}"#) {
+            let _any = find(&line, "2024-06-01T00:00Z");
+        }
+    }
+}
