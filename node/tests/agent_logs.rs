@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Write as _;
+use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::{Duration, Instant, SystemTime};
 
 use quorate_test_support::process::Process;
@@ -13,7 +15,9 @@ use rand::{RngExt as _, SeedableRng as _};
 
 use crate::logs::ALL;
 use crate::support::nodes::Nodes;
-use crate::support::{TIMEOUT, free_address, instant_value, quorate_with_files, say, wait_until};
+use crate::support::{
+    TIMEOUT, free_address, instant_value, is_missing, not_run, quorate, quorate_with_files, say, wait_until,
+};
 
 const MAX_MEMORY_KIB: u64 = 100 << 10;
 /// Half of the files are found by their own names, and half by a glob that also matches the rotated names.
@@ -220,4 +224,67 @@ fn lines_of_rotated_files_count_once_across_kills() {
 #[ignore = "long: make test-long"]
 fn lines_of_a_thousand_files_count_once_across_a_hundred_kills() {
     each_line_counts_once(1_000, 100);
+}
+
+/// A real journald, whose `/run` is `dir`.
+fn journald(dir: &Path) -> Process {
+    fs::create_dir_all(dir.join("systemd/journal")).unwrap();
+    fs::create_dir_all(dir.join("systemd/journald.conf.d")).unwrap();
+    let settings = "[Journal]\nStorage=volatile\nReadKMsg=no\nAudit=\nForwardToWall=no\nRateLimitBurst=0\n";
+    fs::write(dir.join("systemd/journald.conf.d/test.conf"), settings).unwrap();
+    fs::write(dir.join("id"), "0123456789abcdef0123456789abcdef\n").unwrap();
+    let script = "mount --bind \"$0/id\" /etc/machine-id && mount --bind \"$0\" /run && exec /lib/systemd/systemd-journald";
+    let mut command = Command::new("unshare");
+    command.args(["--mount", "--net", "sh", "-c", script]).arg(dir);
+    Process::spawn("journald", command, &dir.join("journald.log")).unwrap()
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn entries_of_the_journal_count_once_across_kills() {
+    let test = "entries_of_the_journal_count_once_across_kills";
+    if is_missing(test, &["journalctl", "unshare"]) {
+        return;
+    }
+    if !rustix::process::geteuid().is_root() {
+        return not_run(test, "it needs root");
+    }
+    let (nodes, dir) = (Nodes::bootstrap(1), tempfile::tempdir().unwrap());
+    let (mut journald, socket) = (journald(dir.path()), UnixDatagram::unbound().unwrap());
+    let connect = || Ok(socket.connect(dir.path().join("systemd/journal/socket"))?);
+    journald.await_that("its socket", TIMEOUT, connect).unwrap();
+    let config = dir.path().join("logs.yml");
+    fs::write(
+        &config,
+        "journal: {directory: log/journal, matches: SYSLOG_IDENTIFIER=shop}",
+    )
+    .unwrap();
+    let mut written = BTreeMap::new();
+    let mut write = || {
+        for id in written.len() as u64..written.len() as u64 + 500 {
+            // A message of two lines has a binary form.
+            let message = format!("Z INFO an order was placed id={id};\nin two lines");
+            let length = (message.len() as u64).to_le_bytes();
+            let fields = b"PRIORITY=3\nSYSLOG_IDENTIFIER=shop\nMESSAGE\n";
+            socket
+                .send(&[&fields[..], &length, message.as_bytes(), b"\n"].concat())
+                .unwrap();
+            written.insert(id, 1);
+        }
+        written.clone()
+    };
+    for _ in 0..3 {
+        write();
+        let mut command = quorate();
+        command.args(["agent", "--no-host", &format!("--url=http://{}", nodes.http(1))]);
+        command.arg("--buffer-dir").arg(dir.path().join("buffer"));
+        command.arg("--logs-config-file").arg(&config);
+        let mut agent = Process::spawn("the agent", command, &dir.path().join("agent.log")).unwrap();
+        let written = write();
+        wait_until("every entry, once", || stored(&nodes) == written);
+        agent.kill().unwrap();
+        assert!(!agent.log_tail().contains("WARN"), "{}", agent.log_tail());
+    }
+    let errors = r#"logs search {job="journal",service_name="shop"}|detected_level="error" --limit 1 --raw"#;
+    assert!(nodes.run(errors).ends_with("id=2999;\nin two lines\n"));
 }

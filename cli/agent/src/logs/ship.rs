@@ -19,6 +19,8 @@ use crate::send::{Attempt, Sender};
 const FINGERPRINT: Duration = Duration::from_secs(60);
 /// The time that a request whose outcome is unknown gets to be replicated.
 const SETTLE: Duration = Duration::from_secs(2);
+/// How often a buffer that seems empty is looked at again.
+const RECHECK: Duration = Duration::from_secs(10);
 
 pub(super) struct Shipper {
     sender: Sender,
@@ -43,7 +45,7 @@ impl Shipper {
                 block_in_place(|| queue.remove(request.number));
             }
             // `oldest` also finds nothing while the process is out of file descriptors.
-            let _has_more = tokio::time::timeout(FINGERPRINT, queue.committed.notified()).await;
+            let _has_more = tokio::time::timeout(RECHECK, queue.committed.notified()).await;
         }
     }
 

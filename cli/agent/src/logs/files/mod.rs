@@ -7,6 +7,7 @@ mod content;
 mod copies;
 mod file;
 mod listing;
+mod loss;
 mod names;
 mod set;
 mod survey;

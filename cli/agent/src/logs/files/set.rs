@@ -12,8 +12,8 @@ use super::content::key_of;
 use super::copies::{self, Succession};
 use super::file::{Followed, POLL, Polled, Shared, Stream, Unsaved, report_unreadable};
 use super::listing::{Listing, Watched};
-use super::names;
 use super::survey::{Met, Root, Survey};
+use super::{loss, names};
 use crate::logs::batch::{Batch, label_string};
 use crate::logs::config::{Source, Start};
 use crate::logs::places::{Change, Place, Position, State};
@@ -437,7 +437,7 @@ impl<'a> Files<'a> {
                     self.needs_scan |= !is_unmounted;
                     return true;
                 }
-                self.stats.losses.add(report_loss(file, survey).into());
+                self.stats.losses.add(loss::report(file, survey).into());
                 file.salvage(
                     0,
                     &self.sources[file.stream.source].reading,
@@ -477,32 +477,4 @@ impl<'a> Files<'a> {
             .values_mut()
             .for_each(|file| file.unsaved = Unsaved::Nothing);
     }
-}
-
-/// Says what may be missing of a file whose content is gone. Returns whether anything may be.
-fn report_loss(file: &Followed, survey: &Survey) -> bool {
-    let unread_bytes = file.unread_bytes().saturating_sub(file.held.len() as u64);
-    let is_refused = file.refusal.is_some();
-    if unread_bytes == 0 && (file.place.is_rotated || is_refused) {
-        return false;
-    }
-    let outcome = if unread_bytes > 0 { "were" } else { "may have been" };
-    let cause = match file.place.key {
-        None => "was truncated, and no copy of it was found",
-        Some(_) => "was deleted or moved away while the agent didn't have it open",
-    };
-    let compressed = survey.compressed.get(&file.place.origin).into_iter().flatten();
-    let newest = compressed.max_by_key(|path| path.metadata().and_then(|metadata| metadata.modified()).ok());
-    let advice = newest.map(|path| {
-        format!(
-            "; {path:?} may have them, but compressed files are not read, so use logrotate's `delaycompress`"
-        )
-    });
-    tracing::warn!(
-        file = ?file.place.path,
-        offset = file.place.position.offset,
-        "lines {outcome} lost, because the file {cause}{}",
-        advice.unwrap_or_default()
-    );
-    true
 }

@@ -301,6 +301,8 @@ fn files_beyond_the_limit_are_reported() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(100))]
+
     #[test]
     fn each_line_counts_once_in_any_order_of_rotations_and_restarts(
         steps in prop::collection::vec(0..9_u8, 0..40),

@@ -17,15 +17,19 @@ pub(super) struct Record<'a> {
     pub is_partial: bool,
 }
 
-/// The format of a file that has this line.
-pub(super) fn detect(line: &[u8]) -> Format {
-    if docker(line, &mut Vec::new()).is_some() {
-        Format::Docker
-    } else if cri(line).is_some() {
-        Format::Cri
-    } else {
-        Format::Plain
+/// The format of a file that has these lines. The first one may be broken, so the second counts too.
+pub(super) fn detect(bytes: &[u8]) -> Format {
+    let mut start = 0;
+    for end in memchr::memchr_iter(b'\n', bytes).chain([bytes.len()]).take(2) {
+        if docker(&bytes[start..end], &mut Vec::new()).is_some() {
+            return Format::Docker;
+        }
+        if cri(&bytes[start..end]).is_some() {
+            return Format::Cri;
+        }
+        start = end + 1;
     }
+    Format::Plain
 }
 
 /// `TIME STREAM TAGS TEXT`, where the first tag is `P` for a partial text and `F` for a full one.

@@ -144,7 +144,7 @@ impl Parser {
     fn read_records(&mut self, chunk: &Chunk<'_>, reading: &Reading, times: &mut Times<'_>) -> usize {
         let (bytes, encoding) = (chunk.bytes, chunk.encoding);
         let format = match reading.format {
-            Format::Auto => container::detect(&bytes[..memchr::memchr(b'\n', bytes).unwrap_or(bytes.len())]),
+            Format::Auto => container::detect(bytes),
             format => format,
         };
         let valid_bytes = match encoding {
@@ -160,7 +160,8 @@ impl Parser {
                 (Some(end), _) => end,
                 (None, Flush::All) => (rest.len(), rest.len()),
                 (None, Flush::Overlong) if at == 0 => {
-                    <(_, _)>::from([encoding::whole_characters(rest, encoding); 2])
+                    let length = encoding::whole_characters(rest, encoding);
+                    (length, length)
                 }
                 (None, _) => break,
             };

@@ -83,14 +83,9 @@ impl<'a> Times<'a> {
     /// Reads a date with a time of day.
     #[inline]
     pub(super) fn written(&mut self, text: &[u8]) -> Result<u64, NoTime> {
-        let mut outcome = Err(NoTime::Missing);
-        for colon in memchr::memchr_iter(b':', text).take_while(|colon| *colon < SEARCHED_BYTES) {
-            if let Some(found) = self.around(text, colon) {
-                outcome = found;
-                break;
-            }
-        }
-        outcome
+        let mut colons = memchr::memchr_iter(b':', text).take_while(|colon| *colon < SEARCHED_BYTES);
+        let found = colons.find_map(|colon| self.around(text, colon));
+        found.unwrap_or(Err(NoTime::Missing))
     }
 
     /// Finds a time in a format of strftime, at the start of one of the first words.
