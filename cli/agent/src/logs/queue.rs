@@ -2,7 +2,9 @@
 //!
 //! The request is synced first. The record of the places, which names it, commits both. Only then is it sent.
 
+use std::fs::DirBuilder;
 use std::io;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -43,6 +45,8 @@ pub(super) struct Queue {
 
 impl Queue {
     pub(super) fn open(folder: &Path, max_bytes: u64, stats: Arc<Stats>) -> io::Result<(Queue, Places)> {
+        // The lines may be from files that others can't read.
+        DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
         let mut buffer = Buffer::open(folder, max_bytes, "lines")?;
         let places = Places::open(folder)?;
         let uncommitted = places.state.next_request;

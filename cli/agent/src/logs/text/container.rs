@@ -44,7 +44,7 @@ pub(super) fn cri(line: &[u8]) -> Option<Record<'_>> {
     };
     let text = parts.next().unwrap_or_default();
     Some(Record {
-        text: if is_partial { text } else { without_cr(text) },
+        text: without_cr(text),
         stream,
         time,
         is_partial,

@@ -152,10 +152,12 @@ impl Parser {
             _ => 0,
         };
         self.streams.iter_mut().for_each(|stream| stream.text.clear());
+        // CRI doesn't escape a CR that a container has written.
+        let ends_at_cr = format != Format::Cri || !bytes.contains(&b'\n');
         let mut at = 0;
         while at < bytes.len() {
             let rest = &bytes[at..];
-            let end = encoding::line_end(rest, encoding, format == Format::Plain);
+            let end = encoding::line_end(rest, encoding, ends_at_cr);
             let (length, with_end) = match (end, chunk.flush) {
                 (Some(end), _) => end,
                 (None, Flush::All) => (rest.len(), rest.len()),

@@ -126,6 +126,10 @@ fn partial_records_and_traces_of_a_container_are_joined_across_the_other_stream(
         ("stdout", "next"),
     ];
     for file in [cri.concat(), docker.concat()] {
+        for end in ["\r\n", "\r"] {
+            let texts = texts(file.replace('\n', end).as_bytes(), &[]);
+            assert_eq!(texts, expected.map(|(_, text)| text));
+        }
         for sizes in [Vec::new(), Vec::from_iter(0..file.len())] {
             let (lines, notices) = read(file.as_bytes(), &sizes, &Reading::default());
             assert_eq!(lines, expected.map(|(stream, text)| (stream, text.to_owned())));

@@ -8,6 +8,8 @@ use jiff::tz::{Offset, TimeZone};
 const SECOND_NS: u64 = 1_000_000_000;
 /// A time must begin within this many bytes of a line that is no JSON.
 const SEARCHED_BYTES: usize = 128;
+/// That, with room for the rest of the time.
+const EXAMINED_BYTES: usize = SEARCHED_BYTES + 48;
 /// How far a line's time may be ahead of the machine's.
 const MAX_AHEAD_S: i64 = 600;
 const MONTHS: [&[u8; 3]; 12] = [
@@ -66,7 +68,7 @@ impl<'a> Times<'a> {
         if line.first() == Some(&b'{') {
             return self.in_json(line);
         }
-        let line = &line[..line.len().min(SEARCHED_BYTES + 48)];
+        let line = &line[..line.len().min(EXAMINED_BYTES)];
         if line.get(10) == Some(&b'.') && line[0] == b'1' {
             return self.number(line);
         }
@@ -77,7 +79,19 @@ impl<'a> Times<'a> {
         {
             return self.number(&line[at + 1..]);
         }
-        self.written(line)
+        if line.is_ascii() {
+            return self.written(line);
+        }
+        // Some locales put no-break spaces into dates, and Java puts one before `PM`.
+        let (mut plain, mut length, mut rest) = ([0; EXAMINED_BYTES], 0, line);
+        while let [byte, after @ ..] = rest {
+            (plain[length], rest) = match rest {
+                [0xc2, 0xa0, after @ ..] | [0xe2, 0x80, 0xaf, after @ ..] => (b' ', after),
+                _ => (*byte, after),
+            };
+            length += 1;
+        }
+        self.written(&plain[..length])
     }
 
     /// Reads a date with a time of day.
@@ -426,6 +440,7 @@ mod tests {
             "[Tue Mar 05 14:07:09 2024] [error] a",
             "Tue, 05 Mar 2024 13:07:09 GMT a",
             "Mar 05, 2024 2:07:09 PM org.Main run",
+            "Mar\u{a0}05, 2024 2:07:09\u{202f}PM org.Main run",
             "05.03.2024 14:07:09 a",
             "level=info ts=2024-03-05T13:07:09Z msg=a",
             "time=\"2024-03-05T14:07:09+01:00\" level=info",
