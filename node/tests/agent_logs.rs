@@ -162,7 +162,7 @@ fn each_line_counts_once(files: usize, kills: u32) {
         assert_no_loss_is_reported();
         if is_cut_off {
             // The newest request may lack its places.
-            let committed = requests(&buffer).into_iter().rev().skip(1);
+            let committed = requests(&buffer).into_iter().rev().skip(1).take(4);
             sent_before = committed.map(|path| (fs::read(&path).unwrap(), path)).collect();
         } else if kill % 5 == 0 {
             // As if their removal was lost in a power cut, and the machine stayed off for a day.

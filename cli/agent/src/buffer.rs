@@ -105,6 +105,11 @@ impl Buffer {
         self.waiting.len()
     }
 
+    /// The number of the request that has `older` ones before it, or else that of the next one.
+    pub(crate) fn number_at(&self, older: usize) -> u64 {
+        self.waiting.keys().nth(older).copied().unwrap_or(self.next)
+    }
+
     /// When a request was written. If that is unknown, it was long ago.
     pub(crate) fn written(&self, number: u64) -> SystemTime {
         let written = fs::metadata(self.path(number)).and_then(|metadata| metadata.modified());
@@ -147,6 +152,11 @@ impl Buffer {
         let mut file = File::create(self.path(number))?;
         file.write_all(&[HEAD, &crc32c::crc32c(request).to_le_bytes(), request].concat())?;
         file.sync_all()?;
+        self.sync()
+    }
+
+    /// Makes it durable which requests there are.
+    pub(crate) fn sync(&self) -> io::Result<()> {
         File::open(&self.folder)?.sync_all()
     }
 

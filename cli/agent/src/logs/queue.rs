@@ -18,6 +18,10 @@ use super::places::{Change, Places};
 use super::stats::Stats;
 use crate::buffer::Buffer;
 
+/// The removals of requests are synced after this many. So after a power cut, only this many of the oldest requests may
+/// have been sent, and the rest of a long backlog needs no costly check.
+const UNSYNCED_REMOVALS: usize = 16;
+
 /// Why a batch was not stored.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Stall {
@@ -31,14 +35,14 @@ pub(super) enum Stall {
 pub(super) struct Waiting {
     pub number: u64,
     pub body: Vec<u8>,
-    /// When it was written, if that was in an earlier run, which may have sent it.
+    /// When it was written, if that was in an earlier run that may have sent it.
     pub written_earlier: Option<SystemTime>,
 }
 
 pub(super) struct Queue {
     buffer: Mutex<Buffer>,
-    /// The number of the first request of this run.
-    first_own: u64,
+    /// No earlier run has sent the requests from this number on.
+    first_unsent: u64,
     pub committed: Notify,
     pub stats: Arc<Stats>,
 }
@@ -63,7 +67,7 @@ impl Queue {
         buffer.next = buffer.next.max(uncommitted);
         stats.buffer_bytes.set(buffer.bytes);
         let queue = Queue {
-            first_own: buffer.next,
+            first_unsent: buffer.number_at(UNSYNCED_REMOVALS),
             buffer: Mutex::new(buffer),
             committed: Notify::new(),
             stats,
@@ -106,13 +110,18 @@ impl Queue {
         oldest.map(|(number, body)| Waiting {
             number,
             body,
-            written_earlier: (number < self.first_own).then(|| buffer.written(number)),
+            written_earlier: (number < self.first_unsent).then(|| buffer.written(number)),
         })
     }
 
     pub(super) fn remove(&self, number: u64) {
         let mut buffer = self.buffer.lock();
         buffer.remove(number);
+        if number.is_multiple_of(UNSYNCED_REMOVALS as u64)
+            && let Err(error) = buffer.sync()
+        {
+            tracing::warn!(%error, "the buffer of logs can't be synced, so a power cut may repeat lines");
+        }
         self.stats.buffer_bytes.set(buffer.bytes);
     }
 }
@@ -144,6 +153,19 @@ mod tests {
         let (queue, _) = open();
         assert_eq!(queue.requests(), 1);
         assert!(queue.oldest().unwrap().written_earlier.is_some());
+    }
+
+    #[test]
+    fn only_the_oldest_requests_of_a_backlog_may_have_been_sent() {
+        let folder = tempfile::tempdir().unwrap();
+        let open = || Queue::open(folder.path(), u64::MAX, Arc::default()).unwrap();
+        let (queue, mut places) = open();
+        (0..=UNSYNCED_REMOVALS).for_each(|_| commit(&queue, &mut places, "a").unwrap());
+        fs::remove_file(folder.path().join("LOCK")).unwrap();
+        let (queue, _) = open();
+        let requests = std::iter::from_fn(|| queue.oldest().inspect(|request| queue.remove(request.number)));
+        let doubtful = requests.filter(|request| request.written_earlier.is_some());
+        assert_eq!((doubtful.count(), queue.requests()), (UNSYNCED_REMOVALS, 0));
     }
 
     #[test]
