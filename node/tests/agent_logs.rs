@@ -52,15 +52,14 @@ impl Writers {
         file.unwrap().write_all(text.as_bytes()).unwrap();
     }
 
-    /// Writes to a fifth of the files, and rotates some of these.
+    /// Writes to some of the files, and rotates a fifth of these.
     fn step(&mut self) {
-        for _ in 0..self.files.len() / 5 {
+        for _ in 0..8 + self.files.len() / 50 {
             let number = self.rng.random_range(0..self.files.len());
             let (path, rotations) = self.files[number].clone();
             let rotated = |generation: usize| path.with_extension(format!("log.{generation}"));
             self.write(&path);
-            // Each file is rotated about eight times in a run of a thousand files, and more often in a small one.
-            if !self.rng.random_ratio(1, 5 + self.files.len() as u32 / 50) {
+            if !self.rng.random_ratio(1, 5) {
                 continue;
             }
             self.files[number].1 += 1;
@@ -74,7 +73,7 @@ impl Writers {
             } else {
                 let size = fs::copy(&path, rotated(1)).unwrap();
                 File::create(&path).unwrap();
-                while fs::metadata(&path).unwrap().len() <= size.min(4_096) {
+                while fs::metadata(&path).unwrap().len() <= size.min(2_048) {
                     self.write(&path);
                 }
             }
