@@ -102,7 +102,7 @@ RUN_TESTS := env RUST_TEST_THREADS=$${RUST_TEST_THREADS:-2} $(CARGO) test $(LOCK
 endif
 
 # What tests need is installed, so none may skip itself.
-test test-long test-conda: export QUORATE_TEST_REQUIRE := 1
+test test-long test-conda test-senders: export QUORATE_TEST_REQUIRE := 1
 
 # The runner comes last, so that its summary is the last line. The web UI is tested with the program that was built for
 # the runner. BESIDE names a target to run at the same time as the web UI's tests.
@@ -126,7 +126,7 @@ test-long: ## Run the long tests: the other fault tests, more seeds of the simul
 	@scripts/setup.sh image
 	@$(MAKE) --no-print-directory quorate-mutant
 	@failed=0; \
-		$(RUN_TESTS) --no-fail-fast -- --ignored --skip ::child_ --skip ::conda_ --skip ::manual_ || failed=1; \
+		$(RUN_TESTS) --no-fail-fast -- --ignored --skip ::child_ --skip ::conda_ --skip ::manual_ --skip log_senders:: || failed=1; \
 		$(RUN_TESTS) -- no_seed_breaks_a_rule || failed=1; \
 		$(MAKE) --no-print-directory mutants || failed=1; \
 		$(MAKE) --no-print-directory rustdoc || failed=1; \
@@ -148,8 +148,22 @@ test-conda: ## Run the tests that need programs from conda-forge: Kubernetes's A
 		micromamba create --yes --quiet --prefix "$(CONDA)" --channel conda-forge $(CONDA_PACKAGES); \
 		touch "$(CONDA)/installed"; \
 	fi
-	@scripts/examples.sh "$(EXAMPLE_PACKAGES)"
+	@scripts/examples.sh traces "$(EXAMPLE_PACKAGES)"
 	@PATH="$$PATH:$(CONDA)/bin" $(CARGO) test $(LOCKED) --workspace --test main -- --ignored conda_
+
+# rsyslog and syslog-ng conflict as packages and would start as daemons, so they are only unpacked.
+SHIPPER_PACKAGES := rsyslog rsyslog-elasticsearch syslog-ng-core syslog-ng-mod-http syslog-ng-scl
+SHIPPERS := $(CARGO_TARGET_DIR)/debian/$(shell echo $(SHIPPER_PACKAGES) | cat - /etc/debian_version 2>/dev/null | cksum | cut -d' ' -f1)
+SENDER_PACKAGES := $(CARGO_TARGET_DIR)/python/$(shell cat examples/logs/python/requirements.txt examples/traces/python/requirements-check.txt | cksum | cut -d' ' -f1)
+
+.PHONY: test-senders
+test-senders: export QUORATE_TEST_SHIPPERS := $(SHIPPERS)
+test-senders: export QUORATE_TEST_PYTHONPATH := $(SENDER_PACKAGES)
+test-senders: ## Run the recipes of examples/logs with real senders, while a node is killed and one responds with 503; needs Debian
+	@scripts/setup.sh test
+	@scripts/unpack-debian.sh "$(SHIPPERS)" $(SHIPPER_PACKAGES)
+	@scripts/examples.sh logs "$(SENDER_PACKAGES)"
+	@$(CARGO) test $(LOCKED) --workspace --test main -- --ignored log_senders::
 
 # With quorate-proto, the features of RocksDB's build dependencies are those of the whole workspace.
 # Without it, Cargo would compile RocksDB a second time.

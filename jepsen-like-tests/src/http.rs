@@ -94,6 +94,22 @@ impl Http {
         )
     }
 
+    /// Sends a request of any method.
+    pub fn send(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Result<Response> {
+        let url = format!("{}{path}", self.base);
+        let mut request = ureq::http::Request::builder().method(method).uri(&url);
+        for (name, value) in headers {
+            request = request.header(*name, *value);
+        }
+        // GET and HEAD may not have a body, not even an empty one.
+        let response = if body.is_empty() {
+            self.agent.run(request.body(())?)
+        } else {
+            self.agent.run(request.body(body)?)
+        };
+        read_response(response.with_context(|| format!("{method} {url}"))?)
+    }
+
     /// Calls Prometheus's API with form parameters and returns `data`.
     pub fn api(&self, path: &str, parameters: &[(&str, &str)]) -> Result<Value> {
         let form = form_urlencoded::Serializer::new(String::new())

@@ -16,6 +16,7 @@ mod harness;
 mod leader_loss;
 mod lifecycle;
 mod limits;
+mod log_senders;
 mod membership;
 mod migration;
 mod operator;

@@ -1,0 +1,44 @@
+//! The lines that the senders read from their files, and how often the cluster has each.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context as _, Result, ensure};
+use quorate_jepsen_like_tests::http::Http;
+
+const NUMBER_KEY: &str = "order=";
+const DIGITS: usize = 5;
+
+/// The text of a line. Its quotes, backslash and letters have to survive each recipe's templates.
+pub(super) fn text(sender: &str, number: usize) -> String {
+    format!(r#"sender={sender} {NUMBER_KEY}{number:0DIGITS$} path="C:\tmp" city=Zürich"#)
+}
+
+/// The numbers of the lines in a text or in the body of a request.
+pub(super) fn numbers_in(text: &str) -> impl Iterator<Item = usize> {
+    let rests = text.split(NUMBER_KEY).skip(1);
+    rests.filter_map(|rest| rest.get(..DIGITS)?.parse().ok())
+}
+
+/// How often each line of a sender is stored, by its number.
+pub(super) fn stored(node: &Http, sender: &str) -> Result<BTreeMap<usize, usize>> {
+    let query = format!(r#"{{service_name="shop"}} |= "sender={sender} ""#);
+    let parameters = [("query", query.as_str()), ("limit", "10000")];
+    let data = node.api("/loki/api/v1/query_range", &parameters)?;
+    ensure!(data["nextCursor"].is_null(), "it has more than a page of lines");
+    let mut counts = BTreeMap::new();
+    for stream in data["result"].as_array().context("no result")? {
+        for value in stream["values"].as_array().context("no values")? {
+            let found = value[1].as_str().context("no text")?;
+            let number = numbers_in(found).next().context("no number")?;
+            // pino-loki sends a JSON object as the text.
+            let object = serde_json::from_str::<serde_json::Value>(found).unwrap_or_default();
+            let message = object["msg"].as_str().unwrap_or(found);
+            ensure!(
+                message.trim() == text(sender, number),
+                "a line is stored as {found:?}"
+            );
+            *counts.entry(number).or_default() += 1;
+        }
+    }
+    Ok(counts)
+}
