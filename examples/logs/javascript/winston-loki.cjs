@@ -9,6 +9,8 @@ const QUORATE_URL = process.env.QUORATE_URL ?? "http://127.0.0.1:7400";
 const loki = new LokiTransport({
   host: QUORATE_URL,
   labels: { service_name: "shop" },
+  // By default, the fields of a line are also appended to its text.
+  format: winston.format.printf(({ message }) => String(message)),
   // Only its JSON has structured metadata.
   json: true,
   interval: 1,

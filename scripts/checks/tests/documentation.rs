@@ -131,6 +131,25 @@ fn links_lead_to_files_and_anchors_that_exist() {
     assert!(checked > 5, "only {checked} links were found");
 }
 
+/// `make test-senders` runs the files, so a reader has to get the same text.
+#[test]
+fn documents_show_each_recipe_for_a_log_shipper_as_it_is() {
+    let documents = documents();
+    let folder = root().join("examples/logs");
+    let recipes = ["conf", "yaml", "yml", "alloy"].map(|extension| files(&folder, extension));
+    let recipes = Vec::from_iter(recipes.into_iter().flatten());
+    assert!(recipes.len() > 10, "only {} recipes were found", recipes.len());
+    for recipe in recipes {
+        let block = format!("\n{}```", read(&recipe));
+        let is_shown = documents.iter().any(|(_, text)| text.contains(&block));
+        assert!(
+            is_shown,
+            "no document has a block with the text of {}",
+            shown(&recipe)
+        );
+    }
+}
+
 /// Names in the first column of the tables: `| `a`, `b` | what for |`.
 fn first_columns(text: &str) -> BTreeSet<&str> {
     let cells = text
