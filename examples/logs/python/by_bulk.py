@@ -28,7 +28,7 @@ def main() -> None:
         retry_backoff_cap=30,
     )
     # A request is sent when it is full, or when no line has come for a second. Raise its size for a busy program.
-    helpers.bulk(client, actions(), chunk_size=20, flush_after_seconds=1)
+    helpers.bulk(client, actions(), chunk_size=10, flush_after_seconds=1)
 
 
 if __name__ == "__main__":

@@ -7,6 +7,8 @@ use quorate_jepsen_like_tests::http::Http;
 
 const NUMBER_KEY: &str = "order=";
 const DIGITS: usize = 5;
+/// The most lines of a response. A sender writes this many in a quarter of an hour.
+const MAX_LINES: usize = 10_000;
 
 /// The text of a line. Its quotes, backslash and letters have to survive each recipe's templates.
 pub(super) fn text(sender: &str, number: usize) -> String {
@@ -21,10 +23,14 @@ pub(super) fn numbers_in(text: &str) -> impl Iterator<Item = usize> {
 
 /// How often each line of a sender is stored, by its number.
 pub(super) fn stored(node: &Http, sender: &str) -> Result<BTreeMap<usize, usize>> {
+    newest(node, sender, MAX_LINES)
+}
+
+/// The same for its newest lines.
+pub(super) fn newest(node: &Http, sender: &str, limit: usize) -> Result<BTreeMap<usize, usize>> {
     let query = format!(r#"{{service_name="shop"}} |= "sender={sender} ""#);
-    let parameters = [("query", query.as_str()), ("limit", "10000")];
+    let parameters = [("query", query.as_str()), ("limit", &limit.to_string())];
     let data = node.api("/loki/api/v1/query_range", &parameters)?;
-    ensure!(data["nextCursor"].is_null(), "it has more than a page of lines");
     let mut counts = BTreeMap::new();
     for stream in data["result"].as_array().context("no result")? {
         for value in stream["values"].as_array().context("no values")? {

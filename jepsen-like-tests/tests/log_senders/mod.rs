@@ -25,11 +25,13 @@ use self::programs::{Promise, Sender, Site, Way};
 /// The deadline of each step.
 const LIMIT: Duration = Duration::from_secs(120);
 /// The pause after each line of a sender.
-const PACE: Duration = Duration::from_millis(50);
+const PACE: Duration = Duration::from_millis(100);
 /// The pause between two checks, which may be queries.
 const POLL: Duration = Duration::from_millis(250);
 /// `max_line_bytes_per_second`. It is several times what all senders write.
-const RATE_BYTES: usize = 200_000;
+const RATE_BYTES: usize = 100_000;
+/// A node takes this many seconds of the rate at once.
+const BURST_SECONDS: usize = 10;
 
 /// A sender that runs.
 struct Running {
@@ -158,9 +160,10 @@ fn append_line(senders: &[Running], written: &AtomicUsize) -> Result<()> {
     Ok(())
 }
 
-/// Writes a line of another service, and returns the status.
-fn write_filler(node: &Http, bytes: usize) -> Result<u16> {
-    let response = node.post("/api/v1/import/logs", &[], &vec![b'.'; bytes])?;
+/// Writes what the rate allows in this many seconds, as lines of another service. Returns the status.
+fn write_filler(node: &Http, seconds: usize) -> Result<u16> {
+    let body = (".".repeat(RATE_BYTES) + "\n").repeat(seconds);
+    let response = node.post("/api/v1/import/logs", &[], body.as_bytes())?;
     Ok(response.status)
 }
 
@@ -188,7 +191,8 @@ impl Scene<'_> {
 
         // Each node counts the rate alone, so only the first one responds with 503.
         let (flooded, retries) = (Http::new(&first.http, LIMIT), self.grpc_retries());
-        let flood = || write_filler(&flooded, RATE_BYTES).map(drop);
+        write_filler(&flooded, BURST_SECONDS)?;
+        let flood = || write_filler(&flooded, 1).map(drop);
         meanwhile(PACE, flood, || {
             self.meet(Fault::Unavailable)?;
             wait::until("a refused export by gRPC", LIMIT, || {
@@ -231,7 +235,7 @@ impl Scene<'_> {
     fn await_new_lines(&mut self, what: &str) -> Result<()> {
         let (reader, next) = (self.reader, self.written.load(Ordering::SeqCst));
         self.await_each(what, |running| {
-            let stored = lines::stored(reader, running.sender.name)?;
+            let stored = lines::newest(reader, running.sender.name, 1)?;
             ensure!(stored.range(next..).next().is_some(), "it has stored none");
             Ok(())
         })

@@ -289,7 +289,7 @@ impl Sender {
         let output = recipe(self.recipe, &[("7400", site.port()), buffer])?;
         let input = site.input();
         let config = format!(
-            "<source>\n@type tail\npath {input:?}\ntag shop\nread_from_head true\nencoding utf-8\n\
+            "<source>\n@type tail\npath {input:?}\ntag shop\nread_from_head true\nfrom_encoding utf-8\nencoding utf-8\n\
              <parse>\n@type none\n</parse>\n</source>\n{output}"
         );
         let mut command = Command::new(path_in("QUORATE_TEST_FLUENTD")?);
