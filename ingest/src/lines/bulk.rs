@@ -1,5 +1,7 @@
 //! Reads the body of Elasticsearch's `_bulk`: an action on one line, and its document on the next.
 
+use std::collections::HashSet;
+
 use quorate_line::SERVICE_NAME;
 use quorate_span::Text;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -140,7 +142,8 @@ impl BulkItem {
 /// A request of `_bulk`.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct DecodedBulk {
-    /// A line for each item that [is stored](BulkAction::is_stored). Their `memory_bytes` include the items.
+    /// A line for each item that [is stored](BulkAction::is_stored) and doesn't repeat an earlier one with an id.
+    /// Their `memory_bytes` include the items.
     pub lines: DecodedLines,
     /// All items, in the order of the request.
     pub items: Vec<BulkItem>,
@@ -167,6 +170,8 @@ pub(super) fn decode(
     let (mut decoded, mut only_missing) = (DecodedBulk::default(), true);
     let mut lines = text.lines().zip(1u64..);
     let mut buffer = Vec::new();
+    // After a failure, rsyslog appends the items of its request to that same request.
+    let mut with_ids = HashSet::new();
     while let Some((line, number)) = lines.find(|(line, _)| !line.trim_ascii().is_empty()) {
         let wrong = |what: &str| {
             let found = shown(line.as_bytes());
@@ -192,7 +197,11 @@ pub(super) fn decode(
             let (document, _) = lines
                 .next()
                 .ok_or_else(|| wrong("expected a document after the last action"))?;
-            if action.is_stored() {
+            let is_repeat = item.id.is_some() && !with_ids.insert((line, document));
+            if item.id.is_some() {
+                builder.texts.spend(2 * size_of::<(&str, &str)>())?;
+            }
+            if action.is_stored() && !is_repeat {
                 decoded.names_pipeline |= pipeline.is_some();
                 let has_time = reader
                     .document(document, &item, pipeline, &mut builder)

@@ -110,6 +110,25 @@ fn no_document_is_refused_and_its_id_outlasts_too_many_fields() {
     assert_eq!(find(&decoded.lines.lines[0].metadata, "_id"), Some("7"));
 }
 
+/// After a failure, rsyslog 8.2302 sends a request that has its items twice.
+#[test]
+fn an_item_with_an_id_that_a_request_repeats_is_one_line() {
+    let item = |action: &str, text: &str| format!("{{\"index\":{action}}}\n{{\"message\":\"{text}\"}}\n");
+    let (one, two) = (r#"{"_id":"1"}"#, r#"{"_id":"2"}"#);
+    let items = [
+        (one, "a"),
+        (two, "a"),
+        (one, "a"),
+        (one, "b"),
+        ("{}", "c"),
+        ("{}", "c"),
+    ];
+    let decoded = bulk("", items.map(|(action, text)| item(action, text)).concat()).unwrap();
+    assert_eq!(decoded.items.len(), 6);
+    let texts = Vec::from_iter(decoded.lines.lines.iter().map(|line| line.text.to_string()));
+    assert_eq!(texts, ["a", "a", "b", "c", "c"]);
+}
+
 #[test]
 fn only_documents_with_an_id_and_a_time_are_compared_with_stored_lines() {
     let whole = "{\"index\":{\"_id\":\"1\"}}\n{\"time\":1}\n";

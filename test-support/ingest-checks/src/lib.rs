@@ -222,9 +222,13 @@ fn lines(format: LineFormat, body: &[u8], parameters: &[(String, String)]) -> us
     if format == LineFormat::Bulk {
         let items = decode_bulk(body, &context).unwrap_or_default().items;
         let stored = items.iter().filter(|item| item.action.is_stored());
-        assert_eq!(
-            stored.count(),
-            decoded.lines.len(),
+        // Only items with the same id may share a line.
+        let mut ids = std::collections::HashSet::new();
+        let distinct = stored
+            .clone()
+            .filter(|item| item.id.as_deref().is_none_or(|id| ids.insert(id)));
+        assert!(
+            (distinct.count()..=stored.count()).contains(&decoded.lines.len()),
             "an acknowledged item has a line"
         );
     }
