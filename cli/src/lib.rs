@@ -54,6 +54,7 @@ pub mod rules;
 pub mod scrape;
 pub mod series;
 mod span_batches;
+mod sparkline;
 mod table;
 mod time;
 mod time_range;

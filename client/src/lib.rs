@@ -71,8 +71,8 @@ pub use quorate_proto::v1::{
     DashboardReport, DashboardSummary, GetDashboardResponse, PanelProblem, SaveDashboardResponse,
 };
 pub use quorate_proto::v1::{
-    DeleteLinesRequest, FollowLinesResponse, LogLine, PendingErasure, RestoreLinesRequest,
-    RestoreLinesResponse, SearchLinesRequest, SearchLinesResponse,
+    DeleteLinesRequest, FindPatternsRequest, FindPatternsResponse, FollowLinesResponse, LinePattern, LogLine,
+    PendingErasure, RestoreLinesRequest, RestoreLinesResponse, SearchLinesRequest, SearchLinesResponse,
 };
 pub use quorate_proto::v1::{
     DeleteSpansRequest, FoundService, FoundSpan, FoundSpanSet, FoundTrace, GetTraceResponse,

@@ -61,6 +61,20 @@ impl Client {
         .await
     }
 
+    /// The patterns of the lines that a LogQL query finds. `read` replaces the field of that name in `search`.
+    pub async fn find_patterns(
+        &self,
+        search: &v1::FindPatternsRequest,
+        read: ReadLevel,
+    ) -> Result<v1::FindPatternsResponse, ClientError> {
+        let message = |timeout| v1::FindPatternsRequest {
+            read: Some(read.to_proto(timeout)),
+            ..search.clone()
+        };
+        let send = async |at: Attempt, request| at.logs().find_patterns(request).await;
+        self.unary_with(AttemptLimit::WholeCall, message, send).await
+    }
+
     /// Hides the matching lines at once, and has them erased. Requires the role `admin`, and `enable_admin_api`.
     pub async fn delete_lines(&self, deletion: &v1::DeleteLinesRequest) -> Result<(), ClientError> {
         let send = async |at: Attempt, request| at.logs().delete_lines(request).await;

@@ -6,6 +6,7 @@
 mod error;
 mod lines;
 mod metrics;
+mod patterns;
 mod push_down;
 mod query;
 mod stages;
@@ -16,6 +17,7 @@ mod text;
 pub use error::QueryError;
 pub use lines::{LineQuery, Pipeline};
 pub use metrics::{Aggregator, MetricPlan, MetricQuery, Partial, RangePlan, Times};
+pub use patterns::{LinePattern, MAX_PATTERNS, PatternCounter, PatternSteps, Patterns, Shapes};
 pub use query::{Query, parse, parse_lines};
-pub use stages::Stop;
+pub use stages::{Stop, json_path};
 pub use text::units::{is_duration, is_size};

@@ -41,6 +41,10 @@ impl LineQuery {
         push_down::exact(&self.selection)
     }
 
+    pub(crate) fn stages(&self) -> Arc<[Stage]> {
+        self.stages.clone()
+    }
+
     /// Runs its stages.
     pub fn pipeline(&self) -> Pipeline {
         Pipeline {

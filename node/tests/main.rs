@@ -37,6 +37,7 @@ mod no_mutants;
 mod open_files;
 mod own_metrics;
 mod pandas;
+mod patterns;
 mod push;
 mod query_memory;
 mod recovery;

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { afterEach, before, test } from 'node:test';
 import { assertAccessible } from './accessibility.mjs';
-import { INCIDENT_MS, incident, ODD_SHOP, shops, workers } from './analysis_data.mjs';
+import { INCIDENT_MS, incident, incidentLines, ODD_SHOP, shops, workers } from './analysis_data.mjs';
 import { settled } from './browser.mjs';
 import { until } from './cluster.mjs';
 import { startSession } from './session.mjs';
@@ -217,4 +217,24 @@ test('an alert is diagnosed by its labels, and its link outlasts it', async () =
   assert.match(await page.getByRole('alert').innerText(), /no .*alert/i);
   await click(page.getByRole('button', { name: /^Show what changed at/ }));
   assert.match(await ranked(), /checkout_errors_total/);
+});
+
+// It comes last, because the lines add a list to every diagnosis.
+test('new patterns of log lines are listed as text, with their echoes and a link to the lines', async () => {
+  const path = '/api/v1/import/logs?labels=service_name&message=text';
+  const written = await fetch(cluster.url() + path, { method: 'POST', body: incidentLines(endMs) });
+  assert.equal(written.status, 204);
+  await visit('changes', { at: ago(INCIDENT_MS) });
+  const rows = region('Changed in the logs').locator('.change');
+  assert.match(await rows.first().innerText(), /^error: the key <_> of .* is revoked\s+bank · error[\s\S]*new/);
+  assert.match(await rows.nth(1).innerText(), /client <_> hung up[\s\S]*expected, \d+ before/);
+  await click(rows.first().locator('summary'));
+  const opened = await rows.first().innerText();
+  assert.ok(opened.includes(ODD_SHOP), opened);
+  assert.match(opened, /checkout · [\d,]+ lines error: call <_> to bank failed/);
+  const link = new URL(await rows.first().locator('a').first().getAttribute('href'), page.url());
+  const search = new URLSearchParams({ query: link.searchParams.get('query'), since: '2h' });
+  const { data } = await cluster.json(`/loki/api/v1/query_range?${search}`);
+  assert.match(data.result[0].values[0][1], /is revoked$/);
+  await assertAccessible(page, 'diagnosis-of-lines');
 });

@@ -41,6 +41,8 @@ enum Command {
     Petshop(petshop::Args),
     /// The same for ten faults that are injected into a running application.
     Faults(faults::Args),
+    /// How often it lists the log line that names the cause of such a fault.
+    LogFaults(faults::logs::Args),
     /// The CPU time and memory that `anomaly_score` adds to a rule.
     Watch(watch::Args),
     /// The time and memory of a diagnosis over many series, on three nodes.
@@ -61,6 +63,7 @@ impl Args {
             Command::Forecast(args) => ("forecast", forecast::run(args, directory()?.path())?),
             Command::Petshop(args) => ("petshop", petshop::run(args, directory()?.path())?),
             Command::Faults(args) => ("faults", faults::run(args, directory()?.path())?),
+            Command::LogFaults(args) => ("log-faults", faults::logs::run(args, directory()?.path())?),
             Command::Watch(args) => ("watch", watch::run(args, directory()?.path())?),
             Command::Diagnose(args) => ("diagnose", diagnose::run(args, directory()?.path())?),
             Command::Failover(args) => ("failover", failover::run(args, directory()?.path())?),

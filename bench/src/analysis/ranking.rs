@@ -18,6 +18,45 @@ pub(super) struct Diagnosis {
     pub(super) changes: Vec<Line>,
     pub(super) compared: usize,
     pub(super) warnings: Vec<String>,
+    pub(super) logs: Option<Logs>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+pub(super) struct Logs {
+    pub(super) compared: u64,
+    pub(super) patterns: Vec<Pattern>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Pattern {
+    pattern: String,
+    service: String,
+    after: u64,
+    #[serde(default)]
+    similar: Vec<Pattern>,
+}
+
+impl Logs {
+    /// The place, from 1, of the pattern of a service with these words; and the first that is it or lists it as similar.
+    pub(super) fn places(&self, service: &str, words: &str) -> (Option<usize>, Option<usize>) {
+        let is_it = |one: &Pattern| one.service == service && one.pattern.contains(words);
+        let has_it = |one: &Pattern| is_it(one) || one.similar.iter().any(is_it);
+        let (own, folded) = (
+            self.patterns.iter().position(is_it),
+            self.patterns.iter().position(has_it),
+        );
+        (own.map(|at| at + 1), folded.map(|at| at + 1))
+    }
+
+    pub(super) fn show(&self, name: &str, warnings: &[String]) {
+        println!("{name}: {warnings:?}");
+        for (one, place) in self.patterns.iter().zip(1..=6) {
+            println!("  {place}. {} × {}: {:?}", one.after, one.service, one.pattern);
+            for one in &one.similar {
+                println!("       {} × {}: {:?}", one.after, one.service, one.pattern);
+            }
+        }
+    }
 }
 
 #[derive(Debug, Deserialize)]

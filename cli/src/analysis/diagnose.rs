@@ -1,21 +1,21 @@
-//! `quorate diagnose`: the series that changed with an alert, with an expression, or at a time.
+//! `quorate diagnose`: the series and log lines that changed with an alert, with an expression, or at a time.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::{ArgGroup, Args};
-use quorate_analysis_api::diagnose::{Change, DEFAULT_LIMIT, Diagnosis, MAX_LIMIT, Presence};
+use quorate_analysis_api::diagnose::{
+    Change, DEFAULT_LIMIT, Diagnosis, LogChanges, MAX_LIMIT, PatternChange, Presence,
+};
 use quorate_client::DiagnoseRequest;
 use quorate_series::show_duration_ms;
 
 use crate::connect::{ConnectArgs, ReadArgs, needs_newer_node, parse_duration};
 use crate::print::{self, one_line};
+use crate::sparkline::{chart, count_chart};
 use crate::table::{self, show_rounded};
 use crate::time::{millis, parse_time, show_second};
-
-/// The maximum width of a chart.
-const CHART_WIDTH: usize = 16;
-const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
 /// Flags of `quorate diagnose`.
 #[derive(Debug, Args)]
@@ -39,7 +39,7 @@ pub struct DiagnoseArgs {
     /// Compare only the series that match this selector. Can be repeated.
     #[arg(long = "match", value_name = "SELECTOR")]
     matches: Vec<String>,
-    /// The maximum number of changes.
+    /// The maximum number of series, and of patterns of log lines.
     #[arg(long, default_value_t = DEFAULT_LIMIT as u32, value_parser = clap::value_parser!(u32).range(1..=MAX_LIMIT as i64))]
     limit: u32,
     /// Print JSON.
@@ -76,6 +76,9 @@ pub async fn run(args: DiagnoseArgs) -> anyhow::Result<()> {
     let diagnosis: Diagnosis = serde_json::from_str(&json)
         .context("can't read the diagnosis; the node may be newer than this program")?;
     print::line(describe(&diagnosis, request.alert.is_some()))?;
+    if let Some(logs) = &diagnosis.logs {
+        print::line(describe_logs(logs, diagnosis.time))?;
+    }
     print::warnings(&diagnosis.warnings);
     Ok(())
 }
@@ -137,33 +140,60 @@ fn cells(change: &Change, time: f64) -> [String; 5] {
         Some(Presence::Vanished) => "vanished".to_owned(),
         None => change.show_means(show_rounded),
     };
-    let seconds = (change.onset - time).round();
-    let sign = if seconds < 0.0 { '-' } else { '+' };
-    let onset = format!("{sign}{}", show_duration_ms((seconds.abs() * 1e3) as u64));
     [
         series,
         what,
         format!("{:+.2}", change.correlation),
-        onset,
+        show_onset(change.onset - time),
         chart(&change.values),
     ]
 }
 
-/// A bar for the mean of each stretch of points, or a space if it has no values.
-fn chart(values: &[Option<f64>]) -> String {
-    let mean = |stretch: &[Option<f64>]| {
-        let count = stretch.iter().flatten().count();
-        (count > 0).then(|| stretch.iter().flatten().sum::<f64>() / count as f64)
-    };
-    let width = CHART_WIDTH.min(values.len());
-    let stretch = |at: usize| &values[at * values.len() / width..(at + 1) * values.len() / width];
-    let means: Vec<Option<f64>> = (0..width).map(stretch).map(mean).collect();
-    let low = means.iter().flatten().copied().fold(f64::INFINITY, f64::min);
-    let high = means.iter().flatten().copied().fold(f64::NEG_INFINITY, f64::max);
-    // A constant series gives NaN, which becomes the lowest bar.
-    let bar =
-        |mean: f64| BARS[(((mean - low) / (high - low) * BARS.len() as f64) as usize).min(BARS.len() - 1)];
-    means.into_iter().map(|mean| mean.map_or(' ', bar)).collect()
+fn show_onset(seconds: f64) -> String {
+    let sign = if seconds.round() < 0.0 { '-' } else { '+' };
+    format!("{sign}{}", show_duration_ms((seconds.round().abs() * 1e3) as u64))
+}
+
+fn describe_logs(logs: &LogChanges, time: f64) -> String {
+    let [start, end] = [logs.start, logs.end].map(|seconds| show_second((seconds * 1e3) as i64));
+    let compared = format!(
+        "\nOf {} from {start} to {end},",
+        print::counted(logs.compared, "log line")
+    );
+    if logs.patterns.is_empty() {
+        return format!("{compared} none is new or far more frequent.");
+    }
+    let patterns = logs.patterns.iter().zip(1..);
+    let patterns = patterns.map(|(change, place)| describe_pattern(change, place, time));
+    format!(
+        "{compared} these are new or far more frequent:{}",
+        String::from_iter(patterns)
+    )
+}
+
+/// The query has the pattern. It is not in a table, where it would wrap and couldn't be copied.
+fn describe_pattern(change: &PatternChange, place: usize, time: f64) -> String {
+    let mut counts = change.show_counts();
+    if change.before > 0 {
+        counts += &format!(", {} before", change.before);
+    }
+    let mut text = format!(
+        "\n\n{place}. {}: {counts}, onset {}  {}\n   {}\n   {}",
+        one_line(&change.service),
+        show_onset(change.onset - time),
+        count_chart(&change.values).trim_end(),
+        one_line(&change.example),
+        one_line(&change.query),
+    );
+    if change.similar_count > 0 {
+        let services = BTreeSet::from_iter(change.similar.iter().map(|one| one_line(&one.service)));
+        let similar = print::counted(change.similar_count as u64, "pattern");
+        text += &format!(
+            "\n   {similar} came with it, in {}",
+            Vec::from_iter(services).join(", ")
+        );
+    }
+    text
 }
 
 #[cfg(test)]
@@ -171,6 +201,7 @@ mod tests {
     use quorate_analysis_api::diagnose::Kind;
 
     use super::*;
+    use crate::sparkline::CHART_WIDTH;
 
     #[test]
     fn a_line_has_the_change_its_onset_and_a_chart_and_no_control_characters() {

@@ -8,6 +8,7 @@ mod follow;
 mod format;
 mod import;
 mod pages;
+mod patterns;
 mod search;
 
 /// The subcommands of `quorate logs`.
@@ -17,6 +18,10 @@ pub enum LogsCommand {
     ///
     /// A metric query is evaluated once, at --end or now. With --since or --start, it is drawn as a chart.
     Search(search::SearchArgs),
+    /// Group the lines that a LogQL query finds by their patterns, and count them.
+    ///
+    /// A pattern has <_> for what varies. The filter |> with it finds its lines.
+    Patterns(patterns::PatternsArgs),
     /// Write all lines that a LogQL query finds, the oldest first, as one JSON object each.
     Export(export::ExportArgs),
     /// Store the lines of an export, except those that the tenant has.
@@ -39,6 +44,7 @@ pub enum LogsCommand {
 pub async fn run(command: LogsCommand) -> anyhow::Result<()> {
     match command {
         LogsCommand::Search(args) => search::run(args).await,
+        LogsCommand::Patterns(args) => patterns::run(args).await,
         LogsCommand::Export(args) => export::run(args).await,
         LogsCommand::Import(args) => import::run(args).await,
         LogsCommand::Delete(args) => delete::run(args).await,

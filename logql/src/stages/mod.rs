@@ -4,6 +4,7 @@ mod parsers;
 mod row;
 mod runner;
 
+pub use parsers::json_path;
 pub(crate) use row::Row;
 pub use runner::Stop;
 pub(crate) use runner::{Runner, passes};

@@ -1,5 +1,6 @@
 //! The stages that make labels from the text. They stop as soon as the query has all labels that it uses.
 
+use quorate_line::EXTRACTED;
 use quorate_line::logfmt::{LogfmtError, Pairs};
 use quorate_line::quoted::strictly_unescaped;
 use quorate_series::regex::Search;
@@ -42,6 +43,29 @@ fn append_key(name: &mut String, key: &str) {
         key.chars()
             .map(|next| if next.is_ascii_alphanumeric() { next } else { '_' }),
     );
+}
+
+/// The keys that lead to the value which `json` extracts from `text` as the label `name`.
+pub fn json_path(text: &str, name: &str) -> Option<Vec<String>> {
+    fn find(object: &str, (prefix, wanted): (&str, &str), depth: usize) -> Option<Vec<String>> {
+        let (mut members, mut unescaped) = (Members::of(object).ok()?, Vec::new());
+        while let Some((key, value)) = members.read().ok()? {
+            let (key, mut name) = (strictly_unescaped(key, &mut unescaped)?, prefix.to_owned());
+            append_key(&mut name, key);
+            let rest = match value {
+                Json::Object(inner) if depth < MAX_DEPTH && wanted.starts_with(&name) => {
+                    find(inner, (&name, wanted), depth + 1)
+                }
+                Json::String(_) | Json::Plain(_) => (name == wanted).then(Vec::new),
+                _ => None,
+            };
+            if let Some(rest) = rest {
+                return Some([vec![key.to_owned()], rest].concat());
+            }
+        }
+        None
+    }
+    find(text, ("", name), 0).or_else(|| find(text, ("", name.strip_suffix(EXTRACTED)?), 0))
 }
 
 fn as_name<'a>(key: &'a str, buffer: &'a mut String) -> &'a str {

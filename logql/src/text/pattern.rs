@@ -26,7 +26,7 @@ pub(crate) struct Pattern {
 }
 
 /// The text before the first capture, its name, and the text after it.
-fn split_at_capture(text: &str) -> Option<(&str, &str, &str)> {
+pub(crate) fn split_at_capture(text: &str) -> Option<(&str, &str, &str)> {
     text.match_indices('<').find_map(|(at, _)| {
         let rest = &text[at + 1..];
         let (name, after) =

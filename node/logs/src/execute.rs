@@ -3,7 +3,7 @@
 use quorate_api::ApiError;
 use quorate_line::{LineBatch, LineFilter, LineStream};
 use quorate_line_store::{LINES, Lines, Page, PageRequest, Stages};
-use quorate_logql::{LineQuery, MetricPlan, Query, Times, parse_lines};
+use quorate_logql::{LineQuery, MetricPlan, PatternCounter, PatternSteps, Query, Shapes, Times, parse_lines};
 use quorate_proto::ErrorCode;
 use quorate_record_groups::read_error;
 use quorate_records::{Listing, Reader, StoreError};
@@ -72,6 +72,7 @@ pub(crate) fn execute(reader: Reader, query: &ReadQuery, query_bytes: u64) -> Re
             &metric_plan(query, *times)?,
             query_bytes as usize,
         )?),
+        ReadQuery::Patterns(query, steps) => Response::Patterns(shapes(lines, query, *steps, max_bytes)?),
         ReadQuery::LabelNames(selection) => Response::Texts(list(lines, selection, |stream, found| {
             for (name, _) in stream.labels() {
                 found.add(&[name.as_bytes()], || name.clone());
@@ -135,6 +136,20 @@ fn aggregate(lines: &Lines, plan: &MetricPlan, max_bytes: usize) -> Result<Aggre
         all.partials.push(aggregator.finish());
     }
     Ok(all)
+}
+
+fn shapes(lines: &Lines, query: &str, steps: PatternSteps, max_bytes: usize) -> Result<Shapes, ApiError> {
+    let query = line_query(query)?;
+    let counter = PatternCounter::new(&query, steps, max_bytes).map_err(query_error)?;
+    let (mut counter, mut added) = (counter.stopping(lines.stop()), Ok(()));
+    let read = lines.scan(&query.filter(), steps.window, &counter.needs(), &mut |batch| {
+        added = counter.add(batch);
+        // Merging shapes copies them.
+        added.is_ok().then(|| 2 * counter.memory_bytes())
+    });
+    added.map_err(query_error)?;
+    read.map_err(failed)?;
+    Ok(counter.finish())
 }
 
 fn list<T>(

@@ -2,7 +2,7 @@
 
 use quorate_line::Label;
 use quorate_line_store::{Page, PageRequest, Tail};
-use quorate_logql::{Partial, Times};
+use quorate_logql::{Partial, PatternSteps, Shapes, Times};
 use quorate_records_api::{LineSelection, Listed, Scanned};
 use quorate_span::Text;
 use serde::{Deserialize, Serialize};
@@ -21,6 +21,7 @@ pub(crate) enum ReadQuery {
     LabelNames(LineSelection),
     LabelValues(String, LineSelection),
     Streams(LineSelection),
+    Patterns(String, PatternSteps),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -29,6 +30,7 @@ pub(crate) enum Response {
     Metrics(Aggregated),
     Texts(Listed<Text>),
     Streams(Listed<Vec<Label>>),
+    Patterns(Shapes),
 }
 
 #[derive(Serialize, Deserialize)]

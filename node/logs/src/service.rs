@@ -11,7 +11,7 @@ use quorate_fault::mutant;
 use quorate_ingest::lines::{DecodedLines, LineLimits};
 use quorate_line::{Direction, Label};
 use quorate_line_store::{Cursor, PageRequest, Tail, merge_pages};
-use quorate_logql::{Partial, Times};
+use quorate_logql::{Partial, Patterns, Shapes, Times};
 use quorate_metrics::Metrics;
 use quorate_promql::value::{Abort, EvalOptions, Value};
 use quorate_proto::ErrorCode;
@@ -20,8 +20,8 @@ use quorate_record_groups::{
     NodeLogs, NodeServices, Placement, RecordGroups, blocking, mismatch, past_ms, replies,
 };
 use quorate_records_api::{
-    Arrived, LineApi, LinePage, LineSearch, LineSelection, Listed, MAX_LINES, MAX_PAGE_BYTES, PendingErasure,
-    Reply, Restored, Scanned, parse_query, query_error,
+    Arrived, LineApi, LinePage, LineSearch, LineSelection, Listed, MAX_LINES, MAX_PAGE_BYTES, PatternSearch,
+    PendingErasure, Reply, Restored, Scanned, parse_query, query_error,
 };
 use quorate_span::{Text, Window};
 
@@ -305,6 +305,30 @@ impl LineApi for Logs {
                         .map_err(query_error)?,
                     scanned,
                 ))
+            })
+            .await?
+        })
+    }
+
+    fn patterns<'a>(
+        &'a self,
+        caller: &'a Caller,
+        search: PatternSearch,
+        read: ReadOptions,
+    ) -> Reply<'a, Patterns> {
+        Box::pin(async move {
+            parse_query(&caller.tenant, &search.query, line_query).await?;
+            search.steps.check().map_err(query_error)?;
+            self.check_range(caller, search.steps.window)?;
+            let query = ReadQuery::Patterns(search.query, search.steps);
+            let groups: Vec<Shapes> = replies!(self.read_all(caller, query, read).await?, Response::Patterns);
+            let memory = &self.groups.services().query_memory;
+            let lease = memory.lease_for_part(&caller.tenant, caller.deadline);
+            let _ends_wait_when_dropped = lease.cancel_on_drop();
+            blocking(move || {
+                // Merging shapes copies them.
+                lease.grow_to(2 * groups.iter().map(Shapes::memory_bytes).sum::<usize>() as u64)?;
+                Ok(Patterns::of(groups, search.by_service))
             })
             .await?
         })

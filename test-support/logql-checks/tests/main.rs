@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod metrics;
+mod patterns;
 mod push_down;
 mod ranges;
 mod seeds;

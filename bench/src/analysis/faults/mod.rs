@@ -1,7 +1,10 @@
 //! Diagnoses of faults in a running application. Each fault gets a copy of the application and a tenant, so that all
 //! run at once. The node scrapes the services, and its own rules notice the symptoms at the front end.
 
+mod causes;
 mod http;
+mod logger;
+pub(super) mod logs;
 mod metrics;
 pub(super) mod service;
 mod shop;
@@ -46,6 +49,8 @@ enum Injection {
     Toggle(Switch),
     Kill,
     RemoveData,
+    /// The one in `causes` with the name of the fault. The node gets the lines of the services.
+    Cause,
 }
 
 /// The name, the culprit, and what is done to it.
@@ -136,12 +141,21 @@ impl Experiment {
         })
     }
 
+    fn others(&self) -> Vec<&'static str> {
+        Vec::from_iter(SERVICES.into_iter().filter(|name| *name != self.fault.1))
+    }
+
+    fn ship_lines(&mut self) -> Result<()> {
+        if matches!(self.fault.2, Injection::Cause) {
+            let path = "/api/v1/import/logs?labels=service_name&message=text";
+            self.tenant.ask("POST", path, &self.shop.new_lines()?)?;
+        }
+        Ok(())
+    }
+
     /// Changes something in a service other than the culprit, whose series must not change for another reason.
     fn change_harmlessly(&mut self) -> Result<()> {
-        let others: Vec<&str> = SERVICES
-            .into_iter()
-            .filter(|name| *name != self.fault.1)
-            .collect();
+        let others = self.others();
         let switch = *self
             .random
             .pick(&[Switch::Verbose, Switch::Buffers, Switch::Backup]);
@@ -164,6 +178,7 @@ impl Experiment {
                 self.change_harmlessly()?;
             }
             std::thread::sleep(TICK);
+            self.ship_lines()?;
         }
         Ok(None)
     }
@@ -189,6 +204,12 @@ impl Experiment {
             Injection::Toggle(switch) => self.shop.toggle(culprit, switch)?,
             Injection::Kill => self.shop.kill(culprit)?,
             Injection::RemoveData => self.shop.remove_data(culprit)?,
+            Injection::Cause => {
+                // So does a harmless deployment.
+                let others = self.others();
+                self.shop.toggle(self.random.pick(&others), Switch::Deploy)?;
+                self.shop.command(culprit, name)?;
+            }
         }
         let injected = Instant::now();
         let firing = self.run_until(ALERT_TIMEOUT, |tenant| {
@@ -234,14 +255,15 @@ fn alerts(tenant: &Tenant) -> Result<Vec<Value>> {
     )?)
 }
 
-pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
+/// Runs an experiment for each fault, all at once.
+fn run_all(faults: &[Fault], args: &Args, directory: &Path) -> Result<Vec<Result<Fired>>> {
     let node = Product::QuorateAlone.start(directory)?;
     let mut random = Random::new(args.seed);
     let start = |fault: &Fault| Experiment::start(*fault, &node, directory, Random::new(random.bits()));
-    let experiments: Vec<Experiment> = FAULTS.iter().map(start).collect::<Result<_>>()?;
+    let experiments: Vec<Experiment> = faults.iter().map(start).collect::<Result<_>>()?;
     eprintln!(
         "{} copies of {} services run for {} s ...",
-        FAULTS.len(),
+        faults.len(),
         SERVICES.len(),
         args.healthy_seconds
     );
@@ -256,6 +278,11 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
         results.collect()
     });
     node.stop()?;
+    Ok(results)
+}
+
+pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
+    let results = run_all(&FAULTS, args, directory)?;
     let mut rows = vec![row![
         "fault",
         "culprit",

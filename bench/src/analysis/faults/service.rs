@@ -24,7 +24,9 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use rustix::process::{Resource, Rlimit, setrlimit};
 
+use super::causes::{self, Cause, Effect, Logged};
 use super::http::{self, Client};
+use super::logger::Logger;
 use super::metrics::Metrics;
 use super::sync::{Shared, Slots};
 use crate::random::Random;
@@ -46,6 +48,7 @@ pub(super) const SERVICES: [&str; 10] = [
 const POPULAR: u64 = 200;
 const MAX_OPEN_FILES: u64 = 96;
 const IMPORTERS_IN_A_SURGE: usize = 24;
+const JOB_PERIOD: Duration = Duration::from_secs(30);
 
 /// What can be switched on in a running service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, clap::ValueEnum)]
@@ -64,6 +67,8 @@ pub(super) enum Switch {
     Buffers,
     /// Harmless: it writes a file in the background, or stops doing so.
     Backup,
+    /// Harmless: it logs what it would at a new start.
+    Deploy,
 }
 
 #[derive(Debug, clap::Args)]
@@ -85,6 +90,8 @@ struct Service {
     switches: Shared<HashSet<Switch>>,
     random: Shared<Random>,
     log: File,
+    logger: Logger,
+    cause: Shared<Option<Cause>>,
     /// The workers of the database, the pool of `orders`, or the queue of the mailer.
     slots: Slots,
     /// The entries of the cache, or the stock of the inventory.
@@ -92,7 +99,7 @@ struct Service {
     leaked: Shared<Vec<File>>,
 }
 
-/// Prints the address, and then toggles the switches that standard input names, until that is closed.
+/// Prints the address, and then toggles the switches and begins the causes that standard input names, until that is closed.
 pub(in crate::analysis) fn run(args: &Args) -> anyhow::Result<()> {
     setrlimit(
         Resource::Nofile,
@@ -119,6 +126,8 @@ pub(in crate::analysis) fn run(args: &Args) -> anyhow::Result<()> {
         switches: Shared::default(),
         random: Shared::new(Random::new(args.seed)),
         log: File::create(args.folder.join("log"))?,
+        logger: Logger::new(&args.name, &args.folder, !args.seed)?,
+        cause: Shared::default(),
         slots: Slots::new(match args.name.as_str() {
             "database" => 4,
             "orders" => 8,
@@ -137,11 +146,17 @@ pub(in crate::analysis) fn run(args: &Args) -> anyhow::Result<()> {
     spawn(move || http::serve(&listener, move |path, caller| server.respond(path, caller)));
     spawn(move || worker.work_in_background());
     for line in std::io::stdin().lines() {
-        let switch = <Switch as clap::ValueEnum>::from_str(&line?, false).map_err(anyhow::Error::msg)?;
+        let line = line?;
+        if let Some(cause) = causes::all().find(|cause| cause.name == line) {
+            service.begin(cause);
+            continue;
+        }
+        let switch = <Switch as clap::ValueEnum>::from_str(&line, false).map_err(anyhow::Error::msg)?;
         let mut switches = service.switches.lock();
         if !switches.remove(&switch) {
             switches.insert(switch);
         }
+        service.log_switch(switch, switches.contains(&switch));
         if switch == Switch::Surge {
             for importer in std::iter::repeat_n(service.clone(), IMPORTERS_IN_A_SURGE) {
                 spawn(move || {
@@ -162,6 +177,50 @@ impl Service {
 
     fn below(&self, bound: u64) -> u64 {
         self.random.lock().below(bound)
+    }
+
+    fn log_switch(&self, switch: Switch, is_on: bool) {
+        let message = match (switch, is_on) {
+            (Switch::Deploy, _) => return self.logger.start(None),
+            (Switch::Verbose, true) => "the level of the log is now verbose",
+            (Switch::Verbose, false) => "the level of the log is normal again",
+            (Switch::Buffers, true) => "reserved # buffers for uploads",
+            (Switch::Buffers, false) => "released the buffers for uploads",
+            (Switch::Backup, true) => "backup # of SERVICE started",
+            (Switch::Backup, false) => "backup # of SERVICE finished after # s",
+            _ => return,
+        };
+        self.logger.log("info", message);
+    }
+
+    fn begin(&self, cause: Cause) {
+        match cause.logged {
+            Logged::Once => self.logger.log(cause.level, cause.message),
+            Logged::AtStart => self.logger.start(Some((cause.level, cause.message))),
+            Logged::Always | Logged::MoreOften => {}
+        }
+        *self.cause.lock() = Some(cause);
+    }
+
+    /// Lets most requests suffer from the cause that has begun. Callers don't learn what it is.
+    fn suffer(&self) -> Result<()> {
+        let usual =
+            causes::all().filter(|cause| cause.culprit == self.name && cause.logged == Logged::MoreOften);
+        for cause in usual.filter(|_| self.below(50) == 0) {
+            self.logger.log(cause.level, cause.message);
+        }
+        let begun = *self.cause.lock();
+        let Some(cause) = begun.filter(|_| self.below(10) < 7) else {
+            return Ok(());
+        };
+        if matches!(cause.logged, Logged::Always | Logged::MoreOften) {
+            self.logger.log(cause.level, cause.message);
+        }
+        if cause.effect == Effect::Fail {
+            return Err(Error::other("internal server error"));
+        }
+        self.take_about(600);
+        Ok(())
     }
 
     /// Sleeps for half to one and a half times as long.
@@ -186,11 +245,12 @@ impl Service {
 
     fn call(&self, peer: &str, path: &str) -> Result<String> {
         let client = self.peers.get(peer).ok_or_else(|| Error::other("no such peer"))?;
-        let labels = format!("peer={peer:?}");
+        let (labels, began) = (format!("peer={peer:?}"), Instant::now());
         let result = self.timed("http_client_request_duration_seconds", &labels, || {
             client.get(path)
         });
         self.count("http_client_requests_total", &labels, &result);
+        self.logger.call(peer, &result, began.elapsed());
         result
     }
 
@@ -199,11 +259,17 @@ impl Service {
         let result = if route == "/metrics" {
             self.scrape()
         } else {
-            let labels = format!("route={route:?}");
+            let (labels, began) = (format!("route={route:?}"), Instant::now());
             self.metrics.add("http_requests_in_flight", "", 1.0);
             let result = self.timed("http_request_duration_seconds", &labels, || {
+                self.suffer()?;
                 self.handle(route, key)
             });
+            self.logger.request(path, &result, began.elapsed());
+            if self.is_on(Switch::Verbose) {
+                self.logger
+                    .log("debug", "read # bytes of headers, and wrote # bytes");
+            }
             self.metrics.add("http_requests_in_flight", "", -1.0);
             self.count(
                 "http_requests_total",
@@ -348,7 +414,12 @@ impl Service {
 
     fn work_in_background(&self) {
         let mut buffers = Vec::new();
+        let mut next_job = Instant::now() + JOB_PERIOD * self.below(100) as u32 / 100;
         loop {
+            if Instant::now() >= next_job {
+                self.logger.periodic_job();
+                next_job += JOB_PERIOD;
+            }
             self.take_about(if self.name == "mailer" { 100 } else { 300 });
             match self.name.as_str() {
                 "importer" if self.below(3) == 0 => self.import(),

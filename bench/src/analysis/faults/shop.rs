@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::f64::consts::TAU;
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::fs::File;
+use std::io::{BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -13,6 +14,7 @@ use anyhow::{Context as _, Result};
 use clap::ValueEnum as _;
 
 use super::http::Client;
+use super::logger::LINES_FILE;
 use super::service::{SERVICES, Switch};
 use crate::random::Random;
 
@@ -24,6 +26,8 @@ pub(super) struct Shop {
     folder: PathBuf,
     processes: BTreeMap<&'static str, Child>,
     pub(super) addresses: BTreeMap<&'static str, SocketAddr>,
+    /// How much of the file of lines has been read.
+    read_bytes: u64,
     /// The visitors keep coming for as long as this is held.
     _visitors: Option<Arc<Client>>,
 }
@@ -34,6 +38,7 @@ impl Shop {
             folder: folder.to_owned(),
             processes: BTreeMap::new(),
             addresses: BTreeMap::new(),
+            read_bytes: 0,
             _visitors: None,
         };
         for name in SERVICES {
@@ -69,12 +74,27 @@ impl Shop {
 
     pub(super) fn toggle(&mut self, service: &str, switch: Switch) -> Result<()> {
         let name = switch.to_possible_value().context("the switch has no name")?;
+        self.command(service, name.get_name())
+    }
+
+    /// Sends the name of a switch or of a cause.
+    pub(super) fn command(&mut self, service: &str, name: &str) -> Result<()> {
         let input = self
             .process(service)?
             .stdin
             .as_mut()
             .context("no standard input")?;
-        writeln!(input, "{}", name.get_name()).with_context(|| format!("{service} has ended"))
+        writeln!(input, "{name}").with_context(|| format!("{service} has ended"))
+    }
+
+    /// The whole lines that the services have logged since the last call.
+    pub(super) fn new_lines(&mut self) -> Result<String> {
+        let (mut file, mut lines) = (File::open(self.folder.join(LINES_FILE))?, String::new());
+        file.seek(SeekFrom::Start(self.read_bytes))?;
+        file.read_to_string(&mut lines)?;
+        lines.truncate(lines.rfind('\n').map_or(0, |at| at + 1));
+        self.read_bytes += lines.len() as u64;
+        Ok(lines)
     }
 
     pub(super) fn kill(&mut self, service: &str) -> Result<()> {

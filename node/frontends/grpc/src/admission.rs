@@ -87,7 +87,9 @@ fn need(path: &str) -> Option<Need> {
         ("quorate.v1.Traces", "DeleteSpans" | "RestoreSpans") => Need::Tenant(Role::Admin),
         ("quorate.v1.Traces", "GetSpanMetricsSettings") => Need::Tenant(Role::Read),
         ("quorate.v1.Traces", "SetSpanMetricsSettings") => Need::Tenant(Role::Admin),
-        ("quorate.v1.Logs", "SearchLines" | "FollowLines" | "QueryLineMetrics") => Need::Tenant(Role::Read),
+        ("quorate.v1.Logs", "SearchLines" | "FollowLines" | "QueryLineMetrics" | "FindPatterns") => {
+            Need::Tenant(Role::Read)
+        }
         ("quorate.v1.Logs", "DeleteLines" | "GetPendingErasures" | "RestoreLines") => {
             Need::Tenant(Role::Admin)
         }

@@ -7,11 +7,11 @@ use prost::Message as _;
 use quorate_api::ApiError;
 use quorate_ingest::lines::{DecodedLines, LineLimits};
 use quorate_line::{Direction, Entry, Label, Line, LineStream};
-use quorate_logql::Times;
+use quorate_logql::{LinePattern, PatternSteps, Times};
 use quorate_proto::NO_BACKUP_HEADER;
 use quorate_proto::v1;
 use quorate_proto::v1::logs_server::Logs;
-use quorate_records_api::{LineSearch, LineSelection, MAX_LINES};
+use quorate_records_api::{LineSearch, LineSelection, MAX_LINES, PatternSearch};
 use quorate_runtime::off_worker;
 use tonic::{Request, Response, Status};
 
@@ -74,6 +74,30 @@ impl Logs for LogsService {
             ..v1::InstantResponse::default()
         };
         bounded(response, "series or steps")
+    }
+
+    async fn find_patterns(
+        &self,
+        request: Request<v1::FindPatternsRequest>,
+    ) -> Result<Response<v1::FindPatternsResponse>, Status> {
+        let (_inside, _, caller, read) =
+            QueryService(self.0.clone()).enter(&request, request.get_ref().read)?;
+        let wanted = request.into_inner();
+        let search = PatternSearch {
+            query: wanted.query,
+            steps: PatternSteps {
+                window: window(Some(wanted.start_ns), Some(wanted.end_ns))?,
+                origin_ns: wanted.start_ns,
+                step_ns: wanted.step_ns,
+            },
+            by_service: false,
+        };
+        let found = self.0.apis()?.lines.patterns(&caller, search, read).await?;
+        let response = v1::FindPatternsResponse {
+            warnings: found.warnings(),
+            patterns: found.patterns.into_iter().map(pattern_message).collect(),
+        };
+        bounded(response, "lines or steps")
     }
 
     async fn delete_lines(
@@ -162,6 +186,19 @@ fn times(request: &v1::QueryLineMetricsRequest) -> Result<Times, ApiError> {
         _ => Err(bad_data(
             "step_ms must not be negative, nor end_ms before start_ms",
         )),
+    }
+}
+
+fn pattern_message(one: LinePattern) -> v1::LinePattern {
+    let (steps, step_lines) = one.steps.into_iter().unzip();
+    v1::LinePattern {
+        pattern: one.pattern,
+        level: one.level.to_string(),
+        services: one.services.iter().map(ToString::to_string).collect(),
+        lines: one.lines,
+        steps,
+        step_lines,
+        example: one.example,
     }
 }
 

@@ -5,7 +5,7 @@ mod reply;
 mod traces;
 
 pub use lines::{
-    Arrived, LineApi, LinePage, LineSearch, LineSelection, MAX_LINES, MAX_PAGE_BYTES, NoLines,
+    Arrived, LineApi, LinePage, LineSearch, LineSelection, MAX_LINES, MAX_PAGE_BYTES, NoLines, PatternSearch,
     PendingErasure, Scanned, parse_query, query_error,
 };
 pub use reply::{Listed, MAX_LISTED, Reply, Restored};

@@ -3,7 +3,7 @@
 use quorate_api::{ApiError, Caller, Change, ReadOptions, parsing};
 use quorate_ingest::lines::{DecodedLines, LineLimits};
 use quorate_line::{Direction, Entry, Label};
-use quorate_logql::{QueryError, Times};
+use quorate_logql::{PatternSteps, Patterns, QueryError, Times};
 use quorate_promql::value::Value;
 use quorate_proto::ErrorCode;
 use quorate_span::{Text, Window};
@@ -74,6 +74,17 @@ pub struct LineSelection {
     pub window: Window,
 }
 
+/// A request for the patterns of lines.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PatternSearch {
+    /// A selector and its stages.
+    pub query: String,
+    /// The times of the lines, and the steps in which they are counted.
+    pub steps: PatternSteps,
+    /// Whether the lines of different services are counted apart.
+    pub by_service: bool,
+}
+
 /// A deletion whose lines are hidden, and may still be on a disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PendingErasure {
@@ -127,6 +138,11 @@ pub trait LineApi: Send + Sync {
         _: Times,
         _: ReadOptions,
     ) -> Reply<'a, (Value, Scanned)> {
+        refused()
+    }
+
+    /// The patterns of all lines that a query finds.
+    fn patterns<'a>(&'a self, _: &'a Caller, _: PatternSearch, _: ReadOptions) -> Reply<'a, Patterns> {
         refused()
     }
 

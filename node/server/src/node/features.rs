@@ -74,7 +74,7 @@ impl Features {
             query: Arc::new(paths.queries.unobserved()),
             ..context.clone()
         };
-        let diagnoser = Arc::new(Diagnoser::new(&analysis, ruler.clone()));
+        let diagnoser = Arc::new(Diagnoser::new(&analysis, ruler.clone(), logs.clone()));
         ruler.diagnose_with(Arc::<Diagnoser>::downgrade(&diagnoser));
         start_operator(&context, &scraping, &ruler);
         let cleaner = quorate_clean_service::start(&context);

@@ -1,15 +1,16 @@
-// The result of a diagnosis: its subject, and the series that changed with it.
+// The result of a diagnosis: its subject, and the lines and series that changed with it.
 
 import { withoutStrings } from '../../analysis/promql';
 import type { Change, Kind } from '../../analysis/requests';
-import { Sparkline } from '../../chart';
 import { Empty, Notes } from '../../components';
 import { LabelList } from '../../labels';
 import type { Diagnosis } from '../../openapi';
 import { shortened } from '../../series';
-import { clockText, durationText, timeText } from '../../time';
+import { clockText, timeText } from '../../time';
 import { boundUnitOf, count, formatValue, plural, type Unit, unitOf } from '../../units';
 import { setParams, urlOf, useUrlState } from '../../url_state';
+import { onsetText, referenceOf, Shape } from './onset';
+import { Patterns } from './patterns';
 
 const KINDS: Record<Kind, string> = {
   errors: 'Errors',
@@ -23,32 +24,6 @@ const iso = (seconds: number) => new Date(seconds * 1e3).toISOString();
 
 const exploreUrl = (query: string, { start, end }: Diagnosis) =>
   urlOf('explore', { q: query, from: iso(start), to: iso(end) });
-
-/** The onset that others are compared with. */
-const referenceOf = ({ subject, time }: Diagnosis) => subject?.onset ?? time;
-
-function onsetText({ onset }: Change, diagnosis: Diagnosis): string {
-  const lag = Math.round(onset - referenceOf(diagnosis));
-  if (Math.abs(lag) < diagnosis.step) return 'at the same time';
-  return `${durationText(Math.abs(lag) * 1e3)} ${lag < 0 ? 'earlier' : 'later'}`;
-}
-
-/** A line from its lowest to its highest value. A rule marks the same time in all rows. */
-function Shape({ change: { values }, diagnosis }: { change: Change; diagnosis: Diagnosis }) {
-  const numbers = values.filter((value) => value !== null);
-  const lowest = Math.min(...numbers);
-  const share =
-    (referenceOf(diagnosis) - diagnosis.start) / (diagnosis.step * Math.max(1, values.length - 1));
-  return (
-    <span class="shape">
-      <Sparkline
-        values={values.map((value) => (value === null ? null : value - lowest))}
-        label="The series over the compared range"
-      />
-      <i style={{ left: `${Math.min(1, Math.max(0, share)) * 100}%` }} />
-    </span>
-  );
-}
 
 function Folded({ change: { similar, similarCount }, diagnosis }: { change: Change; diagnosis: Diagnosis }) {
   if (similarCount === 0) return null;
@@ -96,7 +71,7 @@ function Row({ change, diagnosis, utc }: { change: Change; diagnosis: Diagnosis;
         </a>
         {!isSubject && <p class="faint">{[KINDS[kind], measure].filter(Boolean).join(' · ')}</p>}
       </div>
-      <Shape change={change} diagnosis={diagnosis} />
+      <Shape values={change.values} label="The series over the compared range" diagnosis={diagnosis} />
       <p class="from-to">
         {!presence && (
           <>
@@ -108,7 +83,7 @@ function Row({ change, diagnosis, utc }: { change: Change; diagnosis: Diagnosis;
       </p>
       <p class="when">
         <span title={timeText(onset * 1e3, utc)}>
-          {isSubject ? `at ${clockText(onset * 1e3, utc)}` : onsetText(change, diagnosis)}
+          {isSubject ? `at ${clockText(onset * 1e3, utc)}` : onsetText(onset, diagnosis)}
         </span>
         {!isSubject && <span class="faint">correlation {correlation.toFixed(2).replace('-', '−')}</span>}
       </p>
@@ -139,7 +114,7 @@ function KindFilter({ changes, chosen }: { changes: Change[]; chosen: string | u
 }
 
 export function Ranking({ diagnosis, utc }: { diagnosis: Diagnosis; utc: boolean }) {
-  const { subject, changes, compared, warnings, start, end } = diagnosis;
+  const { subject, changes, compared, logs, warnings, start, end } = diagnosis;
   const given = useUrlState().params.get('kind');
   const chosen = Object.keys(KINDS).find((kind) => kind === given);
   const shown = changes.filter(({ kind }) => !chosen || kind === chosen);
@@ -154,6 +129,7 @@ export function Ranking({ diagnosis, utc }: { diagnosis: Diagnosis; utc: boolean
           </ul>
         </section>
       )}
+      {logs && <Patterns logs={logs} diagnosis={diagnosis} utc={utc} />}
       <section class="sheet ranking" aria-label={title}>
         <header>
           <h2>{title}</h2>

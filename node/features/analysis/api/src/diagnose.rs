@@ -85,8 +85,80 @@ pub struct Diagnosis {
     pub changes: Vec<Change>,
     /// How many series were compared.
     pub compared: usize,
+    /// The patterns of log lines that are new or far more frequent. It is absent if no lines were compared.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub logs: Option<LogChanges>,
     /// For the user: what was left out.
     pub warnings: Vec<String>,
+}
+
+/// What changed in the log lines.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct LogChanges {
+    /// From when lines were compared. It may be before the start of the diagnosis.
+    pub start: f64,
+    /// Until when they were compared.
+    pub end: f64,
+    /// How many lines were compared.
+    pub compared: u64,
+    /// The likeliest cause first.
+    pub patterns: Vec<PatternChange>,
+}
+
+/// A pattern of lines that is new, or far more frequent than before.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PatternChange {
+    /// The text of its lines, with `<_>` for what varies.
+    pub pattern: String,
+    /// Their `service_name`.
+    pub service: String,
+    /// Their `detected_level`.
+    pub level: String,
+    /// LogQL that finds them.
+    pub query: String,
+    /// The start of the newest one.
+    pub example: String,
+    /// The number of its lines before the onset. It is 0 for a new pattern.
+    pub before: u64,
+    /// The number of its lines from the onset on.
+    pub after: u64,
+    /// How many lines the earlier rate and the service's traffic would explain from the onset on.
+    pub expected: f64,
+    /// When it changed.
+    pub onset: f64,
+    /// The number of its lines in the step that ends at each point of the diagnosis.
+    pub values: Vec<u64>,
+    /// How many further patterns changed with it, and are folded into this one.
+    pub similar_count: usize,
+    /// The first of them.
+    pub similar: Vec<SimilarPattern>,
+}
+
+/// A pattern that changed with another one, such as the error of a caller.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SimilarPattern {
+    /// The text of its lines, with `<_>` for what varies.
+    pub pattern: String,
+    /// Their `service_name`.
+    pub service: String,
+    /// LogQL that finds them.
+    pub query: String,
+    /// The number of its lines from its onset on.
+    pub after: u64,
+}
+
+impl PatternChange {
+    /// The counts as in `new, 3 lines` or `90 lines, 2 expected`.
+    pub fn show_counts(&self) -> String {
+        let lines = if self.after == 1 { "line" } else { "lines" };
+        match self.before {
+            0 => format!("new, {} {lines}", self.after),
+            _ => format!("{} {lines}, {:.0} expected", self.after, self.expected.ceil()),
+        }
+    }
 }
 
 /// One series that changed.

@@ -2,11 +2,13 @@
 //!
 //! The subject is evaluated first, and its change decides the compared range (`subject`). All series in that range are
 //! then streamed (`scan`), turned into rates, quantiles and levels (`measure`), scored (`score`) and folded (`rank`).
+//! Meanwhile, the tenant's log lines are counted by pattern (`lines`).
 
 mod alert;
 mod expression;
 mod grid;
 mod histograms;
+mod lines;
 mod meaning;
 mod measure;
 mod rank;
@@ -23,13 +25,15 @@ mod unusable;
 
 use std::sync::Arc;
 
-use futures_util::future::BoxFuture;
+use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, try_join};
 use quorate_analysis_api::diagnose::{DiagnoseParams, Diagnosis, MAX_LIMIT, Subject};
 use quorate_api::{ApiError, Caller, QueryApi, ReadOptions, parsing};
 use quorate_context::Context;
 use quorate_proto::ErrorCode;
 use quorate_query::ast::ValueType;
 use quorate_query::{Features, check_height, parse_with};
+use quorate_records_api::LineApi;
 use quorate_ruler_api::{AlertDiagnoser, RulerApi};
 use quorate_runtime::{Bound, Clock, FairQueue, QueueOptions};
 use quorate_series::{Labels, MatchOp, Matcher};
@@ -37,7 +41,8 @@ use quorate_series::{Labels, MatchOp, Matcher};
 use alert::Sought;
 use expression::Quantity;
 use grid::{Grid, MAX_POINTS, seconds};
-use request::Request;
+use lines::Clues;
+use request::{Request, blocking};
 use scan::{ScanLimits, Selection};
 use score::Scorer;
 use subject::{DEFAULT_INTERVAL_MS, Wanted};
@@ -64,6 +69,7 @@ const QUEUE: QueueOptions = QueueOptions {
 pub struct Diagnoser {
     query: Arc<dyn QueryApi>,
     ruler: Arc<dyn RulerApi>,
+    lines: Arc<dyn LineApi>,
     clock: Arc<dyn Clock>,
     features: Features,
     lookback_ms: i64,
@@ -94,7 +100,7 @@ fn bad(message: impl Into<String>) -> ApiError {
 
 impl Diagnoser {
     /// Creates the diagnoser of a node, which looks up alerts at `ruler`.
-    pub fn new(context: &Context, ruler: Arc<dyn RulerApi>) -> Diagnoser {
+    pub fn new(context: &Context, ruler: Arc<dyn RulerApi>, lines: Arc<dyn LineApi>) -> Diagnoser {
         let (read, cores) = (
             &context.config.read,
             std::thread::available_parallelism().map_or(1, usize::from),
@@ -104,6 +110,7 @@ impl Diagnoser {
         Diagnoser {
             query: context.query.clone(),
             ruler,
+            lines,
             clock: context.clock.clone(),
             features: context.config.query_features(),
             lookback_ms: read.lookback.as_millis().try_into().unwrap_or(i64::MAX),
@@ -118,7 +125,7 @@ impl Diagnoser {
         }
     }
 
-    /// Ranks the series that changed with the subject. Dropping the future stops the work.
+    /// Ranks the series and the patterns of lines that changed with the subject. Dropping the future stops the work.
     pub async fn diagnose(&self, caller: Caller, params: DiagnoseParams) -> Result<Diagnosis, ApiError> {
         check(&params)?;
         let DiagnoseParams {
@@ -191,9 +198,10 @@ impl Diagnoser {
             .as_ref()
             .map(|subject| subject.fixed.clone())
             .or(alert_labels.map(|labels| labels.all));
+        let near = near.unwrap_or_default();
         let selection = Selection {
             sets,
-            near: near.unwrap_or_default(),
+            near: near.clone(),
             limit: params.limit,
         };
         let scorer = Scorer {
@@ -201,7 +209,24 @@ impl Diagnoser {
             time_ms,
             subject,
         };
-        let scanned = scan::scan(&request, scorer, selection, self.limits, &mut warnings).await?;
+        let mut of_lines = Vec::new();
+        let (scanned, counted) = try_join(
+            scan::scan(&request, scorer, selection, self.limits, &mut warnings),
+            lines::read(&*self.lines, &request, grid, &mut of_lines).map(Ok),
+        )
+        .await?;
+        let mut logs = None;
+        if let Some(counted) = counted {
+            let clues = Clues::of(time_ms, scanned.subject.as_ref(), &near, &scanned.changes);
+            let rank = move || {
+                (
+                    Some(lines::rank(&counted, grid, &clues, params.limit, &mut of_lines)),
+                    of_lines,
+                )
+            };
+            (logs, of_lines) = blocking(rank).await?;
+        }
+        warnings.append(&mut of_lines);
         Ok(Diagnosis {
             start: seconds(grid.start_ms),
             end: seconds(grid.end_ms()),
@@ -210,6 +235,7 @@ impl Diagnoser {
             subject: scanned.subject,
             changes: scanned.changes,
             compared: scanned.compared,
+            logs,
             warnings,
         })
     }

@@ -1,41 +1,73 @@
 //! A diagnosis as a few lines of text, for notifications.
 
-use quorate_analysis_api::diagnose::{Change, Diagnosis, Presence};
+use quorate_analysis_api::diagnose::{Change, Diagnosis, PatternChange, Presence};
 use quorate_series::show_duration_ms;
 
 /// How many changes a notification carries.
 pub(super) const CHANGES: usize = 3;
-/// Longer queries are cut, because receivers limit the length of messages.
+/// Longer queries and patterns are cut, because receivers limit the length of messages.
 const MAX_QUERY_CHARS: usize = 240;
 
 pub(super) fn summary(diagnosis: &Diagnosis) -> String {
-    if diagnosis.changes.is_empty() {
-        return format!("None of {} series changed with it.", diagnosis.compared);
-    }
-    let lines = diagnosis
+    let changes = diagnosis
         .changes
         .iter()
-        .zip(1..)
-        .map(|(change, place)| format!("\n{place}. {}", line(change, diagnosis.time)));
-    format!("Changed with it:{}", lines.collect::<String>())
+        .map(|change| line(change, diagnosis.time));
+    let of_series = match numbered(changes) {
+        list if list.is_empty() => format!("None of {} series changed with it.", diagnosis.compared),
+        list => format!("Changed with it:{list}"),
+    };
+    let patterns = diagnosis.logs.iter().flat_map(|logs| &logs.patterns);
+    match numbered(patterns.map(|change| pattern_line(change, diagnosis.time))) {
+        list if list.is_empty() => of_series,
+        list => format!("{of_series}\nChanged in the logs:{list}"),
+    }
+}
+
+fn numbered(lines: impl Iterator<Item = String>) -> String {
+    let lines = lines.zip(1..).map(|(line, place)| format!("\n{place}. {line}"));
+    lines.collect()
 }
 
 fn line(change: &Change, time: f64) -> String {
-    let mut query: String = change.query.chars().take(MAX_QUERY_CHARS).collect();
-    if query.len() < change.query.len() {
-        query.push('…');
-    }
     let what = match change.presence {
         Some(Presence::Appeared) => "appeared".to_owned(),
         Some(Presence::Vanished) => "vanished".to_owned(),
         None => change.show_means(rounded),
     };
-    let seconds = (change.onset - time).round();
+    format!(
+        "{}: {what}, {}",
+        shortened(&change.query),
+        when(change.onset - time)
+    )
+}
+
+/// Whoever can make a service log chooses this text, so it must not pass for a further line of the message.
+fn pattern_line(change: &PatternChange, time: f64) -> String {
+    let text = format!("{}: {}", change.service, change.pattern).replace(char::is_control, " ");
+    format!(
+        "{} ({}, {})",
+        shortened(&text),
+        change.show_counts(),
+        when(change.onset - time)
+    )
+}
+
+fn shortened(text: &str) -> String {
+    let mut start: String = text.chars().take(MAX_QUERY_CHARS).collect();
+    if start.len() < text.len() {
+        start.push('…');
+    }
+    start
+}
+
+fn when(seconds: f64) -> String {
+    let seconds = seconds.round();
     let distance = show_duration_ms((seconds.abs() * 1e3) as u64);
     match seconds {
-        0.0 => format!("{query}: {what}, with the alert"),
-        ..0.0 => format!("{query}: {what}, {distance} before the alert"),
-        _ => format!("{query}: {what}, {distance} after the alert"),
+        0.0 => "with the alert".to_owned(),
+        ..0.0 => format!("{distance} before the alert"),
+        _ => format!("{distance} after the alert"),
     }
 }
 

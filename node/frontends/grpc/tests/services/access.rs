@@ -108,6 +108,7 @@ const ROWS: &[(&str, Needs)] = &[
     ("/quorate.v1.Logs/SearchLines", Scope("read@a")),
     ("/quorate.v1.Logs/FollowLines", Scope("read@a")),
     ("/quorate.v1.Logs/QueryLineMetrics", Scope("read@a")),
+    ("/quorate.v1.Logs/FindPatterns", Scope("read@a")),
     ("/quorate.v1.Logs/DeleteLines", Scope("admin@a")),
     ("/quorate.v1.Logs/GetPendingErasures", Scope("admin@a")),
     ("/quorate.v1.Logs/RestoreLines", Scope("admin@a")),

@@ -9,7 +9,7 @@ use quorate_api::ApiError;
 use quorate_http_server::app::App;
 use quorate_http_server::params::invalid;
 use quorate_line::{Direction, Entry, Label, LineBatch, LineStream};
-use quorate_logql::{Pipeline, parse_lines};
+use quorate_logql::{Pipeline, json_path, parse_lines};
 use quorate_records_api::{LineSearch, query_error};
 use quorate_runtime::off_worker;
 use quorate_span::Text;
@@ -44,6 +44,17 @@ struct DetectedField {
     cardinality: usize,
     /// The stages that extract it. It is `null` for structured metadata.
     parsers: Option<BTreeSet<Parser>>,
+    /// The keys that lead to it in the newest line from which `json` extracts it.
+    #[serde(rename = "jsonPath", skip_serializing_if = "Option::is_none")]
+    json_path: Option<Vec<String>>,
+}
+
+/// What the lines have shown of a field.
+#[derive(Default)]
+struct Seen {
+    values: BTreeSet<Text>,
+    parsers: BTreeSet<Parser>,
+    json_path: Option<Vec<String>>,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -78,23 +89,26 @@ enum Parser {
 pub(crate) async fn fields(State(app): State<App>, request: Request) -> Response {
     respond(&app, request, async |call| {
         let (limit, mut is_cut) = (limit(&call)?, false);
-        let mut found = BTreeMap::<Text, (BTreeSet<Text>, BTreeSet<Parser>)>::new();
-        visit_fields(&call, |(name, value), parser| {
+        let mut found = BTreeMap::<Text, Seen>::new();
+        visit_fields(&call, |(name, value), parser, text| {
             if found.len() == limit && !found.contains_key(&name) {
                 is_cut = true;
                 return 0;
             }
             let bytes = name.len() + value.len();
-            let (values, parsers) = found.entry(name).or_default();
-            parsers.extend(parser);
-            if values.insert(value) { bytes } else { 0 }
+            let seen = found.entry(name.clone()).or_default();
+            if parser.is_some_and(|parser| seen.parsers.insert(parser) && parser == Parser::Json) {
+                seen.json_path = json_path(text, &name);
+            }
+            if seen.values.insert(value) { bytes } else { 0 }
         })
         .await?;
-        let fields = found.into_iter().map(|(label, (values, parsers))| DetectedField {
+        let fields = found.into_iter().map(|(label, seen)| DetectedField {
             label,
-            kind: Kind::of_all(&values),
-            cardinality: values.len(),
-            parsers: (!parsers.is_empty()).then_some(parsers),
+            kind: Kind::of_all(&seen.values),
+            cardinality: seen.values.len(),
+            parsers: (!seen.parsers.is_empty()).then_some(seen.parsers),
+            json_path: seen.json_path,
         });
         call.json(&DetectedFields {
             fields: fields.collect(),
@@ -108,7 +122,7 @@ pub(crate) async fn fields(State(app): State<App>, request: Request) -> Response
 pub(crate) async fn values(State(app): State<App>, Path(wanted): Path<String>, request: Request) -> Response {
     respond(&app, request, async move |call| {
         let (limit, mut values, mut is_cut) = (limit(&call)?, BTreeSet::new(), false);
-        visit_fields(&call, |(name, value), _| {
+        visit_fields(&call, |(name, value), _, _| {
             if *name == *wanted && !values.contains(&value) {
                 is_cut |= values.len() == limit;
                 values.extend((!is_cut).then_some(value));
@@ -141,10 +155,11 @@ fn cut_warnings(is_cut: bool, limit: usize, what: &str) -> Vec<String> {
     Vec::from_iter(is_cut.then(|| format!("the lines have more than {limit} {what}; raise the limit")))
 }
 
-/// Visits the fields of the newest lines, each with the parser that has extracted it. `visit` returns the bytes that it keeps.
+/// Visits the fields of the newest lines, each with the parser that has extracted it and the text of its line. `visit`
+/// returns the bytes that it keeps.
 async fn visit_fields(
     call: &Call,
-    mut visit: impl FnMut(Label, Option<Parser>) -> usize,
+    mut visit: impl FnMut(Label, Option<Parser>, &str) -> usize,
 ) -> Result<(), ApiError> {
     let search = LineSearch {
         query: call.query()?,
@@ -182,11 +197,16 @@ async fn visit_fields(
                 Some(extracted) => (Parser::Json, extracted),
                 None => (Parser::Logfmt, extract(&mut logfmt, &batch).unwrap_or_default()),
             };
-            let kept: usize = metadata.into_iter().map(|field| visit(field, None)).sum();
+            let kept: usize = metadata
+                .into_iter()
+                .map(|field| visit(field, None, &batch.texts))
+                .sum();
             let parsed = parsed
                 .into_iter()
                 .filter(|(name, _)| !ERROR_LABELS.contains(&&**name));
-            let parsed = parsed.chain(extracted).map(|field| visit(field, Some(parser)));
+            let parsed = parsed
+                .chain(extracted)
+                .map(|field| visit(field, Some(parser), &batch.texts));
             found.charge.grow((kept + parsed.sum::<usize>()) as u64)?;
         }
         Ok(())

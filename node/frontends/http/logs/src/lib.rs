@@ -4,6 +4,7 @@ mod call;
 mod delete;
 mod fields;
 mod labels;
+mod patterns;
 mod query;
 mod routes;
 mod status;

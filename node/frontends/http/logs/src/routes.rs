@@ -13,7 +13,7 @@ use quorate_http_server::routes::schema::Schema::{
 use quorate_http_server::routes::schema::{LABELS, TEXTS};
 
 use crate::call::Stats;
-use crate::{delete, fields, labels, query, status, tail, volume};
+use crate::{delete, fields, labels, patterns, query, status, tail, volume};
 
 const START: Parameter = optional(
     "start",
@@ -140,6 +140,11 @@ fn reads() -> Vec<Route> {
             .guard(READ, "loki_detected")
             .describe("List the values of a field of log lines", 200, Json(Schema::of::<fields::DetectedValues>()))
             .parameters(&[required("name", Text, "The name of the field.")]).parameters(FIELDS).parameters(RANGE),
+        route(&[Get, Post], "/loki/api/v1/patterns", patterns::patterns)
+            .guard(READ, "loki_detected")
+            .describe("Group log lines by their patterns", 200, Data(Schema::of::<Vec<patterns::Pattern>>()))
+            .details("It reads all lines of the query, and returns the most frequent pattern first. `step` is rounded up to whole seconds.")
+            .parameters(&[LOG_QUERY, optional("limit", Integer, "The maximum number of patterns, up to 5,000. Default: 1,000."), STEP]).parameters(RANGE),
     ]
 }
 
@@ -185,9 +190,6 @@ fn others() -> Vec<Route> {
         route(&[Get], "/loki/api/v1/drilldown-limits", status::drilldown_limits)
             .guard(READ, "loki_status")
             .describe("Get the limits for Logs Drilldown", 200, Json(Schema::of::<status::DrilldownLimits>())),
-        route(&[Get, Post], "/loki/api/v1/patterns", status::patterns)
-            .guard(READ, "loki_status")
-            .describe("Refuse to detect patterns in logs", 404, REASON),
         route(&[Get], "/loki/api/v1/rules", status::rules)
             .guard(READ, "loki_status")
             .describe("Refuse to list rules in LogQL", 404, REASON)

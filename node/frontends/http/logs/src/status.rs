@@ -33,7 +33,7 @@ pub(crate) struct BuildInfo {
 #[serde(rename = "LokiDrilldownLimits")]
 pub(crate) struct DrilldownLimits {
     limits: Limits,
-    /// It is false, which hides the tab of patterns.
+    /// It is true, which shows the tab of patterns.
     pattern_ingester_enabled: bool,
     version: &'static str,
 }
@@ -75,18 +75,11 @@ pub(crate) async fn drilldown_limits(State(app): State<App>, request: Request) -
                 discover_log_levels: true,
                 volume_enabled: true,
             },
-            pattern_ingester_enabled: false,
+            pattern_ingester_enabled: true,
             version: VERSION,
         })
     })
     .await
-}
-
-pub(crate) async fn patterns() -> Response {
-    failure(&ApiError::new(
-        ErrorCode::NotFound,
-        "Quorate doesn't detect patterns in logs",
-    ))
 }
 
 /// Grafana concludes from the first words that the data source has no ruler.

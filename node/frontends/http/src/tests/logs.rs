@@ -338,7 +338,7 @@ fn errors_are_plain_text_and_name_what_is_wrong() {
         ("detected_fields", &[SHOP, ("line_limit", "10001")], 400, "\"line_limit\""),
         ("detected_fields", &[SHOP, ("field_limit", "10001")], 400, "\"limit\""),
         ("tail", &[SHOP], 400, "needs a WebSocket"),
-        ("patterns", &[SHOP], 404, "patterns"),
+        ("patterns", &[SHOP, ("limit", "5001")], 400, "\"limit\""),
         ("rules/test/test", &[], 404, "page not found: Quorate has no rules in LogQL"),
     ];
     for (route, params, status, words) in cases {
@@ -513,12 +513,15 @@ fn fields_are_detected_in_metadata_json_and_logfmt() {
     ]);
     let params = [SHOP, ("start", "0")];
     let field = |label, kind, cardinality, parsers: Value| json!({"label": label, "type": kind, "cardinality": cardinality, "parsers": parsers});
-    let fields = [
+    let mut fields = [
         field("service_name_extracted", "string", 1, json!(["json"])),
         field("took", "duration", 2, json!(["json", "logfmt"])),
         field("trace_id", "string", 1, Value::Null),
         field("user_id", "int", 1, json!(["json"])),
     ];
+    fields[0]["jsonPath"] = json!(["service_name"]);
+    fields[1]["jsonPath"] = json!(["took"]);
+    fields[3]["jsonPath"] = json!(["user", "id"]);
     assert_eq!(
         logs.json("detected_fields", &params),
         json!({"fields": fields, "limit": 1000})
@@ -544,7 +547,7 @@ fn the_api_describes_itself() {
     let logs = logs(Vec::new());
     assert_eq!(logs.json("status/buildinfo", &[])["version"], "3.4.6");
     let drilldown = logs.json("drilldown-limits", &[]);
-    assert_eq!(drilldown["pattern_ingester_enabled"], false);
+    assert_eq!(drilldown["pattern_ingester_enabled"], true);
     assert_eq!(drilldown["limits"]["retention_period"], "1296000s");
     assert_eq!(
         logs.json("format_query", &[("query", "{a = `b`}|=`c`")])["data"],

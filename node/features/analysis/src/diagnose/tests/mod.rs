@@ -1,6 +1,8 @@
 //! Diagnoses of made-up incidents.
 
 mod incidents;
+mod line_store;
+mod lines;
 mod properties;
 mod requests;
 mod store;

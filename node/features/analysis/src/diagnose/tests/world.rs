@@ -13,6 +13,7 @@ use quorate_ruler_api::{DispatchedAlert, LoadedGroup, LoadedRule, RulerResponse}
 use quorate_runtime::Clock;
 use quorate_series::{Labels, SampleColumns};
 
+use super::line_store::LineStore;
 use super::store::Store;
 use crate::diagnose::scan::ScanLimits;
 use crate::diagnose::{Diagnoser, MAX_SERIES};
@@ -22,6 +23,7 @@ pub(super) const ONSET_MS: i64 = 1_800_000_000_000;
 #[derive(Clone)]
 pub(super) struct World {
     pub(super) store: Store,
+    pub(super) lines: LineStore,
     pub(super) interval_ms: i64,
     /// The numbers of the samples. The incident begins with 0.
     pub(super) samples: std::ops::Range<i64>,
@@ -69,6 +71,7 @@ impl World {
     pub(super) fn new(interval_s: i64, samples: std::ops::Range<i64>) -> World {
         World {
             store: Store::default(),
+            lines: LineStore::default(),
             interval_ms: interval_s * 1_000,
             samples,
             max_series: MAX_SERIES,
@@ -213,6 +216,7 @@ impl World {
         Diagnoser {
             query: Arc::new(self.store.clone()),
             ruler: Arc::new(ruler),
+            lines: Arc::new(self.lines.clone()),
             clock: Arc::new(self.clone()),
             features: Features::NONE,
             lookback_ms: 300_000,

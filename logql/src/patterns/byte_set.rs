@@ -1,0 +1,58 @@
+//! What a hole has contained, as far as is needed to prove that the filter `|>` finds its end.
+
+use serde::{Deserialize, Serialize};
+
+/// A quote without a backslash before it, which no string of JSON contains. It shares its bit with a control character.
+const BARE_QUOTE: u128 = 1 << 1;
+/// A line break without indentation after it, which the frames of a stack trace don't contain.
+const UNINDENTED: u128 = 1 << 2;
+
+/// The bytes of some texts. All bytes beyond ASCII count as one. It may have more than the texts, but never less.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct ByteSet(u128);
+
+impl ByteSet {
+    pub(super) const ALL: ByteSet = ByteSet(u128::MAX);
+
+    /// Of a text that may be joined to others.
+    pub(super) fn of(text: &[u8]) -> ByteSet {
+        let mut set = ByteSet::within(text);
+        if text.first() == Some(&b'"') {
+            set.0 |= BARE_QUOTE;
+        }
+        if text.last() == Some(&b'\n') {
+            set.0 |= UNINDENTED;
+        }
+        set
+    }
+
+    fn within(text: &[u8]) -> ByteSet {
+        let bit = |byte: u8| 1u128 << if byte.is_ascii() { byte } else { 0 };
+        let mut bits = text.iter().fold(0, |bits, byte| bits | bit(*byte));
+        if bits & (bit(b'"') | bit(b'\n')) != 0 {
+            for pair in text.windows(2) {
+                if pair[1] == b'"' && pair[0] != b'\\' {
+                    bits |= BARE_QUOTE;
+                }
+                if pair[0] == b'\n' && !pair[1].is_ascii_whitespace() {
+                    bits |= UNINDENTED;
+                }
+            }
+        }
+        ByteSet(bits)
+    }
+
+    #[must_use]
+    pub(super) fn with(self, other: ByteSet) -> ByteSet {
+        ByteSet(self.0 | other.0)
+    }
+
+    /// Whether `literal`, if it follows one of these texts, is sure not to occur any earlier.
+    ///
+    /// An occurrence that began k bytes early would put the first k bytes of the literal into the text, and k would be a
+    /// period of the literal, or longer than it. So the text would contain the shortest period.
+    pub(super) fn ends_at(self, literal: &[u8]) -> bool {
+        let period = (1..literal.len()).find(|shift| literal.starts_with(&literal[*shift..]));
+        ByteSet::within(&literal[..period.unwrap_or(literal.len())]).0 & !self.0 != 0
+    }
+}

@@ -1,0 +1,243 @@
+//! Weighs how likely a pattern that has risen is to name the cause. Its number of lines hardly counts, because the echoes
+//! of a cause outnumber it.
+
+use std::collections::{BTreeSet, HashMap};
+
+use quorate_analysis_api::diagnose::Change;
+use quorate_logql::LinePattern;
+use quorate_series::Labels;
+
+use super::rise::{History, MIN_DEVIATIONS, Rise, first_step, service_of};
+
+/// The most patterns that are compared with each other.
+const MAX_CANDIDATES: usize = 300;
+/// Onsets this many steps apart count as the same.
+pub(super) const SLACK_STEPS: usize = 3;
+/// A line of any level with one of these reports trouble.
+const TROUBLE: [&str; 12] = [
+    "fail",
+    "error",
+    "exception",
+    "panic",
+    "refused",
+    "denied",
+    "timed out",
+    "unable",
+    "cannot",
+    "could not",
+    "exceeded",
+    "out of memory",
+];
+/// What comes before the status in an access log.
+const STATUS: [&str; 5] = ["status=", "status\":", "code=", "code\":", "\" "];
+
+/// What the series have shown.
+pub(in crate::diagnose) struct Clues {
+    /// The onset of the subject, or else the time of the diagnosis.
+    pub(super) time_ms: i64,
+    /// Whether that time is an onset, which a cause can't follow.
+    is_onset: bool,
+    /// The values of the labels of the subject and of the best changes. Some may be the names of services.
+    names: BTreeSet<String>,
+}
+
+impl Clues {
+    /// `near` are the labels of the subject or of its alert.
+    pub(in crate::diagnose) fn of(
+        time_ms: i64,
+        subject: Option<&Change>,
+        near: &Labels,
+        changes: &[Change],
+    ) -> Clues {
+        /// As many as a notification has, so that it ranks the patterns alike.
+        const BEST_CHANGES: usize = 3;
+        let of_changes = changes
+            .iter()
+            .take(BEST_CHANGES)
+            .flat_map(|change| change.metric.values().cloned());
+        Clues {
+            time_ms: subject.map_or(time_ms, |subject| (subject.onset * 1e3) as i64),
+            is_onset: subject.is_some(),
+            names: near
+                .iter()
+                .map(|(_, value)| value.to_owned())
+                .chain(of_changes)
+                .collect(),
+        }
+    }
+}
+
+/// A pattern that has risen.
+pub(super) struct Candidate<'a> {
+    pub(super) pattern: &'a LinePattern,
+    pub(super) service: &'a str,
+    pub(super) rise: Rise,
+    pub(super) onset_ms: i64,
+    /// Its lines in each step.
+    pub(super) counts: Vec<u64>,
+    pub(super) is_trouble: bool,
+    /// The other services that it names, if it reports trouble.
+    pub(super) named: Vec<&'a str>,
+    /// Whether it only says that a request has failed, or that a service has which reports trouble itself.
+    pub(super) is_symptom: bool,
+    /// Whether other services log it too, so that it is likely a library's.
+    pub(super) is_shared: bool,
+    pub(super) score: f64,
+}
+
+impl Candidate<'_> {
+    /// Whether it is an event, and not a lasting state.
+    pub(super) fn is_brief(&self) -> bool {
+        self.rise.after <= 3 || self.rise.during.len() <= 2
+    }
+}
+
+/// Whether a level is that of warnings or worse.
+pub(super) fn is_serious(level: &str) -> bool {
+    begins_with_any(
+        level,
+        &[
+            "warn", "err", "crit", "fatal", "alert", "emerg", "panic", "severe",
+        ],
+    )
+}
+
+fn begins_with_any(level: &str, starts: &[&str]) -> bool {
+    let level = level.to_ascii_lowercase();
+    starts.iter().any(|start| level.starts_with(start))
+}
+
+fn has_failed_status(pattern: &str) -> bool {
+    let is_failure = |rest: &str| matches!(rest.as_bytes(), [b'4' | b'5', b'0'..=b'9', b'0'..=b'9', ..]);
+    STATUS
+        .iter()
+        .any(|start| pattern.split(start).skip(1).any(is_failure))
+}
+
+fn has_word(text: &str, word: &str) -> bool {
+    let is_inner = |next: char| next.is_alphanumeric() || next == '_';
+    let stands_alone = |(at, _): (usize, &str)| {
+        !text[..at].ends_with(is_inner) && !text[at + word.len()..].starts_with(is_inner)
+    };
+    !word.is_empty() && text.match_indices(word).any(stands_alone)
+}
+
+/// The patterns that have risen, the likeliest cause first.
+pub(super) fn candidates<'a>(history: &History<'a>, clues: &Clues) -> Vec<Candidate<'a>> {
+    let (mut services_of, mut novelties) = (
+        HashMap::<&str, BTreeSet<&str>>::new(),
+        HashMap::<&str, BTreeSet<usize>>::new(),
+    );
+    // Early in the past, every pattern is new.
+    let settled = (history.first + history.earliest) / 2 + 1..history.earliest;
+    for one in history.patterns {
+        services_of
+            .entry(&one.pattern)
+            .or_default()
+            .insert(service_of(one));
+        if settled.contains(&first_step(one)) {
+            novelties
+                .entry(service_of(one))
+                .or_default()
+                .insert(first_step(one));
+        }
+    }
+    let candidate = |pattern: &'a LinePattern| {
+        let (rise, service) = (history.rise(pattern)?, service_of(pattern));
+        let (lower, is_symptom) = (
+            pattern.pattern.to_lowercase(),
+            has_failed_status(&pattern.pattern),
+        );
+        let mut one = Candidate {
+            onset_ms: match rise.before {
+                0 => (pattern.first_ns / 1_000_000) as i64,
+                _ => history.start_ms + rise.during.start as i64 * history.step_ms,
+            },
+            pattern,
+            service,
+            rise,
+            counts: Vec::new(),
+            is_trouble: is_symptom
+                || is_serious(&pattern.level)
+                || TROUBLE.iter().any(|word| lower.contains(word)),
+            named: Vec::new(),
+            is_symptom,
+            is_shared: services_of
+                .get(&*pattern.pattern)
+                .is_some_and(|all| all.len() > 1),
+            score: 0.0,
+        };
+        let novelties_per_step =
+            novelties.get(service).map_or(0, BTreeSet::len) as f64 / settled.len().max(1) as f64;
+        one.score = evidence(&one, novelties_per_step) * nearness(history, &one.rise, clues) * severity(&one);
+        Some(one)
+    };
+    let mut all = Vec::from_iter(history.patterns.iter().filter_map(candidate));
+    all.sort_by(|one, other| other.score.total_cmp(&one.score));
+    all.truncate(MAX_CANDIDATES);
+    for one in &mut all {
+        one.counts = history.counts(one.pattern);
+    }
+    weigh_services(&mut all, clues);
+    all.sort_by(|one, other| other.score.total_cmp(&one.score));
+    all
+}
+
+/// From 0 to 1: how sure it is that the pattern has changed.
+fn evidence(one: &Candidate<'_>, novelties_per_step: f64) -> f64 {
+    /// About the steps that are near a change.
+    const NEAR_STEPS: f64 = 10.0;
+    if one.rise.before > 0 {
+        return 1.0 - 0.4 * MIN_DEVIATIONS / one.rise.deviations;
+    }
+    // A single new line says little in a service that has new ones all the time.
+    let lines = one.rise.after as f64;
+    (1.0 - 0.2 / lines) / (1.0 + novelties_per_step * NEAR_STEPS / lines)
+}
+
+/// From 0 to 1. A cause may come long before the change, but hardly after it.
+fn nearness(history: &History<'_>, rise: &Rise, clues: &Clues) -> f64 {
+    let reach = history.change.saturating_sub(history.earliest).max(SLACK_STEPS) as f64;
+    let is_late = clues.is_onset && rise.during.start > history.change;
+    let distance = rise
+        .during
+        .start
+        .abs_diff(history.change)
+        .saturating_sub(SLACK_STEPS);
+    1.0 / (1.0 + distance as f64 / reach * if is_late { 10.0 } else { 3.0 })
+}
+
+fn severity(one: &Candidate<'_>) -> f64 {
+    if begins_with_any(&one.pattern.level, &["debug", "trace"]) {
+        0.35
+    } else if one.is_trouble {
+        1.0
+    } else if one.is_shared {
+        0.5
+    } else {
+        0.8
+    }
+}
+
+/// Prefers the services that errors name, that report trouble, or whose series have changed.
+fn weigh_services(all: &mut [Candidate<'_>], clues: &Clues) {
+    let services = BTreeSet::from_iter(all.iter().map(|one| one.service));
+    let troubled = BTreeSet::from_iter(all.iter().filter(|one| one.is_trouble).map(|one| one.service));
+    let mut involved = BTreeSet::new();
+    for one in all.iter_mut().filter(|one| one.is_trouble) {
+        let is_named = |other: &&str| *other != one.service && has_word(&one.pattern.example, other);
+        one.named = services.iter().copied().filter(is_named).collect();
+        one.is_symptom |= one.named.iter().any(|other| troubled.contains(other));
+        if !one.is_brief() {
+            involved.extend(one.named.iter().copied().chain([one.service]));
+        }
+    }
+    for one in all {
+        if !involved.contains(one.service) && !clues.names.contains(one.service) {
+            one.score *= 0.6;
+        }
+        if one.is_symptom {
+            one.score *= 0.6;
+        }
+    }
+}

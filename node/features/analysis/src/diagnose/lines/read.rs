@@ -1,0 +1,181 @@
+//! Counts a tenant's lines by pattern, within a budget of time and lines.
+
+use std::time::{Duration, Instant};
+
+use quorate_api::{ApiError, Caller};
+use quorate_line::{DETECTED_LEVEL, SERVICE_NAME};
+use quorate_logql::{LinePattern, PatternSteps, Times};
+use quorate_proto::ErrorCode;
+use quorate_query::value::Value;
+use quorate_records_api::{LineApi, PatternSearch};
+use quorate_series::quote::quote;
+use quorate_span::Window;
+
+use super::candidate::is_serious;
+use crate::diagnose::grid::Grid;
+use crate::diagnose::request::Request;
+
+pub(super) const ALL_STREAMS: &str = "{service_name!=\"\"}";
+/// Lines are compared with at least this much of their past, so that an hourly job is not new.
+const MIN_HISTORY_MS: i64 = 65 * 60_000;
+const MAX_STEPS: i64 = 4_000;
+/// The longest that lines are read.
+const MAX_WAIT: Duration = Duration::from_secs(20);
+/// How many lines are expected to be compared in a second. One core does about twice as many.
+const LINES_PER_SECOND: f64 = 500_000.0;
+/// The most pairs of a service and a level that are left out. A filter names each.
+const MAX_LEFT_OUT: usize = 50;
+/// The most of them that a warning names.
+const MAX_NAMED: usize = 3;
+
+/// The lines of a diagnosis, in the steps of its grid. The last step ends with the grid.
+pub(in crate::diagnose) struct Counted {
+    /// The start of step 0, which is at least a step before the grid.
+    pub(super) start_ms: i64,
+    /// Each is of one service.
+    pub(super) patterns: Vec<LinePattern>,
+}
+
+/// The number of lines of a service and level.
+struct Volume {
+    service: String,
+    level: String,
+    lines: f64,
+}
+
+/// `None` if there are no lines, or if they can't be read, which a warning says then.
+pub(in crate::diagnose) async fn read(
+    lines: &dyn LineApi,
+    request: &Request,
+    grid: Grid,
+    warnings: &mut Vec<String>,
+) -> Option<Counted> {
+    // The diagnosis has to respond in time without them.
+    let now = Instant::now();
+    let wait = (request.caller.deadline.saturating_duration_since(now) * 2 / 3).min(MAX_WAIT);
+    let caller = Caller {
+        tenant: request.caller.tenant.clone(),
+        deadline: now + wait,
+    };
+    let max_lines = wait.as_secs_f64() * LINES_PER_SECOND;
+    let counted = count(lines, (request, &caller), grid, max_lines, warnings);
+    let why = match tokio::time::timeout(wait, counted).await {
+        Ok(Ok(counted)) => return counted,
+        Ok(Err(error)) if error.code == ErrorCode::Disabled => return None,
+        Ok(Err(error)) => error.message,
+        Err(_) => {
+            format!("reading them took more than {wait:.1?}; compare a shorter range with before and after")
+        }
+    };
+    warnings.push(format!("log lines were not compared: {why}"));
+    None
+}
+
+async fn count(
+    lines: &dyn LineApi,
+    (request, caller): (&Request, &Caller),
+    grid: Grid,
+    max_lines: f64,
+    warnings: &mut Vec<String>,
+) -> Result<Option<Counted>, ApiError> {
+    let (end_ms, own_steps) = (grid.end_ms(), grid.len as i64);
+    // Step 0 must not begin before 1970.
+    if end_ms < own_steps * grid.step_ms {
+        return Ok(None);
+    }
+    let mut steps = match request.before_ms {
+        Some(_) => own_steps,
+        None => (own_steps + (MIN_HISTORY_MS / grid.step_ms).max(own_steps)).min(MAX_STEPS),
+    }
+    .min(end_ms / grid.step_ms);
+    let volumes_of = |steps: i64| volumes(lines, (request, caller), end_ms, steps * grid.step_ms);
+    let mut volumes = volumes_of(steps).await?;
+    if total(&volumes) > max_lines && steps > own_steps {
+        steps = own_steps.max((steps as f64 * max_lines / total(&volumes) * 0.8) as i64);
+        volumes = volumes_of(steps).await?;
+    }
+    if volumes.is_empty() {
+        return Ok(None);
+    }
+    let start_ms = end_ms - steps * grid.step_ms;
+    let ns = |ms: i64| ms.unsigned_abs().saturating_mul(1_000_000);
+    let search = PatternSearch {
+        query: query_within(volumes, max_lines, warnings),
+        steps: PatternSteps {
+            window: Window {
+                start_ns: ns(start_ms),
+                end_ns: ns(end_ms) - 1,
+            },
+            origin_ns: ns(start_ms),
+            step_ns: ns(grid.step_ms),
+        },
+        by_service: true,
+    };
+    let found = lines.patterns(caller, search, request.read).await?;
+    if found.is_folded {
+        let what = "the log lines have too many patterns, so those that begin alike were joined in the services with the most";
+        warnings.push(what.to_owned());
+    }
+    let patterns = found.patterns;
+    Ok(Some(Counted { start_ms, patterns }))
+}
+
+fn total(volumes: &[Volume]) -> f64 {
+    volumes.iter().map(|volume| volume.lines).sum()
+}
+
+/// This reads no texts.
+async fn volumes(
+    lines: &dyn LineApi,
+    (request, caller): (&Request, &Caller),
+    end_ms: i64,
+    length_ms: i64,
+) -> Result<Vec<Volume>, ApiError> {
+    let query =
+        format!("sum by ({SERVICE_NAME}, {DETECTED_LEVEL}) (count_over_time({ALL_STREAMS}[{length_ms}ms]))");
+    let (Value::Vector(samples), _) = lines
+        .metrics(caller, query, Times::Instant(end_ms), request.read)
+        .await?
+    else {
+        return Ok(Vec::new());
+    };
+    let volumes = samples.iter().map(|sample| Volume {
+        service: sample.labels.get(SERVICE_NAME).unwrap_or_default().to_owned(),
+        level: sample.labels.get(DETECTED_LEVEL).unwrap_or_default().to_owned(),
+        lines: sample.value,
+    });
+    Ok(volumes.collect())
+}
+
+/// A query for about `max_lines` lines. A sample would lose the line that is logged once, so it leaves out whole levels of
+/// the largest services instead, and their errors and warnings last.
+fn query_within(mut volumes: Vec<Volume>, max_lines: f64, warnings: &mut Vec<String>) -> String {
+    let cost = |volume: &Volume| volume.lines / if is_serious(&volume.level) { 10.0 } else { 1.0 };
+    volumes.sort_by(|one, other| cost(other).total_cmp(&cost(one)));
+    let (mut query, mut left, mut names) = (ALL_STREAMS.to_owned(), total(&volumes), Vec::new());
+    for Volume {
+        service,
+        level,
+        lines,
+    } in volumes.iter().take(MAX_LEFT_OUT)
+    {
+        if left <= max_lines {
+            break;
+        }
+        left -= lines;
+        let [service, level] = [service, level].map(|value| quote(value.as_bytes()));
+        query += &format!(" | {SERVICE_NAME}!={service} or {DETECTED_LEVEL}!={level}");
+        names.push(format!("{level} of {service}"));
+    }
+    if !names.is_empty() {
+        let more = names.len().saturating_sub(MAX_NAMED);
+        names.truncate(MAX_NAMED);
+        names.extend((more > 0).then(|| format!("{more} more")));
+        warnings.push(format!(
+            "there are too many log lines to compare in time, so these levels were left out: {}; compare a shorter \
+             range with before and after",
+            names.join(", ")
+        ));
+    }
+    query
+}

@@ -1,0 +1,187 @@
+//! Whether a pattern is new, or far more frequent than its own past and the traffic explain.
+
+use std::ops::Range;
+
+use quorate_logql::LinePattern;
+use quorate_statistics::quantile::quantile;
+
+use super::read::Counted;
+use crate::diagnose::grid::Grid;
+
+/// A pattern has risen if it has this many times the expected lines,
+const MIN_RATIO: f64 = 3.0;
+/// and this many times those of its busiest earlier stretch, which a periodic job doesn't have,
+const MIN_PEAK_RATIO: f64 = 2.0;
+/// and this many standard deviations more than expected. Noise hardly reaches that at any onset of 5,000 patterns.
+pub(super) const MIN_DEVIATIONS: f64 = 4.5;
+/// Patterns with this many earlier lines show how the traffic has changed.
+const MIN_STEADY_LINES: u64 = 20;
+/// The most patterns that are asked for that.
+const MAX_STEADY: usize = 25;
+/// With this many lines before the change, the time before the first one is taken to be missing, not silent.
+const MIN_DENSE_LINES: u64 = 100;
+
+/// The counts of all patterns, and the steps that matter.
+pub(super) struct History<'a> {
+    /// The most frequent comes first.
+    pub(super) patterns: &'a [LinePattern],
+    pub(super) start_ms: i64,
+    pub(super) step_ms: i64,
+    pub(super) steps: usize,
+    /// The step in which the tenant's lines begin.
+    pub(super) first: usize,
+    /// The earliest step in which a cause is looked for.
+    pub(super) earliest: usize,
+    /// The step of the change.
+    pub(super) change: usize,
+}
+
+/// How a pattern has risen.
+#[derive(Debug, Clone)]
+pub(super) struct Rise {
+    /// From its onset to its last line.
+    pub(super) during: Range<usize>,
+    pub(super) before: u64,
+    pub(super) after: u64,
+    pub(super) expected: f64,
+    /// By how many standard deviations it exceeds what was expected.
+    pub(super) deviations: f64,
+}
+
+pub(super) fn service_of(pattern: &LinePattern) -> &str {
+    pattern.services.first().map_or("", |service| service)
+}
+
+pub(super) fn first_step(pattern: &LinePattern) -> usize {
+    pattern.steps.first().map_or(0, |(step, _)| *step as usize)
+}
+
+fn lines_in(pattern: &LinePattern, steps: Range<usize>) -> u64 {
+    let place = |bound: usize| {
+        pattern
+            .steps
+            .partition_point(|(step, _)| (*step as usize) < bound)
+    };
+    let within = &pattern.steps[place(steps.start)..place(steps.end)];
+    within.iter().map(|(_, lines)| lines).sum()
+}
+
+/// Compares two Poisson counts, of which the second had `exposure` times the chance of the first. The square roots give
+/// both the same variance, and Anscombe's 3/8 makes that hold for small counts.
+fn deviations(before: u64, after: u64, exposure: f64) -> f64 {
+    let [before, after] = [before, after].map(|count| count as f64 + 0.375);
+    2.0 * (after.sqrt() - (exposure * before).sqrt()) / (1.0 + exposure).sqrt()
+}
+
+impl<'a> History<'a> {
+    pub(super) fn of(counted: &'a Counted, grid: Grid, time_ms: i64) -> History<'a> {
+        let (patterns, start_ms, step_ms) = (&counted.patterns[..], counted.start_ms, grid.step_ms);
+        let steps = ((grid.end_ms() - start_ms) / step_ms) as usize;
+        let step_of = |time_ms: i64| (((time_ms - start_ms) / step_ms).max(0) as usize).min(steps - 1);
+        let change = step_of(time_ms);
+        let lines_before: u64 = patterns.iter().map(|one| lines_in(one, 0..change)).sum();
+        let first = patterns.iter().map(first_step).min();
+        let first = first.filter(|_| lines_before >= MIN_DENSE_LINES).unwrap_or(0);
+        History {
+            patterns,
+            start_ms,
+            step_ms,
+            steps,
+            first,
+            earliest: (first.max(step_of(grid.start_ms)) + change).div_ceil(2),
+            change,
+        }
+    }
+
+    pub(super) fn has_past(&self) -> bool {
+        self.patterns.iter().any(|one| first_step(one) < self.earliest)
+    }
+
+    /// The lines in each step.
+    pub(super) fn counts(&self, pattern: &LinePattern) -> Vec<u64> {
+        let mut counts = vec![0; self.steps];
+        for (step, lines) in &pattern.steps {
+            counts[(*step as usize).min(self.steps - 1)] += lines;
+        }
+        counts
+    }
+
+    /// `None` if the pattern is as usual.
+    pub(super) fn rise(&self, pattern: &LinePattern) -> Option<Rise> {
+        let end = (pattern.steps.last()?.0 as usize + 1).min(self.steps);
+        if first_step(pattern) >= self.earliest {
+            return Some(Rise {
+                during: first_step(pattern).min(end - 1)..end,
+                before: 0,
+                after: pattern.lines,
+                expected: 0.0,
+                deviations: 0.0,
+            });
+        }
+        let (onset, before) = self.onset(pattern, end)?;
+        let (after, past, length) = (pattern.lines - before, onset - self.first, end - onset);
+        let exposure = length as f64 / past as f64;
+        if deviations(before, after, exposure) < MIN_DEVIATIONS {
+            return None;
+        }
+        let growth = self.growth(pattern, onset..end);
+        let (expected, width) = (before as f64 * exposure * growth, length.min(past));
+        let peak =
+            busiest(&self.counts(pattern)[self.first..onset], width) as f64 * length as f64 / width as f64;
+        let deviations = deviations(before, after, exposure * growth);
+        let has_risen = after as f64 >= (MIN_RATIO * expected).max(MIN_PEAK_RATIO * peak * growth);
+        (has_risen && deviations >= MIN_DEVIATIONS).then_some(Rise {
+            during: onset..end,
+            before,
+            after,
+            expected,
+            deviations,
+        })
+    }
+
+    /// The step from which on the pattern exceeds its past most clearly, and its lines before that step.
+    fn onset(&self, pattern: &LinePattern, end: usize) -> Option<(usize, u64)> {
+        let steps = pattern.steps.iter().scan(0, |before, (step, lines)| {
+            Some((*step as usize, std::mem::replace(before, *before + lines)))
+        });
+        let clarity = |(step, before): &(usize, u64)| {
+            let exposure = (end - step) as f64 / (step - self.first) as f64;
+            deviations(*before, pattern.lines - before, exposure)
+        };
+        steps
+            .filter(|(step, _)| (self.earliest..end).contains(step))
+            .max_by(|one, other| clarity(one).total_cmp(&clarity(other)))
+    }
+
+    /// By how much the traffic has grown in these steps: the median among the other steady patterns of the service, or
+    /// else of the tenant. Unlike their sum, that isn't raised by the errors of the incident.
+    fn growth(&self, pattern: &LinePattern, during: Range<usize>) -> f64 {
+        let exposure = during.len() as f64 / (during.start - self.first) as f64;
+        let ratios = |service: Option<&str>| {
+            let others = self
+                .patterns
+                .iter()
+                .take_while(|other| other.lines >= MIN_STEADY_LINES);
+            let others = others
+                .filter(|other| !std::ptr::eq(*other, pattern) && first_step(other) < self.earliest)
+                .filter(|other| service.is_none_or(|service| service == service_of(other)));
+            let ratios = others.take(MAX_STEADY).filter_map(|other| {
+                let [before, after] = [0..during.start, during.clone()].map(|steps| lines_in(other, steps));
+                (before >= MIN_STEADY_LINES).then(|| after as f64 / (before as f64 * exposure))
+            });
+            Vec::from_iter(ratios)
+        };
+        let own = Some(ratios(Some(service_of(pattern)))).filter(|own| own.len() >= 2);
+        // The median of nothing is NaN, which `max` ignores.
+        quantile(&mut own.unwrap_or_else(|| ratios(None)), 0.5).max(1.0)
+    }
+}
+
+/// The most lines in `width` steps in a row.
+fn busiest(counts: &[u64], width: usize) -> u64 {
+    let sums = counts.iter().enumerate().scan(0, |sum, (at, count)| {
+        *sum = *sum + count - at.checked_sub(width).map_or(0, |left| counts[left]);
+        Some(*sum)
+    });
+    sums.max().unwrap_or(0)
+}
