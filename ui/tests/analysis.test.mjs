@@ -226,7 +226,10 @@ test('new patterns of log lines are listed as text, with their echoes and a link
   assert.equal(written.status, 204);
   await visit('changes', { at: ago(INCIDENT_MS) });
   const rows = region('Changed in the logs').locator('.change');
-  assert.match(await rows.first().innerText(), /^error: the key <_> of .* is revoked\s+bank · error[\s\S]*new/);
+  assert.match(
+    await rows.first().innerText(),
+    /^error: the key <_> of .* is revoked\s+bank · error[\s\S]*new/,
+  );
   assert.match(await rows.nth(1).innerText(), /client <_> hung up[\s\S]*expected, \d+ before/);
   await click(rows.first().locator('summary'));
   const opened = await rows.first().innerText();

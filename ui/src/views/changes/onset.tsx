@@ -27,10 +27,7 @@ export function Shape({ values, label, diagnosis }: ShapeProps) {
     (referenceOf(diagnosis) - diagnosis.start) / (diagnosis.step * Math.max(1, values.length - 1));
   return (
     <span class="shape">
-      <Sparkline
-        values={values.map((value) => (value === null ? null : value - lowest))}
-        label={label}
-      />
+      <Sparkline values={values.map((value) => (value === null ? null : value - lowest))} label={label} />
       <i style={{ left: `${Math.min(1, Math.max(0, share)) * 100}%` }} />
     </span>
   );
