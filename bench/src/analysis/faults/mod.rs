@@ -207,7 +207,8 @@ impl Experiment {
             Injection::Cause => {
                 // So does a harmless deployment.
                 let others = self.others();
-                self.shop.toggle(self.random.pick(&others), Switch::Deploy)?;
+                let deployed = *self.random.pick(&others);
+                self.shop.toggle(deployed, Switch::Deploy)?;
                 self.shop.command(culprit, name)?;
             }
         }
