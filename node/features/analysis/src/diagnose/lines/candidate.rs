@@ -13,8 +13,10 @@ use super::rise::{History, MIN_DEVIATIONS, Rise, first_step, service_of};
 const MAX_CANDIDATES: usize = 300;
 /// Onsets this many steps apart count as the same.
 pub(super) const SLACK_STEPS: usize = 3;
-/// A line of any level with one of these reports trouble.
-const TROUBLE: [&str; 12] = [
+/// A line with one of these reports trouble, whatever its `detected_level`, which misses a bare `WARN`.
+const TROUBLE: [&str; 14] = [
+    "warn",
+    "fatal",
     "fail",
     "error",
     "exception",
@@ -208,10 +210,11 @@ fn nearness(history: &History<'_>, rise: &Rise, clues: &Clues) -> f64 {
 }
 
 fn severity(one: &Candidate<'_>) -> f64 {
-    if begins_with_any(&one.pattern.level, &["debug", "trace"]) {
+    if begins_with_any(&one.pattern.level, &["debug", "trace"]) || has_word(&one.pattern.pattern, "DEBUG") {
         0.35
     } else if one.is_trouble {
-        1.0
+        // A rare error of a library is often new by chance.
+        if one.is_shared && one.is_brief() { 0.7 } else { 1.0 }
     } else if one.is_shared {
         0.5
     } else {
