@@ -222,8 +222,12 @@ test('an alert is diagnosed by its labels, and its link outlasts it', async () =
 // It comes last, because the lines add a list to every diagnosis.
 test('new patterns of log lines are listed as text, with their echoes and a link to the lines', async () => {
   const path = '/api/v1/import/logs?labels=service_name&message=text';
-  const written = await fetch(cluster.url() + path, { method: 'POST', body: incidentLines(endMs) });
-  assert.equal(written.status, 204);
+  // The first write founds the groups, and gets 503 if that takes long. A repeated request is stored once.
+  await until('the groups of lines', async () => {
+    const { status } = await fetch(cluster.url() + path, { method: 'POST', body: incidentLines(endMs) });
+    assert.ok([204, 503].includes(status), `status ${status}`);
+    return status === 204;
+  });
   await visit('changes', { at: ago(INCIDENT_MS) });
   const rows = region('Changed in the logs').locator('.change');
   assert.match(
