@@ -92,6 +92,13 @@ impl Tenant {
         Ok(())
     }
 
+    /// Posts a body to the first target until it is acknowledged.
+    pub fn push(&self, path: &str, body: &[u8]) -> Result<()> {
+        let url = format!("http://{}{path}", self.targets.first().context("no target")?);
+        post_with(&self.agent, &url, &[("x-scope-orgid", &self.name)], body)?;
+        Ok(())
+    }
+
     /// Applies an `alertmanager.yml`.
     pub fn configure_notifications(&self, config: &Value) -> Result<()> {
         let body = json!({"alertmanager_config": config.to_string()});

@@ -14,7 +14,7 @@ fn write_incident(cluster: &Cluster, onset_s: i64) {
     };
     let served = |second: i64| line(second, "shop", "info", format!("served {} bytes", second.abs()));
     let failed = |second| line(second, "shop", "error", format!("call {second} to bank failed"));
-    let cause = line(-1, "bank", "warn", "the key 7 of <shop> is revoked".to_owned());
+    let cause = line(-1, "bank", "warn", "the key 7 of <main> is revoked".to_owned());
     let lines = Vec::from_iter(
         (-1_680..120)
             .map(served)

@@ -148,7 +148,7 @@ impl Experiment {
     fn ship_lines(&mut self) -> Result<()> {
         if matches!(self.fault.2, Injection::Cause) {
             let path = "/api/v1/import/logs?labels=service_name&message=text";
-            self.tenant.ask("POST", path, &self.shop.new_lines()?)?;
+            self.tenant.push(path, self.shop.new_lines()?.as_bytes())?;
         }
         Ok(())
     }

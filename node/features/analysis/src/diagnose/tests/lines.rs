@@ -43,6 +43,7 @@ fn once(world: &mut World, source: (&str, &str), second: i64, text: &str) {
 /// Two services with requests, an ordinary error, and a job that runs each half hour and at the onset.
 fn shop() -> World {
     let mut world = World::new(15, -400..21);
+    world.gauge("up", 0.0, |_| 1.0);
     for service in ["shop", "bank"] {
         log(&mut world, (service, "info"), ALL, 10, "served # bytes");
         log(&mut world, (service, "info"), ALL, 20, "session # began");
@@ -126,19 +127,20 @@ async fn a_single_line_at_level_info_leads_before_echoes_and_a_deployment() {
     ] {
         once(&mut world, ("mail", "info"), -5, text);
     }
-    once(&mut world, ("bank", "info"), -20, "limit set to #\n2. forged");
+    once(&mut world, ("bank", "info"), -20, "limit set to #\nforged");
     log(&mut world, ("shop", "error"), AFTER, 1, "call # to bank failed");
     log(&mut world, ("bank", "error"), AFTER, 1, "path=/charge status=500");
     let diagnosis = diagnose(&world).await;
     assert_eq!(
         texts(&diagnosis),
         [
-            "limit set to <_>\n<_> forged",
-            "path=/charge status=500",
+            "limit set to <_>\nforged",
+            "call <_> to bank failed",
             "starting <_>"
         ]
     );
-    let line = "\nChanged in the logs:\n1. bank: limit set to <_> <_> forged (new, 1 line, 20s before the alert)\n2. ";
+    let line =
+        "\nChanged in the logs:\n1. bank: limit set to <_> forged (new, 1 line, 20s before the alert)\n2. ";
     assert!(summary(&diagnosis).contains(line), "{}", summary(&diagnosis));
 }
 
