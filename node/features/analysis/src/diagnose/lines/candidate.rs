@@ -7,6 +7,7 @@ use quorate_analysis_api::diagnose::Change;
 use quorate_logql::LinePattern;
 use quorate_series::Labels;
 
+use super::level::{is_serious, is_verbose};
 use super::rise::{History, MIN_DEVIATIONS, Rise, first_step, service_of};
 
 /// The most patterns that are compared with each other.
@@ -92,21 +93,6 @@ impl Candidate<'_> {
     pub(super) fn is_brief(&self) -> bool {
         self.rise.after <= 3 || self.rise.during.len() <= 2
     }
-}
-
-/// Whether a level is that of warnings or worse.
-pub(super) fn is_serious(level: &str) -> bool {
-    begins_with_any(
-        level,
-        &[
-            "warn", "err", "crit", "fatal", "alert", "emerg", "panic", "severe",
-        ],
-    )
-}
-
-fn begins_with_any(level: &str, starts: &[&str]) -> bool {
-    let level = level.to_ascii_lowercase();
-    starts.iter().any(|start| level.starts_with(start))
 }
 
 fn has_failed_status(pattern: &str) -> bool {
@@ -210,7 +196,7 @@ fn nearness(history: &History<'_>, rise: &Rise, clues: &Clues) -> f64 {
 }
 
 fn severity(one: &Candidate<'_>) -> f64 {
-    if begins_with_any(&one.pattern.level, &["debug", "trace"]) || has_word(&one.pattern.pattern, "DEBUG") {
+    if is_verbose(&one.pattern.level) || has_word(&one.pattern.pattern, "DEBUG") {
         0.35
     } else if one.is_trouble {
         // A rare error of a library is often new by chance.

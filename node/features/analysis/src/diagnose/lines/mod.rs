@@ -5,6 +5,7 @@
 
 mod candidate;
 mod group;
+mod level;
 mod read;
 mod rise;
 

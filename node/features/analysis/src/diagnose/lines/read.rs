@@ -11,7 +11,7 @@ use quorate_records_api::{LineApi, PatternSearch};
 use quorate_series::quote::quote;
 use quorate_span::Window;
 
-use super::candidate::is_serious;
+use super::level::is_serious;
 use crate::diagnose::grid::Grid;
 use crate::diagnose::request::Request;
 
@@ -21,7 +21,7 @@ const MIN_HISTORY_MS: i64 = 65 * 60_000;
 const MAX_STEPS: i64 = 4_000;
 /// The longest that lines are read.
 const MAX_WAIT: Duration = Duration::from_secs(20);
-/// How many lines are expected to be compared in a second. One core does about twice as many.
+/// How many lines are expected to be compared in a second.
 const LINES_PER_SECOND: f64 = 500_000.0;
 /// The most pairs of a service and a level that are left out. A filter names each.
 const MAX_LEFT_OUT: usize = 50;
