@@ -6,6 +6,7 @@
 mod error;
 mod lines;
 mod metrics;
+mod patterns;
 mod push_down;
 mod query;
 mod stages;
@@ -18,6 +19,7 @@ pub use lines::{LineQuery, Pipeline};
 pub use metrics::{
     Aggregator, Engine, LineSource, MetricPlan, MetricQuery, OPERANDS, Operation, Partial, RangePlan, Times,
 };
+pub use patterns::{LinePattern, MAX_PATTERNS, PatternCounter, PatternSteps, Patterns, Shapes};
 pub use query::{Query, parse, parse_lines};
-pub use stages::Stop;
+pub use stages::{Stop, json_path};
 pub use text::units::{is_duration, is_size};

@@ -2,7 +2,7 @@
 
 use quorate_line::Label;
 use quorate_line_store::{Page, PageRequest, Tail};
-use quorate_logql::{Partial, Times};
+use quorate_logql::{Partial, PatternSteps, Shapes, Times};
 use quorate_records_api::{LineSelection, Listed, Scanned};
 use quorate_span::Text;
 use serde::{Deserialize, Serialize};
@@ -21,6 +21,7 @@ pub(crate) enum ReadQuery {
     LabelNames(LineSelection),
     LabelValues(String, LineSelection),
     Streams(LineSelection),
+    Patterns(String, PatternSteps),
     /// The read of a rule, which doesn't wait for those of clients.
     ForRule(Box<ReadQuery>),
 }
@@ -31,6 +32,7 @@ pub(crate) enum Response {
     Metrics(Aggregated),
     Texts(Listed<Text>),
     Streams(Listed<Vec<Label>>),
+    Patterns(Shapes),
 }
 
 #[derive(Serialize, Deserialize)]

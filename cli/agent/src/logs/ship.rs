@@ -1,7 +1,7 @@
 //! Sends the buffered requests so that each line is stored once.
 //!
 //! A node knows a request that comes again by its fingerprint, even while the first one is still being replicated, but
-//! forgets that after a while. `only_missing` has no limit in time, but doesn't see lines that are still being replicated.
+//! forgets that after a while. `only_missing` has no limit in time, but doesn't see a request that has yet to reach the leader.
 //! So a request that may have been stored is first repeated as it was, and later with `only_missing`, after a pause.
 
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::send::{Attempt, Sender};
 
 /// How long a fingerprint is relied on. It lasts an hour, but less in a group that stores many requests.
 const FINGERPRINT: Duration = Duration::from_secs(60);
-/// The time that a request whose outcome is unknown gets to be replicated.
+/// The time that a request whose outcome is unknown gets to reach the leader.
 const SETTLE: Duration = Duration::from_secs(2);
 /// How often a buffer that seems empty is looked at again.
 const RECHECK: Duration = Duration::from_secs(10);
@@ -52,20 +52,15 @@ impl Shipper {
     /// Returns when each line is stored or has been reported as refused. `first_sent` is the earliest time at which the
     /// request may have been sent.
     async fn deliver(&mut self, body: Vec<u8>, first_sent: Option<SystemTime>) {
-        let (mut parts, mut can_ask) = (vec![(body, first_sent)], true);
+        let mut parts = vec![(body, first_sent)];
         while let Some((body, first_sent)) = parts.pop() {
-            let (Attempt::Rejected { is_too_large, error }, asked) = self.send(&body, first_sent).await
-            else {
+            let Attempt::Rejected { is_too_large, error } = self.send(&body, first_sent).await else {
                 continue;
             };
             let [mut first, mut second] = Batch::halves(&body);
-            if is_too_large && asked && (!can_ask || second.lines == 0) {
-                // The size is not the cause. A group that has used its share of the disk takes no missing lines.
-                can_ask = false;
-                parts.push((body, None));
-            } else if is_too_large && second.lines > 0 {
+            if is_too_large && second.lines > 0 {
                 // A fingerprint would not outlast a crash between the halves.
-                let long_ago = can_ask.then_some(SystemTime::UNIX_EPOCH);
+                let long_ago = Some(SystemTime::UNIX_EPOCH);
                 parts.extend([(second.compressed(), long_ago), (first.compressed(), long_ago)]);
             } else {
                 let lines = first.lines + second.lines;
@@ -79,8 +74,8 @@ impl Shipper {
         }
     }
 
-    /// Retries until the request is accepted or rejected. Also returns whether it had `only_missing`.
-    async fn send(&mut self, body: &[u8], mut first_sent: Option<SystemTime>) -> (Attempt, bool) {
+    /// Retries until the request is accepted or rejected.
+    async fn send(&mut self, body: &[u8], mut first_sent: Option<SystemTime>) -> Attempt {
         let mut only_missing = false;
         loop {
             let is_old = |time: SystemTime| !time.elapsed().is_ok_and(|age| age < FINGERPRINT);
@@ -92,7 +87,7 @@ impl Shipper {
             let query = only_missing.then_some("only_missing=true");
             match self.sender.attempt(body, query).await {
                 Attempt::Failed => self.is_settled &= only_missing,
-                outcome => return (outcome, only_missing),
+                outcome => return outcome,
             }
         }
     }
@@ -167,13 +162,5 @@ mod tests {
         let stored = String::from_iter(stored.iter().map(|(texts, _)| &**texts));
         assert_eq!((&*stored, refused), ("abcd", 1));
         assert_eq!(deliver(&texts, None, |_, _| 400).await, (Vec::new(), 5));
-    }
-
-    #[tokio::test]
-    async fn a_group_that_takes_no_missing_lines_gets_them_as_new_ones() {
-        let status = |_: &str, only_missing| if only_missing { 413 } else { 200 };
-        let (stored, refused) = deliver(&["a", "b", "c", "d"], Some(SystemTime::UNIX_EPOCH), status).await;
-        assert_eq!(stored, ["a", "b", "cd"].map(|texts| (texts.to_owned(), false)));
-        assert_eq!(refused, 0);
     }
 }

@@ -5,6 +5,7 @@ mod delete;
 mod fields;
 mod follow;
 mod labels;
+mod patterns;
 mod query;
 mod routes;
 mod status;

@@ -1,17 +1,16 @@
-//! What the API says about itself: its version, its limits, and the routes that it lacks.
+//! What the API says about itself: its version and its limits.
 
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::response::Response;
+use quorate_api::Limit;
 use quorate_api::limits::{LINE_RETENTION, MAX_QUERY_RANGE};
-use quorate_api::{ApiError, Limit};
 use quorate_http_server::app::App;
-use quorate_proto::ErrorCode;
 use quorate_records_api::MAX_LINES;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::call::{failure, respond};
+use crate::call::respond;
 
 /// The release of Loki whose API this is. Clients choose features by it.
 const VERSION: &str = "3.4.6";
@@ -33,7 +32,7 @@ pub(crate) struct BuildInfo {
 #[serde(rename = "LokiDrilldownLimits")]
 pub(crate) struct DrilldownLimits {
     limits: Limits,
-    /// It is false, which hides the tab of patterns.
+    /// It is true, which shows the tab of patterns.
     pattern_ingester_enabled: bool,
     version: &'static str,
 }
@@ -75,16 +74,9 @@ pub(crate) async fn drilldown_limits(State(app): State<App>, request: Request) -
                 discover_log_levels: true,
                 volume_enabled: true,
             },
-            pattern_ingester_enabled: false,
+            pattern_ingester_enabled: true,
             version: VERSION,
         })
     })
     .await
-}
-
-pub(crate) async fn patterns() -> Response {
-    failure(&ApiError::new(
-        ErrorCode::NotFound,
-        "Quorate doesn't detect patterns in logs",
-    ))
 }
