@@ -21,10 +21,10 @@ use tokio::sync::Mutex as AsyncMutex;
 use crate::kind::store_of;
 use crate::maintenance::max_group_bytes;
 use crate::message::{Call, Purpose, Request, Restore};
-use crate::node::stopping;
+use crate::node::{blocking, stopping};
 use crate::placement::Placement;
 use crate::signal::GroupSignal;
-use crate::write::{PARTS_IN_FLIGHT, Writer};
+use crate::write::{LONG_REQUEST_BYTES, PARTS_IN_FLIGHT, Writer};
 
 /// Restores records through the [`Writer`] of a node.
 #[derive(Default)]
@@ -70,7 +70,12 @@ impl Restorer {
             writer.admit(tenant, S::rate_units(records))?;
         }
         let placement = writer.placement(caller.deadline).await?;
-        let parts: Vec<(GroupId, Bytes)> = off_worker_at_low_priority(true, || {
+        let memory_bytes: usize = records
+            .iter()
+            .map(|record| S::memory_bytes(record, Some(record)))
+            .sum();
+        let is_long = purpose != Purpose::Write || memory_bytes >= LONG_REQUEST_BYTES;
+        let parts: Vec<(GroupId, Bytes)> = off_worker_at_low_priority(is_long, || {
             let parts = S::split_restored(placement, tenant, records).into_iter();
             parts
                 .map(|(group, records)| (group, encode_message(S::table(&records)).into()))
@@ -122,12 +127,13 @@ impl Restorer {
             )
         })?;
         let stats = store.stats();
-        let (added, part) = run_in_lane(Lane::Low, move || {
-            S::missing(&store, &restore.tenant, &restore.records.0)
-        })
-        .await
-        .map_err(stopping)?
-        .map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
+        let search = move || S::missing(&store, &restore.tenant, &restore.records.0);
+        // At low priority, a busy node would let the tenant's writes wait for this lock until they time out.
+        let found = match purpose {
+            Purpose::Write => blocking(search).await?,
+            Purpose::Restore | Purpose::DryRun => run_in_lane(Lane::Low, search).await.map_err(stopping)?,
+        };
+        let (added, part) = found.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
         if added > 0 && purpose != Purpose::DryRun {
             let max_bytes = max_group_bytes(node);
             if purpose == Purpose::Restore

@@ -24,7 +24,7 @@ use crate::signal::{GroupSignal, Message, split};
 use crate::submitted::Submitted;
 
 /// Records that take more memory are encoded for long enough to delay samples.
-const LONG_REQUEST_BYTES: usize = 192 << 10;
+pub(crate) const LONG_REQUEST_BYTES: usize = 192 << 10;
 /// The parts of one request that are on their way at a time.
 pub(crate) const PARTS_IN_FLIGHT: usize = 6;
 /// Writes are refused while a head exceeds the size at which it is flushed by this many such heads, because the disk doesn't
