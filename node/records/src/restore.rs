@@ -16,7 +16,6 @@ use quorate_proto::ErrorCode;
 use quorate_raft_log::{GroupId, Lane, run_in_lane};
 use quorate_records::encode_message;
 use quorate_runtime::off_worker_at_low_priority;
-use tokio::sync::Mutex as AsyncMutex;
 
 use crate::kind::store_of;
 use crate::maintenance::max_group_bytes;
@@ -26,16 +25,18 @@ use crate::placement::Placement;
 use crate::signal::GroupSignal;
 use crate::write::{LONG_REQUEST_BYTES, PARTS_IN_FLIGHT, Writer};
 
+type Lock = tokio::sync::Mutex<()>;
+
 /// Restores records through the [`Writer`] of a node.
 #[derive(Default)]
 pub(crate) struct Restorer {
     /// The lock of a group and a tenant is held from the search for missing records until they are applied, so that two
     /// requests don't both add a record.
-    locks: Mutex<HashMap<(GroupId, String), Weak<AsyncMutex<()>>>>,
+    locks: Mutex<HashMap<(GroupId, String), Weak<Lock>>>,
 }
 
 impl Restorer {
-    fn lock_of(&self, group: GroupId, tenant: &str) -> Arc<AsyncMutex<()>> {
+    fn lock_of(&self, group: GroupId, tenant: &str) -> Arc<Lock> {
         let (mut locks, key) = (self.locks.lock(), (group, tenant.to_owned()));
         locks.get(&key).and_then(Weak::upgrade).unwrap_or_else(|| {
             let new = Arc::default();

@@ -2,8 +2,9 @@
 
 use proptest::prelude::*;
 use quorate_line::Line;
+use quorate_line::matches;
 use quorate_logql::{MAX_PATTERNS, PatternCounter, PatternSteps, Patterns, QueryError, parse_lines};
-use quorate_logql_checks::{batch, entries, line, matches};
+use quorate_logql_checks::{batch, entries, line};
 use quorate_span::Window;
 
 const ALL: &str = "{service_name!=\"\"}";

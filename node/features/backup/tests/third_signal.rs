@@ -19,7 +19,9 @@ use quorate_metrics::Metrics;
 use quorate_proto::v1::StartBackupRequest;
 use quorate_raft_log::{GroupId, LogKey};
 use quorate_read::{QueryMemory, ReplicaPolicy, Router};
-use quorate_record_groups::{GroupSignal as _, NodeLogs, NodeServices, Placement, RecordGroups, store_of};
+use quorate_record_groups::{
+    GroupSignal as _, NodeLogs, NodeServices, Placement, Purpose, RecordGroups, store_of,
+};
 use quorate_records::Store;
 use quorate_runtime::{Bound, SystemClock, next_tick};
 use quorate_span::{Attribute, SERVICE_NAME, Stream};
@@ -337,7 +339,11 @@ async fn it_is_written_scanned_moved_scrubbed_backed_up_and_restored() {
     assert_eq!(restored.len(), sent.len());
     for added in [5, 0] {
         assert_eq!(
-            nodes[2].notes.restore(&caller(), &restored, false).await.unwrap(),
+            nodes[2]
+                .notes
+                .restore(&caller(), &restored, Purpose::Restore)
+                .await
+                .unwrap(),
             added
         );
         assert_eq!(scanned(&nodes[0], None).await, all);

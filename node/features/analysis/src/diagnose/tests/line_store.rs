@@ -2,8 +2,9 @@
 
 use quorate_api::{ApiError, Caller, ReadOptions};
 use quorate_line::Line;
+use quorate_line::matches;
 use quorate_logql::{PatternCounter, Patterns, Query, Times, parse, parse_lines};
-use quorate_logql_checks::{batch, matches, samples};
+use quorate_logql_checks::{batch, samples};
 use quorate_query::value::{EvalOptions, Value};
 use quorate_records_api::{LineApi, PatternSearch, Reply, Scanned};
 
