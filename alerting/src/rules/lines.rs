@@ -68,7 +68,7 @@ impl AlertLine {
 
 /// The text on one line, in a form that mentions nobody, hides no link and ends no block of code. Whoever can make a service
 /// log something chooses this text, and the same annotation goes to receivers of every markup, so it can't be escaped for one.
-fn inert(text: &str) -> String {
+pub fn inert(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let (mut chars, mut before) = (text.chars().peekable(), ' ');
     while let Some(char) = chars.next() {

@@ -21,7 +21,7 @@ pub use file::{MAX_RULE_BYTES, Reading, duplicates, read_rule_group, read_rules}
 pub use functions::{QueryError, QueryFn, RuleFunctions};
 pub use group::{Rule, RuleGroup, RuleKind};
 pub use language::{Language, UnknownLanguage};
-pub use lines::{AlertLine, LinesBySeries, MAX_ALERT_LINES};
+pub use lines::{AlertLine, LinesBySeries, MAX_ALERT_LINES, inert};
 pub use schedule::{next_tick, offset_ms};
 pub use write::{write_rule_group, write_rules};
 

@@ -76,6 +76,14 @@ pub(super) fn logql_share(groups: &[RuleGroup]) -> String {
 
 pub(super) async fn run(args: ApplyArgs) -> anyhow::Result<()> {
     let set = read(&args).context("nothing is applied")?;
+    // A file of Loki that is valid PromQL too would otherwise prune all rules in PromQL.
+    let groups = set.namespaces.values().flat_map(|namespace| &namespace.groups);
+    let languages: BTreeSet<Language> = groups.map(|group| group.language).collect();
+    ensure!(
+        !args.prune || languages.len() <= 1 || args.languages.all_languages,
+        "nothing is applied: some groups are read as PromQL and some as LogQL, so --prune would delete rules of both; \
+         give --language if all are in one language, or else --all-languages"
+    );
     let files = set.namespaces.iter().map(|(name, namespace)| RuleFile {
         namespace: name.clone(),
         yaml: namespace
@@ -94,7 +102,12 @@ pub(super) async fn run(args: ApplyArgs) -> anyhow::Result<()> {
         bytes <= MAX_RULE_BYTES,
         "nothing is applied: the rule files have {bytes} bytes, and the limit is {MAX_RULE_BYTES}"
     );
-    let response = send(&args.connect.client().await?, request).await?;
+    let client = args.connect.client().await?;
+    // An older node refuses a group in LogQL by itself, and the check needs the role `read`.
+    if !languages.contains(&Language::LogQl) {
+        refuse_logql_at_older_node(&client, &request.languages).await?;
+    }
+    let response = send(&client, request).await?;
     if response.kept_groups > 0 {
         print::note(format_args!(
             "keeping {} in the other language; --all-languages removes such groups too",
@@ -148,7 +161,6 @@ fn read(args: &ApplyArgs) -> anyhow::Result<RuleSet> {
 
 /// Applies the files.
 async fn send(client: &Client, request: ApplyRuleFilesRequest) -> anyhow::Result<ApplyRuleFilesResponse> {
-    refuse_logql_at_older_node(client, &request.languages).await?;
     match client.set_rule_files(&request).await {
         Ok(response) => Ok(response),
         Err(error) if error.is_unknown_method() && !request.prune && !request.dry_run => {
@@ -183,7 +195,11 @@ async fn refuse_logql_at_older_node(client: &Client, languages: &[String]) -> an
 
 /// The language of a namespace. It fails if the namespace has both, because they may come from different sources.
 async fn only_language(client: &Client, namespace: &str) -> anyhow::Result<Vec<String>> {
-    let groups = client.rules().await?.into_iter();
+    let groups = match client.rules().await {
+        // The role `rules` may delete what it can't read. Without a language, that is PromQL.
+        Err(error) if error.code() == Some(quorate_proto::ErrorCode::Forbidden) => return Ok(Vec::new()),
+        listed => listed?.into_iter(),
+    };
     let of_namespace = groups.filter(|group| group.namespace == namespace && !group.language.is_empty());
     let languages: BTreeSet<String> = of_namespace.map(|group| group.language).collect();
     ensure!(

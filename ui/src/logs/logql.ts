@@ -95,8 +95,12 @@ function withEarlyFilter(query: string, filter: string): string {
 }
 
 /** Adds a filter of the text as it is shown. */
-export const withLineFilter = (query: string, filter: string) =>
-  changesText(query) ? withStage(query, filter) : withEarlyFilter(query, filter);
+export function withLineFilter(query: string, filter: string): string {
+  if (!changesText(query)) return withEarlyFilter(query, filter);
+  // After `drop name`, a filter such as `!= "text"` would be read as a matcher of that label.
+  const endsInNames = ['drop', 'keep'].includes(stagesOf(codeOf(query)).at(-1)?.name ?? '');
+  return withStage(query, endsInNames && /^![=~]/.test(filter) ? `|= "" ${filter}` : filter);
+}
 
 /** Adds a filter of structured metadata. */
 export const withMetadataFilter = (query: string, filter: string) => withEarlyFilter(query, `| ${filter}`);

@@ -63,11 +63,11 @@ impl RecentLines {
         all.take(MAX_READS).cloned().collect()
     }
 
-    /// A series keeps its lines if there are no newer ones, or the read has failed.
+    /// A series keeps its lines only if the read has failed. Otherwise they may have been deleted.
     fn put(&mut self, series: &Labels, read: Option<Vec<AlertLine>>, time_ms: i64) {
         let after_ms = if read.is_some() { REFRESH_MS } else { RETRY_MS };
         self.due_ms.insert(series.clone(), time_ms + after_ms);
-        if let Some(lines) = read.filter(|lines| !lines.is_empty()) {
+        if let Some(lines) = read {
             self.by_series.insert(series.clone(), lines.into());
         }
     }

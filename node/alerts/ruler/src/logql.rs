@@ -41,7 +41,7 @@ pub(crate) async fn evaluate(
         }
         // A scan that timed out would do so again, and a retry would hold up its group for ever.
         _ => Err(format!(
-            "the query was stopped after {}s; select fewer streams or a shorter range, or give the group a longer interval",
+            "the query was stopped after {}s; select fewer streams or a shorter range, or raise both the group's interval and read.timeout",
             started.elapsed().as_secs()
         )),
     };

@@ -27,9 +27,8 @@ export const diagnosisUrl = ({ labels, activeAt }: Alert) =>
 function linesUrl({ labels, activeAt, rule }: Alert): string {
   const atMs = Date.parse(activeAt);
   const range = { fromMs: atMs - 15 * 60e3, toMs: Math.min(nodeNow(), atMs + 3_600e3) };
-  if (!rule || !('language' in rule) || rule.language !== 'logql') return logsUrlOfLabels(labels, range);
-  const own = Object.entries(labels).filter(([name]) => name !== 'alertname' && !rule.labels[name]);
-  const query = queryForRule(rule.query, Object.fromEntries(own));
+  if (rule?.language !== 'logql') return logsUrlOfLabels(labels, range);
+  const query = queryForRule(rule.query, rule.series);
   return query ? logsUrl(query, range) : logsUrlOfLabels(labels, range);
 }
 
@@ -119,7 +118,7 @@ function AlertChart({ alert, rule }: { alert: Alert; rule: NonNullable<Alert['ru
     toMs,
   };
   const drawn = thresholdOf(rule.query);
-  const own = Object.entries(alert.labels).filter(([name]) => name !== 'alertname' && !rule.labels[name]);
+  const own = Object.entries(rule.series);
   const explore = (span: Span) =>
     navigate(
       urlOf('explore', {

@@ -42,9 +42,10 @@ fn line(change: &Change, time: f64) -> String {
     )
 }
 
-/// Whoever can make a service log chooses this text, so it must not pass for a further line of the message.
+/// Whoever can make a service log chooses this text, so it must not pass for markup or for a further line of the message.
 fn pattern_line(change: &PatternChange, time: f64) -> String {
-    let text = format!("{}: {}", change.service, change.pattern).replace(char::is_control, " ");
+    let text = format!("{}: {}", change.service, change.pattern);
+    let text = Vec::from_iter(text.split("<_>").map(quorate_alerting::rules::inert)).join("<_>");
     format!(
         "{} ({}, {})",
         shortened(&text),

@@ -159,17 +159,21 @@ impl AlertsService {
     }
 }
 
-/// The languages whose stored groups give way to `groups`: those that are named, and those of the groups themselves.
+/// The languages whose stored groups give way to `groups`: those that are named, or else those of the groups themselves.
 pub(super) fn replaced_languages<'a>(
     named: &[String],
     groups: impl IntoIterator<Item = &'a RuleGroup>,
 ) -> Result<Vec<Language>, ApiError> {
-    let mut languages: BTreeSet<Language> = groups.into_iter().map(|group| group.language).collect();
-    for name in named {
-        languages.insert(
-            name.parse::<Language>()
-                .map_err(|error| bad(format!("languages: {error}")))?,
-        );
+    let found: BTreeSet<Language> = groups.into_iter().map(|group| group.language).collect();
+    let named = named.iter().map(|name| name.parse::<Language>());
+    let named: Result<BTreeSet<_>, _> = named.collect();
+    let mut languages = named.map_err(|error| bad(format!("languages: {error}")))?;
+    if languages.is_empty() {
+        languages = found;
+    } else if let Some(other) = found.difference(&languages).next() {
+        return Err(bad(format!(
+            "a group is read as {other}, which `languages` doesn't name; give the group the key `language`"
+        )));
     }
     if languages.is_empty() {
         languages.insert(Language::PromQl);

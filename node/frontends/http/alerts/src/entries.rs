@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use quorate_alerting::notify::{Acknowledgement, DeliveryState};
-use quorate_alerting::rules::{ActiveAlert, AlertState, Language, Rule};
+use quorate_alerting::rules::{ActiveAlert, AlertState, Rule, RuleGroup};
 use quorate_ruler_api::{DispatchedAlert, LoadedGroup, Severity};
 use quorate_series::Labels;
 use schemars::JsonSchema;
@@ -32,7 +32,7 @@ pub(super) struct Entry<'a> {
     /// Alerts that others post have none.
     pub(super) rule: Option<(&'a Rule, &'a ActiveAlert)>,
     /// That of its rule, if it has one.
-    pub(super) language: Language,
+    pub(super) group: Option<&'a RuleGroup>,
     /// Pending alerts have none.
     pub(super) routed: Option<&'a DispatchedAlert>,
 }
@@ -94,9 +94,9 @@ pub(super) fn entries<'a>(groups: &'a [LoadedGroup], routed: &'a [DispatchedAler
     let mut label_names: HashMap<&str, BTreeSet<&str>> = HashMap::new();
     let rules = groups.iter().flat_map(|loaded| {
         let rules = loaded.group.rules.iter().zip(&loaded.rules);
-        rules.map(move |rule| (loaded.group.language, rule))
+        rules.map(move |rule| (&loaded.group, rule))
     });
-    for (language, (rule, state)) in rules {
+    for (group, (rule, state)) in rules {
         for alert in &state.alerts {
             if alert.state == AlertState::Firing {
                 firing.insert(&alert.labels, entries.len());
@@ -108,7 +108,7 @@ pub(super) fn entries<'a>(groups: &'a [LoadedGroup], routed: &'a [DispatchedAler
                 annotations: &alert.annotations,
                 since_ms: alert.active_at_ms,
                 rule: Some((rule, alert)),
-                language,
+                group: Some(group),
                 routed: None,
             });
         }
@@ -132,7 +132,7 @@ pub(super) fn entries<'a>(groups: &'a [LoadedGroup], routed: &'a [DispatchedAler
                 annotations: &routed.alert.annotations,
                 since_ms: routed.alert.starts_at_ms,
                 rule: None,
-                language: Language::default(),
+                group: None,
                 routed: Some(routed),
             }),
         }

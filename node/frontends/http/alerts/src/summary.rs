@@ -135,6 +135,8 @@ pub(crate) struct SummaryRule<'a> {
     language: &'static str,
     /// The labels that the rule sets.
     labels: &'a BTreeMap<String, String>,
+    /// The labels of the alert that come from the result of the query.
+    series: BTreeMap<&'a str, &'a str>,
     value: String,
 }
 
@@ -176,12 +178,20 @@ fn show_alert<'a>(entry: &'a Entry<'_>) -> SummaryAlert<'a> {
             at: Time(known.at_ms),
             comment: &known.comment,
         }),
-        rule: entry.rule.map(|(rule, alert)| SummaryRule {
-            query: rule.expr.trim(),
-            language: entry.language.as_str(),
-            labels: &rule.labels,
-            value: exponent(alert.value),
-        }),
+        rule: entry
+            .rule
+            .zip(entry.group)
+            .map(|((rule, alert), group)| SummaryRule {
+                query: rule.expr.trim(),
+                language: group.language.as_str(),
+                labels: &rule.labels,
+                series: BTreeMap::from_iter(alert.labels.iter().filter(|(name, _)| {
+                    *name != "alertname"
+                        && !rule.labels.contains_key(*name)
+                        && !group.labels.contains_key(*name)
+                })),
+                value: exponent(alert.value),
+            }),
         routing: entry.routed.map(|routed| Routing {
             silenced: !routed.silenced_by.is_empty(),
             silenced_by: &routed.silenced_by,
