@@ -101,6 +101,8 @@ fn pass_on(request: &Request, nodes: &[String; 2], state: &Mutex<State>) -> Resp
     let is_write = !request.body.is_empty();
     let mut state = state.lock();
     let met = match response.as_ref().map(|response| response.status) {
+        // In place of a 503, rsyslog gets a broken response.
+        None if state.fault == Some(Fault::Unavailable) => state.fault,
         None => Some(Fault::Killed),
         Some(503) => Some(Fault::Unavailable),
         Some(200..300) => Some(Fault::LostResponse),

@@ -125,7 +125,15 @@ impl<'a> Journal<'a> {
 
     fn start(&mut self) -> io::Result<Reader> {
         let mut command = Command::new("journalctl");
-        command.args(["--output=export", "--follow", "--no-tail", "--all"]);
+        // --follow implies the current boot. Some versions need --merge against that, and others --boot=all after it.
+        command.args([
+            "--output=export",
+            "--follow",
+            "--merge",
+            "--boot=all",
+            "--no-tail",
+            "--all",
+        ]);
         command.arg(format!("--output-fields={}", FIELDS[2..].join(",")));
         self.is_resuming = !self.cursor.is_empty();
         command.arg(if self.is_resuming {

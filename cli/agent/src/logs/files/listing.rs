@@ -136,7 +136,9 @@ impl Listing {
                 let path = directory.join(&entry.name);
                 if !entry.kind.is_symlink() {
                     found.push((path, real.join(&entry.name)));
-                } else if let Some(target) = self.unless_failed(&path, fs::canonicalize(&path)) {
+                } else if let Some(target) =
+                    self.unless_failed(&path, followed(&path).and_then(|_| fs::canonicalize(&path)))
+                {
                     found.push((path, target));
                 } else {
                     self.watched.add(&path, None);
@@ -191,4 +193,20 @@ pub(super) fn explain(error: &io::Error) -> String {
         }
         _ => error.to_string(),
     }
+}
+
+/// The metadata of a file, or of the target of a link. The agent may read more than whoever has made the link, so it follows
+/// only those that give nobody a file of another user.
+pub(super) fn followed(path: &Path) -> io::Result<Metadata> {
+    let own = fs::symlink_metadata(path)?;
+    if !own.is_symlink() {
+        return Ok(own);
+    }
+    let target = fs::metadata(path)?;
+    if ![0, rustix::process::geteuid().as_raw(), target.uid()].contains(&own.uid()) {
+        return Err(io::Error::other(
+            "it is a link to a file of another user; name that file itself",
+        ));
+    }
+    Ok(target)
 }

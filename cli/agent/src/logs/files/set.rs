@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::fs::Metadata;
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -421,11 +422,12 @@ impl<'a> Files<'a> {
                     return true;
                 }
             } else {
-                let is_unmounted = file
-                    .place
-                    .origin
-                    .parent()
-                    .is_some_and(|directory| !directory.exists());
+                // A mount point exists without its file system, on another device.
+                let is_elsewhere =
+                    |directory: Metadata| file.place.key.is_some_and(|key| key.device != directory.dev());
+                let directory = file.place.origin.parent();
+                let is_unmounted =
+                    directory.is_some_and(|directory| directory.metadata().map_or(true, is_elsewhere));
                 if scans < LOST_SCANS
                     || lost_for
                         < if is_unmounted {

@@ -1,12 +1,12 @@
 //! Finds the files that the globs match, and those beside them that may have been rotated from them.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
-use std::fs::{self, Metadata};
+use std::fs::Metadata;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use super::listing::Listing;
+use super::listing::{Listing, followed};
 use super::names;
 use crate::logs::config::Source;
 
@@ -110,7 +110,7 @@ impl Survey {
                 continue;
             }
             let path = path();
-            let metadata = match fs::metadata(&path) {
+            let metadata = match followed(&path) {
                 Err(_) if root.is_none() => None,
                 result => self.listing.unless_failed(&path, result),
             };

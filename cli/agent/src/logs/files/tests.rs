@@ -345,3 +345,19 @@ proptest! {
         prop_assert_eq!((found, host.stats.losses.get()), (written, 0));
     }
 }
+
+#[test]
+fn a_link_of_another_user_is_not_followed_to_a_file_that_is_not_theirs() {
+    let mut host = Host::started("*.log");
+    host.append("a.log", "own\n");
+    host.append("secret", "secret\n");
+    for name in ["b.log", "a.log.9"] {
+        symlink(host.path("secret"), host.path(name)).unwrap();
+        if std::os::unix::fs::lchown(host.path(name), Some(4_242), None).is_err() {
+            return eprintln!("SKIPPED: only root can give a link to another user");
+        }
+    }
+    (0..20).for_each(|_| _ = host.round());
+    assert_eq!(Vec::from_iter(host.lines.iter().map(|line| &line.text)), ["own"]);
+    assert_eq!(host.stats.unreadable_files.get(), 1);
+}

@@ -6,6 +6,7 @@ pub mod admission;
 pub mod app;
 mod backend;
 pub mod body;
+mod elasticsearch;
 pub mod escape;
 mod fallback;
 pub mod formats;

@@ -7,7 +7,6 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::middleware::{self, Next};
 use axum::response::Response;
-use http::HeaderValue;
 use http::header::ORIGIN;
 use quorate_access::request_span;
 use quorate_api::Need;
@@ -104,12 +103,10 @@ async fn add_headers(
     if writer.is_some() {
         request.extensions_mut().insert(OfWriteOrigin);
     }
-    let is_elasticsearch = request.uri().path().split('/').nth(1) == Some("elasticsearch");
+    let sender = crate::elasticsearch::Sender::of(&request);
     let mut response = next.run(request).await;
-    if is_elasticsearch {
-        // Without it, clients report an unknown product in place of the response, also of one from access control.
-        let product = HeaderValue::from_static("Elasticsearch");
-        response.headers_mut().insert("x-elastic-product", product);
+    if let Some(sender) = sender {
+        sender.adapt(&mut response);
     }
     if let Some(web) = &app.web {
         response.headers_mut().extend(web.headers());

@@ -123,6 +123,32 @@ fn what_may_pass_is_a_503_for_the_whole_request() {
     );
 }
 
+/// After a complete 503, rsyslog keeps its lines only in a buffer that the next failed connection empties.
+#[test]
+fn rsyslog_gets_no_complete_503() {
+    use std::io::{Read as _, Write as _};
+    let (server, stored) = storing(1 << 20);
+    let response = || {
+        let url = server.url("");
+        let mut stream = std::net::TcpStream::connect(url.trim_start_matches("http://")).unwrap();
+        let head = "Host: localhost\r\nConnection: close\r\nContent-Type: application/json; charset=utf-8";
+        let length = ONE.len();
+        write!(
+            stream,
+            "POST {BULK} HTTP/1.1\r\n{head}\r\nContent-Length: {length}\r\n\r\n{ONE}"
+        )
+        .unwrap();
+        let mut text = String::new();
+        stream.read_to_string(&mut text).unwrap();
+        text
+    };
+    assert!(response().contains(r#""status":201"#));
+    *stored.failure.lock() = Some(ApiError::new(ErrorCode::Overloaded, "later"));
+    let broken = response();
+    let lacks_its_end = broken.contains("chunked") && !broken.ends_with("\r\n0\r\n\r\n");
+    assert!(broken.is_empty() || lacks_its_end, "{broken}");
+}
+
 #[test]
 fn the_first_calls_need_only_the_role_write_in_any_scheme() {
     let (server, _) = storing(1 << 20);

@@ -67,7 +67,7 @@ impl Redaction {
 
     /// What becomes of a text, or of the value of a name. `None` if nothing in it is hidden.
     pub(super) fn apply(&self, name: Option<&str>, value: &str) -> Option<String> {
-        if name.is_some_and(|name| self.names.iter().any(|hidden| ends_with_word(name, hidden))) {
+        if name.is_some_and(|name| self.names.iter().any(|hidden| has_word(name, hidden))) {
             return Some(REDACTED.to_owned());
         }
         self.replacements
@@ -87,20 +87,20 @@ fn normalized(name: &str) -> String {
         .to_ascii_lowercase()
 }
 
-/// Decoders join the keys of nested objects with `_`, so `password` has to find `user_password`.
-fn ends_with_word(name: &str, word: &str) -> bool {
-    let parts = name
-        .len()
-        .checked_sub(word.len())
-        .and_then(|at| name.split_at_checked(at));
-    parts.is_some_and(|(start, end)| {
-        end.eq_ignore_ascii_case(word) && (start.is_empty() || start.ends_with('_'))
-    })
+/// Decoders join the keys of nested objects with `_`, so `login` has to find `user_login` and `login_password`.
+fn has_word(name: &str, word: &str) -> bool {
+    let starts = std::iter::once(0).chain(name.match_indices('_').map(|(at, _)| at + 1));
+    let mut parts = starts.filter_map(|at| name[at..].split_at_checked(word.len()));
+    parts.any(|(found, rest)| found.eq_ignore_ascii_case(word) && (rest.is_empty() || rest.starts_with('_')))
 }
 
 /// The expressions that find the values of these names within a text, with templates that keep the text's syntax.
-fn patterns_of(names: &[String]) -> [(String, String); 3] {
-    let name = format!(r"(?i:(?:\b|_)(?:{}))", names.join("|").replace('_', "[_.-]"));
+fn patterns_of(names: &[String]) -> [(String, String); 4] {
+    // A name may follow an escape of JSON, such as that of `&` or of a newline.
+    let name = format!(
+        r"(?i:(?:\b|_|\\[nrt]|\\u[0-9a-f]{{4}})(?:{}))",
+        names.join("|").replace('_', "[_.-]")
+    );
     let flat = format!(r#"(?:{STRING}|[^"\]}}])*"#);
     [
         // JSON.
@@ -112,6 +112,11 @@ fn patterns_of(names: &[String]) -> [(String, String); 3] {
         (
             format!(r#"({name}\\"\s*:\s*\\")(?:[^"\\]|\\\\\\.|\\[^"])*"#),
             format!("${{1}}{REDACTED}"),
+        ),
+        // The same with a value that is no string.
+        (
+            format!(r#"({name}\\"\s*:\s*)(?:\[[^\]]*\]?|\{{[^}}]*\}}?|[^\s,\]}}\\"]+)"#),
+            format!(r#"${{1}}\"{REDACTED}\""#),
         ),
         // logfmt, and the parameters of a URL.
         (

@@ -113,6 +113,18 @@ fn the_values_of_fields_are_hidden_in_each_syntax_which_stays_valid() {
             r#"{"url":"/?password=a&n=1"}"#,
             r#"{"url":"/?password=[redacted]&n=1"}"#,
         ),
+        (
+            r#"{"url":"/?a=1\u0026password=b"}"#,
+            r#"{"url":"/?a=1\u0026password=[redacted]"}"#,
+        ),
+        (
+            r#"{"msg":"form:\npassword=b"}"#,
+            r#"{"msg":"form:\npassword=[redacted]"}"#,
+        ),
+        (
+            r#"{"a":"{\"X-Api-Key\":[\"b\"],\"password\":12}"}"#,
+            r#"{"a":"{\"X-Api-Key\":\"[redacted]\",\"password\":\"[redacted]\"}"}"#,
+        ),
         (r#"{"msg":"password=a"}"#, r#"{"msg":"password=[redacted]"}"#),
         (
             r#"{"msg":"password=\"a b\" n=1"}"#,
@@ -136,7 +148,7 @@ fn the_values_of_fields_are_hidden_in_each_syntax_which_stays_valid() {
 fn no_part_of_a_line_keeps_a_secret() {
     let rules = r"redact: [{fields: token}, {regex: '\d{12}(\d{4})', replacement: '…$1'}]";
     let stream = json!({"app": "a", "card": "0000111122223333"});
-    let fields = json!({"a": "card 0000111122223333", "auth.token": "0000", "b": "", "c": "", "d": "", "token": "0000"});
+    let fields = json!({"a": "card 0000111122223333", "auth.token": "0000", "token.id": "0000", "c": "", "d": "", "token": "0000"});
     let values = json!([["1", "0000111122223333 paid", fields], ["2", "other"]]);
     let (sent, Cleaned { request, redacted }) = cleaned(rules, stream, values);
     let [line, other]: &[Line; 2] = request.lines[..].try_into().unwrap();

@@ -1,0 +1,42 @@
+//! What every response below `/elasticsearch` needs, also one from access control.
+
+use axum::body::{Body, Bytes};
+use axum::extract::Request;
+use axum::response::Response;
+use http::header::{CONTENT_LENGTH, CONTENT_TYPE, USER_AGENT};
+use http::{HeaderValue, StatusCode};
+
+/// Who has sent a request of Elasticsearch's API.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Sender {
+    Rsyslog,
+    Other,
+}
+
+impl Sender {
+    pub(crate) fn of(request: &Request) -> Option<Sender> {
+        (request.uri().path().split('/').nth(1) == Some("elasticsearch")).then(|| {
+            let headers = request.headers();
+            let has_its_type = headers
+                .get(CONTENT_TYPE)
+                .is_some_and(|it| it == "application/json; charset=utf-8");
+            if has_its_type && !headers.contains_key(USER_AGENT) {
+                Sender::Rsyslog
+            } else {
+                Sender::Other
+            }
+        })
+    }
+
+    pub(crate) fn adapt(self, response: &mut Response) {
+        // Without it, clients report an unknown product in place of the response.
+        let product = HeaderValue::from_static("Elasticsearch");
+        response.headers_mut().insert("x-elastic-product", product);
+        // rsyslog ignores the status. After any complete response it takes the lines from its queue.
+        if self == Sender::Rsyslog && response.status() == StatusCode::SERVICE_UNAVAILABLE {
+            let failure = Err::<Bytes, _>(std::io::Error::other("the sender has to retry"));
+            response.headers_mut().remove(CONTENT_LENGTH);
+            *response.body_mut() = Body::from_stream(futures_util::stream::iter([failure]));
+        }
+    }
+}
