@@ -128,6 +128,7 @@ test-long: ## Run the long tests: the other fault tests, more seeds of the simul
 	@failed=0; \
 		$(RUN_TESTS) --no-fail-fast -- --ignored --skip ::child_ --skip ::conda_ --skip ::manual_ --skip log_senders:: || failed=1; \
 		$(RUN_TESTS) -- no_seed_breaks_a_rule || failed=1; \
+		$(MAKE) --no-print-directory test-senders || failed=1; \
 		$(MAKE) --no-print-directory mutants || failed=1; \
 		$(MAKE) --no-print-directory rustdoc || failed=1; \
 		exit $$failed

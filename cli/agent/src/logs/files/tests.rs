@@ -357,7 +357,7 @@ fn a_link_of_another_user_is_not_followed_to_a_file_that_is_not_theirs() {
             return eprintln!("SKIPPED: only root can give a link to another user");
         }
     }
-    (0..20).for_each(|_| _ = host.round());
-    assert_eq!(Vec::from_iter(host.lines.iter().map(|line| &line.text)), ["own"]);
+    let lines = host.settled();
+    assert_eq!(Vec::from_iter(lines.iter().map(|line| &line.text)), ["own"]);
     assert_eq!(host.stats.unreadable_files.get(), 1);
 }
