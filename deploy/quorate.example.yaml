@@ -287,10 +287,19 @@ sockets:
   statsd_listen: ""
   # The TCP address for Zabbix senders and active agents. The usual port is 10051.
   zabbix_listen: ""
+  # The TCP and UDP address for syslog. The usual port is 514.
+  syslog_listen: ""
+  # The address for syslog over TLS, with the certificate of the HTTP port. The usual port is 6514.
+  syslog_tls_listen: ""
+  # Requires a certificate of the cluster that may write to `sockets.tenant` from each sender of syslog
+  # over TLS. That port then uses `certificates_dir`, even if `web_config_file` is set.
+  syslog_client_certificates: false
+  # The time zone of syslog messages whose times name none, such as Europe/Berlin.
+  syslog_time_zone: UTC
   # The networks that may send in addition to loopback, such as 10.0.0.0/8. Give a list, or separate
   # the values by commas.
   allow_from: ""
-  # The tenant that gets the samples.
+  # The tenant that gets the samples and log lines.
   tenant: default
   # Maximum number of open connections on all these ports together. Further connections are closed at
   # once.
@@ -298,7 +307,7 @@ sockets:
   # A connection that sends nothing for this long is closed.
   idle_timeout: 1h
   # How long samples are buffered and retried while the cluster can't store them. Senders of these
-  # protocols never resend.
+  # protocols never resend. Syslog messages are held without a time limit.
   hold_timeout: 10m
   # How often the aggregated StatsD values are stored.
   statsd_flush_interval: 10s
@@ -325,8 +334,10 @@ kafka:
   # The bootstrap brokers, as host:port. Give a list, or separate the values by commas.
   brokers: ""
   # The topics to consume, as `TOPIC=FORMAT` or `TOPIC=FORMAT@TENANT`. The formats are remote_write,
-  # otlp, otlp_json, influx, graphite, opentsdb, collectd, text and json_lines for samples, and
-  # otlp_spans and otlp_spans_json for spans. Give a list, or separate the values by commas.
+  # otlp, otlp_json, influx, graphite, opentsdb, collectd, text and json_lines for samples,
+  # otlp_spans and otlp_spans_json for spans, and otlp_logs, otlp_logs_json, json_logs, text_logs and
+  # syslog for log lines. The last five take options, as in `json_logs[message=msg&labels=host,app]`.
+  # Give a list, or separate the values by commas.
   topics: ""
   # Where to start in a partition that has no stored offset: earliest or latest.
   start: earliest
@@ -574,6 +585,9 @@ logs:
   # The most reads of lines that this node runs at once. A tenant gets half of them, and a
   # query needs one for each group.
   max_concurrent_reads: 6
+  # Whether this node also stores what it logs, as `{service_name="quorate"}` of the tenant `default`.
+  # `quorate dev` turns this on.
+  store_own: false
 
 # Rules, alerts and notifications.
 alerting:
@@ -588,9 +602,12 @@ alerting:
   notify_file: ""
   # How often rule groups without their own `interval` are evaluated.
   evaluation_interval: 1m
-  # How far in the past rule groups without their own `query_offset` are evaluated, so that late
+  # How far in the past PromQL rule groups without their own `query_offset` are evaluated, so that late
   # samples still count.
   query_offset: 0s
+  # How far in the past LogQL rule groups without their own `query_offset` are evaluated, so that the
+  # lines which shippers still hold in their batches count.
+  logql_query_offset: 10s
   # Maximum number of rules of a tenant.
   max_rules: 10000
   # Maximum number of alerts of one rule. It also limits the alerts of a tenant that come from
@@ -607,8 +624,11 @@ alerting:
   # The number of events, such as fired alerts and sent notifications, that a tenant's alert history
   # keeps.
   max_events: 10000
-  # Maximum number of rule groups that are evaluated at once, in addition to one for each tenant.
+  # Maximum number of PromQL rule groups that are evaluated at once, in addition to one for each tenant.
   max_concurrent: 16
+  # Maximum number of LogQL rule groups that are evaluated at once, in addition to one for each tenant.
+  # Groups whose last evaluation took more than a second get only half of these slots.
+  max_concurrent_logql: 4
   # If false, no rule is evaluated while this node leads the rules group. Rules can still be changed,
   # and notifications are still sent.
   evaluate_rules: true

@@ -35,6 +35,8 @@ tags:
   name: Span ingestion
 - description: "[Log lines](logs.md) says how each protocol is mapped, and what is truncated. A body may be compressed with `gzip`, `deflate` or `zstd`."
   name: Log ingestion
+- description: "[Elasticsearch](elasticsearch.md) says how documents are mapped, and what each sender does. Every response has the header `X-Elastic-Product`. A token may also be sent as `Authorization: ApiKey`."
+  name: Elasticsearch's bulk API
 - description: >-
     Clients call these routes before they write, or beside their writes. None of
     them stores anything.
@@ -55,8 +57,14 @@ tags:
   name: Rules and alerts
 - description: These routes are Quorate's own.
   name: Acknowledgements
-- description: These routes follow the API of Mimir's ruler, which Grafana and `mimirtool` use.
+- description: >-
+    These routes follow the API of Mimir's ruler, which Grafana and `mimirtool`
+    use. They see and change only groups in PromQL.
   name: Rule configuration
+- description: >-
+    These routes follow the API of Loki's ruler, which Grafana and `lokitool` use.
+    They see and change only groups in LogQL.
+  name: Rules in LogQL
 - description: >-
     These routes follow version 2 of Alertmanager's API. Give `amtool` or
     Prometheus the URL `http://NODE:7400/alertmanager`.
@@ -1300,6 +1308,300 @@ paths:
       tags:
       - Probes of InfluxDB and Datadog clients
       x-role: write@TENANT
+  /api/prom/rules:
+    get:
+      operationId: get_api_prom_rules
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: The body holds a list of rule groups for each namespace.
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get all LogQL rule groups
+      tags:
+      - Rules in LogQL
+      x-role: read@TENANT
+  "/api/prom/rules/{namespace}":
+    delete:
+      operationId: delete_api_prom_rules_namespace
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Delete the LogQL rule groups of a namespace
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "412":
+          $ref: "#/components/responses/Json412"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete the LogQL rule groups of a namespace
+      tags:
+      - Rules in LogQL
+      x-role: rules@TENANT
+    get:
+      operationId: get_api_prom_rules_namespace
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: The body holds a list of rule groups for each namespace.
+          headers:
+            ETag:
+              description: The revision, for `If-Match`.
+              schema:
+                type: string
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the LogQL rule groups of a namespace
+      tags:
+      - Rules in LogQL
+      x-role: read@TENANT
+    post:
+      operationId: post_api_prom_rules_namespace
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
+      requestBody:
+        content:
+          application/yaml: {}
+        description: >-
+          The body holds one rule group, or a rule file with `groups` that replaces the
+          whole namespace.
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Set a LogQL rule group, or replace those of a namespace
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "412":
+          $ref: "#/components/responses/Json412"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Set a LogQL rule group, or replace those of a namespace
+      tags:
+      - Rules in LogQL
+      x-role: rules@TENANT
+  "/api/prom/rules/{namespace}/{group}":
+    delete:
+      operationId: delete_api_prom_rules_namespace_group
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - description: The name of the rule group.
+        in: path
+        name: group
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Delete a LogQL rule group
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "412":
+          $ref: "#/components/responses/Json412"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete a LogQL rule group
+      tags:
+      - Rules in LogQL
+      x-role: rules@TENANT
+    get:
+      operationId: get_api_prom_rules_namespace_group
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - description: The name of the rule group.
+        in: path
+        name: group
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: The body holds the rule group.
+          headers:
+            ETag:
+              description: The revision, for `If-Match`.
+              schema:
+                type: string
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get a LogQL rule group
+      tags:
+      - Rules in LogQL
+      x-role: read@TENANT
   /api/put:
     post:
       operationId: post_api_put
@@ -2221,6 +2523,16 @@ paths:
         required: false
         schema:
           type: integer
+      - description: "Return only the alerts of rules in this language. Default: all."
+        in: query
+        name: language
+        required: false
+        schema:
+          enum:
+          - promql
+          - logql
+          - all
+          type: string
       - $ref: "#/components/parameters/tenant"
       responses:
         "200":
@@ -6145,6 +6457,16 @@ paths:
         required: false
         schema:
           type: string
+      - description: "Return only groups in this language. Default: promql, which Prometheus's clients expect."
+        in: query
+        name: language
+        required: false
+        schema:
+          enum:
+          - promql
+          - logql
+          - all
+          type: string
       - $ref: "#/components/parameters/tenant"
       responses:
         "200":
@@ -8371,6 +8693,2227 @@ paths:
       tags:
       - Probes of InfluxDB and Datadog clients
       x-role: write@TENANT
+  /elasticsearch:
+    get:
+      operationId: get_elasticsearch
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  cluster_name:
+                    type: string
+                  cluster_uuid:
+                    type: string
+                  name:
+                    type: string
+                  tagline:
+                    type: string
+                  version:
+                    additionalProperties: {}
+                    type: object
+                required:
+                - name
+                - cluster_name
+                - cluster_uuid
+                - version
+                - tagline
+                type: object
+          description: Report a version of Elasticsearch
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Report a version of Elasticsearch
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  "/elasticsearch/_alias/{name}":
+    get:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: get_elasticsearch_alias_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    post:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: post_elasticsearch_alias_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    put:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: put_elasticsearch_alias_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  /elasticsearch/_aliases:
+    get:
+      operationId: get_elasticsearch_aliases
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a list of aliases or policies
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a list of aliases or policies
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    post:
+      operationId: post_elasticsearch_aliases
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a list of aliases or policies
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a list of aliases or policies
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  /elasticsearch/_bulk:
+    post:
+      operationId: post_elasticsearch_bulk
+      parameters:
+      - description: "The fields that may have the time, separated by commas. Default: `@timestamp` and others."
+        in: query
+        name: time
+        required: false
+        schema:
+          type: string
+      - description: "The fields that may have the text. Default: `message`, `log`, `msg` and others."
+        in: query
+        name: message
+        required: false
+        schema:
+          type: string
+      - description: "The fields that become labels beside `index`. Default: the service, host, namespace, pod and container."
+        in: query
+        name: labels
+        required: false
+        schema:
+          type: string
+      - description: A label to add to every stream, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: >-
+          An ingest pipeline. It is not run; the lines get the metadata
+          `ignored_pipeline`.
+        in: query
+        name: pipeline
+        required: false
+        schema:
+          type: string
+      - description: The fields of the response, such as `errors,items.*.status`.
+        in: query
+        name: filter_path
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-ndjson: {}
+        description: >-
+          The body holds an action on one line and its document on the next, any number
+          of times.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  errors:
+                    type: boolean
+                  items:
+                    items:
+                      additionalProperties:
+                        $ref: "#/components/schemas/BulkItem"
+                      type: object
+                    type: array
+                  took:
+                    type: integer
+                required: []
+                type: object
+          description: Store documents as log lines
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "415":
+          $ref: "#/components/responses/Text415"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store documents as log lines
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    put:
+      operationId: put_elasticsearch_bulk
+      parameters:
+      - description: "The fields that may have the time, separated by commas. Default: `@timestamp` and others."
+        in: query
+        name: time
+        required: false
+        schema:
+          type: string
+      - description: "The fields that may have the text. Default: `message`, `log`, `msg` and others."
+        in: query
+        name: message
+        required: false
+        schema:
+          type: string
+      - description: "The fields that become labels beside `index`. Default: the service, host, namespace, pod and container."
+        in: query
+        name: labels
+        required: false
+        schema:
+          type: string
+      - description: A label to add to every stream, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: >-
+          An ingest pipeline. It is not run; the lines get the metadata
+          `ignored_pipeline`.
+        in: query
+        name: pipeline
+        required: false
+        schema:
+          type: string
+      - description: The fields of the response, such as `errors,items.*.status`.
+        in: query
+        name: filter_path
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-ndjson: {}
+        description: >-
+          The body holds an action on one line and its document on the next, any number
+          of times.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  errors:
+                    type: boolean
+                  items:
+                    items:
+                      additionalProperties:
+                        $ref: "#/components/schemas/BulkItem"
+                      type: object
+                    type: array
+                  took:
+                    type: integer
+                required: []
+                type: object
+          description: Store documents as log lines
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "415":
+          $ref: "#/components/responses/Text415"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store documents as log lines
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  /elasticsearch/_cat/health:
+    get:
+      operationId: get_elasticsearch_cat_health
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            text/plain: {}
+          description: The body holds the time, a name and `green`.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Report readiness to rsyslog
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  "/elasticsearch/_cat/templates/{name}":
+    get:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: get_elasticsearch_cat_templates_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    post:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: post_elasticsearch_cat_templates_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    put:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: put_elasticsearch_cat_templates_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  /elasticsearch/_cluster/health:
+    get:
+      operationId: get_elasticsearch_cluster_health
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  cluster_name:
+                    type: string
+                  status:
+                    enum:
+                    - green
+                    type: string
+                  timed_out:
+                    type: boolean
+                required:
+                - cluster_name
+                - status
+                - timed_out
+                type: object
+          description: Report readiness as Elasticsearch does
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Report readiness as Elasticsearch does
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  "/elasticsearch/_component_template/{name}":
+    get:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: get_elasticsearch_component_template_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    post:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: post_elasticsearch_component_template_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    put:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: put_elasticsearch_component_template_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  "/elasticsearch/_data_stream/{name}":
+    get:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: get_elasticsearch_data_stream_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    post:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: post_elasticsearch_data_stream_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    put:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: put_elasticsearch_data_stream_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  /elasticsearch/_ilm/policy:
+    get:
+      operationId: get_elasticsearch_ilm_policy
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a list of aliases or policies
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a list of aliases or policies
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    post:
+      operationId: post_elasticsearch_ilm_policy
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a list of aliases or policies
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a list of aliases or policies
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  "/elasticsearch/_ilm/policy/{name}":
+    get:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: get_elasticsearch_ilm_policy_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    post:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: post_elasticsearch_ilm_policy_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    put:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: put_elasticsearch_ilm_policy_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  "/elasticsearch/_index_template/{name}":
+    get:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: get_elasticsearch_index_template_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    post:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: post_elasticsearch_index_template_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    put:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: put_elasticsearch_index_template_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  "/elasticsearch/_ingest/pipeline/{name}":
+    get:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: get_elasticsearch_ingest_pipeline_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    post:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: post_elasticsearch_ingest_pipeline_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    put:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: put_elasticsearch_ingest_pipeline_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  /elasticsearch/_license:
+    get:
+      operationId: get_elasticsearch_license
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  features:
+                    additionalProperties:
+                      additionalProperties:
+                        type: boolean
+                      type: object
+                    type: object
+                  license:
+                    additionalProperties:
+                      type: string
+                    type: object
+                required:
+                - license
+                - features
+                type: object
+          description: Report an active licence of Elasticsearch
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Report an active licence of Elasticsearch
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  "/elasticsearch/_template/{name}":
+    get:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: get_elasticsearch_template_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    post:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: post_elasticsearch_template_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    put:
+      description: "`GET` and `HEAD` find every name, without a definition. A definition that is sent is not stored."
+      operationId: put_elasticsearch_template_name
+      parameters:
+      - description: Its name.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm a template, policy, pipeline, alias or data stream
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a template, policy, pipeline, alias or data stream
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  /elasticsearch/_xpack:
+    get:
+      operationId: get_elasticsearch_xpack
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  features:
+                    additionalProperties:
+                      additionalProperties:
+                        type: boolean
+                      type: object
+                    type: object
+                  license:
+                    additionalProperties:
+                      type: string
+                    type: object
+                required:
+                - license
+                - features
+                type: object
+          description: Report an active licence of Elasticsearch
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Report an active licence of Elasticsearch
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  /elasticsearch/_xpack/license:
+    get:
+      operationId: get_elasticsearch_xpack_license
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  features:
+                    additionalProperties:
+                      additionalProperties:
+                        type: boolean
+                      type: object
+                    type: object
+                  license:
+                    additionalProperties:
+                      type: string
+                    type: object
+                required:
+                - license
+                - features
+                type: object
+          description: Report an active licence of Elasticsearch
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Report an active licence of Elasticsearch
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  "/elasticsearch/{index}":
+    delete:
+      description: "`GET` and `HEAD` find every index, and `PUT` stores nothing. `POST`, `DELETE` and names that begin with `_` get 400."
+      operationId: delete_elasticsearch_index
+      parameters:
+      - description: The name of an index, an alias or a data stream.
+        in: path
+        name: index
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm an index
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm an index
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    get:
+      description: "`GET` and `HEAD` find every index, and `PUT` stores nothing. `POST`, `DELETE` and names that begin with `_` get 400."
+      operationId: get_elasticsearch_index
+      parameters:
+      - description: The name of an index, an alias or a data stream.
+        in: path
+        name: index
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm an index
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm an index
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    post:
+      description: "`GET` and `HEAD` find every index, and `PUT` stores nothing. `POST`, `DELETE` and names that begin with `_` get 400."
+      operationId: post_elasticsearch_index
+      parameters:
+      - description: The name of an index, an alias or a data stream.
+        in: path
+        name: index
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm an index
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm an index
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    put:
+      description: "`GET` and `HEAD` find every index, and `PUT` stores nothing. `POST`, `DELETE` and names that begin with `_` get 400."
+      operationId: put_elasticsearch_index
+      parameters:
+      - description: The name of an index, an alias or a data stream.
+        in: path
+        name: index
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm an index
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm an index
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  "/elasticsearch/{index}/_alias/{name}":
+    get:
+      operationId: get_elasticsearch_index_alias_name
+      parameters:
+      - description: The name of an index, an alias or a data stream.
+        in: path
+        name: index
+        required: true
+        schema:
+          type: string
+      - description: The name of the alias.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm an alias of an index
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm an alias of an index
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    post:
+      operationId: post_elasticsearch_index_alias_name
+      parameters:
+      - description: The name of an index, an alias or a data stream.
+        in: path
+        name: index
+        required: true
+        schema:
+          type: string
+      - description: The name of the alias.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm an alias of an index
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm an alias of an index
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    put:
+      operationId: put_elasticsearch_index_alias_name
+      parameters:
+      - description: The name of an index, an alias or a data stream.
+        in: path
+        name: index
+        required: true
+        schema:
+          type: string
+      - description: The name of the alias.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  acknowledged:
+                    type: boolean
+                required: []
+                type: object
+          description: Confirm an alias of an index
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm an alias of an index
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  "/elasticsearch/{index}/_bulk":
+    post:
+      operationId: post_elasticsearch_index_bulk
+      parameters:
+      - description: "The fields that may have the time, separated by commas. Default: `@timestamp` and others."
+        in: query
+        name: time
+        required: false
+        schema:
+          type: string
+      - description: "The fields that may have the text. Default: `message`, `log`, `msg` and others."
+        in: query
+        name: message
+        required: false
+        schema:
+          type: string
+      - description: "The fields that become labels beside `index`. Default: the service, host, namespace, pod and container."
+        in: query
+        name: labels
+        required: false
+        schema:
+          type: string
+      - description: A label to add to every stream, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: >-
+          An ingest pipeline. It is not run; the lines get the metadata
+          `ignored_pipeline`.
+        in: query
+        name: pipeline
+        required: false
+        schema:
+          type: string
+      - description: The fields of the response, such as `errors,items.*.status`.
+        in: query
+        name: filter_path
+        required: false
+        schema:
+          type: string
+      - description: The name of an index, an alias or a data stream.
+        in: path
+        name: index
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-ndjson: {}
+        description: >-
+          The body holds an action on one line and its document on the next, any number
+          of times.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  errors:
+                    type: boolean
+                  items:
+                    items:
+                      additionalProperties:
+                        $ref: "#/components/schemas/BulkItem"
+                      type: object
+                    type: array
+                  took:
+                    type: integer
+                required: []
+                type: object
+          description: Store documents with a default index
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "415":
+          $ref: "#/components/responses/Text415"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store documents with a default index
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    put:
+      operationId: put_elasticsearch_index_bulk
+      parameters:
+      - description: "The fields that may have the time, separated by commas. Default: `@timestamp` and others."
+        in: query
+        name: time
+        required: false
+        schema:
+          type: string
+      - description: "The fields that may have the text. Default: `message`, `log`, `msg` and others."
+        in: query
+        name: message
+        required: false
+        schema:
+          type: string
+      - description: "The fields that become labels beside `index`. Default: the service, host, namespace, pod and container."
+        in: query
+        name: labels
+        required: false
+        schema:
+          type: string
+      - description: A label to add to every stream, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: >-
+          An ingest pipeline. It is not run; the lines get the metadata
+          `ignored_pipeline`.
+        in: query
+        name: pipeline
+        required: false
+        schema:
+          type: string
+      - description: The fields of the response, such as `errors,items.*.status`.
+        in: query
+        name: filter_path
+        required: false
+        schema:
+          type: string
+      - description: The name of an index, an alias or a data stream.
+        in: path
+        name: index
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-ndjson: {}
+        description: >-
+          The body holds an action on one line and its document on the next, any number
+          of times.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  errors:
+                    type: boolean
+                  items:
+                    items:
+                      additionalProperties:
+                        $ref: "#/components/schemas/BulkItem"
+                      type: object
+                    type: array
+                  took:
+                    type: integer
+                required: []
+                type: object
+          description: Store documents with a default index
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "415":
+          $ref: "#/components/responses/Text415"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store documents with a default index
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  "/elasticsearch/{index}/_refresh":
+    get:
+      description: A line can be read as soon as it is acknowledged, so this does nothing.
+      operationId: get_elasticsearch_index_refresh
+      parameters:
+      - description: The name of an index, an alias or a data stream.
+        in: path
+        name: index
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  _shards:
+                    additionalProperties:
+                      type: integer
+                    type: object
+                required:
+                - _shards
+                type: object
+          description: Confirm that an index is refreshed
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm that an index is refreshed
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    post:
+      description: A line can be read as soon as it is acknowledged, so this does nothing.
+      operationId: post_elasticsearch_index_refresh
+      parameters:
+      - description: The name of an index, an alias or a data stream.
+        in: path
+        name: index
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  _shards:
+                    additionalProperties:
+                      type: integer
+                    type: object
+                required:
+                - _shards
+                type: object
+          description: Confirm that an index is refreshed
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm that an index is refreshed
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+  "/elasticsearch/{index}/{rest}":
+    delete:
+      operationId: delete_elasticsearch_index_rest
+      parameters:
+      - description: The name of an index, an alias or a data stream.
+        in: path
+        name: index
+        required: true
+        schema:
+          type: string
+      - description: Any other path, such as `_search`.
+        in: path
+        name: rest
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          content:
+            text/plain: {}
+          description: The body holds what to use instead.
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Refuse the rest of Elasticsearch's API
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    get:
+      operationId: get_elasticsearch_index_rest
+      parameters:
+      - description: The name of an index, an alias or a data stream.
+        in: path
+        name: index
+        required: true
+        schema:
+          type: string
+      - description: Any other path, such as `_search`.
+        in: path
+        name: rest
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          content:
+            text/plain: {}
+          description: The body holds what to use instead.
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Refuse the rest of Elasticsearch's API
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    post:
+      operationId: post_elasticsearch_index_rest
+      parameters:
+      - description: The name of an index, an alias or a data stream.
+        in: path
+        name: index
+        required: true
+        schema:
+          type: string
+      - description: Any other path, such as `_search`.
+        in: path
+        name: rest
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          content:
+            text/plain: {}
+          description: The body holds what to use instead.
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Refuse the rest of Elasticsearch's API
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
+    put:
+      operationId: put_elasticsearch_index_rest
+      parameters:
+      - description: The name of an index, an alias or a data stream.
+        in: path
+        name: index
+        required: true
+        schema:
+          type: string
+      - description: Any other path, such as `_search`.
+        in: path
+        name: rest
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          content:
+            text/plain: {}
+          description: The body holds what to use instead.
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Refuse the rest of Elasticsearch's API
+      tags:
+      - Elasticsearch's bulk API
+      x-role: write@TENANT
   /federate:
     get:
       description: >-
@@ -10034,62 +12577,260 @@ paths:
       parameters:
       - $ref: "#/components/parameters/tenant"
       responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: The body holds a list of rule groups for each namespace.
         "400":
-          $ref: "#/components/responses/Text400"
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get all LogQL rule groups
+      tags:
+      - Rules in LogQL
+      x-role: read@TENANT
+  "/logs/api/prom/rules/{namespace}":
+    delete:
+      operationId: delete_logs_api_prom_rules_namespace
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Delete the LogQL rule groups of a namespace
+        "400":
+          $ref: "#/components/responses/Json400"
         "401":
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
         "404":
-          content:
-            text/plain: {}
-          description: The body holds the reason.
+          $ref: "#/components/responses/Json404"
+        "412":
+          $ref: "#/components/responses/Json412"
         "503":
-          $ref: "#/components/responses/Text503"
+          $ref: "#/components/responses/Json503"
       security:
       - bearer: []
       - basic: []
       - certificate: []
-      summary: Refuse to list rules in LogQL
+      summary: Delete the LogQL rule groups of a namespace
       tags:
-      - "Logs: Loki's API"
-      x-role: read@TENANT
-  "/logs/api/prom/rules/{group}":
+      - Rules in LogQL
+      x-role: rules@TENANT
     get:
-      operationId: get_logs_api_prom_rules_group
+      operationId: get_logs_api_prom_rules_namespace
       parameters:
-      - description: A namespace, or a namespace and a group.
+      - description: The namespace, which takes the place of a rule file.
         in: path
-        name: group
+        name: namespace
         required: true
         schema:
           type: string
       - $ref: "#/components/parameters/tenant"
       responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: The body holds a list of rule groups for each namespace.
+          headers:
+            ETag:
+              description: The revision, for `If-Match`.
+              schema:
+                type: string
         "400":
-          $ref: "#/components/responses/Text400"
+          $ref: "#/components/responses/Json400"
         "401":
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
         "404":
-          content:
-            text/plain: {}
-          description: The body holds the reason.
+          $ref: "#/components/responses/Json404"
         "503":
-          $ref: "#/components/responses/Text503"
+          $ref: "#/components/responses/Json503"
       security:
       - bearer: []
       - basic: []
       - certificate: []
-      summary: Refuse a rule group in LogQL
+      summary: Get the LogQL rule groups of a namespace
       tags:
-      - "Logs: Loki's API"
+      - Rules in LogQL
       x-role: read@TENANT
     post:
-      operationId: post_logs_api_prom_rules_group
+      operationId: post_logs_api_prom_rules_namespace
       parameters:
-      - description: A namespace, or a namespace and a group.
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
+      requestBody:
+        content:
+          application/yaml: {}
+        description: >-
+          The body holds one rule group, or a rule file with `groups` that replaces the
+          whole namespace.
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Set a LogQL rule group, or replace those of a namespace
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "412":
+          $ref: "#/components/responses/Json412"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Set a LogQL rule group, or replace those of a namespace
+      tags:
+      - Rules in LogQL
+      x-role: rules@TENANT
+  "/logs/api/prom/rules/{namespace}/{group}":
+    delete:
+      operationId: delete_logs_api_prom_rules_namespace_group
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - description: The name of the rule group.
+        in: path
+        name: group
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Delete a LogQL rule group
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "412":
+          $ref: "#/components/responses/Json412"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete a LogQL rule group
+      tags:
+      - Rules in LogQL
+      x-role: rules@TENANT
+    get:
+      operationId: get_logs_api_prom_rules_namespace_group
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - description: The name of the rule group.
         in: path
         name: group
         required: true
@@ -10097,25 +12838,32 @@ paths:
           type: string
       - $ref: "#/components/parameters/tenant"
       responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: The body holds the rule group.
+          headers:
+            ETag:
+              description: The revision, for `If-Match`.
+              schema:
+                type: string
         "400":
-          $ref: "#/components/responses/Text400"
+          $ref: "#/components/responses/Json400"
         "401":
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
         "404":
-          content:
-            text/plain: {}
-          description: The body holds the reason.
+          $ref: "#/components/responses/Json404"
         "503":
-          $ref: "#/components/responses/Text503"
+          $ref: "#/components/responses/Json503"
       security:
       - bearer: []
       - basic: []
       - certificate: []
-      summary: Refuse a rule group in LogQL
+      summary: Get a LogQL rule group
       tags:
-      - "Logs: Loki's API"
+      - Rules in LogQL
       x-role: read@TENANT
   /logs/loki/api/v1/delete:
     delete:
@@ -10747,6 +13495,187 @@ paths:
       - basic: []
       - certificate: []
       summary: Get the limits for Logs Drilldown
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/loki/api/v1/follow:
+    get:
+      description: >-
+        Without `position`, it returns the newest lines since `start`. Loki doesn't
+        have this route.
+      operationId: get_logs_loki_api_v1_follow
+      parameters:
+      - description: A log query.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: The `position` of the response before, from any node.
+        in: query
+        name: position
+        required: false
+        schema:
+          type: string
+      - description: "The maximum number of lines to begin with, up to 10,000. Default: 100."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/LokiArrived"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the log lines that have arrived
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the log lines that have arrived
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      description: >-
+        Without `position`, it returns the newest lines since `start`. Loki doesn't
+        have this route.
+      operationId: post_logs_loki_api_v1_follow
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                limit:
+                  description: "The maximum number of lines to begin with, up to 10,000. Default: 100."
+                  type: integer
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                position:
+                  description: The `position` of the response before, from any node.
+                  type: string
+                query:
+                  description: A log query.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/LokiArrived"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the log lines that have arrived
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the log lines that have arrived
       tags:
       - "Logs: Loki's API"
       x-role: read@TENANT
@@ -11923,52 +14852,195 @@ paths:
       x-role: read@TENANT
   /logs/loki/api/v1/patterns:
     get:
+      description: >-
+        It reads all lines of the query, and returns the most frequent pattern first.
+        `step` is rounded up to whole seconds.
       operationId: get_logs_loki_api_v1_patterns
       parameters:
+      - description: A log query.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The maximum number of patterns, up to 5,000. Default: 1,000."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The time between samples. Default: a 250th of the range, in whole seconds."
+        in: query
+        name: step
+        required: false
+        schema:
+          type: string
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
       - $ref: "#/components/parameters/tenant"
       responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      $ref: "#/components/schemas/LokiPattern"
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Group log lines by their patterns
         "400":
           $ref: "#/components/responses/Text400"
         "401":
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
-        "404":
-          content:
-            text/plain: {}
-          description: The body holds the reason.
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
         "503":
           $ref: "#/components/responses/Text503"
       security:
       - bearer: []
       - basic: []
       - certificate: []
-      summary: Refuse to detect patterns in logs
+      summary: Group log lines by their patterns
       tags:
       - "Logs: Loki's API"
       x-role: read@TENANT
     post:
+      description: >-
+        It reads all lines of the query, and returns the most frequent pattern first.
+        `step` is rounded up to whole seconds.
       operationId: post_logs_loki_api_v1_patterns
       parameters:
       - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                limit:
+                  description: "The maximum number of patterns, up to 5,000. Default: 1,000."
+                  type: integer
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: A log query.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                step:
+                  description: "The time between samples. Default: a 250th of the range, in whole seconds."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
       responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      $ref: "#/components/schemas/LokiPattern"
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Group log lines by their patterns
         "400":
           $ref: "#/components/responses/Text400"
         "401":
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
-        "404":
-          content:
-            text/plain: {}
-          description: The body holds the reason.
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
         "503":
           $ref: "#/components/responses/Text503"
       security:
       - bearer: []
       - basic: []
       - certificate: []
-      summary: Refuse to detect patterns in logs
+      summary: Group log lines by their patterns
       tags:
       - "Logs: Loki's API"
       x-role: read@TENANT
@@ -11976,6 +15048,14 @@ paths:
     post:
       operationId: post_logs_loki_api_v1_push
       parameters:
+      - description: >-
+          Store only the lines that equal no stored line in stream, time, text and
+          metadata. It makes a resend harmless, and costs a read.
+        in: query
+        name: only_missing
+        required: false
+        schema:
+          type: boolean
       - $ref: "#/components/parameters/tenant"
       requestBody:
         content:
@@ -12392,62 +15472,260 @@ paths:
       parameters:
       - $ref: "#/components/parameters/tenant"
       responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: The body holds a list of rule groups for each namespace.
         "400":
-          $ref: "#/components/responses/Text400"
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get all LogQL rule groups
+      tags:
+      - Rules in LogQL
+      x-role: read@TENANT
+  "/logs/loki/api/v1/rules/{namespace}":
+    delete:
+      operationId: delete_logs_loki_api_v1_rules_namespace
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Delete the LogQL rule groups of a namespace
+        "400":
+          $ref: "#/components/responses/Json400"
         "401":
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
         "404":
-          content:
-            text/plain: {}
-          description: The body holds the reason.
+          $ref: "#/components/responses/Json404"
+        "412":
+          $ref: "#/components/responses/Json412"
         "503":
-          $ref: "#/components/responses/Text503"
+          $ref: "#/components/responses/Json503"
       security:
       - bearer: []
       - basic: []
       - certificate: []
-      summary: Refuse to list rules in LogQL
+      summary: Delete the LogQL rule groups of a namespace
       tags:
-      - "Logs: Loki's API"
-      x-role: read@TENANT
-  "/logs/loki/api/v1/rules/{group}":
+      - Rules in LogQL
+      x-role: rules@TENANT
     get:
-      operationId: get_logs_loki_api_v1_rules_group
+      operationId: get_logs_loki_api_v1_rules_namespace
       parameters:
-      - description: A namespace, or a namespace and a group.
+      - description: The namespace, which takes the place of a rule file.
         in: path
-        name: group
+        name: namespace
         required: true
         schema:
           type: string
       - $ref: "#/components/parameters/tenant"
       responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: The body holds a list of rule groups for each namespace.
+          headers:
+            ETag:
+              description: The revision, for `If-Match`.
+              schema:
+                type: string
         "400":
-          $ref: "#/components/responses/Text400"
+          $ref: "#/components/responses/Json400"
         "401":
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
         "404":
-          content:
-            text/plain: {}
-          description: The body holds the reason.
+          $ref: "#/components/responses/Json404"
         "503":
-          $ref: "#/components/responses/Text503"
+          $ref: "#/components/responses/Json503"
       security:
       - bearer: []
       - basic: []
       - certificate: []
-      summary: Refuse a rule group in LogQL
+      summary: Get the LogQL rule groups of a namespace
       tags:
-      - "Logs: Loki's API"
+      - Rules in LogQL
       x-role: read@TENANT
     post:
-      operationId: post_logs_loki_api_v1_rules_group
+      operationId: post_logs_loki_api_v1_rules_namespace
       parameters:
-      - description: A namespace, or a namespace and a group.
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
+      requestBody:
+        content:
+          application/yaml: {}
+        description: >-
+          The body holds one rule group, or a rule file with `groups` that replaces the
+          whole namespace.
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Set a LogQL rule group, or replace those of a namespace
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "412":
+          $ref: "#/components/responses/Json412"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Set a LogQL rule group, or replace those of a namespace
+      tags:
+      - Rules in LogQL
+      x-role: rules@TENANT
+  "/logs/loki/api/v1/rules/{namespace}/{group}":
+    delete:
+      operationId: delete_logs_loki_api_v1_rules_namespace_group
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - description: The name of the rule group.
+        in: path
+        name: group
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Delete a LogQL rule group
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "412":
+          $ref: "#/components/responses/Json412"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete a LogQL rule group
+      tags:
+      - Rules in LogQL
+      x-role: rules@TENANT
+    get:
+      operationId: get_logs_loki_api_v1_rules_namespace_group
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - description: The name of the rule group.
         in: path
         name: group
         required: true
@@ -12455,25 +15733,32 @@ paths:
           type: string
       - $ref: "#/components/parameters/tenant"
       responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: The body holds the rule group.
+          headers:
+            ETag:
+              description: The revision, for `If-Match`.
+              schema:
+                type: string
         "400":
-          $ref: "#/components/responses/Text400"
+          $ref: "#/components/responses/Json400"
         "401":
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
         "404":
-          content:
-            text/plain: {}
-          description: The body holds the reason.
+          $ref: "#/components/responses/Json404"
         "503":
-          $ref: "#/components/responses/Text503"
+          $ref: "#/components/responses/Json503"
       security:
       - bearer: []
       - basic: []
       - certificate: []
-      summary: Refuse a rule group in LogQL
+      summary: Get a LogQL rule group
       tags:
-      - "Logs: Loki's API"
+      - Rules in LogQL
       x-role: read@TENANT
   /logs/loki/api/v1/series:
     get:
@@ -12818,53 +16103,168 @@ paths:
     get:
       operationId: get_logs_prometheus_api_v1_alerts
       parameters:
+      - description: >-
+          The maximum length of each list of alerts. Firing alerts come first, and
+          `totals` counts all.
+        in: query
+        name: limit_alerts
+        required: false
+        schema:
+          type: integer
       - $ref: "#/components/parameters/tenant"
       responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/RuleAlerts"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the pending and firing alerts of LogQL rules
         "400":
-          $ref: "#/components/responses/Text400"
+          $ref: "#/components/responses/Json400"
         "401":
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
-        "404":
-          content:
-            text/plain: {}
-          description: The body holds the reason.
         "503":
-          $ref: "#/components/responses/Text503"
+          $ref: "#/components/responses/Json503"
       security:
       - bearer: []
       - basic: []
       - certificate: []
-      summary: Refuse to list rules in LogQL
+      summary: List the pending and firing alerts of LogQL rules
       tags:
-      - "Logs: Loki's API"
+      - Rules in LogQL
       x-role: read@TENANT
   /logs/prometheus/api/v1/rules:
     get:
       operationId: get_logs_prometheus_api_v1_rules
       parameters:
+      - description: Return only alerting rules, or only recording rules.
+        in: query
+        name: type
+        required: false
+        schema:
+          enum:
+          - alert
+          - record
+          type: string
+      - description: Return only rules with these names.
+        in: query
+        name: rule_name[]
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Return only groups with these names.
+        in: query
+        name: rule_group[]
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Return only groups in these namespaces.
+        in: query
+        name: file[]
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Return only rules whose labels match one of these selectors.
+        in: query
+        name: match[]
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Leave out the alerts of each rule.
+        in: query
+        name: exclude_alerts
+        required: false
+        schema:
+          type: boolean
+      - description: >-
+          The maximum length of each list of alerts. Firing alerts come first, and
+          `totals` counts all.
+        in: query
+        name: limit_alerts
+        required: false
+        schema:
+          type: integer
+      - description: The maximum number of groups in a response.
+        in: query
+        name: group_limit
+        required: false
+        schema:
+          type: integer
+      - description: The `groupNextToken` of the previous response. It needs `group_limit`.
+        in: query
+        name: group_next_token
+        required: false
+        schema:
+          type: string
       - $ref: "#/components/parameters/tenant"
       responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/RuleGroups"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List LogQL rules with their state
         "400":
-          $ref: "#/components/responses/Text400"
+          $ref: "#/components/responses/Json400"
         "401":
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
-        "404":
-          content:
-            text/plain: {}
-          description: The body holds the reason.
         "503":
-          $ref: "#/components/responses/Text503"
+          $ref: "#/components/responses/Json503"
       security:
       - bearer: []
       - basic: []
       - certificate: []
-      summary: Refuse to list rules in LogQL
+      summary: List LogQL rules with their state
       tags:
-      - "Logs: Loki's API"
+      - Rules in LogQL
       x-role: read@TENANT
   /logs/ready:
     get:
@@ -13595,6 +16995,187 @@ paths:
       - basic: []
       - certificate: []
       summary: Get the limits for Logs Drilldown
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /loki/api/v1/follow:
+    get:
+      description: >-
+        Without `position`, it returns the newest lines since `start`. Loki doesn't
+        have this route.
+      operationId: get_loki_api_v1_follow
+      parameters:
+      - description: A log query.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: The `position` of the response before, from any node.
+        in: query
+        name: position
+        required: false
+        schema:
+          type: string
+      - description: "The maximum number of lines to begin with, up to 10,000. Default: 100."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/LokiArrived"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the log lines that have arrived
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the log lines that have arrived
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      description: >-
+        Without `position`, it returns the newest lines since `start`. Loki doesn't
+        have this route.
+      operationId: post_loki_api_v1_follow
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                limit:
+                  description: "The maximum number of lines to begin with, up to 10,000. Default: 100."
+                  type: integer
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                position:
+                  description: The `position` of the response before, from any node.
+                  type: string
+                query:
+                  description: A log query.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/LokiArrived"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the log lines that have arrived
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the log lines that have arrived
       tags:
       - "Logs: Loki's API"
       x-role: read@TENANT
@@ -14771,52 +18352,195 @@ paths:
       x-role: read@TENANT
   /loki/api/v1/patterns:
     get:
+      description: >-
+        It reads all lines of the query, and returns the most frequent pattern first.
+        `step` is rounded up to whole seconds.
       operationId: get_loki_api_v1_patterns
       parameters:
+      - description: A log query.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The maximum number of patterns, up to 5,000. Default: 1,000."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The time between samples. Default: a 250th of the range, in whole seconds."
+        in: query
+        name: step
+        required: false
+        schema:
+          type: string
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
       - $ref: "#/components/parameters/tenant"
       responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      $ref: "#/components/schemas/LokiPattern"
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Group log lines by their patterns
         "400":
           $ref: "#/components/responses/Text400"
         "401":
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
-        "404":
-          content:
-            text/plain: {}
-          description: The body holds the reason.
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
         "503":
           $ref: "#/components/responses/Text503"
       security:
       - bearer: []
       - basic: []
       - certificate: []
-      summary: Refuse to detect patterns in logs
+      summary: Group log lines by their patterns
       tags:
       - "Logs: Loki's API"
       x-role: read@TENANT
     post:
+      description: >-
+        It reads all lines of the query, and returns the most frequent pattern first.
+        `step` is rounded up to whole seconds.
       operationId: post_loki_api_v1_patterns
       parameters:
       - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                limit:
+                  description: "The maximum number of patterns, up to 5,000. Default: 1,000."
+                  type: integer
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: A log query.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                step:
+                  description: "The time between samples. Default: a 250th of the range, in whole seconds."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
       responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      $ref: "#/components/schemas/LokiPattern"
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Group log lines by their patterns
         "400":
           $ref: "#/components/responses/Text400"
         "401":
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
-        "404":
-          content:
-            text/plain: {}
-          description: The body holds the reason.
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
         "503":
           $ref: "#/components/responses/Text503"
       security:
       - bearer: []
       - basic: []
       - certificate: []
-      summary: Refuse to detect patterns in logs
+      summary: Group log lines by their patterns
       tags:
       - "Logs: Loki's API"
       x-role: read@TENANT
@@ -14824,6 +18548,14 @@ paths:
     post:
       operationId: post_loki_api_v1_push
       parameters:
+      - description: >-
+          Store only the lines that equal no stored line in stream, time, text and
+          metadata. It makes a resend harmless, and costs a read.
+        in: query
+        name: only_missing
+        required: false
+        schema:
+          type: boolean
       - $ref: "#/components/parameters/tenant"
       requestBody:
         content:
@@ -15240,62 +18972,260 @@ paths:
       parameters:
       - $ref: "#/components/parameters/tenant"
       responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: The body holds a list of rule groups for each namespace.
         "400":
-          $ref: "#/components/responses/Text400"
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get all LogQL rule groups
+      tags:
+      - Rules in LogQL
+      x-role: read@TENANT
+  "/loki/api/v1/rules/{namespace}":
+    delete:
+      operationId: delete_loki_api_v1_rules_namespace
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Delete the LogQL rule groups of a namespace
+        "400":
+          $ref: "#/components/responses/Json400"
         "401":
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
         "404":
-          content:
-            text/plain: {}
-          description: The body holds the reason.
+          $ref: "#/components/responses/Json404"
+        "412":
+          $ref: "#/components/responses/Json412"
         "503":
-          $ref: "#/components/responses/Text503"
+          $ref: "#/components/responses/Json503"
       security:
       - bearer: []
       - basic: []
       - certificate: []
-      summary: Refuse to list rules in LogQL
+      summary: Delete the LogQL rule groups of a namespace
       tags:
-      - "Logs: Loki's API"
-      x-role: read@TENANT
-  "/loki/api/v1/rules/{group}":
+      - Rules in LogQL
+      x-role: rules@TENANT
     get:
-      operationId: get_loki_api_v1_rules_group
+      operationId: get_loki_api_v1_rules_namespace
       parameters:
-      - description: A namespace, or a namespace and a group.
+      - description: The namespace, which takes the place of a rule file.
         in: path
-        name: group
+        name: namespace
         required: true
         schema:
           type: string
       - $ref: "#/components/parameters/tenant"
       responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: The body holds a list of rule groups for each namespace.
+          headers:
+            ETag:
+              description: The revision, for `If-Match`.
+              schema:
+                type: string
         "400":
-          $ref: "#/components/responses/Text400"
+          $ref: "#/components/responses/Json400"
         "401":
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
         "404":
-          content:
-            text/plain: {}
-          description: The body holds the reason.
+          $ref: "#/components/responses/Json404"
         "503":
-          $ref: "#/components/responses/Text503"
+          $ref: "#/components/responses/Json503"
       security:
       - bearer: []
       - basic: []
       - certificate: []
-      summary: Refuse a rule group in LogQL
+      summary: Get the LogQL rule groups of a namespace
       tags:
-      - "Logs: Loki's API"
+      - Rules in LogQL
       x-role: read@TENANT
     post:
-      operationId: post_loki_api_v1_rules_group
+      operationId: post_loki_api_v1_rules_namespace
       parameters:
-      - description: A namespace, or a namespace and a group.
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
+      requestBody:
+        content:
+          application/yaml: {}
+        description: >-
+          The body holds one rule group, or a rule file with `groups` that replaces the
+          whole namespace.
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Set a LogQL rule group, or replace those of a namespace
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "412":
+          $ref: "#/components/responses/Json412"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Set a LogQL rule group, or replace those of a namespace
+      tags:
+      - Rules in LogQL
+      x-role: rules@TENANT
+  "/loki/api/v1/rules/{namespace}/{group}":
+    delete:
+      operationId: delete_loki_api_v1_rules_namespace_group
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - description: The name of the rule group.
+        in: path
+        name: group
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Delete a LogQL rule group
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "412":
+          $ref: "#/components/responses/Json412"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete a LogQL rule group
+      tags:
+      - Rules in LogQL
+      x-role: rules@TENANT
+    get:
+      operationId: get_loki_api_v1_rules_namespace_group
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - description: The name of the rule group.
         in: path
         name: group
         required: true
@@ -15303,25 +19233,32 @@ paths:
           type: string
       - $ref: "#/components/parameters/tenant"
       responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: The body holds the rule group.
+          headers:
+            ETag:
+              description: The revision, for `If-Match`.
+              schema:
+                type: string
         "400":
-          $ref: "#/components/responses/Text400"
+          $ref: "#/components/responses/Json400"
         "401":
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
         "404":
-          content:
-            text/plain: {}
-          description: The body holds the reason.
+          $ref: "#/components/responses/Json404"
         "503":
-          $ref: "#/components/responses/Text503"
+          $ref: "#/components/responses/Json503"
       security:
       - bearer: []
       - basic: []
       - certificate: []
-      summary: Refuse a rule group in LogQL
+      summary: Get a LogQL rule group
       tags:
-      - "Logs: Loki's API"
+      - Rules in LogQL
       x-role: read@TENANT
   /loki/api/v1/series:
     get:
@@ -18545,6 +22482,30 @@ components:
       - reason
       - message
       type: object
+    BulkItem:
+      description: What has become of an item. `filter_path` may leave out any field.
+      properties:
+        _id:
+          description: The id, if one was sent.
+          type: string
+        _index:
+          description: The index, as it was sent.
+          type: string
+        error:
+          description: Why an item is refused.
+          properties:
+            reason:
+              type: string
+            type:
+              type: string
+          type: object
+        status:
+          description: >-
+            201 for `index` and `create`, also if the line was stored before. 400 for
+            `update` and `delete`.
+          maximum: 65535
+          type: integer
+      type: object
     Caller:
       properties:
         name:
@@ -18845,6 +22806,11 @@ components:
         end:
           description: Its end.
           type: number
+        logs:
+          $ref: "#/components/schemas/LogChanges"
+          description: >-
+            The patterns of log lines that are new or far more frequent. It is absent if no
+            lines were compared.
         start:
           description: The start of the compared range.
           type: number
@@ -19245,6 +23211,48 @@ components:
       - value
       - own
       type: object
+    LogChanges:
+      description: What changed in the log lines.
+      properties:
+        compared:
+          description: How many lines were compared.
+          type: integer
+        end:
+          description: Until when they were compared.
+          type: number
+        patterns:
+          description: The likeliest cause first.
+          items:
+            $ref: "#/components/schemas/PatternChange"
+          type: array
+        start:
+          description: From when lines were compared. It may be before the start of the diagnosis.
+          type: number
+      required:
+      - start
+      - end
+      - compared
+      - patterns
+      type: object
+    LokiArrived:
+      description: The lines that have arrived.
+      properties:
+        hasMore:
+          description: Whether more lines have arrived than one response holds.
+          type: boolean
+        position:
+          description: The `position` of the next request.
+          type: string
+        streams:
+          description: Their lines are in the order of their times, from the first stream to the last.
+          items:
+            $ref: "#/components/schemas/LokiStream"
+          type: array
+      required:
+      - streams
+      - position
+      - hasMore
+      type: object
     LokiBuildInfo:
       properties:
         branch:
@@ -19285,6 +23293,11 @@ components:
         cardinality:
           description: The number of its values in the lines that were read.
           type: integer
+        jsonPath:
+          description: The keys that lead to it in the newest line from which `json` extracts it.
+          items:
+            type: string
+          type: array
         label:
           type: string
         parsers:
@@ -19374,7 +23387,7 @@ components:
         limits:
           $ref: "#/components/schemas/LokiLimits"
         pattern_ingester_enabled:
-          description: It is false, which hides the tab of patterns.
+          description: It is true, which shows the tab of patterns.
           type: boolean
         version:
           type: string
@@ -19477,6 +23490,43 @@ components:
       - resultType
       - result
       - stats
+      type: object
+    LokiPattern:
+      properties:
+        count:
+          description: The number of its lines.
+          type: integer
+        example:
+          description: The first KiB of the newest line.
+          type: string
+        level:
+          description: The `detected_level` of its lines.
+          type: string
+        pattern:
+          description: The filter `|>` with this pattern matches all its lines.
+          type: string
+        samples:
+          description: The start of each step that has lines, in Unix seconds, and their number.
+          items:
+            maxItems: 2
+            minItems: 2
+            prefixItems:
+            - type: integer
+            - type: integer
+            type: array
+          type: array
+        services:
+          description: The first ten of their services.
+          items:
+            type: string
+          type: array
+      required:
+      - pattern
+      - level
+      - samples
+      - count
+      - services
+      - example
       type: object
     LokiSamples:
       properties:
@@ -19906,6 +23956,65 @@ components:
       - path
       - title
       - missing
+      type: object
+    PatternChange:
+      description: A pattern of lines that is new, or far more frequent than before.
+      properties:
+        after:
+          description: The number of its lines from the onset on.
+          type: integer
+        before:
+          description: The number of its lines before the onset. It is 0 for a new pattern.
+          type: integer
+        example:
+          description: The start of the newest one.
+          type: string
+        expected:
+          description: >-
+            How many lines the earlier rate and the service's traffic would explain from
+            the onset on.
+          type: number
+        level:
+          description: Their `detected_level`.
+          type: string
+        onset:
+          description: When it changed.
+          type: number
+        pattern:
+          description: The text of its lines, with `<_>` for what varies.
+          type: string
+        query:
+          description: LogQL that finds them.
+          type: string
+        service:
+          description: Their `service_name`.
+          type: string
+        similar:
+          description: The first of them.
+          items:
+            $ref: "#/components/schemas/SimilarPattern"
+          type: array
+        similarCount:
+          description: How many further patterns changed with it, and are folded into this one.
+          type: integer
+        values:
+          description: The number of its lines in the step that ends at each point of the diagnosis.
+          items:
+            type: integer
+          type: array
+      required:
+      - pattern
+      - service
+      - level
+      - query
+      - example
+      - before
+      - after
+      - expected
+      - onset
+      - values
+      - similarCount
+      - similar
       type: object
     Placement:
       description: The nodes that hold a group's replicas.
@@ -20531,6 +24640,12 @@ components:
           additionalProperties:
             type: string
           type: object
+        language:
+          description: The language of its rule.
+          enum:
+          - promql
+          - logql
+          type: string
         state:
           enum:
           - pending
@@ -20544,6 +24659,7 @@ components:
       - state
       - activeAt
       - value
+      - language
       type: object
     RuleAlerts:
       properties:
@@ -20564,6 +24680,11 @@ components:
           type: string
         interval:
           type: number
+        language:
+          enum:
+          - promql
+          - logql
+          type: string
         lastEvaluation:
           format: date-time
           type: string
@@ -20578,6 +24699,7 @@ components:
       required:
       - name
       - file
+      - language
       - rules
       - interval
       - limit
@@ -20825,6 +24947,27 @@ components:
       required:
       - state
       type: object
+    SimilarPattern:
+      description: A pattern that changed with another one, such as the error of a caller.
+      properties:
+        after:
+          description: The number of its lines from its onset on.
+          type: integer
+        pattern:
+          description: The text of its lines, with `<_>` for what varies.
+          type: string
+        query:
+          description: LogQL that finds them.
+          type: string
+        service:
+          description: Their `service_name`.
+          type: string
+      required:
+      - pattern
+      - service
+      - query
+      - after
+      type: object
     SpanChurn:
       description: What series did in a span of time, which lasts until the next one.
       properties:
@@ -20935,13 +25078,25 @@ components:
             type: string
           description: The labels that the rule sets.
           type: object
+        language:
+          enum:
+          - promql
+          - logql
+          type: string
         query:
           type: string
+        series:
+          additionalProperties:
+            type: string
+          description: The labels of the alert that come from the result of the query.
+          type: object
         value:
           type: string
       required:
       - query
+      - language
       - labels
+      - series
       - value
       type: object
     Target:
