@@ -66,7 +66,7 @@ pub enum Command {
     Scrape(crate::scrape::ScrapeArgs),
     /// Relabel, deduplicate and aggregate pushed samples.
     Cleaning(crate::cleaning::CleaningArgs),
-    /// Collect host metrics, scrape targets, follow logs, and send all through an on-disk buffer.
+    /// Send host metrics, scraped targets and logs through an on-disk buffer.
     Agent(crate::agent::AgentArgs),
     /// Check, test and apply recording and alerting rules.
     #[command(alias = "rule")]

@@ -51,11 +51,18 @@ const ADVISED: &[(&str, &str, &str)] = &[
 /// The flags of other programs that messages and installed files name.
 const FOREIGN_FLAGS: &[&str] = &[
     "bin",
+    "boot",
+    "cursor",
     "data-urlencode",
+    "directory",
     "filename",
     "home-dir",
+    "merge",
     "no-create-home",
+    "no-tail",
     "now",
+    "output",
+    "output-fields",
     "shell",
     "system",
     "tail",
@@ -126,6 +133,14 @@ const ONLY_PARSED: &[(&str, &str)] = &[
     ("quorate traces export", "needs a trace; large_traces.rs runs it"),
     ("quorate traces import", "needs a file; large_traces.rs runs it"),
     ("quorate logs delete ", "deletes lines; logs.rs runs it"),
+    (
+        "quorate logs export '{service_name=\"cart\"}' --since 7d --elasticsearch",
+        "needs Elasticsearch; elasticsearch.rs runs it",
+    ),
+    (
+        "quorate logs export '{service_name=~\".+\"}' --start now --follow",
+        "the same",
+    ),
     ("quorate tsdb delete", "deletes samples; delete_series.rs runs it"),
     ("quorate raft-log verify", "needs a node that doesn't run"),
     ("quorate storage verify", "needs a node that doesn't run"),
@@ -164,6 +179,7 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     ("remove NODES", "remove 4"),
     ("can-stop NODE", "can-stop 2"),
     ("{noun}_retention", "line_retention"),
+    ("$QUORATE_AGENT_FLAGS", "--url http://HTTP"),
     ("{tenant}", "team"),
     ("{target}", "team"),
     ("{ids}", "4 5"),
@@ -526,6 +542,9 @@ fn every_command_that_needs_only_a_node_succeeds() {
     std::fs::write(home.join("other.yml"), "enable_http2: false\n").unwrap();
     let rules = "groups: [{name: rooms, rules: [{alert: Cold, expr: room_celsius < 5}]}]";
     std::fs::write(home.join("alerts.yml"), rules).unwrap();
+    let of_loki =
+        r#"groups: [{name: shop, rules: [{alert: Errors, expr: 'rate({app="shop"} |= "error" [5m]) > 1'}]}]"#;
+    std::fs::write(home.join("shop.yml"), of_loki).unwrap();
     let recording =
         "groups: [{name: slo, rules: [{record: 'slo:none', expr: none}, {alert: DiskFull, expr: none}]}]";
     for (folder, file, text) in [

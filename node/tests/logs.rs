@@ -173,7 +173,7 @@ fn lines_are_stored_once_paged_followed_exported_and_deleted() {
 
 #[test]
 fn a_node_stores_its_own_log_and_cleaning_drops_and_redacts_lines_before_the_disk() {
-    let nodes = Nodes::new(&["--logs.store-own=true".to_owned()]).bootstrapped(1, 1);
+    let nodes = Nodes::new(&["--logs-store-own".to_owned()]).bootstrapped(1, 1);
     let own = format!(
         r#"logs search {{job="quorate",instance="{}"}}|logfmt|level="info" --raw"#,
         nodes.http(1)

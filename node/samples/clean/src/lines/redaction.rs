@@ -67,7 +67,10 @@ impl Redaction {
 
     /// What becomes of a text, or of the value of a name. `None` if nothing in it is hidden.
     pub(super) fn apply(&self, name: Option<&str>, value: &str) -> Option<String> {
-        if name.is_some_and(|name| self.names.iter().any(|hidden| has_word(name, hidden))) {
+        let is_hidden = |name: &str| self.names.iter().any(|hidden| has_word(name, hidden));
+        // These two hold the fields beyond the limits, as a JSON object.
+        let is_joined = matches!(name, Some("other_fields" | "other_shared_fields"));
+        if name.is_some_and(is_hidden) || is_joined && value.split('"').any(is_hidden) {
             return Some(REDACTED.to_owned());
         }
         self.replacements

@@ -162,7 +162,7 @@ fn no_part_of_a_line_keeps_a_secret() {
         (&*line.text, value(line.stream.labels(), "card")),
         ("…3333 paid", "…3333")
     );
-    assert!(value(&line.metadata, "other_fields").contains(r#""token":"[redacted]""#));
+    assert_eq!(value(&line.metadata, "other_fields"), "[redacted]");
     assert!(std::sync::Arc::ptr_eq(&line.stream, &other.stream));
     assert_eq!((redacted, request.fingerprint), (2, sent.fingerprint));
 }
