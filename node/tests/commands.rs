@@ -302,6 +302,8 @@ fn shown_commands() -> Vec<String> {
     // Messages only name these, and the reader knows the paths.
     let named = [
         "quorate accept-rollback",
+        "quorate logs",
+        "quorate logs delete",
         "quorate rules apply",
         "quorate rules test",
     ];
