@@ -31,7 +31,12 @@ async fn loaded(world: &World, tenant: &str) -> Vec<LoadedGroup> {
 /// The alerts of the first rule of a tenant, just after its next evaluation.
 async fn next_alerts(world: &World, tenant: &str) -> Vec<ActiveAlert> {
     let before_ms = loaded(world, tenant).await[0].last_tick_ms;
+    let deadline = tokio::time::Instant::now() + 10 * INTERVAL;
     loop {
+        assert!(
+            tokio::time::Instant::now() < deadline,
+            "the group is not evaluated"
+        );
         sleep(Duration::from_millis(200)).await;
         let mut group = loaded(world, tenant).await.remove(0);
         if group.last_tick_ms > before_ms {
