@@ -21,5 +21,7 @@ export function Lazy({ render, height }: LazyProps) {
     </ErrorMessage>
   ) : height ? (
     <Placeholder height={height} />
-  ) : null;
+  ) : (
+    <template class="loading" />
+  );
 }

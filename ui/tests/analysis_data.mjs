@@ -69,7 +69,7 @@ export function incident(endMs) {
   });
 }
 
-/** JSON lines of two hours. In the incident the bank logs a cause, its caller an echo, and an old warning comes more often. */
+/** JSON lines of two hours. In the incident the bank logs a cause, its caller an echo, and an old line comes more often. */
 export function incidentLines(endMs) {
   const lines = [];
   for (let at = 0; at < 720; at++) {
@@ -79,7 +79,8 @@ export function incidentLines(endMs) {
     log('checkout', `info: served ${at} bytes`);
     if (isFailing && at % 3 === 0) log('bank', `error: the key ${at} of ${ODD_SHOP} is revoked`);
     if (isFailing) log('checkout', `error: call ${at} to bank failed`);
-    if (time >= endMs - INCIDENT_MS + 180e3 || at % 20 === 0) log('web', `warning: client ${at} hung up`);
+    // A warning would be folded into the errors whenever the steps put its onset near theirs.
+    if (time >= endMs - INCIDENT_MS + 180e3 || at % 20 === 0) log('web', `info: client ${at} hung up`);
   }
   return lines.join('\n');
 }

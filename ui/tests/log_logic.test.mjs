@@ -20,6 +20,12 @@ const line = (text, stream = {}, structuredMetadata = {}) =>
 const TRACE = '4bf92f3577b34da6a3ce929d0e0e4736';
 const SPAN = '00f067aa0ba902b7';
 
+test('an exclusion after `drop` is not read as a matcher of the dropped label', () => {
+  const query = '{a="b"} | line_format "{{.c}}" | drop c';
+  assert.equal(logql.withLineFilter(query, '!= "x"'), `${query} |= "" != "x"`);
+  assert.equal(logql.withLineFilter(query, '|= "x"'), `${query} |= "x"`);
+});
+
 test('times keep their nanoseconds', () => {
   const values = ['1800000000000000002', '1800000000000000001', '1800000000000000003'].map((at) => [at, at]);
   const lines = inOrder(linesOf([{ stream: {}, values }]), 'newest-first');

@@ -35,7 +35,11 @@ const hostNames = async (shown) => (await shown.locator('td:first-child').allInn
 const SILENT_FIRST = /^web-2\s+silent for 2\d minutes\nweb-3\s+silent for 3 hours\nweb-1$/;
 
 test('targets that are down and silent hosts need attention', async () => {
+  // The list's code and its query come late, and the view has to say meanwhile that it is still loading.
+  const isLate = ({ pathname, search }) => pathname.endsWith('/more.js') || search.includes('topk');
+  await page.route(isLate, (route) => setTimeout(() => route.fallback(), 500));
   await visit('');
+  await page.unroute(isLate);
   assert.match(await headline(), /^1 target is down\.\s+2 hosts are silent\.$/);
   assert.match(
     await page.getByRole('list', { name: 'Problems' }).innerText(),

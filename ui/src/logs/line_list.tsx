@@ -62,6 +62,8 @@ interface RowProps {
 const labelsOf = ({ labels }: Line, names: string[]) =>
   names
     .filter((name) => Object.hasOwn(labels, name))
+    // The service often repeats another label, and only the values are shown.
+    .filter((name) => name === SERVICE || !names.includes(SERVICE) || labels[name] !== labels[SERVICE])
     .slice(0, MAX_ROW_LABELS)
     .map((name) => [name, visible(shortened(labels[name] ?? '', 32))] as const);
 

@@ -3,6 +3,7 @@
 import type { ComponentChildren } from 'preact';
 import type { Counts } from '../../alert_counts';
 import { fetchSummary, stateOf } from '../../alerts';
+import type { ApiError } from '../../api';
 import { nodeNow } from '../../clock';
 import { ErrorMessage, type State, StatusIcon } from '../../components';
 import { matchersFor, matchersText } from '../../matchers';
@@ -49,6 +50,15 @@ function More({ href, left, thing }: { href: string; left: number; thing: string
   );
 }
 
+function NotLoaded({ what, error }: { what: string; error: ApiError | undefined }) {
+  if (!error) return <li class="faint loading">Loading {what}…</li>;
+  return (
+    <li>
+      <ErrorMessage error={error} />
+    </li>
+  );
+}
+
 export function FailingReceivers({ counts: { failingReceivers } }: { counts: Counts }) {
   return (
     <>
@@ -79,13 +89,7 @@ function AlertsAndRules({ counts }: { counts: Counts }) {
     `${counts.firing} ${counts.unhandled} ${counts.failingRules}`,
     (signal) => fetchSummary({ ...params, state: ['unhandled', 'acknowledged'] }, signal),
   );
-  if (error)
-    return (
-      <li>
-        <ErrorMessage error={error} />
-      </li>
-    );
-  if (!data) return <li class="faint loading">Loading alerts…</li>;
+  if (error || !data) return <NotLoaded what="alerts" error={error} />;
   const groups = data.groups ?? [];
   return (
     <>
@@ -139,12 +143,13 @@ interface TargetsProps {
 }
 
 function Targets({ down, scrapePools }: TargetsProps) {
-  const { data: points } = usePolled(POLL_MS, `down ${down}`, (signal) =>
+  const { data: points, error } = usePolled(POLL_MS, `down ${down}`, (signal) =>
     query(`topk(${MAX_SHOWN}, up == 0)`, nodeNow(), { signal }),
   );
+  if (error || !points) return <NotLoaded what="targets" error={error} />;
   return (
     <>
-      {points?.map(({ labels: { job = '', instance = '' } }, at) => {
+      {points.map(({ labels: { job = '', instance = '' } }, at) => {
         const href = scrapePools.includes(job)
           ? urlOf('targets', { search: instance })
           : urlOf('explore', { q: `up${matchersText(matchersFor({ job, instance }))}` });
@@ -152,9 +157,7 @@ function Targets({ down, scrapePools }: TargetsProps) {
           <Row key={at} state="warn" href={href} name={`Target ${instance}`} what={`is down in job ${job}`} />
         );
       })}
-      {points && (
-        <More href={urlOf('explore', { q: 'up == 0' })} left={down - points.length} thing="target" />
-      )}
+      <More href={urlOf('explore', { q: 'up == 0' })} left={down - points.length} thing="target" />
     </>
   );
 }
