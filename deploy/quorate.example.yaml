@@ -296,6 +296,8 @@ sockets:
   syslog_client_certificates: false
   # The time zone of syslog messages whose times name none, such as Europe/Berlin.
   syslog_time_zone: UTC
+  # Labels that every line of syslog gets, such as job=syslog. Give a list, or separate the values by commas.
+  syslog_labels: ""
   # The networks that may send in addition to loopback, such as 10.0.0.0/8. Give a list, or separate
   # the values by commas.
   allow_from: ""

@@ -66,10 +66,12 @@ pub(super) struct Builder {
     pub(super) texts: Texts,
     /// The structured metadata of the next line.
     pub(super) fields: Vec<Label>,
+    /// How many of the first `fields` are those of a document, which all count even if their names have become equal.
+    pub(super) distinct_fields: usize,
     /// The level of the next line, if its protocol says what it is.
     pub(super) known_level: Option<Level>,
     /// Labels that every stream gets, in place of its own of these names.
-    pub(super) added_labels: Vec<Label>,
+    added_labels: Vec<Label>,
     /// The same for the structured metadata of every line.
     pub(super) added_fields: Vec<Label>,
     pub(super) limits: LineLimits,
@@ -89,6 +91,7 @@ impl Builder {
         Builder {
             texts: Texts::new(MEMORY_LIMIT, context.max_memory_bytes, request_bytes),
             fields: Vec::new(),
+            distinct_fields: 0,
             known_level: None,
             added_labels: Vec::new(),
             added_fields: Vec::new(),
@@ -155,6 +158,18 @@ impl Builder {
             self.name("", key)?
         };
         Ok((name, self.texts.within(value, MAX_LABEL_VALUE_BYTES)?))
+    }
+
+    /// Gives labels to every stream from now on.
+    pub(super) fn add_to_streams<'a>(
+        &mut self,
+        labels: impl IntoIterator<Item = &'a (String, String)>,
+    ) -> Result<(), DecodeError> {
+        for (name, value) in labels {
+            let label = self.label(name.as_bytes(), value.as_bytes())?;
+            self.added_labels.push(label);
+        }
+        Ok(())
     }
 
     /// Makes a stream. Of equal names in a list, the last wins.
@@ -298,7 +313,11 @@ impl Builder {
         self.texts.spend(size_of_val(&self.added_fields[..]))?;
         self.fields.extend_from_slice(&self.added_fields);
         let preferred = self.fields.len() - first_preferred;
-        fields::keep_last(&mut self.fields);
+        let distinct = take(&mut self.distinct_fields);
+        if fields::has_repeats(&self.fields) {
+            fields::number_repeats(&mut self.fields[..distinct], &mut self.texts)?;
+            fields::keep_last(&mut self.fields);
+        }
         let room = Room {
             fields: self.limits.fields,
             memory_bytes: LineLimits::MEMORY_BYTES

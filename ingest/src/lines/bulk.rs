@@ -165,8 +165,7 @@ pub(super) fn decode(
         let given = parameters.iter().rfind(|(name, _)| name == wanted);
         given.map_or(&b""[..], |(_, value)| value.as_bytes())
     });
-    let has_time_fields = parameters.iter().any(|(name, _)| name == "time");
-    let mut reader = Reader::new(&options, has_time_fields);
+    let mut reader = Reader::new(&options);
     let (mut decoded, mut only_missing) = (DecodedBulk::default(), true);
     let mut lines = text.lines().zip(1u64..);
     let mut buffer = Vec::new();
@@ -244,7 +243,7 @@ struct Reader<'a> {
     levels: Candidates,
     labels: Vec<(&'a str, Candidates)>,
     links: [(Text, Candidates); LINKS.len()],
-    extra_labels: &'a [&'a str],
+    options: &'a Options<'a>,
     id_name: Text,
     pipeline_name: Text,
     sources: Sources,
@@ -254,13 +253,13 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn new(options: &'a Options<'a>, has_time_fields: bool) -> Reader<'a> {
+    fn new(options: &'a Options<'a>) -> Reader<'a> {
         let mut wanted = Vec::new();
         let mut want = |paths: &[&'a str]| {
             wanted.extend(paths.iter().map(|path| (path.as_bytes(), None)));
             wanted.len() - paths.len()..wanted.len()
         };
-        let more_times = if has_time_fields { &[] } else { MORE_TIMES };
+        let more_times = if options.is_time_guessed { MORE_TIMES } else { &[] };
         let labels = match &*options.labels {
             [] => Vec::from_iter(LABELS.iter().map(|(name, paths)| (*name, want(paths)))),
             paths => Vec::from_iter(paths.iter().map(|path| (*path, want(&[path])))),
@@ -275,7 +274,7 @@ impl<'a> Reader<'a> {
             labels,
             links: LINKS.map(|(name, paths)| (name.into(), want(paths))),
             wanted,
-            extra_labels: &options.extra_labels,
+            options,
             id_name: "_id".into(),
             pipeline_name: "ignored_pipeline".into(),
             sources: Sources::default(),
@@ -305,9 +304,13 @@ impl<'a> Reader<'a> {
         let index = without_date(&item.index);
         let key = labels.clone().map(|(_, value)| value.map_or("", Json::raw));
         let source = self.sources.get(key.chain([index]), builder, |builder| {
-            source(index, labels.clone(), self.extra_labels, builder)
+            source(index, labels.clone(), &self.options.extra_labels, builder)
         })?;
-        let (time, time_field) = json_lines::time(&wanted[self.times.clone()], &mut self.buffer);
+        let (time, time_field) = json_lines::time(
+            &wanted[self.times.clone()],
+            self.options.is_time_guessed,
+            &mut self.buffer,
+        );
         let message = first(&self.messages).or_else(|| values(&self.messages).next());
         if let (Some(object), Some(message)) = (object, message) {
             self.used.clear();
@@ -315,7 +318,7 @@ impl<'a> Reader<'a> {
             self.used
                 .extend(self.links.iter().filter_map(|(_, paths)| first(paths)));
             self.used.extend(time_field.into_iter().chain([message]));
-            json_lines::flatten(object, "", 0, &self.used, builder)?;
+            json_lines::add_fields(object, &self.used, builder)?;
         }
         let plain_fields = builder.fields.len();
         for (name, paths) in &self.links {

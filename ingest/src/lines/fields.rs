@@ -1,6 +1,6 @@
 //! Names of labels and of structured metadata, and lists of them within the limits.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::fmt::Write as _;
 
 use quorate_line::Label;
@@ -68,16 +68,44 @@ pub(super) fn normalized(
     texts.within(name.as_bytes(), MAX_NAME_BYTES)
 }
 
+#[inline]
+pub(super) fn has_repeats(fields: &[Label]) -> bool {
+    if fields.len() > MAX_SCANNED_NAMES {
+        return HashSet::<&str>::from_iter(fields.iter().map(|(name, _)| &**name)).len() < fields.len();
+    }
+    let is_repeated = |(at, (name, _)): (usize, &Label)| fields[..at].iter().any(|(other, _)| other == name);
+    fields.iter().enumerate().any(is_repeated)
+}
+
 /// Keeps the last of the fields that have one name, as a query of Loki does.
 #[inline]
 pub(super) fn keep_last(fields: &mut Vec<Label>) {
-    let is_repeated = |(at, (name, _)): (usize, &Label)| fields[..at].iter().any(|(other, _)| other == name);
-    if fields.len() > MAX_SCANNED_NAMES || fields.iter().enumerate().any(is_repeated) {
+    if has_repeats(fields) {
         let mut seen = HashSet::new();
         fields.reverse();
         fields.retain(|(name, _)| seen.insert(name.clone()));
         fields.reverse();
     }
+}
+
+/// Appends `_2`, `_3` and so on to a name that an earlier field has.
+#[cold]
+pub(super) fn number_repeats(fields: &mut [Label], texts: &mut Texts) -> Result<(), DecodeError> {
+    let taken: HashSet<Text> = fields.iter().map(|(name, _)| name.clone()).collect();
+    let (mut last_numbers, mut buffer) = (HashMap::<Text, usize>::new(), String::new());
+    for (name, _) in fields {
+        let number = last_numbers.entry(name.clone()).or_default();
+        *number += 1;
+        while *number > 1 {
+            let numbered = normalized(name, number.to_string().as_bytes(), &mut buffer, texts)?;
+            if !taken.contains(&numbered) {
+                *name = numbered;
+                break;
+            }
+            *number += 1;
+        }
+    }
+    Ok(())
 }
 
 /// The limits of a list of structured metadata.

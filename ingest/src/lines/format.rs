@@ -73,10 +73,7 @@ impl LineFormat {
         additions: Additions<'_>,
     ) -> Result<DecodedLines, DecodeError> {
         let mut builder = Builder::new(context, body.len());
-        for (name, value) in additions.labels {
-            let label = builder.label(name.as_bytes(), value.as_bytes())?;
-            builder.added_labels.push(label);
-        }
+        builder.add_to_streams(additions.labels)?;
         for (name, value) in additions.fields {
             builder.field(name.as_bytes(), value.as_bytes())?;
         }

@@ -15,6 +15,8 @@ use crate::push::sink::PushError;
 
 /// Where loggers and shippers put the time. The first that is one counts.
 const TIME_FIELDS: [&str; 5] = ["@timestamp", "time", "timestamp", "ts", "date"];
+/// In a field that only may have the time, a number before 2001 is a duration or a count.
+const MIN_GUESSED_NS: u64 = 1_000_000_000 * 1_000_000_000;
 /// How deep objects are followed. A deeper one is a value.
 const MAX_DEPTH: usize = 8;
 /// The most fields that one parameter names, and the most fixed labels. Each is compared with every field of every line.
@@ -24,6 +26,8 @@ const MAX_PATHS: usize = MAX_LABELS;
 #[derive(Default)]
 pub(super) struct Options<'a> {
     pub(super) time: Vec<&'a str>,
+    /// Whether the request names no fields for the time.
+    pub(super) is_time_guessed: bool,
     pub(super) message: Vec<&'a str>,
     pub(super) labels: Vec<&'a str>,
     pub(super) extra_labels: Vec<&'a str>,
@@ -62,7 +66,7 @@ impl<'a> Options<'a> {
             }
         }
         if options.time.is_empty() {
-            options.time = TIME_FIELDS.into();
+            (options.time, options.is_time_guessed) = (TIME_FIELDS.into(), true);
         }
         Ok(options)
     }
@@ -161,12 +165,12 @@ impl<'a> Reader<'a, '_> {
             let labels = self::labels(labels.iter().copied(), &self.options.extra_labels, builder)?;
             builder.source(labels, Vec::new())
         })?;
-        let (time, time_field) = time(times, &mut self.buffer);
+        let (time, time_field) = time(times, self.options.is_time_guessed, &mut self.buffer);
         let text = match (object, messages.iter().find_map(|(_, value)| *value)) {
             (Some(object), Some(message)) => {
                 let of_labels = labels.iter().filter_map(|(_, value)| *value);
                 let used: Vec<_> = of_labels.chain(time_field).chain([message]).collect();
-                flatten(object, "", 0, &used, self.builder)?;
+                add_fields(object, &used, self.builder)?;
                 message.loose_text(&mut self.buffer)
             }
             _ => line.as_bytes(),
@@ -230,10 +234,16 @@ pub(super) fn labels<'a>(
 }
 
 /// The first valid time with its field, or else the first invalid one.
-pub(super) fn time<'a>(candidates: &[Wanted<'a>], buffer: &mut Vec<u8>) -> (Time, Option<Json<'a>>) {
+pub(super) fn time<'a>(
+    candidates: &[Wanted<'a>],
+    is_guessed: bool,
+    buffer: &mut Vec<u8>,
+) -> (Time, Option<Json<'a>>) {
     let mut first = Time::Missing;
     for field in candidates.iter().filter_map(|(_, value)| *value) {
-        match Time::parse(field.loose_text(buffer), unit_by_size) {
+        let text = field.loose_text(buffer);
+        match Time::parse(text, unit_by_size) {
+            Time::Own(..MIN_GUESSED_NS) if is_guessed && !text.contains(&b':') => {}
             time @ Time::Own(_) => return (time, Some(field)),
             time if matches!(first, Time::Missing) => first = time,
             _ => {}
@@ -243,7 +253,17 @@ pub(super) fn time<'a>(candidates: &[Wanted<'a>], buffer: &mut Vec<u8>) -> (Time
 }
 
 /// Makes structured metadata of the fields that are not `used` otherwise.
-pub(super) fn flatten(
+pub(super) fn add_fields(
+    object: Json<'_>,
+    used: &[Json<'_>],
+    builder: &mut Builder,
+) -> Result<(), PushError> {
+    flatten(object, "", 0, used, builder)?;
+    builder.distinct_fields = builder.fields.len();
+    Ok(())
+}
+
+fn flatten(
     object: Json<'_>,
     prefix: &str,
     depth: usize,

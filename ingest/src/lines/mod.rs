@@ -2,6 +2,7 @@
 
 mod builder;
 mod bulk;
+pub mod calendar;
 mod decoded;
 mod fields;
 mod format;

@@ -27,6 +27,37 @@ fn described(line: &Line) -> String {
 }
 
 #[test]
+fn fields_whose_names_become_equal_all_stay() {
+    let document = r#"{"message":"m","a-b":1,"a":{"b":2},"a_b_2":3,"a_b":4}"#;
+    let decoded = bulk("", format!("{{\"index\":{{}}}}\n{document}")).unwrap();
+    assert_eq!(
+        shown(&decoded.lines.lines[0].metadata),
+        "a_b=1 a_b_2=3 a_b_3=2 a_b_4=4 detected_level=unknown"
+    );
+}
+
+#[test]
+fn a_duration_is_not_taken_for_the_time() {
+    let line = indexed(
+        "",
+        json!({"time": 0.023, "timestamp": "1999-01-01T00:00:00Z", "message": "m"}),
+    );
+    assert_eq!(
+        (line.time_ns / 1_000_000_000, find(&line.metadata, "time")),
+        (915_148_800, Some("0.023"))
+    );
+    let line = indexed("", json!({"time": 250, "message": "m"}));
+    assert_eq!(
+        (line.time_ns, find(&line.metadata, "time")),
+        (NOW_NS, Some("250"))
+    );
+    assert_eq!(
+        indexed("time=time", json!({"time": 250})).time_ns,
+        250_000_000_000
+    );
+}
+
+#[test]
 fn the_documents_of_shippers_are_mapped() {
     let decoded = bulk("_index=fallback", SHIPPERS).unwrap();
     let lines = &decoded.lines.lines;
@@ -131,19 +162,19 @@ fn an_item_with_an_id_that_a_request_repeats_is_one_line() {
 
 #[test]
 fn only_documents_with_an_id_and_a_time_are_compared_with_stored_lines() {
-    let whole = "{\"index\":{\"_id\":\"1\"}}\n{\"time\":1}\n";
+    let whole = "{\"index\":{\"_id\":\"1\"}}\n{\"time\":1700000001}\n";
     for (other, only_missing) in [
         (whole, true),
         ("{\"delete\":{}}\n", true),
-        ("{\"index\":{}}\n{\"time\":2}\n", false),
-        ("{\"index\":{\"_id\":\"\"}}\n{\"time\":2}\n", false),
+        ("{\"index\":{}}\n{\"time\":1700000002}\n", false),
+        ("{\"index\":{\"_id\":\"\"}}\n{\"time\":1700000002}\n", false),
         ("{\"index\":{\"_id\":\"2\"}}\n{\"time\":\"noon\"}\n", false),
     ] {
         let decoded = bulk("", [whole, other].concat()).unwrap();
         assert_eq!(decoded.lines.only_missing, only_missing, "{other}");
     }
     let fingerprint = |query| {
-        let decoded = bulk(query, "{\"index\":{}}\n{\"time\":1.0000001}").unwrap();
+        let decoded = bulk(query, "{\"index\":{}}\n{\"time\":1700000001.0000001}").unwrap();
         decoded.lines.fingerprint.unwrap()
     };
     assert_eq!(fingerprint("_index=a"), fingerprint("_index=a&timeout=1m"));

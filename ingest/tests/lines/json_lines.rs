@@ -70,8 +70,7 @@ fn times_are_read_exactly() {
 
 #[test]
 fn parameters_name_the_message_and_the_labels() {
-    let with_message =
-        r#"{"ts":1,"msg":"a\n","app":"shop","k8s":{"pod":"p","uid":7},"tags":[1],"level":"INFO","no":null}"#;
+    let with_message = r#"{"ts":1700000001,"msg":"a\n","app":"shop","k8s":{"pod":"p","uid":7},"tags":[1],"level":"INFO","no":null}"#;
     let without = r#"{"app":"shop","k8s":{"pod":"p"},"env":"test"}"#;
     let query = "message=text,msg&labels=app,k8s.pod&labels=env&extra_label=env=a=b";
     let lines = import(query, &[with_message, without, with_message].join("\n"))
@@ -94,7 +93,9 @@ fn parameters_name_the_message_and_the_labels() {
 
 #[test]
 fn parameters_are_checked_and_are_a_part_of_the_fingerprint() {
-    let of = |query: &str| import(query, r#"{"ts":1.0000001}"#).map(|decoded| decoded.fingerprint.unwrap());
+    let of = |query: &str| {
+        import(query, r#"{"ts":1700000001.0000001}"#).map(|decoded| decoded.fingerprint.unwrap())
+    };
     let queries = [
         "",
         "labels=a",

@@ -19,7 +19,7 @@ fn read_at(now: &str, zone: &str, message: &[u8], cut_bytes: usize) -> Line {
         now_ns: ns(now),
         ..CONTEXT
     };
-    let mut decoded = syslog::decode(&[frame], &Zone::named(zone).unwrap(), &context).unwrap();
+    let mut decoded = syslog::decode(&[frame], &Zone::named(zone).unwrap(), [], &context).unwrap();
     assert_eq!((decoded.lines.len(), decoded.fingerprint), (1, None));
     decoded.lines.remove(0)
 }
@@ -63,6 +63,7 @@ fn rfc_5424_is_read_with_its_structured_data() {
             "<13>1 2024-13-01T12:00:00Z h a - - - b",
             "now|h|a|invalid_time=2024-13-01T12:00:00Z|b",
         ),
+        ("<13>1 - h  - - - b", "now|h|||b"),
         ("<13>1 - - - - - -", "now|192.0.2.1|||"),
         (
             r#"<13>1 - h a - - [x@1 q="\"\\\]\n" e=""][origin ip="1" v="]" ip="2"][token@2] [b] c"#,
@@ -132,6 +133,39 @@ fn rfc_3164_is_read_as_senders_write_it() {
         (
             "<189>: 2024 Oct  1 18:46:11 CEST: %A-5-B: c",
             "2024-10-01T16:46:11Z|192.0.2.1||msgid=A-5-B|%A-5-B: c",
+        ),
+        (
+            "<187>943: gw1.dev LC/0/2/CPU0:Oct  1 18:46:11.834 : ifmgr[214]: %PKT-LINK-3-UPDOWN : b",
+            "2024-10-01T16:46:11.834Z|gw1.dev|ifmgr|msgid=PKT-LINK-3-UPDOWN node_id=LC/0/2/CPU0 procid=214 sequence=943|%PKT-LINK-3-UPDOWN : b",
+        ),
+        (
+            "<187>RP/0/RSP0/CPU0:Oct  1 18:46:11 CEST: bgp[1]: %A-5-B : c",
+            "2024-10-01T16:46:11Z|192.0.2.1|bgp|msgid=A-5-B node_id=RP/0/RSP0/CPU0 procid=1|%A-5-B : c",
+        ),
+        (
+            "<189>237: 000123: r1: Oct  1 18:46:11 UTC: %A-5-B: c",
+            "2024-10-01T18:46:11Z|r1||msgid=A-5-B sequence=237|%A-5-B: c",
+        ),
+        (
+            "<189>r1: 237: Oct  1 18:46:11 UTC: %A-5-B: c",
+            "2024-10-01T18:46:11Z|r1||msgid=A-5-B sequence=237|%A-5-B: c",
+        ),
+        ("<189>237: unknown", "now|192.0.2.1|||237: unknown"),
+        (
+            "<14>shop: Oct  1 18:46:11 b",
+            "now|192.0.2.1|shop||Oct  1 18:46:11 b",
+        ),
+        (
+            "<34>Oct 11 22:14:15 last message repeated 3 times",
+            "2024-10-11T20:14:15Z|192.0.2.1|||last message repeated 3 times",
+        ),
+        (
+            "<14>Oct 11 22:14:15 UDM UDM a[3]: b",
+            "2024-10-11T20:14:15Z|UDM|a|procid=3|b",
+        ),
+        (
+            "<113>Oct 01 2024 18:46:11 fw  %FTD-1-430003: b",
+            "2024-10-01T16:46:11Z|fw||msgid=FTD-1-430003| %FTD-1-430003: b",
         ),
         (
             "<166>Oct 01 2024 18:46:11 fw : %ASA-6-302013: b",

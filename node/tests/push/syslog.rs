@@ -49,6 +49,7 @@ fn messages_come_by_udp_tcp_and_tls_and_outlive_a_shutdown() {
     let mut settings = vec![
         format!("--sockets-syslog-listen={plain}"),
         format!("--sockets-syslog-tls-listen={tls}"),
+        "--sockets-syslog-labels=job=syslog".into(),
     ];
     let mut node = Node::start(dir, &settings);
     let found = |node: &Node, query: &str, count: usize| {
@@ -72,7 +73,7 @@ fn messages_come_by_udp_tcp_and_tls_and_outlive_a_shutdown() {
                 .args(["-t", "shop", "-p", "local3.err", "failed"]),
         );
     }
-    let errors = r#"{service_name="shop", facility="local3"} | detected_level="error""#;
+    let errors = r#"{job="syslog", service_name="shop", facility="local3"} | detected_level="error""#;
     assert_eq!(found(&node, errors, 3), "failed\n".repeat(3));
     found(&node, &format!(r#"{errors} | order_1_id="7""#), 1);
     send_encrypted(dir, &tls, None, "anonymous");

@@ -15,6 +15,8 @@ pub(super) struct Message<'a> {
     pub(super) msgid: &'a [u8],
     /// The number that Cisco's devices put first.
     pub(super) sequence: &'a [u8],
+    /// The card that has logged, on Cisco's IOS XR.
+    pub(super) node_id: &'a [u8],
     /// Well-formed elements of RFC 5424.
     pub(super) structured_data: &'a [u8],
     pub(super) text: &'a [u8],
@@ -29,6 +31,7 @@ impl<'a> Message<'a> {
             procid: b"",
             msgid: b"",
             sequence: b"",
+            node_id: b"",
             structured_data: b"",
             text,
         }

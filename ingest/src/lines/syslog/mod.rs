@@ -9,5 +9,5 @@ mod times;
 
 pub use frames::{Framer, MAX_FRAME_BYTES};
 pub(super) use reader::decode_one;
-pub use reader::{Frame, decode};
+pub use reader::{Frame, decode, level_of_severity};
 pub use times::Zone;

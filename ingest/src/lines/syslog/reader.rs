@@ -10,7 +10,7 @@ use super::{rfc3164, rfc5424};
 use crate::DecodeError;
 use crate::lines::builder::{Builder, Source};
 use crate::lines::decoded::{DecodedLines, LineContext};
-use crate::lines::level::Level;
+use crate::lines::level::{self, LEVELS};
 
 /// By their numbers.
 const FACILITIES: [&str; 24] = [
@@ -40,16 +40,14 @@ const FACILITIES: [&str; 24] = [
     "local7",
 ];
 /// By their numbers, with the names of `syslog.conf`.
-const SEVERITIES: [(&str, Level); 8] = [
-    ("emerg", Level::Fatal),
-    ("alert", Level::Critical),
-    ("crit", Level::Critical),
-    ("err", Level::Error),
-    ("warning", Level::Warn),
-    ("notice", Level::Info),
-    ("info", Level::Info),
-    ("debug", Level::Debug),
+const SEVERITIES: [&str; 8] = [
+    "emerg", "alert", "crit", "err", "warning", "notice", "info", "debug",
 ];
+
+/// The `detected_level` of a severity from 0 to 7.
+pub fn level_of_severity(severity: usize) -> Option<&'static str> {
+    Some(LEVELS[level::of_name(SEVERITIES.get(severity)?.as_bytes())? as usize])
+}
 
 /// A message as it has arrived.
 #[derive(Debug, Clone, Copy)]
@@ -62,16 +60,18 @@ pub struct Frame<'a> {
     pub sender: Option<IpAddr>,
 }
 
-/// Makes a line of each message that isn't blank. The result has no fingerprint, because senders never repeat a batch.
+/// Makes a line of each message that isn't blank, and adds `labels` to it. The result has no fingerprint, because senders never repeat a batch.
 ///
 /// # Errors
 /// Only if the lines take more than [`LineContext::max_memory_bytes`].
-pub fn decode(
+pub fn decode<'a>(
     frames: &[Frame<'_>],
     zone: &Zone,
+    labels: impl IntoIterator<Item = &'a (String, String)>,
     context: &LineContext<'_>,
 ) -> Result<DecodedLines, DecodeError> {
     let mut builder = Builder::new(context, frames.iter().map(|frame| frame.message.len()).sum());
+    builder.add_to_streams(labels)?;
     read(frames, &Times::new(zone, context.now_ns), &mut builder)?;
     Ok(DecodedLines {
         fingerprint: None,
@@ -112,18 +112,19 @@ fn read(frames: &[Frame<'_>], times: &Times<'_>, builder: &mut Builder) -> Resul
         };
         rfc5424::add_fields(message.structured_data, builder)?;
         let severity = priority.map(|priority| SEVERITIES[priority % 8]);
-        let header: [(&[u8], &[u8]); 4] = [
+        let header: [(&[u8], &[u8]); 5] = [
+            (b"node_id", message.node_id),
             (b"sequence", message.sequence),
             (b"msgid", message.msgid),
             (b"procid", message.procid),
-            (b"severity", severity.map_or("", |(name, _)| name).as_bytes()),
+            (b"severity", severity.unwrap_or_default().as_bytes()),
         ];
         let mut preferred = 0;
         for (name, value) in header.into_iter().filter(|(_, value)| !value.is_empty()) {
             builder.field(name, value)?;
             preferred += 1;
         }
-        builder.known_level = severity.map(|(_, level)| level);
+        builder.known_level = severity.and_then(|name| level::of_name(name.as_bytes()));
         let mut text = builder.text(message.text, message.text.len());
         text.truncated_bytes = text.truncated_bytes.saturating_add(frame.cut_bytes);
         builder.add(source, message.time, text, preferred)?;

@@ -14,7 +14,8 @@ pub(super) fn parse<'a>(text: &'a [u8], has_priority: bool, times: &Times<'_>) -
     if let Some((time, rest)) = time(start, times) {
         message.time = time;
         message.text = rest;
-        if !rest.starts_with(b":") {
+        // BSD's syslogd writes this without a host.
+        if !rest.starts_with(b":") && !rest.starts_with(b" last message repeated ") {
             host(&mut message);
         }
         message.text = after_separator(message.text);
@@ -24,7 +25,7 @@ pub(super) fn parse<'a>(text: &'a [u8], has_priority: bool, times: &Times<'_>) -
         return message;
     }
     tag(&mut message);
-    message.msgid = mnemonic(message.text).unwrap_or_default();
+    message.msgid = mnemonic(message.text.trim_ascii_start()).unwrap_or_default();
     message.text = without_bom(message.text);
     message
 }
@@ -60,25 +61,41 @@ fn host(message: &mut Message<'_>) {
         _ => first,
     };
     if is_host(name) && !rest.is_empty() {
-        (message.host, message.text) = (name, &start[name.len()..]);
+        // UniFi's devices name themselves twice.
+        let (second, after) = word(rest);
+        let is_repeated = second == name && word(after).0.ends_with(b":");
+        (message.host, message.text) = (name, if is_repeated { after } else { &start[name.len()..] });
     }
 }
 
 /// Reads a header like `52: router1: 000048: *Mar  1 18:46:11.123 UTC: `, of which only the first colon is certain.
 fn cisco<'a>(mut text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>> {
     let mut message = Message::of_text(text);
-    for position in 0..3 {
+    let mut has_number = false;
+    for _ in 0..3 {
+        if let Some(of_ios_xr) = ios_xr(text, times) {
+            let sequence = message.sequence;
+            return Some(Message {
+                sequence,
+                ..of_ios_xr
+            });
+        }
         let (first, rest) = word(text);
         match first.strip_suffix(b":")? {
             digits if digits.len() <= 20 && digits.iter().all(u8::is_ascii_digit) => {
+                has_number = true;
                 if message.sequence.is_empty() {
                     message.sequence = digits;
                 }
             }
-            name if position == 1 && is_host(name) => message.host = name,
+            name if message.host.is_empty() && is_host(name) => message.host = name,
             _ => return None,
         }
         text = rest;
+        // Without a number, the first name is a tag.
+        if !has_number {
+            continue;
+        }
         if let Some((time, rest)) = time(text, times) {
             (message.time, message.text) = (time, after_separator(rest));
             return Some(message);
@@ -88,6 +105,24 @@ fn cisco<'a>(mut text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>> {
         }
     }
     None
+}
+
+/// Reads `router1 RP/0/RSP0/CPU0:Mar  1 18:46:11.123 : `, where the host may be missing.
+fn ios_xr<'a>(text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>> {
+    let (first, rest) = word(text);
+    let has_host = is_host(first) && !first.contains(&b'/');
+    let (host, text) = if has_host { (first, rest) } else { (&b""[..], text) };
+    let (node_id, rest) = split_while(text, |byte| byte.is_ascii_alphanumeric() || *byte == b'/');
+    if !node_id.contains(&b'/') || node_id.len() > MAX_NAME_BYTES {
+        return None;
+    }
+    let (time, rest) = time(rest.strip_prefix(b":")?, times)?;
+    Some(Message {
+        time,
+        host,
+        node_id,
+        ..Message::of_text(after_separator(rest))
+    })
 }
 
 /// Takes `app: `, `app[12]: ` or `app[12] ` from the start of the text.
@@ -102,7 +137,9 @@ fn tag(message: &mut Message<'_>) {
         [b':'] | [b':', b' ', ..] => (&b""[..], rest),
         _ => return,
     };
-    if (1..=MAX_NAME_BYTES).contains(&app.len()) && procid.len() <= MAX_NAME_BYTES {
+    // A number is a counter, which would make a stream of each message.
+    let is_name = app.len() <= MAX_NAME_BYTES && !app.iter().all(u8::is_ascii_digit);
+    if is_name && procid.len() <= MAX_NAME_BYTES {
         (message.app, message.procid, message.text) = (app, procid, after_separator(rest));
     }
 }
@@ -111,5 +148,6 @@ fn tag(message: &mut Message<'_>) {
 fn mnemonic(text: &[u8]) -> Option<&[u8]> {
     let is_allowed = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_".contains(byte);
     let (name, rest) = split_while(text.strip_prefix(b"%")?, is_allowed);
-    (rest.starts_with(b":") && name.contains(&b'-') && name.len() <= MAX_NAME_BYTES).then_some(name)
+    (rest.trim_ascii_start().starts_with(b":") && name.contains(&b'-') && name.len() <= MAX_NAME_BYTES)
+        .then_some(name)
 }

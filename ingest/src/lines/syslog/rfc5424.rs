@@ -17,9 +17,11 @@ pub(super) fn parse<'a>(text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>
     };
     let mut next = || {
         let part;
+        let is_over = rest.is_empty();
         (part, rest) = word(rest);
         match part {
-            b"" => None,
+            // An empty part is no error, because rsyslog writes one for a message without a tag.
+            _ if is_over => None,
             b"-" => Some(&b""[..]),
             _ => Some(part),
         }

@@ -4,14 +4,12 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 
-use super::message::{number, split_while};
+use super::message::{number, split_while, word};
 use crate::DecodeError;
 use crate::canonical::shown;
+use crate::lines::calendar;
 use crate::lines::time::Time;
 
-const MONTHS: [&[u8]; 12] = [
-    b"jan", b"feb", b"mar", b"apr", b"may", b"jun", b"jul", b"aug", b"sep", b"oct", b"nov", b"dec",
-];
 /// A time without a year may be this far in the future, because the sender's clock may be wrong. Otherwise it is in the past.
 const MAX_AHEAD_S: i64 = 31 * 86_400;
 /// No time of RFC 3339 is longer.
@@ -76,7 +74,7 @@ impl<'a> Times<'a> {
         };
         let (first_year, rest) = leading_year(unmarked);
         let (month, rest) = rest.split_at_checked(3)?;
-        let month = MONTHS.iter().position(|name| name.eq_ignore_ascii_case(month))?;
+        let month = calendar::month(month)?;
         let (day, rest) = number(rest.strip_prefix(b" ")?.trim_ascii_start(), 2)?;
         let (middle_year, rest) = leading_year(rest.strip_prefix(b" ")?);
         let (hour, rest) = number(rest, 2)?;
@@ -97,16 +95,12 @@ impl<'a> Times<'a> {
         let second = second - i32::from(second == 60);
         let [day, hour, minute, second] = [day, hour, minute, second].map(|part| part as i8);
         let in_year = |year| {
-            let local = DateTime::new(year, month as i8 + 1, day, hour, minute, second, nanosecond);
+            let local = DateTime::new(year, month, day, hour, minute, second, nanosecond);
             self.instant(local.ok()?, zone)
         };
-        let instant = match year {
-            Some(year) => in_year(year),
-            None => (self.year - 1..=self.year + 1)
-                .rev()
-                .filter_map(in_year)
-                .find(|instant| instant.as_second() - self.now.as_second() <= MAX_AHEAD_S),
-        };
+        let latest_s = self.now.as_second() + MAX_AHEAD_S;
+        let guessed = || calendar::year_until(self.year, latest_s, |year| Some(in_year(year)?.as_second()));
+        let instant = year.or_else(guessed).and_then(in_year);
         Some((own_or_invalid(instant, &text[..text.len() - rest.len()]), rest))
     }
 
@@ -150,11 +144,8 @@ fn fraction(text: &[u8]) -> Option<(i32, &[u8])> {
     let Some(digits) = text.strip_prefix(b".") else {
         return Some((0, text));
     };
-    let (fraction, rest) = number(digits, 9)?;
-    Some((
-        fraction * 10_i32.pow((9 + rest.len() - digits.len()) as u32),
-        rest,
-    ))
+    let (nanoseconds, length) = calendar::fraction(digits);
+    (length > 0).then_some((nanoseconds.cast_signed(), &digits[length..]))
 }
 
 /// Skips a zone like the one in ` CET: %SYS-5-…`, and says whether it is UTC. Other abbreviations have several meanings.
@@ -164,9 +155,12 @@ fn cisco_zone(text: &[u8]) -> (bool, &[u8]) {
         u8::is_ascii_uppercase,
     );
     let is_utc = matches!(name, b"UTC" | b"GMT");
-    if is_utc && matches!(rest, [b':' | b' ', ..])
-        || (3..=4).contains(&name.len()) && rest.starts_with(b": %")
-    {
+    // IOS XR puts the process before the mnemonic.
+    let is_ciscos = rest.strip_prefix(b": ").is_some_and(|text| {
+        let (process, after) = word(text);
+        text.starts_with(b"%") || process.ends_with(b"]:") && after.starts_with(b"%")
+    });
+    if is_utc && matches!(rest, [b':' | b' ', ..]) || (3..=4).contains(&name.len()) && is_ciscos {
         (is_utc, rest)
     } else {
         (false, text)

@@ -2,6 +2,7 @@
 
 use quorate_ingest::lines::{LineContext, LineFormat, LineLimits};
 
+use super::extra_label::pair;
 use super::setting::wrong;
 
 /// Leaves room for the labels in the messages.
@@ -52,11 +53,6 @@ impl LineOptions {
         }
         Ok(options)
     }
-}
-
-fn pair(text: &str) -> Option<(String, String)> {
-    let (name, value) = text.split_once('=')?;
-    (!name.is_empty() && !value.is_empty()).then(|| (name.into(), value.into()))
 }
 
 /// With their brackets, or nothing if there are none.

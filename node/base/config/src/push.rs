@@ -6,6 +6,7 @@ use std::time::Duration;
 use ipnet::IpNet;
 use quorate_yaml::{Node, Value};
 
+use super::extra_label::ExtraLabel;
 use super::setting::{Problem, Setting, leaf, section, wrong};
 use super::values::{ByteSize, TranslationStrategy};
 
@@ -60,6 +61,8 @@ section! {
         pub syslog_client_certificates: bool = false,
         /// The time zone of syslog messages whose times name none, such as Europe/Berlin.
         pub syslog_time_zone: String = "UTC".into(),
+        /// Labels that every line of syslog gets, such as job=syslog. Give a list, or separate the values by commas.
+        pub syslog_labels: List<ExtraLabel> = List(Vec::new()),
         /// The networks that may send in addition to loopback, such as 10.0.0.0/8. Give a list, or separate
         /// the values by commas.
         pub allow_from: List<IpNet> = List(Vec::new()),
@@ -179,7 +182,13 @@ pub(super) trait Listed: Sized + ToString {
     fn read(text: &str) -> Result<Self, String>;
 }
 
-leaf!(Option<SocketAddr>, Names, List<IpNet>, List<SocketAddr>);
+leaf!(
+    Option<SocketAddr>,
+    Names,
+    List<IpNet>,
+    List<ExtraLabel>,
+    List<SocketAddr>
+);
 
 impl Setting for Option<SocketAddr> {
     fn set(&mut self, text: &str) -> Result<(), String> {
@@ -208,6 +217,14 @@ impl Setting for Names {
     }
     fn set_node(&mut self, node: &Node, problems: &mut Vec<Problem>) {
         problems.extend(set_list(self, node).err());
+    }
+}
+
+impl Listed for ExtraLabel {
+    const EXPECTED: &'static str = "labels like job=syslog";
+
+    fn read(text: &str) -> Result<ExtraLabel, String> {
+        ExtraLabel::of(text).ok_or_else(|| wrong(Self::EXPECTED, text))
     }
 }
 

@@ -252,6 +252,11 @@ fn each_contradiction_is_named_with_its_line() {
         ),
         (
             ONE,
+            "sockets: {syslog_labels: job}\n",
+            "q.yaml:3:26: sockets.syslog_labels: expected labels like job=syslog",
+        ),
+        (
+            ONE,
             "sockets: {syslog_time_zone: Mars}\n",
             "q.yaml:3:11: sockets.syslog_time_zone: expected a time zone",
         ),

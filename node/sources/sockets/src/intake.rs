@@ -26,6 +26,9 @@ use crate::metrics::{SocketMetrics, name};
 /// The pause after a socket has failed, for example because there are too many open files.
 const FAILURE_PAUSE: Duration = Duration::from_millis(100);
 
+/// After an outage all senders come at once. Their batches wait in turn, so that Raft and other tenants get the CPU too.
+pub(crate) const SYSLOG_BYTES_AT_ONCE: usize = 2 << 20;
+
 /// Any page can make a browser send lines to a port, as the body of a request. So such a connection is refused.
 pub(crate) const NO_HTTP: &str = "this port speaks no HTTP; send that to http_listen";
 
@@ -55,6 +58,8 @@ pub(crate) struct Intake {
     pub(crate) socket_metrics: SocketMetrics,
     /// Each open connection holds one permit.
     pub(crate) connection_permits: Arc<Semaphore>,
+    /// The bytes of syslog that are being decoded and stored.
+    pub(crate) syslog_permits: Semaphore,
     pub(crate) statsd: Mutex<Gathered>,
     pub(crate) stop: CancellationToken,
     pub(crate) lines: Arc<dyn LineApi>,
@@ -81,6 +86,7 @@ impl Intake {
         Intake {
             socket_metrics: SocketMetrics::new(&metrics),
             connection_permits: Arc::new(Semaphore::new(config.sockets.max_connections as usize)),
+            syslog_permits: Semaphore::new(SYSLOG_BYTES_AT_ONCE),
             statsd: Mutex::new(Gathered::new(config.sockets.statsd_max_bytes.bytes())),
             naming: config.naming(),
             config,

@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::batch::{LINGER, Messages};
-use crate::intake::{Intake, NO_HTTP};
+use crate::intake::{Intake, NO_HTTP, SYSLOG_BYTES_AT_ONCE};
 
 const READ_BYTES: usize = 16 << 10;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -172,9 +172,12 @@ pub(crate) async fn store(intake: &Intake, protocol: SocketProtocol, messages: &
             now_ns: u64::try_from(now_ms).unwrap_or(0).saturating_mul(1_000_000),
             parameters: &[],
         };
-        syslog::decode(&messages.frames(), &intake.syslog_zone, &context)
+        let labels = config.sockets.syslog_labels.0.iter().map(|label| &label.0);
+        syslog::decode(&messages.frames(), &intake.syslog_zone, labels, &context)
     };
     let attempt = || async {
+        let weight = messages.bytes.len().clamp(READ_BYTES, SYSLOG_BYTES_AT_ONCE);
+        let _turn = intake.syslog_permits.acquire_many(weight as u32).await;
         let mut charge = intake.metrics.span_bytes_in_flight().charge(0)?;
         charge.grow_by_held(messages.bytes.len())?;
         let mut decoded = records::decode(&messages.bytes, usize::MAX, decoder)?;

@@ -77,6 +77,24 @@ async fn a_connection_is_not_read_while_the_cluster_can_not_store() {
 }
 
 #[tokio::test]
+async fn of_many_connections_only_a_few_store_at_once() {
+    let served = serve_syslog().await;
+    let outage = served.begin_outage();
+    let message = format!("<13>{}\n", "x".repeat(200_000));
+    let senders = futures_util::future::join_all((0..50).map(|_| served.send(message.as_bytes())));
+    let in_flight = || served.metrics.span_bytes_in_flight().used() as usize;
+    let watch = async {
+        until(|| in_flight() >= 2_000_000).await;
+        // Without the bound, the others would follow within the time for which a batch lingers.
+        tokio::time::sleep(3 * batch::LINGER).await;
+        assert!(in_flight() < 2 * intake::SYSLOG_BYTES_AT_ONCE, "{}", in_flight());
+        outage.cancel();
+    };
+    tokio::join!(senders, watch);
+    assert_eq!(served.texts().len(), 50);
+}
+
+#[tokio::test]
 async fn each_datagram_is_stored_or_counted() {
     let served = serve_syslog().await;
     let outage = served.begin_outage();
