@@ -225,23 +225,33 @@ fn lines_of_a_thousand_files_count_once_across_a_hundred_kills() {
     each_line_counts_once(1_000, 100);
 }
 
-/// A real journald, whose `/run` is `dir`.
-fn journald(dir: &Path) -> Process {
+/// A real journald, whose `/run` is `dir`, and a socket to it.
+fn journald(dir: &Path, boot: u32) -> (Process, UnixDatagram) {
+    fs::write(
+        dir.join("boot"),
+        format!("{boot:08x}-0000-4000-8000-000000000000\n"),
+    )
+    .unwrap();
     fs::create_dir_all(dir.join("systemd/journal")).unwrap();
     fs::create_dir_all(dir.join("systemd/journald.conf.d")).unwrap();
     let settings = "[Journal]\nStorage=volatile\nReadKMsg=no\nAudit=\nForwardToWall=no\nRateLimitBurst=0\n";
     fs::write(dir.join("systemd/journald.conf.d/test.conf"), settings).unwrap();
     fs::write(dir.join("id"), "0123456789abcdef0123456789abcdef\n").unwrap();
-    let script = "mount --bind \"$0/id\" /etc/machine-id && mount --bind \"$0\" /run && exec /lib/systemd/systemd-journald";
+    let script = "mount --bind \"$0/id\" /etc/machine-id && mount --bind \"$0/boot\" /proc/sys/kernel/random/boot_id \
+                  && mount --bind \"$0\" /run && exec /lib/systemd/systemd-journald";
     let mut command = Command::new("unshare");
     command.args(["--mount", "--net", "sh", "-c", script]).arg(dir);
-    Process::spawn("journald", command, &dir.join("journald.log")).unwrap()
+    let mut journald = Process::spawn("journald", command, &dir.join("journald.log")).unwrap();
+    let socket = UnixDatagram::unbound().unwrap();
+    let connect = || Ok(socket.connect(dir.join("systemd/journal/socket"))?);
+    journald.await_that("its socket", TIMEOUT, connect).unwrap();
+    (journald, socket)
 }
 
 #[test]
 #[ignore = "long: make test-long"]
-fn entries_of_the_journal_count_once_across_kills() {
-    let test = "entries_of_the_journal_count_once_across_kills";
+fn entries_of_the_journal_count_once_across_kills_and_boots() {
+    let test = "entries_of_the_journal_count_once_across_kills_and_boots";
     if is_missing(test, &["journalctl", "unshare"]) {
         return;
     }
@@ -249,9 +259,7 @@ fn entries_of_the_journal_count_once_across_kills() {
         return not_run(test, "it needs root");
     }
     let (nodes, dir) = (Nodes::bootstrap(1), tempfile::tempdir().unwrap());
-    let (mut journald, socket) = (journald(dir.path()), UnixDatagram::unbound().unwrap());
-    let connect = || Ok(socket.connect(dir.path().join("systemd/journal/socket"))?);
-    journald.await_that("its socket", TIMEOUT, connect).unwrap();
+    let (mut process, mut socket) = journald(dir.path(), 0);
     let config = dir.path().join("logs.yml");
     fs::write(
         &config,
@@ -259,7 +267,7 @@ fn entries_of_the_journal_count_once_across_kills() {
     )
     .unwrap();
     let mut written = BTreeMap::new();
-    let mut write = || {
+    let mut write = |socket: &UnixDatagram| {
         for id in written.len() as u64..written.len() as u64 + 500 {
             // A message of two lines has a binary form.
             let message = format!("Z INFO an order was placed id={id};\nin two lines");
@@ -272,14 +280,24 @@ fn entries_of_the_journal_count_once_across_kills() {
         }
         written.clone()
     };
-    for _ in 0..3 {
-        write();
+    for boot in 1..=3 {
+        // The machine restarts before the agent has read these.
+        let last = format!("id={};", write(&socket).len() - 1);
+        let mut journalctl = Command::new("journalctl");
+        journalctl
+            .args(["--lines=1", "--directory"])
+            .arg(dir.path().join("log/journal"));
+        wait_until("the last entry", || {
+            String::from_utf8_lossy(&journalctl.output().unwrap().stdout).contains(&last)
+        });
+        process.terminate(TIMEOUT).unwrap();
+        (process, socket) = journald(dir.path(), boot);
         let mut command = quorate();
         command.args(["agent", "--no-host", &format!("--url=http://{}", nodes.http(1))]);
         command.arg("--buffer-dir").arg(dir.path().join("buffer"));
         command.arg("--logs-config-file").arg(&config);
         let mut agent = Process::spawn("the agent", command, &dir.path().join("agent.log")).unwrap();
-        let written = write();
+        let written = write(&socket);
         wait_until("every entry, once", || stored(&nodes) == written);
         agent.kill().unwrap();
         assert!(!agent.log_tail().contains("WARN"), "{}", agent.log_tail());

@@ -150,7 +150,9 @@ impl Buffer {
 
     fn write(&self, number: u64, request: &[u8]) -> io::Result<()> {
         let mut file = File::create(self.path(number))?;
-        file.write_all(&[HEAD, &crc32c::crc32c(request).to_le_bytes(), request].concat())?;
+        let written = file.write_all(&[HEAD, &crc32c::crc32c(request).to_le_bytes(), request].concat());
+        // On a full disk, a part of a request would take the room that smaller ones need.
+        written.inspect_err(|_| drop(fs::remove_file(self.path(number))))?;
         file.sync_all()?;
         self.sync()
     }

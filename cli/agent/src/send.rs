@@ -90,6 +90,9 @@ impl Sender {
         let response = self.remote.client.send(self.request(body, query)).await;
         let failures = std::mem::take(&mut self.failures);
         let error = match &response {
+            Ok(response) if response.status.is_success() && is_page(response) => {
+                "the response is a web page; check that the address leads to a node".to_owned()
+            }
             Ok(response) if response.status.is_success() => return Attempt::Accepted,
             Ok(response) => format!(
                 "{}: {:.500}",
@@ -169,6 +172,12 @@ impl Sender {
     }
 }
 
+/// A proxy may respond to any request with its login or maintenance page, and with the status 200.
+fn is_page(response: &Response) -> bool {
+    let kind = response.headers.get("content-type").map(HeaderValue::as_bytes);
+    !response.body.is_empty() && kind.is_some_and(|kind| kind.starts_with(b"text/html"))
+}
+
 #[cfg(test)]
 mod tests {
     use quorate_mocks::{MockServer, Response};
@@ -182,6 +191,22 @@ mod tests {
             EMPTY_WRITE => Response::ok(),
             _ => Response::new(413, text).header("content-type", "text/plain"),
         })
+    }
+
+    #[tokio::test]
+    async fn a_web_page_is_no_acknowledgement() {
+        let page = || Response::new(200, "<html>Sign in</html>").header("content-type", "text/html");
+        let (proxy, node) = (
+            MockServer::start(move |_| page()),
+            MockServer::start(|_| Response::ok()),
+        );
+        let mut write = Sender::of_samples(RemoteWrite {
+            client: Client::new(&HttpConfig::default(), "".as_ref()).unwrap(),
+            urls: vec![proxy.url("/"), node.url("/")],
+            tenant: None,
+        });
+        assert!(write.send(b"samples").await);
+        assert_eq!(node.requests().len(), 1);
     }
 
     #[tokio::test]

@@ -6,6 +6,7 @@ use std::process::{Child, ChildStderr, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant, SystemTime};
 
 use quorate_backoff::{Backoff, Retries};
+use quorate_ingest::lines::syslog::level_of_severity;
 use rustix::event::{PollFd, PollFlags, Timespec};
 use rustix::fs::{OFlags, fcntl_setfl};
 
@@ -25,10 +26,6 @@ const BUSY_WAIT: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 20_000_000,
 };
-/// Syslog's priorities under the names that `detected_level` has.
-const LEVELS: [&str; 8] = [
-    "fatal", "critical", "critical", "error", "warn", "info", "info", "debug",
-];
 
 /// A running `journalctl`. If the agent is killed, it ends by itself because its pipe is closed.
 struct Reader {
@@ -206,12 +203,10 @@ impl<'a> Journal<'a> {
         self.is_saved = false;
         self.retries.reset();
         self.metadata.clear();
-        if let [digit @ b'0'..=b'7'] = priority[..] {
-            batch::metadata(
-                &mut self.metadata,
-                "level",
-                LEVELS[usize::from(digit - b'0')].as_bytes(),
-            );
+        if let [digit @ b'0'..=b'9'] = priority[..]
+            && let Some(level) = level_of_severity(usize::from(digit - b'0'))
+        {
+            batch::metadata(&mut self.metadata, "level", level.as_bytes());
         }
         if !pid.is_empty() {
             batch::metadata(&mut self.metadata, "pid", pid);

@@ -30,6 +30,12 @@ pub(super) fn rotated_from(name: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
+/// The same for a suffix before the extension, as `a.1.log` and `a-2024-03-05.log` from `a.log`.
+pub(super) fn rotated_within(name: &[u8]) -> impl Iterator<Item = Vec<u8>> {
+    let (stem, extension) = name.split_at(stem(name).len());
+    rotated_from(stem).map(move |stem| [stem, extension].concat())
+}
+
 /// The name without its extension.
 pub(super) fn stem(name: &[u8]) -> &[u8] {
     &name[..memchr::memrchr(b'.', name)

@@ -31,7 +31,7 @@ const MAX_SCAN_PAUSE: Duration = Duration::from_secs(3);
 /// A listing can miss a file that is being renamed, so a lost file is looked for this often and this long.
 const LOST_SCANS: u32 = 3;
 const LOST_TIMEOUT: Duration = Duration::from_secs(2);
-/// The same if its directory is missing, which may be mounted later.
+/// The same if its directory is missing or empty, which may be mounted later.
 const UNMOUNTED_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long an open file is read after its last change, if it was deleted or moved to another directory.
 const DELETED_TIMEOUT: Duration = Duration::from_secs(10);
@@ -319,6 +319,8 @@ impl<'a> Files<'a> {
             if !is_copy && !file.place.is_rotated {
                 is_copy = copies::is_copy(met, file)?;
                 copies::verify(file, now)?;
+                // It may be a copy of what was written after the truncation, which only the next scan follows.
+                is_copy |= file.place.key.is_none();
                 self.needs_scan |= file.place.key.is_none();
             }
         }
@@ -422,12 +424,7 @@ impl<'a> Files<'a> {
                     return true;
                 }
             } else {
-                // A mount point exists without its file system, on another device.
-                let is_elsewhere =
-                    |directory: Metadata| file.place.key.is_some_and(|key| key.device != directory.dev());
-                let directory = file.place.origin.parent();
-                let is_unmounted =
-                    directory.is_some_and(|directory| directory.metadata().map_or(true, is_elsewhere));
+                let is_unmounted = may_be_unmounted(&file.place);
                 if scans < LOST_SCANS
                     || lost_for
                         < if is_unmounted {
@@ -479,4 +476,15 @@ impl<'a> Files<'a> {
             .values_mut()
             .for_each(|file| file.unsaved = Unsaved::Nothing);
     }
+}
+
+/// A mount point exists without its file system. It is then on another device, or empty if a directory is bound to it.
+fn may_be_unmounted(place: &Place) -> bool {
+    let is_elsewhere = |directory: Metadata| place.key.is_some_and(|key| key.device != directory.dev());
+    place.origin.parent().is_some_and(|directory| {
+        directory.metadata().map_or(true, is_elsewhere)
+            || directory
+                .read_dir()
+                .is_ok_and(|mut entries| entries.next().is_none())
+    })
 }

@@ -93,7 +93,12 @@ impl Survey {
             let root = roots.get(name);
             let own = root.filter(|(_, is_matched)| *is_matched).map(|(root, _)| root);
             let decompressed = names::decompressed(name);
-            let rotated = names::rotated_from(decompressed.unwrap_or(name)).find_map(|name| roots.get(name));
+            let plain = decompressed.unwrap_or(name);
+            let mut rotated = names::rotated_from(plain).find_map(|name| roots.get(name));
+            // Another program may write to such a name, so one that a glob matches is a file of its own.
+            if rotated.is_none() && own.is_none() {
+                rotated = names::rotated_within(plain).find_map(|name| roots.get(&name));
+            }
             let rotated = rotated.map(|(root, _)| root);
             if let (Some(root), Some(_)) = (rotated, decompressed) {
                 self.compressed

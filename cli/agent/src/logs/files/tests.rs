@@ -138,6 +138,45 @@ fn a_renamed_file_is_read_on_whether_or_not_the_agent_runs() {
 }
 
 #[test]
+fn a_file_is_found_whose_rotated_name_keeps_the_extension() {
+    for (first, second) in [
+        ("a-2024-03-05T01-00-00.000.log", "a-2024-03-05T02-00-00.000.log"),
+        ("a.2024-03-05.0.log", "a.2024-03-05.1.log"),
+        ("a.2.log", "a.1.log"),
+    ] {
+        for (glob, is_down) in [("a.log", false), ("a.log", true), ("*.log", true)] {
+            let mut host = Host::started(glob);
+            host.append("a.log", "1\n");
+            host.expect("1", 0);
+            host.rename("a.log", first);
+            host.append("a.log", "2\n");
+            host.rename("a.log", second);
+            host.append("a.log", "3\n");
+            if is_down {
+                host.restart();
+            }
+            host.expect("2 3", 0);
+        }
+    }
+}
+
+#[test]
+fn the_places_of_a_directory_that_is_mounted_late_are_kept() {
+    let mut host = Host::started("logs/*.log");
+    fs::create_dir(host.path("logs")).unwrap();
+    host.append("logs/a.log", "1\n");
+    host.expect("1", 0);
+    host.append("logs/a.log", "2\n");
+    host.rename("logs", "unmounted");
+    host.restart();
+    host.expect("", 0);
+    fs::create_dir(host.path("logs")).unwrap();
+    host.expect("", 0);
+    host.rename("unmounted", "logs");
+    host.expect("2", 0);
+}
+
+#[test]
 fn a_truncated_file_is_read_on_in_its_copy_even_if_it_has_grown_again() {
     for (glob, copy) in [
         ("*.log", "a.log.1"),
@@ -154,6 +193,20 @@ fn a_truncated_file_is_read_on_in_its_copy_even_if_it_has_grown_again() {
         host.append("a.log", "3\n4\n5\n");
         host.expect("2 3 4 5", 0);
     }
+}
+
+#[test]
+fn a_second_copy_waits_for_its_truncation_if_the_first_went_unnoticed() {
+    let mut host = Host::started("*.log");
+    host.append("a.log", "1\n");
+    host.expect("1", 0);
+    host.copy("a.log", "a.log.1");
+    host.truncate("a.log");
+    host.append("a.log", "2\n");
+    host.copy("a.log", "a.log.2");
+    host.expect("2", 0);
+    host.truncate("a.log");
+    host.expect("", 0);
 }
 
 #[test]

@@ -48,6 +48,8 @@ pub(in crate::logs) enum Notice {
     AmbiguousTime,
     #[error("a line's time is in the future, so it gets the time of reading; check `time_zone`")]
     TimeAhead,
+    #[error("a line's time names another zone, so it gets the time of reading; set `time_zone`")]
+    OtherZone,
     #[error("a line has no time in `time_format`, so it gets the time of reading")]
     NoTime,
 }
@@ -128,6 +130,7 @@ impl Parser {
                         NoTime::Missing => Notice::NoTime,
                         NoTime::Ambiguous => Notice::AmbiguousTime,
                         NoTime::Ahead => Notice::TimeAhead,
+                        NoTime::OtherZone => Notice::OtherZone,
                     };
                     note(&mut self.notices, notice);
                 }

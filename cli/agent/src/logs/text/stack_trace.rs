@@ -19,7 +19,8 @@ pub(super) enum Trace {
     Go,
 }
 
-const FRAMES: [&[u8]; 7] = [
+const FRAMES: [&[u8]; 8] = [
+    EXCEPTION_GROUP,
     b"at ",
     b"... ",
     b"from ",
@@ -41,6 +42,8 @@ const CHAINS: [&[u8]; 2] = [
     b"During handling of the above exception",
     b"The above exception was the direct cause",
 ];
+/// Python indents all lines of such a traceback.
+const EXCEPTION_GROUP: &[u8] = b"+ Exception Group Traceback";
 const TRACEBACK: &[u8] = b"Traceback (most recent call last)";
 
 impl Trace {
@@ -49,6 +52,7 @@ impl Trace {
     pub(super) fn after_first(line: &[u8]) -> Trace {
         match line.first() {
             Some(b'T') if line.starts_with(TRACEBACK) => Trace::Python,
+            Some(b' ') if line.trim_ascii_start().starts_with(EXCEPTION_GROUP) => Trace::Frames,
             Some(b'p' | b'f') if starts_with_any(line, &[b"panic: ", b"fatal error: "]) => Trace::Go,
             Some(b'g') if is_goroutine(line) => Trace::Go,
             Some(b't') if line.starts_with(b"thread '") && memmem::find(line, b" panicked at ").is_some() => {

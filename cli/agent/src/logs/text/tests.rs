@@ -8,10 +8,11 @@ use crate::logs::config::{Multiline, Reading};
 const NOW_NS: u64 = 1_800_000_000_000_000_000;
 
 /// Each is one line. They are written after the forms that the runtimes print.
-const TRACES: [&str; 12] = [
+const TRACES: [&str; 13] = [
     "2024-03-05 14:07:09 ERROR failed\njava.lang.IllegalStateException: no\n\tat a.B.c(B.java:1)\n\tSuppressed: a.E: x\n\t\tat a.B.d(B.java:2)\nCaused by: java.io.IOException\n\t... 3 more",
     "Traceback (most recent call last):\n  File \"a.py\", line 1, in <module>\n    f()\nKeyError: 'a'\n\nDuring handling of the above exception, another exception occurred:\n\nTraceback (most recent call last):\n  File \"a.py\", line 3, in <module>\nValueError",
     "ERROR:root:failed\nTraceback (most recent call last):\n  File \"a.py\", line 1, in f\nrequests.exceptions.Timeout: slow",
+    "ERROR:root:group\n  + Exception Group Traceback (most recent call last):\n  |   File \"a.py\", line 1, in f\n  | ExceptionGroup: eg (1 sub-exception)\n  +-+---------------- 1 ----------------\n    | ValueError: 1\n    +------------------------------------",
     "panic: runtime error: nil\n[signal SIGSEGV: segmentation violation]\n\ngoroutine 1 [running]:\nmain.(*T).f(0x0, {0x1, 0x2})\n\t/a/main.go:5 +0x1d\ncreated by main.main in goroutine 1\n\t/a/main.go:9 +0x2\nexit status 2",
     "Error: ENOENT: no such file\n    at open (node:fs:1:2)\n    at async main (/a.js:3:4) {\n  errno: -2,\n  code: 'ENOENT'\n}",
     "Unhandled exception. System.Exception: outer\n ---> System.IO.IOException: inner\n   at A.B() in /a.cs:line 1\n   --- End of inner exception stack trace ---\n   at A.C()\n--- End of stack trace from previous location ---\n   at A.Main()",

@@ -4,6 +4,10 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::fmt::strtime::BrokenDownTime;
 use jiff::tz::{Offset, TimeZone};
+use quorate_ingest::lines::calendar::{self, fraction};
+
+use super::backwards::{Backwards, Date};
+use super::nesting::Nesting;
 
 const SECOND_NS: u64 = 1_000_000_000;
 /// A time must begin within this many bytes of a line that is no JSON.
@@ -12,10 +16,15 @@ const SEARCHED_BYTES: usize = 128;
 const EXAMINED_BYTES: usize = SEARCHED_BYTES + 48;
 /// How far a line's time may be ahead of the machine's.
 const MAX_AHEAD_S: i64 = 600;
-const MONTHS: [&[u8; 3]; 12] = [
-    b"Jan", b"Feb", b"Mar", b"Apr", b"May", b"Jun", b"Jul", b"Aug", b"Sep", b"Oct", b"Nov", b"Dec",
+/// The same for a time without a year, beyond which it is of the last year. It is more than any wrong zone makes.
+const MAX_AHEAD_WITHOUT_YEAR_S: i64 = 2 * 86_400;
+/// The usual abbreviations of zones. Most of them have several meanings, so they only show that `time_zone` is wrong.
+const ZONES: [&[u8]; 28] = [
+    b"PST", b"PDT", b"MST", b"MDT", b"CST", b"CDT", b"EST", b"EDT", b"AKST", b"AKDT", b"HST", b"WET",
+    b"WEST", b"BST", b"CET", b"CEST", b"EET", b"EEST", b"MSK", b"IST", b"HKT", b"JST", b"KST", b"AWST",
+    b"AEST", b"AEDT", b"NZST", b"NZDT",
 ];
-const JSON_KEYS: [&[u8]; 9] = [
+const JSON_KEYS: [&[u8]; 11] = [
     b"time",
     b"ts",
     b"timestamp",
@@ -25,6 +34,8 @@ const JSON_KEYS: [&[u8]; 9] = [
     b"date",
     b"datetime",
     b"asctime",
+    b"$date",
+    b"requestReceivedTimestamp",
 ];
 /// Lower-case words that may stand before a time. After any other, a date is a part of the message.
 const LEVELS: [&[u8]; 7] = [
@@ -38,10 +49,10 @@ pub(super) enum NoTime {
     /// Day and month may be in either order.
     Ambiguous,
     Ahead,
+    /// It names a zone other than the configured one.
+    OtherZone,
 }
 
-/// Year, month and day. The year is 0 if the line has none.
-type Date = (i16, i8, i8);
 /// A date with hour, minute and the offset in seconds.
 type Minute = (Date, i8, i8, Option<i32>);
 
@@ -127,10 +138,12 @@ impl<'a> Times<'a> {
             ))
         });
         let (seconds, nanos) = found.ok_or(NoTime::Missing)?;
-        self.checked(seconds, nanos.unsigned_abs().into())
+        self.checked(seconds, nanos.unsigned_abs())
     }
 
+    /// A time within an inner object counts only if the outermost has none, because it may be that of something else.
     fn in_json(&mut self, line: &[u8]) -> Result<u64, NoTime> {
+        let (mut nesting, mut inner) = (Nesting::of(line), None);
         for colon in memchr::memchr_iter(b':', line) {
             let Some(before) = line[..colon].strip_suffix(b"\"") else {
                 continue;
@@ -148,10 +161,12 @@ impl<'a> Times<'a> {
             let value = &value[..memchr::memchr(b'"', value).unwrap_or(value.len())];
             match self.number(value).or_else(|_| self.written(value)) {
                 Err(NoTime::Missing) => {}
-                found => return found,
+                // MongoDB wraps its time in an object.
+                found if before.ends_with(b"\"t\":{\"$date") || !nesting.is_inner(colon) => return found,
+                found => inner = inner.or(Some(found)),
             }
         }
-        Err(NoTime::Missing)
+        inner.unwrap_or(Err(NoTime::Missing))
     }
 
     /// Seconds, milliseconds, microseconds or nanoseconds since 1970, of a time after 2001.
@@ -188,7 +203,7 @@ impl<'a> Times<'a> {
         let Some(mut date) = before.date()? else {
             return Some(Err(NoTime::Ambiguous));
         };
-        if !before.allows_time() || second > 60 {
+        if !allows_time(before.0) || second > 60 {
             return Some(Err(NoTime::Missing));
         }
         let (offset, rest) = offset(rest);
@@ -196,7 +211,30 @@ impl<'a> Times<'a> {
             date.0 = year_after(rest).unwrap_or(0);
         }
         let seconds = self.seconds((date, hour, minute, offset))?;
+        if offset.is_none() && self.names_other_zone(rest, seconds) {
+            return Some(Err(NoTime::OtherZone));
+        }
         Some(self.checked(seconds + i64::from(second), nanos))
+    }
+
+    #[inline]
+    fn names_other_zone(&self, after_time: &[u8], seconds: i64) -> bool {
+        let [b' ', rest @ ..] = after_time else {
+            return false;
+        };
+        let name = &rest[..rest
+            .iter()
+            .take_while(|byte| byte.is_ascii_alphanumeric())
+            .count()];
+        // Around a change of the clocks, either name is the zone's.
+        let is_own = |seconds| {
+            Timestamp::from_second(seconds)
+                .is_ok_and(|time| self.zone.to_offset_info(time).abbreviation().as_bytes() == name)
+        };
+        matches!(name, [.., b'T' | b'K'])
+            && ZONES.contains(&name)
+            && !is_own(seconds)
+            && !is_own(seconds - 3_600)
     }
 
     #[inline]
@@ -238,121 +276,34 @@ impl<'a> Times<'a> {
             .zone
             .to_datetime(Timestamp::from_second(self.now_s).ok()?)
             .year();
-        let mut candidates = (this_year - 4..=this_year + 1).rev().filter_map(in_year);
-        candidates.find(|seconds| *seconds <= self.now_s + 2 * 86_400)
+        in_year(calendar::year_until(
+            this_year,
+            self.now_s + MAX_AHEAD_WITHOUT_YEAR_S,
+            in_year,
+        )?)
     }
 
     #[inline]
-    fn checked(&self, seconds: i64, nanos: u64) -> Result<u64, NoTime> {
+    fn checked(&self, seconds: i64, nanos: u32) -> Result<u64, NoTime> {
         match seconds {
             ..=0 => Err(NoTime::Missing),
             _ if seconds > self.now_s + MAX_AHEAD_S => Err(NoTime::Ahead),
-            _ => Ok(seconds.cast_unsigned() * SECOND_NS + nanos),
+            _ => Ok(seconds.cast_unsigned() * SECOND_NS + u64::from(nanos)),
         }
     }
 }
 
-/// The text before a time of day, which is read from its end.
-struct Backwards<'a>(&'a [u8]);
-
-impl Backwards<'_> {
-    /// `None` means that no date is there, and `Some(None)` that it is ambiguous.
-    #[inline]
-    fn date(&mut self) -> Option<Option<Date>> {
-        self.byte(b"T :_-")?;
-        self.byte(b",");
-        let length = self.0.len();
-        let last = self.number(1, 8)?;
-        let (year, month, day) = match length - self.0.len() {
-            8 => (last / 10_000, last / 100 % 100, last % 100),
-            // klog writes the level and `MMDD`.
-            4 if matches!(self.0, [b'I' | b'W' | b'E' | b'F']) => (0, last / 100, last % 100),
-            4 => match self.before_year()? {
-                Some((month, day)) => (last, month, day),
-                None => return Some(None),
-            },
-            1 | 2 => match self.byte(b" -/.")? {
-                b' ' => {
-                    self.byte(b" ");
-                    (0, self.month()?, last)
-                }
-                separator => {
-                    let month = self.number(1, 2).or_else(|| self.month())?;
-                    self.byte(&[separator])?;
-                    match self.number(4, 4) {
-                        Some(year) => (year, month, last),
-                        None => return self.number(1, 2).map(|_| None),
-                    }
-                }
-            },
-            _ => return None,
-        };
-        Some(Some((year as i16, month as i8, day as i8)))
-    }
-
-    /// The month and day that stand before a year.
-    fn before_year(&mut self) -> Option<Option<(u32, u32)>> {
-        let separator = self.byte(b" -/.")?;
-        if let Some(month) = self.month() {
-            self.byte(&[separator])?;
-            return Some(Some((month, self.number(1, 2)?)));
-        }
-        self.byte(b",");
-        let second = self.number(1, 2)?;
-        self.byte(&[separator])?;
-        if let Some(month) = self.month() {
-            return Some(Some((month, second)));
-        }
-        // With dots, the day is always first. The order is not guessed from values above 12, because the times of a file
-        // would then be right on some days only.
-        let first = self.number(1, 2)?;
-        Some((separator == b'.').then_some((second, first)))
-    }
-
-    /// Whether a date after this text is the time of the line, and not a part of its message.
-    #[inline]
-    fn allows_time(&self) -> bool {
-        let before = self.0.strip_suffix(b"\"").unwrap_or(self.0);
-        let Some((&last @ (b' ' | b'='), before)) = before.split_last() else {
-            return true;
-        };
-        let word = before.rsplit(|byte| *byte == b' ').next().unwrap_or_default();
-        match last {
-            b'=' => JSON_KEYS.contains(&word),
-            _ => word.is_empty() || !word.iter().all(u8::is_ascii_lowercase) || LEVELS.contains(&word),
-        }
-    }
-
-    #[inline]
-    fn byte(&mut self, any_of: &[u8]) -> Option<u8> {
-        let (last, rest) = self.0.split_last().filter(|(last, _)| any_of.contains(last))?;
-        self.0 = rest;
-        Some(*last)
-    }
-
-    /// A run of digits whose length is within the bounds.
-    #[inline]
-    fn number(&mut self, min: usize, max: usize) -> Option<u32> {
-        let length = self
-            .0
-            .iter()
-            .rev()
-            .take_while(|byte| byte.is_ascii_digit())
-            .count();
-        let (rest, digits) = self.0.split_at(self.0.len() - length);
-        (min..=max).contains(&length).then(|| {
-            self.0 = rest;
-            digits
-                .iter()
-                .fold(0, |sum, digit| sum * 10 + u32::from(digit - b'0'))
-        })
-    }
-
-    fn month(&mut self) -> Option<u32> {
-        let (rest, name) = self.0.split_last_chunk::<3>()?;
-        let number = MONTHS.iter().position(|month| month.eq_ignore_ascii_case(name))?;
-        self.0 = rest;
-        Some(number as u32 + 1)
+/// Whether a date after this text is the time of the line, and not a part of its message.
+#[inline]
+fn allows_time(before: &[u8]) -> bool {
+    let before = before.strip_suffix(b"\"").unwrap_or(before);
+    let Some((&last @ (b' ' | b'='), before)) = before.split_last() else {
+        return true;
+    };
+    let word = before.rsplit(|byte| *byte == b' ').next().unwrap_or_default();
+    match last {
+        b'=' => JSON_KEYS.contains(&word),
+        _ => word.is_empty() || !word.iter().all(u8::is_ascii_lowercase) || LEVELS.contains(&word),
     }
 }
 
@@ -362,17 +313,6 @@ fn two_digits(text: &[u8]) -> Option<i8> {
         [tens @ b'0'..=b'9', ones @ b'0'..=b'9', ..] => Some(((tens - b'0') * 10 + (ones - b'0')) as i8),
         _ => None,
     }
-}
-
-/// The nanoseconds that the digits after a decimal point mean, and the number of these digits.
-#[inline]
-fn fraction(text: &[u8]) -> (u64, usize) {
-    let length = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
-    let used = &text[..length.min(9)];
-    let value = used
-        .iter()
-        .fold(0, |sum, digit| sum * 10 + u64::from(digit - b'0'));
-    (value * 10_u64.pow(9 - used.len() as u32), length)
 }
 
 /// The offset in seconds that follows a time of day, and the rest.
@@ -442,6 +382,8 @@ mod tests {
             "Mar 05, 2024 2:07:09 PM org.Main run",
             "Mar\u{a0}05, 2024 2:07:09\u{202f}PM org.Main run",
             "05.03.2024 14:07:09 a",
+            "2024-03-05 14:07:09 CET [12] LOG: a",
+            "2024-03-05 14:07:09 POST /",
             "level=info ts=2024-03-05T13:07:09Z msg=a",
             "time=\"2024-03-05T14:07:09+01:00\" level=info",
         ];
@@ -454,6 +396,9 @@ mod tests {
             "type=LOGIN msg=audit(1709644029.250:7): a",
             r#"{"level":30,"time":1709644029250,"msg":"a"}"#,
             r#"{"ts":1709644029.25}"#,
+            r#"{"t":{"$date":"2024-03-05T13:07:09.250+00:00"},"attr":{"time":1609644029}}"#,
+            r#"{"a":"\"}","pod":{"time":"2020-01-01T00:00:00Z"},"requestReceivedTimestamp":"2024-03-05T13:07:09.25Z"}"#,
+            r#"{"record":{"time":1709644029.25}}"#,
             r#"{"until":"2020-01-01T00:00:00Z", "@timestamp": "2024-03-05T13:07:09.25Z"}"#,
         ];
         for (lines, time) in [
@@ -474,6 +419,7 @@ mod tests {
             ("2024-06-01T05:00:00Z a", NoTime::Ahead),
             ("the certificate expired at 2019-01-01 00:00:00", NoTime::Missing),
             ("msg=a until=2019-01-01T00:00:00Z", NoTime::Missing),
+            ("2024-03-05 05:07:09.123 PST [12] LOG: a", NoTime::OtherZone),
             ("2024-02-30 14:07:09 a", NoTime::Missing),
         ] {
             assert_eq!(find(line, "2024-06-01T00:00Z"), Err(why), "{line}");
