@@ -75,7 +75,7 @@ impl Logs {
         let cleaner = self.cleaner.get().and_then(Weak::upgrade);
         let cleaner = cleaner
             .ok_or_else(|| ApiError::new(ErrorCode::Starting, "the node takes no lines now; retry"))?;
-        cleaner.clean_lines(&caller.tenant, sent)
+        cleaner.clean_lines(&caller.tenant, sent, caller.deadline)
     }
 
     /// Serves the requests of other nodes.
@@ -102,12 +102,17 @@ impl Logs {
         query: ReadQuery,
         read: ReadOptions,
     ) -> Result<Vec<Response>, ApiError> {
-        if self.is_for_rules {
-            let query = ReadQuery::ForRule(Box::new(query));
-            return self.groups.read_for_rule(caller, query).await;
-        }
+        let query = if self.is_for_rules {
+            ReadQuery::ForRule(Box::new(query))
+        } else {
+            query
+        };
         let route = |placement: Placement| placement.groups().map(|group| (group, query.clone())).collect();
-        self.groups.read(caller, read, route).await
+        if self.is_for_rules {
+            self.groups.read_for_rule(caller, route).await
+        } else {
+            self.groups.read(caller, read, route).await
+        }
     }
 
     async fn list(

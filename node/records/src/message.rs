@@ -50,6 +50,15 @@ impl Purpose {
             Purpose::Restore
         }
     }
+
+    /// Whether it is live data, which runs at the priority of writes and may replace the oldest records.
+    pub(crate) fn is_live(self) -> bool {
+        self == Purpose::Write
+    }
+
+    pub(crate) fn stores(self) -> bool {
+        self != Purpose::DryRun
+    }
 }
 
 #[derive(Clone, Serialize, Deserialize)]

@@ -55,8 +55,7 @@ impl Restorer {
         purpose: Purpose,
     ) -> Result<u64, ApiError> {
         let (view, tenant) = (writer.node.services.view.known()?, &*caller.tenant);
-        let is_dry_run = purpose == Purpose::DryRun;
-        if view.level < level::RESTORED_SPANS && purpose != Purpose::Write {
+        if view.level < level::RESTORED_SPANS && !purpose.is_live() {
             let what = format!(
                 "restoring {} needs the newest formats; run `quorate cluster finalize` first",
                 writer.node.records()
@@ -64,18 +63,15 @@ impl Restorer {
             return Err(ApiError::new(ErrorCode::Disabled, what));
         }
         // A dry run must not create the groups.
-        if records.is_empty() || is_dry_run && Placement::read(S::SPEC, &view.documents)?.is_none() {
+        if records.is_empty() || !purpose.stores() && Placement::read(S::SPEC, &view.documents)?.is_none() {
             return Ok(records.len() as u64);
         }
-        if !is_dry_run {
+        if purpose.stores() {
             writer.admit(tenant, S::rate_units(records))?;
         }
         let placement = writer.placement(caller.deadline).await?;
-        let memory_bytes: usize = records
-            .iter()
-            .map(|record| S::memory_bytes(record, Some(record)))
-            .sum();
-        let is_long = purpose != Purpose::Write || memory_bytes >= LONG_REQUEST_BYTES;
+        let memory_bytes = records.iter().map(|record| S::memory_bytes(record, Some(record)));
+        let is_long = !purpose.is_live() || memory_bytes.sum::<usize>() >= LONG_REQUEST_BYTES;
         let parts: Vec<(GroupId, Bytes)> = off_worker_at_low_priority(is_long, || {
             let parts = S::split_restored(placement, tenant, records).into_iter();
             parts
@@ -130,14 +126,15 @@ impl Restorer {
         let stats = store.stats();
         let search = move || S::missing(&store, &restore.tenant, &restore.records.0);
         // At low priority, a busy node would let the tenant's writes wait for this lock until they time out.
-        let found = match purpose {
-            Purpose::Write => blocking(search).await?,
-            Purpose::Restore | Purpose::DryRun => run_in_lane(Lane::Low, search).await.map_err(stopping)?,
+        let found = if purpose.is_live() {
+            blocking(search).await?
+        } else {
+            run_in_lane(Lane::Low, search).await.map_err(stopping)?
         };
         let (added, part) = found.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
-        if added > 0 && purpose != Purpose::DryRun {
+        if added > 0 && purpose.stores() {
             let max_bytes = max_group_bytes(node);
-            if purpose == Purpose::Restore
+            if !purpose.is_live()
                 && stats.disk_bytes + stats.head_bytes + part.len() as u64 > max_bytes
                 && !mutant!("restore_evicts_spans")
             {

@@ -111,14 +111,13 @@ impl<S: GroupSignal> RecordGroups<S> {
         self.reads.read_groups::<S>(caller, options, route).await
     }
 
-    /// Reads all groups for a rule. It is linearizable whatever `read.level` says, so that no alert fires or resolves on
+    /// The same for a rule. It is linearizable whatever `read.level` says, so that no alert fires or resolves on
     /// stale data, and it doesn't count for `max_concurrent_queries`.
     pub async fn read_for_rule(
         &self,
         caller: &Caller,
-        query: S::Query,
+        route: impl FnOnce(Placement) -> Vec<(GroupId, S::Query)>,
     ) -> Result<Vec<S::Response>, ApiError> {
-        let route = |placement: Placement| placement.groups().map(|group| (group, query.clone())).collect();
         let deadline = self.reads.deadline(caller);
         self.reads.read_routed::<S>(caller, true, deadline, route).await
     }

@@ -115,13 +115,19 @@ impl Cleaner {
         &self,
         tenant: &Arc<str>,
         sent: &DecodedLines,
+        deadline: std::time::Instant,
     ) -> Result<Option<DecodedLines>, ApiError> {
         let tenant = self.tenant(tenant)?;
         let Some(rules) = tenant.as_ref().and_then(|tenant| tenant.cleaning.lines.as_ref()) else {
             return Ok(None);
         };
         let is_long = sent.memory_bytes >= LONG_REQUEST_BYTES;
-        let Cleaned { request, redacted } = off_worker_at_low_priority(is_long, || rules.apply(sent));
+        let cleaned = off_worker_at_low_priority(is_long, || rules.apply(sent, Some(deadline)));
+        let Cleaned { request, redacted } = cleaned.ok_or_else(|| {
+            let what =
+                "the tenant's cleaning rules took too long; send fewer lines at once, or simplify the rules";
+            ApiError::new(ErrorCode::Timeout, what)
+        })?;
         let metrics = &self.node.metrics;
         metrics
             .dropped_lines

@@ -100,7 +100,10 @@ impl Cleaning {
         // The decoder adds the service and the level, which rules may test.
         let sent = LineFormat::LokiJson.decode(push.to_string().as_bytes(), &context);
         let sent = sent.map_err(|error| error.to_string())?;
-        let kept = self.lines.as_ref().map(|rules| rules.apply(&sent).request);
+        let kept = self
+            .lines
+            .as_ref()
+            .and_then(|rules| Some(rules.apply(&sent, None)?.request));
         Ok(kept.unwrap_or(sent).lines.pop().map(|line| line.text))
     }
 

@@ -4,6 +4,7 @@ mod redaction;
 mod selection;
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use hashbrown::HashMap;
 use quorate_ingest::lines::DecodedLines;
@@ -56,8 +57,8 @@ impl LineRules {
         }
     }
 
-    /// All conditions see a line as it was sent.
-    pub(crate) fn apply(&self, sent: &DecodedLines) -> Cleaned {
+    /// All conditions see a line as it was sent. `None` if the deadline passes.
+    pub(crate) fn apply(&self, sent: &DecodedLines, deadline: Option<Instant>) -> Option<Cleaned> {
         let mut drops = Vec::from_iter(self.drops.iter().map(Selection::selector));
         let conditions = self
             .redactions
@@ -67,6 +68,9 @@ impl LineRules {
         let (mut lines, mut redacted, mut truncated) = (Vec::new(), 0, sent.truncated);
         let mut streams = HashMap::new();
         for line in &sent.lines {
+            if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+                return None;
+            }
             // If a stage can't read a line, the line is kept, and redacted.
             if drops.iter_mut().any(|drop| drop.selects(line) == Some(true)) {
                 continue;
@@ -98,7 +102,7 @@ impl LineRules {
             only_missing: sent.only_missing,
             memory_bytes: sent.memory_bytes,
         };
-        Cleaned { request, redacted }
+        Some(Cleaned { request, redacted })
     }
 }
 
@@ -130,7 +134,9 @@ impl<'a> Pass<'a> {
             .zip(self.rules)
             .filter(|(bit, _)| self.applying >> bit & 1 == 1)
         {
-            if let Some(mut new) = rule.apply(name, changed.as_deref().unwrap_or(sent)) {
+            if let Some(mut new) =
+                rule.apply(name, changed.as_deref().unwrap_or(sent), &mut self.has_truncated)
+            {
                 self.has_truncated |= new.len() > max_bytes;
                 new.truncate(new.floor_char_boundary(max_bytes));
                 changed = Some(new);

@@ -7,6 +7,8 @@ use super::selection::Selection;
 
 const REDACTED: &str = "[redacted]";
 const MAX_REPLACEMENT_BYTES: usize = 256;
+/// The search for each match may read the whole rest of a value, so this bounds its matches times its length.
+const MAX_SEARCHED_BYTES: usize = 256 << 20;
 /// A string in quotes. A line that was truncated may end within it.
 const STRING: &str = r#""(?:[^"\\]|\\.)*"?"#;
 
@@ -15,8 +17,14 @@ pub(super) struct Redaction {
     pub(super) condition: Option<Selection>,
     /// The names whose whole values are hidden, in lower case and with `_` between their words.
     names: Vec<String>,
-    /// What is looked for, and the template of its replacement.
-    replacements: Vec<(Search, String)>,
+    replacements: Vec<Replacement>,
+}
+
+#[derive(Debug)]
+struct Replacement {
+    regex: Search,
+    template: String,
+    is_for_json: bool,
 }
 
 impl Redaction {
@@ -48,15 +56,23 @@ impl Redaction {
             fields.error("a rule under `redact` needs either `regex` or `fields`");
         } else if has_regex {
             let template = replacement.unwrap_or_else(|| REDACTED.to_owned());
-            rule.replacements.extend(regex.map(|regex| (regex, template)));
+            rule.replacements.extend(regex.map(|regex| Replacement {
+                regex,
+                template,
+                is_for_json: true,
+            }));
         } else if replacement.is_some() {
             fields.error("`replacement` belongs to `regex`; the values of `fields` become [redacted]");
         } else if rule.names.iter().any(String::is_empty) {
             fields.error("`fields` has a name without letters or digits");
         } else {
-            for (pattern, template) in patterns_of(&rule.names) {
+            for (pattern, template, is_for_json) in patterns_of(&rule.names) {
                 match Search::new(&pattern) {
-                    Ok(regex) => rule.replacements.push((regex, template)),
+                    Ok(regex) => rule.replacements.push(Replacement {
+                        regex,
+                        template,
+                        is_for_json,
+                    }),
                     Err(_) => fields.error("`fields` has too many names for one rule; split it"),
                 }
             }
@@ -66,21 +82,33 @@ impl Redaction {
     }
 
     /// What becomes of a text, or of the value of a name. `None` if nothing in it is hidden.
-    pub(super) fn apply(&self, name: Option<&str>, value: &str) -> Option<String> {
+    pub(super) fn apply(&self, name: Option<&str>, value: &str, has_truncated: &mut bool) -> Option<String> {
         let is_hidden = |name: &str| self.names.iter().any(|hidden| has_word(name, hidden));
         // These two hold the fields beyond the limits, as a JSON object.
         let is_joined = matches!(name, Some("other_fields" | "other_shared_fields"));
         if name.is_some_and(is_hidden) || is_joined && value.split('"').any(is_hidden) {
             return Some(REDACTED.to_owned());
         }
-        self.replacements
-            .iter()
-            .fold(None, |changed: Option<String>, (regex, template)| {
-                let text = changed.as_deref().unwrap_or(value);
-                let replaced = regex.is_match(text).then(|| regex.replace_all(text, template));
-                replaced.or(changed)
-            })
+        let is_json = value.starts_with("{\"");
+        let applying = self.replacements.iter().filter(|one| one.is_for_json || !is_json);
+        let mut changed = None::<String>;
+        for Replacement { regex, template, .. } in applying {
+            let text = changed.as_deref().unwrap_or(value);
+            if regex.is_match(text) {
+                let end = start_of_surplus(regex, text).unwrap_or(text.len());
+                *has_truncated |= end < text.len();
+                changed = Some(regex.replace_all(&text[..end], template));
+            }
+        }
+        changed
     }
+}
+
+/// Where the first match beyond [`MAX_SEARCHED_BYTES`] begins.
+fn start_of_surplus(regex: &Search, text: &str) -> Option<usize> {
+    let max_matches = MAX_SEARCHED_BYTES / text.len().max(1);
+    let surplus = (max_matches < text.len()).then(|| regex.automaton().find_iter(text).nth(max_matches));
+    Some(surplus??.start())
 }
 
 fn normalized(name: &str) -> String {
@@ -90,41 +118,68 @@ fn normalized(name: &str) -> String {
         .to_ascii_lowercase()
 }
 
-/// Decoders join the keys of nested objects with `_`, so `login` has to find `user_login` and `login_password`.
+/// Decoders join the keys of nested objects with `_`, so `login` has to find `user_login`, `login_password` and `userLogin`.
 fn has_word(name: &str, word: &str) -> bool {
-    let starts = std::iter::once(0).chain(name.match_indices('_').map(|(at, _)| at + 1));
-    let mut parts = starts.filter_map(|at| name[at..].split_at_checked(word.len()));
-    parts.any(|(found, rest)| found.eq_ignore_ascii_case(word) && (rest.is_empty() || rest.starts_with('_')))
+    let name = name.as_bytes();
+    let is_boundary = |at: usize| match (name[..at].last(), name.get(at)) {
+        (None | Some(b'_'), _) | (_, None | Some(b'_')) => true,
+        (Some(before), Some(after)) => !before.is_ascii_uppercase() && after.is_ascii_uppercase(),
+    };
+    (0..name.len()).filter(|at| is_boundary(*at)).any(|mut at| {
+        let has_all = word.bytes().all(|wanted| {
+            let is_there = name
+                .get(at)
+                .is_some_and(|found| found.eq_ignore_ascii_case(&wanted));
+            at += usize::from(is_there);
+            is_there || wanted == b'_'
+        });
+        has_all && is_boundary(at)
+    })
 }
 
-/// The expressions that find the values of these names within a text, with templates that keep the text's syntax.
-fn patterns_of(names: &[String]) -> [(String, String); 4] {
+/// The expressions that find the values of these names within a text, with templates that keep the text's syntax, and
+/// whether each applies to a text in JSON.
+fn patterns_of(names: &[String]) -> [(String, String, bool); 5] {
+    let capitalized = names.iter().map(|name| {
+        let (first, rest) = name.split_at(name.ceil_char_boundary(1));
+        format!("{}(?i:{rest})", first.to_uppercase())
+    });
+    let [any_case, capitalized] =
+        [names, &Vec::from_iter(capitalized)].map(|names| names.join("|").replace('_', "[_.-]?"));
     // A name may follow an escape of JSON, such as that of `&` or of a newline.
-    let name = format!(
-        r"(?i:(?:\b|_|\\[nrt]|\\u[0-9a-f]{{4}})(?:{}))",
-        names.join("|").replace('_', "[_.-]")
-    );
+    let name = format!(r"(?:(?i:(?:\b|_|\\[nrt]|\\u[0-9a-f]{{4}})(?:{any_case}))|[a-z0-9](?:{capitalized}))");
     let flat = format!(r#"(?:{STRING}|[^"\]}}])*"#);
+    // As in logfmt and URLs, in settings, in Ruby's hashes, and in headers and Python's dictionaries.
+    let assigned = format!(r"({name}(?:'? *=> *| += *|=|'?: *))");
+    // An `&` ends a word only if a further parameter follows.
+    let word = r#"(?i:(?:Bearer|Basic|Token|Negotiate) )?(?:[^\s&"\\]|\\[^"])+(?:&(?:[^\s&="\\]|\\[^"])*)*([\s&"\\]|$)"#;
     [
-        // JSON.
+        // JSON, and Ruby's hashes with strings as keys.
         (
-            format!(r#"({name}"\s*:\s*)(?:{STRING}|\[{flat}\]?|\{{{flat}\}}?|[^\s,\]}}]+)"#),
+            format!(r#"({name}"\s*(?::|=>)\s*)(?:{STRING}|\[{flat}\]?|\{{{flat}\}}?|[^\s,\]}}]+)"#),
             format!(r#"${{1}}"{REDACTED}""#),
+            true,
         ),
-        // JSON within a string of JSON.
+        // The same within a string of JSON.
         (
-            format!(r#"({name}\\"\s*:\s*\\")(?:[^"\\]|\\\\\\.|\\[^"])*"#),
+            format!(r#"({name}\\"\s*(?::|=>)\s*\\")(?:[^"\\]|\\\\\\.|\\[^"])*"#),
             format!("${{1}}{REDACTED}"),
+            true,
         ),
         // The same with a value that is no string.
         (
             format!(r#"({name}\\"\s*:\s*)(?:\[[^\]]*\]?|\{{[^}}]*\}}?|[^\s,\]}}\\"]+)"#),
             format!(r#"${{1}}\"{REDACTED}\""#),
+            true,
         ),
-        // logfmt, and the parameters of a URL.
+        // In JSON, this quote would be the end of the string that has the name.
+        (format!("{assigned}{STRING}"), format!("${{1}}{REDACTED}"), false),
         (
-            format!(r#"({name}=)(?:{STRING}|\\"(?:[^"\\]|\\[^"])*(?:\\")?|'[^']*'?|(?:[^\s&"\\]|\\[^"])+)"#),
-            format!("${{1}}{REDACTED}"),
+            format!(
+                r#"{assigned}(?:\\"(?:[^"\\]|\\[^"])*(?:\\")?|b?'[^']*'?|\['[^\]]*\]|\[redacted\](?:([,}})])|$)|{word})"#
+            ),
+            format!("${{1}}{REDACTED}${{2}}${{3}}"),
+            true,
         ),
     ]
 }

@@ -7,29 +7,33 @@ use quorate_logql::{LineQuery, Pipeline, QueryError, parse_lines};
 #[derive(Debug)]
 pub(super) struct Selection {
     filter: LineFilter,
-    query: LineQuery,
+    /// `None` if the filter decides alone.
+    query: Option<LineQuery>,
 }
 
 /// A [`Selection`] with the buffers for one request.
 pub(super) struct Selector<'a> {
     filter: &'a LineFilter,
-    pipeline: Pipeline,
+    pipeline: Option<Pipeline>,
     batch: LineBatch,
 }
 
 impl Selection {
     pub(super) fn parse(text: &str) -> Result<Selection, QueryError> {
         let query = parse_lines(text, true)?;
-        Ok(Selection {
-            filter: query.filter(),
-            query,
+        Ok(match query.exact_filter() {
+            Ok(filter) => Selection { filter, query: None },
+            Err(_) => Selection {
+                filter: query.filter(),
+                query: Some(query),
+            },
         })
     }
 
     pub(super) fn selector(&self) -> Selector<'_> {
         Selector {
             filter: &self.filter,
-            pipeline: self.query.pipeline(),
+            pipeline: self.query.as_ref().map(LineQuery::pipeline),
             batch: LineBatch::default(),
         }
     }
@@ -42,6 +46,9 @@ impl Selector<'_> {
         if !matches(self.filter, line) {
             return Some(false);
         }
+        let Some(pipeline) = &mut self.pipeline else {
+            return Some(true);
+        };
         let batch = &mut self.batch;
         batch.times_ns = vec![line.time_ns];
         (batch.streams, batch.stream_codes) = (vec![line.stream.clone()], vec![0]);
@@ -50,7 +57,7 @@ impl Selector<'_> {
         batch.metadata_codes = (0..).take(line.metadata.len()).collect();
         (batch.text_ends, batch.metadata_ends) = (vec![line.text.len()], vec![line.metadata.len()]);
         let mut selects = Some(false);
-        self.pipeline.run(batch, &mut |_, entry| {
+        pipeline.run(batch, &mut |_, entry| {
             let has_error = entry.parsed.iter().any(|(name, _)| &**name == "__error__");
             selects = (!has_error).then_some(true);
             false

@@ -24,7 +24,9 @@ fn cleaned(rules: &str, stream: Value, values: Value) -> (DecodedLines, Cleaned)
     let push = json!({"streams": [{"stream": stream, "values": values}]}).to_string();
     let sent = LineFormat::LokiJson.decode(push.as_bytes(), &context).unwrap();
     let cleaning = Cleaning::read(&format!("lines:\n  {rules}")).unwrap();
-    let cleaned = cleaning.lines.unwrap().apply(&sent);
+    let rules = cleaning.lines.unwrap();
+    assert!(rules.apply(&sent, Some(std::time::Instant::now())).is_none());
+    let cleaned = rules.apply(&sent, None).unwrap();
     (sent, cleaned)
 }
 
@@ -134,6 +136,21 @@ fn the_values_of_fields_are_hidden_in_each_syntax_which_stays_valid() {
             r#"DB_PASSWORD="a b" x_api_key='c d' n=1"#,
             "DB_PASSWORD=[redacted] x_api_key=[redacted] n=1",
         ),
+        ("password=Bearer a n=1", "password=[redacted] n=1"),
+        ("X-Api-Key: Basic a\nHost: b", "X-Api-Key: [redacted]\nHost: b"),
+        ("password = a&b&c n=1", "password = [redacted] n=1"),
+        ("password= n=1", "password= n=1"),
+        ("{'password': 'a b', 'n': 1}", "{'password': [redacted], 'n': 1}"),
+        (
+            r#"{"password"=>"a", "n"=>1}"#,
+            r#"{"password"=>"[redacted]", "n"=>1}"#,
+        ),
+        (r#"{:password=>"a b"}"#, "{:password=>[redacted]}"),
+        (
+            r#"{"newPassword":"a","xApiKey":"b"}"#,
+            r#"{"newPassword":"[redacted]","xApiKey":"[redacted]"}"#,
+        ),
+        (r#"{"msg":"password: ","n":1}"#, r#"{"msg":"password: ","n":1}"#),
         (
             "passwords=2 nopassword=1 password is wrong",
             "passwords=2 nopassword=1 password is wrong",
@@ -168,6 +185,19 @@ fn no_part_of_a_line_keeps_a_secret() {
 }
 
 #[test]
+fn metadata_is_hidden_by_the_words_of_its_name() {
+    let fields = json!({"dbApiKey": "a", "API_KEY_ID": "a", "rapi_key": "a", "api_keys": "a"});
+    let (_, Cleaned { request, .. }) = cleaned(
+        "redact: [{fields: api-key}]",
+        json!({}),
+        json!([["1", "", fields]]),
+    );
+    let values = ["dbApiKey", "API_KEY_ID", "rapi_key", "api_keys"]
+        .map(|name| value(&request.lines[0].metadata, name));
+    assert_eq!(values, ["[redacted]", "[redacted]", "a", "a"]);
+}
+
+#[test]
 fn replacements_make_a_line_only_a_little_longer() {
     let values = json!([["1", "ä".repeat(1_000), {"more": "ä"}], ["2", "ä"]]);
     let (_, Cleaned { request, .. }) = cleaned("redact: [{regex: ä}]", json!({"app": "a"}), values);
@@ -178,6 +208,18 @@ fn replacements_make_a_line_only_a_little_longer() {
     );
     assert!(!format!("{line:?}").contains('ä'));
     assert_eq!((&*request.lines[1].text, request.truncated), ("[redacted]", 1));
+}
+
+#[test]
+fn a_value_with_too_many_matches_ends_before_the_first_that_is_not_replaced() {
+    let text = |matches: usize| "1".repeat(matches) + &".".repeat((256 << 10) - matches);
+    let values = json!([["1", text(1_024)], ["2", text(1_025)]]);
+    let (_, Cleaned { request, .. }) = cleaned(r"redact: [{regex: '\d', replacement: x}]", json!({}), values);
+    assert!(request.lines[0].text == text(1_024).replace('1', "x"));
+    assert_eq!(
+        (&request.lines[1].text, request.truncated),
+        (&"x".repeat(1_024), 1)
+    );
 }
 
 #[tokio::test]
