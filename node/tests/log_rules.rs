@@ -16,6 +16,7 @@ groups:
     query_offset: 0s
     rules:
       - alert: Errors
+        labels: {team: shop}
         expr: sum by (pod) (count_over_time({app="shop"} |= "error" | logfmt [1h])) > 0
         annotations:
           lines: '{{ range lines }}{{ .Text }};{{ end }}'
@@ -69,9 +70,11 @@ fn each_api_sees_its_own_language(nodes: &Nodes, node: u64) {
         data(address, "/logs/prometheus/api/v1/alerts", &[])["alerts"][0]["language"],
         "logql"
     );
+    let rule = data(address, "/api/v1/alert_summary", &[])["alerts"][0]["rule"].take();
+    assert_eq!(rule["language"], "logql");
     assert_eq!(
-        data(address, "/api/v1/alert_summary", &[])["alerts"][0]["rule"]["language"],
-        "logql"
+        Vec::from_iter(rule["series"].as_object().unwrap().keys()),
+        ["pod"]
     );
     assert_eq!(get(address, "/config/v1/rules/applied.yml/shop", &[]).0, 404);
 
@@ -100,6 +103,7 @@ fn each_api_sees_its_own_language(nodes: &Nodes, node: u64) {
         file.path().display()
     );
     assert_eq!(nodes.run(&again), "nothing would change\n");
+    nodes.assert_refused(&format!("{again} --prune"), "would delete rules of both");
 
     nodes.assert_refused("rules delete applied.yml", "choose with --language");
     let deleted = agent().delete(format!("http://{address}/loki/api/v1/rules/applied.yml"));

@@ -8,6 +8,7 @@ use quorate_promql::value::{Value as QueryValue, VectorSample};
 use quorate_series::{Histogram, Labels, LabelsBuilder, STALE_NAN_BITS};
 use serde::{Deserialize, Serialize};
 
+use super::error::RuleError;
 use super::file::{VARIABLES, shows_lines, template};
 use super::functions::{QueryFn, RuleFunctions, value_of};
 use super::group::{Rule, RuleGroup, RuleKind};
@@ -435,48 +436,6 @@ impl Compiled {
             .map(|(name, text)| (name.clone(), filled(text)));
         (labels.build(), Arc::new(annotations.collect()))
     }
-}
-
-/// Why the evaluation of a rule failed.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum RuleError {
-    /// The expression gives no samples.
-    #[error("rule result is not a vector or scalar")]
-    NoVector,
-    /// Several samples make the same series or alert.
-    #[error("vector contains metrics with the same labelset after applying {0} labels")]
-    Duplicate(&'static str),
-    /// The limit of the group is exceeded.
-    #[error("exceeded limit of {limit} with {found} {what}")]
-    Limit {
-        /// The limit.
-        limit: u64,
-        /// How many there are.
-        found: usize,
-        /// What is counted: series or alerts.
-        what: &'static str,
-    },
-    /// The rule has more alerts than any may have.
-    #[error(
-        "the rule has {found} alerts, more than the limit of {limit} (alerting.max_alerts); aggregate in its expression"
-    )]
-    TooManyAlerts {
-        /// The limit.
-        limit: usize,
-        /// How many there are.
-        found: usize,
-    },
-    /// The alerts of the tenant would be too large.
-    #[error(
-        "the alerts of this tenant would take more than {0} bytes (alerting.max_alerts_bytes); make fewer alerts, or \
-         shorter annotations"
-    )]
-    TooLarge(usize),
-    /// Its templates take too long.
-    #[error(
-        "the templates of the rule's alerts took more than {0:?}; make them simpler, or make fewer alerts"
-    )]
-    TooSlow(std::time::Duration),
 }
 
 fn vector(time_ms: i64, result: QueryValue) -> Result<Vec<VectorSample>, RuleError> {

@@ -2,6 +2,7 @@
 
 mod difference;
 mod documents;
+mod error;
 mod evaluate;
 mod file;
 mod functions;
@@ -13,9 +14,10 @@ mod write;
 
 pub use difference::difference;
 pub use documents::{RuleDocument, RuleFile, read_rule_file};
+pub use error::RuleError;
 pub use evaluate::{
-    ActiveAlert, Admit, AlertState, AlertsSize, Compiled, Evaluation, GroupContext, RuleError, RuleResult,
-    STALE, series_of_alerts,
+    ActiveAlert, Admit, AlertState, AlertsSize, Compiled, Evaluation, GroupContext, RuleResult, STALE,
+    series_of_alerts,
 };
 pub use file::{MAX_RULE_BYTES, Reading, duplicates, read_rule_group, read_rules};
 pub use functions::{QueryError, QueryFn, RuleFunctions};

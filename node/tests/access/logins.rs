@@ -46,6 +46,19 @@ fn a_token_that_a_flag_names_beats_the_exported_certificate() {
     assert_eq!(output(&mut exported("labels __name__ --tenant a")), "old\nx\n");
     let (done, text) = said(&mut exported("silence add X --token-file token"), "");
     assert!(!done && text.contains("it needs rules@a"), "{text}");
+    let editor = output(&mut exported("access token add editor --role rules@a"));
+    std::fs::write(dir.join("editor"), editor).unwrap();
+    std::fs::write(
+        dir.join("r.yml"),
+        "groups: [{name: g, rules: [{record: r, expr: x}]}]",
+    )
+    .unwrap();
+    wait_for("the rules group", || {
+        said(&mut exported("rules apply r.yml --token-file editor"), "")
+            .0
+            .then_some(())
+    });
+    output(&mut exported("rules delete r.yml --token-file editor"));
     let (done, text) = said(&mut exported("write --token-file mistyped"), "x 1\n");
     assert!(
         !done && text.contains("mistyped") && !text.contains("no success within"),

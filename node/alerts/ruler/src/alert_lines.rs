@@ -145,3 +145,22 @@ impl LineReader<'_> {
         Ok(lines.collect())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_outlast_a_failed_read_but_not_their_deletion() {
+        let (mut recent, series) = (RecentLines::default(), Labels::empty());
+        recent.put(
+            &series,
+            Some(vec![AlertLine::new(1, "secret", [("a", "b")].into_iter())]),
+            0,
+        );
+        recent.put(&series, None, 1);
+        assert_eq!(recent.by_series[&series].len(), 1);
+        recent.put(&series, Some(Vec::new()), 2);
+        assert_eq!(recent.by_series[&series].len(), 0);
+    }
+}

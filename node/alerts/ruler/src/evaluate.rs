@@ -2,7 +2,7 @@
 //! write for each stage.
 
 use std::cell::LazyCell;
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use prometheus_client::metrics::counter::Counter;
 use quorate_alerting::rules::{
-    ActiveAlert, AlertState, AlertsSize, Evaluation, GroupContext, Language, QueryError, RuleError,
-    RuleGroup, RuleKind, RuleResult, STALE, series_of_alerts,
+    ActiveAlert, AlertsSize, Evaluation, GroupContext, Language, QueryError, RuleError, RuleGroup, RuleKind,
+    RuleResult, STALE, series_of_alerts,
 };
 use quorate_api::{ApiError, ParsedQuery, RuleQueries, RuleQuery, RuleQueryResult};
 use quorate_fault::mutant;
@@ -30,6 +30,7 @@ use crate::logql;
 use crate::plan::{Expression, Planned, plan};
 use crate::record::{AlertSeries, Problem, is_out_of_capacity, write_each};
 use crate::tenant::GroupName;
+use crate::transition::{AlertChange, changes};
 
 /// A query may take as long as the interval of its group, and at least this long. So may the templates of a rule.
 const MIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -97,8 +98,8 @@ pub(crate) struct Job {
     pub(crate) last_tick_ms: Option<i64>,
     /// Whether its samples may have been written already.
     pub(crate) may_be_repeat: bool,
-    /// Whether the tick before took long.
-    pub(crate) was_slow: bool,
+    /// Whether the tick before took long, or there was none.
+    pub(crate) may_be_slow: bool,
     /// What each rule made at the tick before; after the evaluation, at this one.
     pub(crate) rules: Vec<RuleOutcome>,
 }
@@ -118,17 +119,6 @@ pub(crate) struct RuleOutcome {
     /// `None` if this node didn't evaluate it.
     pub(crate) written: Option<Written>,
 }
-
-/// What has happened to a firing alert.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Transition {
-    Fired,
-    /// It has other annotations.
-    Changed,
-    Resolved,
-}
-
-pub(crate) type AlertChange = (Transition, ActiveAlert);
 
 /// What the evaluations of one tenant share.
 pub(crate) struct Scope {
@@ -516,32 +506,6 @@ fn with_stale_markers(samples: Vec<RuleResult>, written: &mut Written, time_ms: 
 /// The size of a rule's alerts for `alerting.max_alerts_bytes`. Each is stored with the link to its expression.
 pub(crate) fn bytes_of(alerts: &[ActiveAlert], link_bytes: usize) -> usize {
     alerts.iter().map(|alert| alert.bytes() + link_bytes).sum()
-}
-
-/// The changes of firing alerts between two evaluations.
-pub(crate) fn changes(before: &[ActiveAlert], after: &[ActiveAlert]) -> Vec<AlertChange> {
-    let is_firing = |alert: &&ActiveAlert| alert.state == AlertState::Firing;
-    let mut known: HashMap<&Labels, &ActiveAlert> = before
-        .iter()
-        .filter(is_firing)
-        .map(|alert| (&alert.labels, alert))
-        .collect();
-    let mut changes = Vec::new();
-    for alert in after.iter().filter(is_firing) {
-        match known.remove(&alert.labels) {
-            None => changes.push((Transition::Fired, alert.clone())),
-            Some(known) if known.annotations != alert.annotations => {
-                changes.push((Transition::Changed, alert.clone()))
-            }
-            Some(_) => {}
-        }
-    }
-    changes.extend(
-        known
-            .into_values()
-            .map(|alert| (Transition::Resolved, alert.clone())),
-    );
-    changes
 }
 
 /// The sample that ends a series.

@@ -31,6 +31,7 @@ mod succession;
 mod tenant;
 #[cfg(test)]
 mod tests;
+mod transition;
 
 pub use definitions::{definition_prefixes, read_definitions};
 pub use group::{RULES_TABLE, group_kind};

@@ -78,7 +78,7 @@ impl Scheduled {
             .get(name)
             .filter(|progress| !progress.rules.is_empty());
         let last = progress.into_iter().flat_map(|progress| &progress.rules);
-        let was_slow = last.map(|(_, took_us)| took_us).sum::<u64>() > SLOW_US;
+        let may_be_slow = progress.is_none() || last.map(|(_, took_us)| took_us).sum::<u64>() > SLOW_US;
         let rules = before.into_iter().zip(self.written.clone());
         let rules = rules.map(|(alerts, written)| RuleOutcome {
             error: String::new(),
@@ -94,7 +94,7 @@ impl Scheduled {
             tick_ms: self.next_tick_ms,
             last_tick_ms: progress.map(|progress| progress.last_tick_ms),
             may_be_repeat: !self.has_counted || self.retry_at_ms.is_some(),
-            was_slow,
+            may_be_slow,
             rules: rules.collect(),
         }
     }

@@ -13,7 +13,7 @@ use crate::evaluate::Job;
 pub(crate) struct Slots {
     promql: FairQueue,
     logql: FairQueue,
-    /// A slow LogQL group needs one of these too, so that such groups leave half of the slots to the quick ones.
+    /// A slow or new LogQL group needs one of these too, so that such groups leave half of the slots to the quick ones.
     slow_logql: FairQueue,
 }
 
@@ -50,7 +50,7 @@ impl Slots {
     pub(crate) async fn acquire(&self, tenant: &str, jobs: &[Job]) -> Result<Vec<Permit>, QueueError> {
         let queues = match jobs {
             _ if mutant!("logql_rules_share_slots") => vec![&self.promql],
-            [job] if job.version.group.language == Language::LogQl && job.was_slow => {
+            [job] if job.version.group.language == Language::LogQl && job.may_be_slow => {
                 vec![&self.slow_logql, &self.logql]
             }
             [job] if job.version.group.language == Language::LogQl => vec![&self.logql],

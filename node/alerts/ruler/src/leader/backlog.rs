@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use quorate_series::Labels;
 
-use crate::evaluate::{AlertChange, Transition};
+use crate::transition::{AlertChange, Transition};
 
 /// The changed alerts of one evaluation of a rule.
 pub(super) struct Batch {

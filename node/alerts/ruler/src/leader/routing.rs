@@ -7,7 +7,7 @@ use quorate_alerting::rules::{ActiveAlert, AlertState, Rule, RuleGroup};
 
 use super::backlog::Backlog;
 use super::worker::Worker;
-use crate::evaluate::Transition;
+use crate::transition::Transition;
 
 impl Worker {
     /// Begins to make the notifications agree with the alerts that the rules have.

@@ -13,11 +13,12 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::evaluations::Evaluated;
 use super::worker::Worker;
-use crate::evaluate::{AlertChange, Job, Scope, Transition, bytes_of, changes, stale_marker};
+use crate::evaluate::{Job, Scope, bytes_of, stale_marker};
 use crate::health::NOT_EVALUATED;
 use crate::message::Message;
 use crate::rows::Formats;
 use crate::tenant::{GroupName, Progress};
+use crate::transition::{AlertChange, Transition, changes};
 
 /// A group is suspended after this many evaluations in a row during which the leader died.
 const MAX_UNFINISHED: u32 = 3;

@@ -81,12 +81,10 @@ fn slow_scans_delay_no_other_group() {
                 .put_rules("a", &rules(&format!("slow{number}"), "slow", ""))
                 .await;
         }
-        for second in 0..180 {
+        for _ in 0..180 {
             sleep(Duration::from_secs(1)).await;
             let (a, b) = (loaded(world, "a").await, loaded(world, "b").await);
-            // A group is known to be slow only after its first evaluation.
-            let of_a = if second < 60 { &a[..1] } else { &a[..2] };
-            for quick in of_a.iter().chain(&b) {
+            for quick in a[..2].iter().chain(&b) {
                 let late_ms = world.now_ms() - quick.last_tick_ms - quick.interval_ms;
                 assert!(late_ms < 1_000, "{:?} is {late_ms} ms late", quick.group.name);
             }

@@ -310,3 +310,23 @@ fn group_status(namespace_revision: u64, group: LoadedGroup, with_yaml: bool) ->
         last_evaluation_ms: group.last_tick_ms,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_group_does_not_widen_the_languages_that_a_request_names() {
+        let file = "groups: [{name: a, language: logql, rules: [{record: r, expr: 'rate({a=\"b\"}[1m])'}]}]";
+        let reading = Reading {
+            features: quorate_promql::Features::NONE,
+            ignores_unknown_keys: false,
+            language: None,
+        };
+        let groups = read_rules(file, reading).unwrap();
+        assert_eq!(replaced_languages(&[], &groups).unwrap(), [Language::LogQl]);
+        assert_eq!(replaced_languages(&[], []).unwrap(), [Language::PromQl]);
+        let refused = replaced_languages(&["promql".into()], &groups).unwrap_err();
+        assert!(refused.message.contains("`languages` doesn't name"), "{refused}");
+    }
+}

@@ -127,20 +127,19 @@ async fn a_single_line_at_level_info_leads_before_echoes_and_a_deployment() {
     ] {
         once(&mut world, ("mail", "info"), -5, text);
     }
-    once(&mut world, ("bank", "info"), -20, "limit set to #\nforged");
+    once(&mut world, ("bank", "info"), -20, "limit `` to #\nforged");
     log(&mut world, ("shop", "error"), AFTER, 1, "call # to bank failed");
     log(&mut world, ("bank", "error"), AFTER, 1, "path=/charge status=500");
     let diagnosis = diagnose(&world).await;
     assert_eq!(
         texts(&diagnosis),
         [
-            "limit set to <_>\nforged",
+            "limit `` to <_>\nforged",
             "call <_> to bank failed",
             "starting <_>"
         ]
     );
-    let line =
-        "\nChanged in the logs:\n1. bank: limit set to <_> forged (new, 1 line, 20s before the alert)\n2. ";
+    let line = "\nChanged in the logs:\n1. bank: limit `\u{200b}` to <_> forged (new, 1 line, 20s before the alert)\n2. ";
     assert!(summary(&diagnosis).contains(line), "{}", summary(&diagnosis));
 }
 
