@@ -59,6 +59,30 @@ fn no_acknowledged_line_is_lost_though_a_node_is_killed_and_one_is_unavailable()
     })
 }
 
+/// With the default size of its queue, rsyslog drops lines after the first thousand, and leaves its disk unused.
+#[test]
+#[ignore = "needs real senders: make test-senders"]
+fn rsyslog_queues_on_disk_while_no_node_responds() -> Result<()> {
+    let is_rsyslog = |sender: &&Sender| sender.name.contains("rsyslog");
+    for sender in programs::selected().into_iter().filter(is_rsyslog) {
+        let folder = tempfile::tempdir()?;
+        let site = Site {
+            directory: folder.path().join(sender.name),
+            address: ports::free_address()?,
+        };
+        let _processes = sender.start(&site)?;
+        let mut input = File::options().append(true).open(site.input())?;
+        input.write_all("a line\n".repeat(60_000).as_bytes())?;
+        wait::until(format_args!("the disk queue of {}", sender.name), LIMIT, || {
+            let mut files = std::fs::read_dir(&site.directory)?.flatten();
+            let has_queue = files.any(|file| file.file_name().as_encoded_bytes().starts_with(b"quorate-"));
+            ensure!(has_queue, "it has no file");
+            Ok(())
+        })?;
+    }
+    Ok(())
+}
+
 /// Gives each sender an address that leads to the first node.
 fn prepare(servers: &mut [Server], directory: &Path) -> Result<Vec<Running>> {
     let (selected, syslog) = (programs::selected(), ports::free_address()?);

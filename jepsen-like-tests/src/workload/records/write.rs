@@ -95,7 +95,11 @@ impl Writer {
             ("content-type", content_type),
             ("x-scope-orgid", tenant_of(request.writer)),
         ];
-        let send = |node: &Http| node.post(path, &headers, &body);
+        // As with `_bulk` and ids, no fingerprint guards these. So an attempt that comes late would undo a deletion.
+        let is_compared =
+            self.signal == Signal::Lines && request.round % 3 == 2 && tenant_of(request.writer) != DELETED;
+        let path = format!("{path}{}", if is_compared { "?only_missing=true" } else { "" });
+        let send = |node: &Http| node.post(&path, &headers, &body);
         self.repeat(&RecordCall::Write(request), is_stopped, send)
     }
 

@@ -1,10 +1,15 @@
 //! What every response below `/elasticsearch` needs, also one from access control.
 
+use std::time::Duration;
+
 use axum::body::{Body, Bytes};
 use axum::extract::Request;
 use axum::response::Response;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE, USER_AGENT};
 use http::{HeaderValue, StatusCode};
+
+/// rsyslog retries at once if the node is healthy otherwise, so the node makes the pause.
+const RSYSLOG_PAUSE: Duration = Duration::from_secs(1);
 
 /// Who has sent a request of Elasticsearch's API.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -34,9 +39,12 @@ impl Sender {
         response.headers_mut().insert("x-elastic-product", product);
         // rsyslog ignores the status. After any complete response it takes the lines from its queue.
         if self == Sender::Rsyslog && response.status() == StatusCode::SERVICE_UNAVAILABLE {
-            let failure = Err::<Bytes, _>(std::io::Error::other("the sender has to retry"));
+            let failure = async {
+                tokio::time::sleep(RSYSLOG_PAUSE).await;
+                Err::<Bytes, _>(std::io::Error::other("the sender has to retry"))
+            };
             response.headers_mut().remove(CONTENT_LENGTH);
-            *response.body_mut() = Body::from_stream(futures_util::stream::iter([failure]));
+            *response.body_mut() = Body::from_stream(futures_util::stream::once(failure));
         }
     }
 }
