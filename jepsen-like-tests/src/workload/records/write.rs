@@ -95,9 +95,10 @@ impl Writer {
             ("content-type", content_type),
             ("x-scope-orgid", tenant_of(request.writer)),
         ];
-        // As with `_bulk` and ids, no fingerprint guards these. So an attempt that comes late would undo a deletion.
-        let is_compared =
-            self.signal == Signal::Lines && request.round % 3 == 2 && tenant_of(request.writer) != DELETED;
+        // As with `_bulk` and ids, no fingerprint guards these, so an attempt that comes late would undo a deletion. Only
+        // the first request of a round can be one, because the others have lines that equal its own.
+        let is_first = u32::from(request.part) == request.round % u32::from(PARTS);
+        let is_compared = self.signal == Signal::Lines && is_first && tenant_of(request.writer) != DELETED;
         let path = format!("{path}{}", if is_compared { "?only_missing=true" } else { "" });
         let send = |node: &Http| node.post(&path, &headers, &body);
         self.repeat(&RecordCall::Write(request), is_stopped, send)

@@ -21,8 +21,8 @@ const MIN_HISTORY_MS: i64 = 65 * 60_000;
 const MAX_STEPS: i64 = 4_000;
 /// The longest that lines are read.
 const MAX_WAIT: Duration = Duration::from_secs(20);
-/// How many lines are expected to be compared in a second.
-const LINES_PER_SECOND: f64 = 500_000.0;
+/// How many lines are expected to be compared in a second. Three busy nodes on two cores manage about 400,000.
+const LINES_PER_SECOND: f64 = 250_000.0;
 /// The most pairs of a service and a level that are left out. A filter names each.
 const MAX_LEFT_OUT: usize = 50;
 /// The most of them that a warning names.

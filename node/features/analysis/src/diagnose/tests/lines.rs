@@ -148,7 +148,7 @@ async fn too_many_lines_lose_their_largest_levels_and_no_rare_line() {
     let mut world = shop();
     log(&mut world, ("shop", "debug"), ALL, 1, "tick #");
     once(&mut world, ("shop", "info"), 0, "mode changed");
-    world.lines.inflation = 5_000.0;
+    world.lines.inflation = 2_500.0;
     let diagnosis = diagnose(&world).await;
     assert_eq!(texts(&diagnosis), ["mode changed"]);
     assert!(
