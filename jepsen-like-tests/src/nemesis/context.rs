@@ -269,6 +269,11 @@ impl<'a> FaultContext<'a> {
         self.start_sound(id)
     }
 
+    /// Waits until a running node votes in all its groups. Its status doesn't show those of spans and lines.
+    pub fn await_ready(&self, id: u64) -> Result<()> {
+        self.node(id)?.await_ready(BACK)
+    }
+
     /// Makes a node read all that its replicas store.
     pub fn rescan(&self, id: u64) -> Result<()> {
         let client = self.clients.get(&id).with_context(|| format!("no node {id}"))?;
