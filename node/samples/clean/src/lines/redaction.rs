@@ -89,12 +89,16 @@ impl Redaction {
         if name.is_some_and(is_hidden) || is_joined && value.split('"').any(is_hidden) {
             return Some(REDACTED.to_owned());
         }
-        let is_json = value.starts_with("{\"");
-        let applying = self.replacements.iter().filter(|one| one.is_for_json || !is_json);
+        let is_json = || serde_json::from_str::<serde_json::Value>(value).is_ok();
         let mut changed = None::<String>;
-        for Replacement { regex, template, .. } in applying {
+        for Replacement {
+            regex,
+            template,
+            is_for_json,
+        } in &self.replacements
+        {
             let text = changed.as_deref().unwrap_or(value);
-            if regex.is_match(text) {
+            if regex.is_match(text) && (*is_for_json || !is_json()) {
                 let end = start_of_surplus(regex, text).unwrap_or(text.len());
                 *has_truncated |= end < text.len();
                 changed = Some(regex.replace_all(&text[..end], template));

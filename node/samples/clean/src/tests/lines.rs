@@ -139,6 +139,7 @@ fn the_values_of_fields_are_hidden_in_each_syntax_which_stays_valid() {
         ("password=Bearer a n=1", "password=[redacted] n=1"),
         ("X-Api-Key: Basic a\nHost: b", "X-Api-Key: [redacted]\nHost: b"),
         ("password = a&b&c n=1", "password = [redacted] n=1"),
+        (r#"{"a":1} password="x y""#, r#"{"a":1} password=[redacted]"#),
         ("password= n=1", "password= n=1"),
         ("{'password': 'a b', 'n': 1}", "{'password': [redacted], 'n': 1}"),
         (
