@@ -6,6 +6,7 @@ use std::sync::{Arc, Weak};
 
 use hashbrown::HashMap;
 use parking_lot::Mutex;
+use quorate_archive::{Archive, NoArchive};
 use quorate_fault::crash_point;
 use rocksdb::{Cache, ColumnFamilyDescriptor, WriteBatch};
 
@@ -17,9 +18,19 @@ use crate::shard::{Shard, open};
 use crate::stats::inspect;
 
 /// Options of the store.
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-pub struct StoreOptions {}
+#[derive(Clone, Debug)]
+pub struct StoreOptions {
+    /// Where archived days are read.
+    pub archive: Arc<dyn Archive>,
+}
+
+impl Default for StoreOptions {
+    fn default() -> Self {
+        Self {
+            archive: Arc::new(NoArchive),
+        }
+    }
+}
 
 /// The shards of a node. The database belongs to the node; the store uses the families that
 /// [`Store::column_families`] names.

@@ -109,6 +109,11 @@ pub trait SnapshotReader: Send {
 
     /// Leaves out the section that the next piece begins.
     fn skip_section(&mut self) {}
+
+    /// What the state refers to outside of its pieces, in the terms of its state machine. A backup has to keep that too.
+    fn references(&self) -> Vec<u8> {
+        Vec::new()
+    }
 }
 
 /// A hash of the pieces of a snapshot from the beginning of a section to that of the next one.

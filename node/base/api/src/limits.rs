@@ -57,6 +57,13 @@ limits! {
         default: 15 * DAY_MS, min: HOUR_MS, max: CENTURY_MS,
     }
 
+    /// How long samples stay on the nodes' disks. Backups move older days to the archive in `store.url`, which then has
+    /// their only copy. It is at least a day. With 0, nothing is moved.
+    LOCAL_RETENTION {
+        name: "local_retention", by_tenant: false, is_time: true, level: 7,
+        default: 0, min: 0, max: CENTURY_MS,
+    }
+
     /// How far in the future the timestamp of a sample may be.
     MAX_AHEAD {
         name: "max_ahead", by_tenant: false, is_time: true, level: 1,
@@ -134,6 +141,13 @@ limits! {
         default: 7 * DAY_MS, min: MINUTE_MS, max: CENTURY_MS,
     }
 
+    /// How long spans stay on the nodes' disks after they have arrived. Backups move older ones to the archive in
+    /// `store.url`, which then has their only copy. With 0, nothing is moved.
+    SPAN_LOCAL_RETENTION {
+        name: "span_local_retention", by_tenant: false, is_time: true, level: 7,
+        default: 0, min: 0, max: CENTURY_MS,
+    }
+
     /// Maximum number of spans per second that one node accepts from a tenant. Beyond it, senders get 503 with the
     /// time to wait. A burst may be ten times as large. 0 means no limit.
     MAX_SPANS_PER_SECOND {
@@ -165,6 +179,13 @@ limits! {
     LINE_RETENTION {
         name: "line_retention", by_tenant: true, is_time: true, level: 7,
         default: 15 * DAY_MS, min: MINUTE_MS, max: CENTURY_MS,
+    }
+
+    /// How long log lines stay on the nodes' disks after they have arrived. Backups move older ones to the archive in
+    /// `store.url`, which then has their only copy. With 0, nothing is moved.
+    LINE_LOCAL_RETENTION {
+        name: "line_local_retention", by_tenant: false, is_time: true, level: 7,
+        default: 0, min: 0, max: CENTURY_MS,
     }
 
     /// Maximum bytes per second, in the texts and structured metadata of lines, that one node accepts from a tenant.

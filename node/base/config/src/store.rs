@@ -41,6 +41,9 @@ section! {
         pub http_config_file: Option<PathBuf> = None,
         /// The rate at which this node reads its data for a backup. With 0, there is no limit.
         pub bytes_per_second: ByteSize = ByteSize::mib(128),
+        /// The disk space in `data_dir` for what queries have read from the archive. With 0, it is a twentieth of the
+        /// disk. The cache is empty after a start, and never takes the space that writes need.
+        pub cache_bytes: ByteSize = ByteSize(0),
     }
 }
 

@@ -7,6 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use quorate_api::Limit;
+use quorate_archive::Archivable;
 use quorate_raft_log::{GroupId, Lane, LogKey, StateMachine};
 use quorate_replica::Group;
 use tokio_util::sync::CancellationToken;
@@ -39,6 +41,8 @@ pub struct KindSpec {
     /// How long a former leader may go on with work that its successor has to wait for. A replica that has lost its vote
     /// stays in the placement for that long, so that the successor can ask it.
     pub leader_lease: Duration,
+    /// The limit that says when its data moves to the archive, if its replicas [can be archived](ReplicaState::archivable).
+    pub local_retention: Option<&'static Limit>,
 }
 
 impl KindSpec {
@@ -55,7 +59,15 @@ impl KindSpec {
             is_in_status: false,
             is_dispensable: false,
             leader_lease: Duration::ZERO,
+            local_retention: None,
         }
+    }
+
+    /// The data from before this time is due for the archive. It follows the removal time, so a wrong clock moves nothing.
+    pub fn archived_before_ms(&self, view: &View, wall_ms: i64) -> Option<i64> {
+        let local_ms = view.tenants.limit(self.local_retention?, None, &view.limits);
+        let removal_ms = view.removal_clock(wall_ms).removal_ms();
+        (local_ms > 0).then(|| removal_ms.saturating_sub_unsigned(local_ms))
     }
 
     /// What messages call one of its groups.
@@ -145,6 +157,11 @@ pub trait ReplicaState: Any + Send + Sync {
     /// What the planner has to know of a replica that can be large.
     fn usage(&self) -> Usage {
         Usage::default()
+    }
+
+    /// How its old data moves to the archive; `None` if it stays.
+    fn archivable(&self) -> Option<Arc<dyn Archivable>> {
+        None
     }
 
     /// The first damage that a reader has met since the replica was opened, or since a scrub last found it intact.

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use quorate_api::ApiError;
+use quorate_archive::Archivable;
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::{AsyncRuntime, GroupId, GroupStatus, ReplicaId, Role, TransferError};
@@ -183,6 +184,11 @@ impl Replica {
     /// See [`ReplicaState::usage`].
     pub fn usage(&self) -> Usage {
         self.state.usage()
+    }
+
+    /// See [`ReplicaState::archivable`].
+    pub fn archivable(&self) -> Option<Arc<dyn Archivable>> {
+        self.state.archivable()
     }
 
     pub(crate) fn damage(&self) -> Option<String> {

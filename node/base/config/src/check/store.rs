@@ -40,6 +40,9 @@ impl Checker<'_> {
                 ByteSize::mib(1),
             );
         }
+        if store.cache_bytes.0 != 0 {
+            self.at_least("store.cache_bytes", &store.cache_bytes, ByteSize::mib(16));
+        }
         if !config.backup.interval.is_zero() {
             self.at_least("backup.interval", &config.backup.interval, Duration::from_secs(1));
         }

@@ -1,0 +1,159 @@
+//! The name of an item, and its directory.
+
+use quorate_series::varint::{Reader, put_u64};
+use serde::{Deserialize, Serialize};
+
+/// Names an item in every copy of the store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct ItemRef {
+    /// The group that has written it. After a restore into more shards, others read it too.
+    pub group: u32,
+    /// The name of the object with its directory, which follows from its rows.
+    pub name: [u8; 16],
+    /// The size of that object.
+    pub directory_bytes: u64,
+    /// The size of all its objects.
+    pub bytes: u64,
+}
+
+impl ItemRef {
+    /// Appends its bytes.
+    pub fn encode(&self, out: &mut Vec<u8>) {
+        put_u64(out, self.group.into());
+        out.extend_from_slice(&self.name);
+        put_u64(out, self.directory_bytes);
+        put_u64(out, self.bytes);
+    }
+
+    /// Reads what [`Self::encode`] has written.
+    pub fn decode(reader: &mut Reader<'_>) -> Option<ItemRef> {
+        Some(ItemRef {
+            group: reader.varint()?.try_into().ok()?,
+            name: reader.array()?,
+            directory_bytes: reader.varint()?,
+            bytes: reader.varint()?,
+        })
+    }
+
+    /// The bytes of several, one after the other.
+    pub fn encode_all<'a>(items: impl IntoIterator<Item = &'a ItemRef>) -> Vec<u8> {
+        let mut out = Vec::new();
+        items.into_iter().for_each(|item| item.encode(&mut out));
+        out
+    }
+
+    /// Reads what [`Self::encode_all`] has written.
+    pub fn decode_all(bytes: &[u8]) -> Option<Vec<ItemRef>> {
+        let (mut reader, mut items) = (Reader::new(bytes), Vec::new());
+        while !reader.is_empty() {
+            items.push(ItemRef::decode(&mut reader)?);
+        }
+        Some(items)
+    }
+}
+
+/// Where the frames of an item begin: by key for sorted rows, and by offset for values that are read as one stream.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Directory {
+    keys: Vec<u8>,
+    /// For each frame, where its first key ends in `keys`, and where its values end in the stream.
+    ends: Vec<(usize, u64)>,
+}
+
+impl Directory {
+    /// Adds the next frame.
+    pub fn push(&mut self, first_key: &[u8], value_bytes: u64) {
+        self.keys.extend_from_slice(first_key);
+        let offset = self.value_offset(self.frames());
+        self.ends
+            .push((self.keys.len(), offset.saturating_add(value_bytes)));
+    }
+
+    /// The number of frames.
+    pub fn frames(&self) -> usize {
+        self.ends.len()
+    }
+
+    /// About how much memory it takes.
+    pub fn memory_bytes(&self) -> usize {
+        self.keys.capacity() + self.ends.capacity() * size_of::<(usize, u64)>()
+    }
+
+    fn end_before(&self, frame: usize) -> (usize, u64) {
+        let before = frame.min(self.frames()).checked_sub(1);
+        before.map_or((0, 0), |before| self.ends[before])
+    }
+
+    /// The key of the first row of a frame. It is empty for a frame that doesn't exist.
+    pub fn first_key(&self, frame: usize) -> &[u8] {
+        &self.keys[self.end_before(frame).0..self.end_before(frame + 1).0]
+    }
+
+    /// The bytes of the values of all frames before this one.
+    pub fn value_offset(&self, frame: usize) -> u64 {
+        self.end_before(frame).1
+    }
+
+    /// The last frame that begins at or before a key, or else the first. The rows must be sorted.
+    pub fn frame_of_key(&self, key: &[u8]) -> usize {
+        let (mut low, mut high) = (0, self.frames());
+        while high - low > 1 {
+            let middle = low.midpoint(high);
+            if self.first_key(middle) <= key {
+                low = middle;
+            } else {
+                high = middle;
+            }
+        }
+        low
+    }
+
+    /// The frame that has this byte of the values; [`Self::frames`] if none has.
+    pub fn frame_of_offset(&self, offset: u64) -> usize {
+        self.ends.partition_point(|(_, end)| *end <= offset)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn frames_are_found_by_key_and_by_offset() {
+        let mut directory = Directory::default();
+        assert_eq!(
+            (directory.frame_of_key(b"a"), directory.frame_of_offset(0)),
+            (0, 0)
+        );
+        for (key, bytes) in [(&b"b"[..], 10), (b"dd", 5), (b"f", 1)] {
+            directory.push(key, bytes);
+        }
+        let keys: [&[u8]; 6] = [b"a", b"b", b"d", b"dd", b"f", b"z"];
+        assert_eq!(keys.map(|key| directory.frame_of_key(key)), [0, 0, 0, 1, 2, 2]);
+        assert_eq!(
+            [0, 9, 10, 15, 16].map(|at| directory.frame_of_offset(at)),
+            [0, 0, 1, 2, 3]
+        );
+        assert_eq!(
+            [0, 1, 3, 9].map(|frame| directory.value_offset(frame)),
+            [0, 10, 16, 16]
+        );
+        assert_eq!(
+            (directory.first_key(1), directory.first_key(3)),
+            (&b"dd"[..], &b""[..])
+        );
+    }
+
+    #[test]
+    fn references_are_read_back_and_a_cut_one_is_refused() {
+        let item = ItemRef {
+            group: 7,
+            name: [9; 16],
+            directory_bytes: 300,
+            bytes: 1 << 40,
+        };
+        let bytes = ItemRef::encode_all(&[item, item]);
+        assert_eq!(ItemRef::decode_all(&bytes), Some(vec![item, item]));
+        assert_eq!(ItemRef::decode_all(&bytes[..bytes.len() - 1]), None);
+    }
+}

@@ -1,0 +1,54 @@
+//! Rows as the store holds them: the key and the value, each after its length as `u32`.
+
+use bytes::Bytes;
+
+/// A chunk of a snapshot is cut into rows of this size, so that a frame is small.
+const PIECE_BYTES: usize = 32 << 10;
+/// The key of a row that ends its chunk.
+pub const LAST_PIECE: &[u8] = &[0];
+const EARLIER_PIECE: &[u8] = &[1];
+
+/// A key and its value.
+pub type Row<'a> = (&'a [u8], &'a [u8]);
+
+/// Appends a row. Neither field may have 4 GiB.
+pub fn push_row(out: &mut Vec<u8>, (key, value): Row<'_>) {
+    for field in [key, value] {
+        out.extend_from_slice(&(field.len() as u32).to_le_bytes());
+        out.extend_from_slice(field);
+    }
+}
+
+/// The first row, and the bytes after it.
+pub fn take_row(bytes: &[u8]) -> Option<(Row<'_>, &[u8])> {
+    fn field(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+        let (length, rest) = bytes.split_first_chunk()?;
+        rest.split_at_checked(u32::from_le_bytes(*length) as usize)
+    }
+    let (key, rest) = field(bytes)?;
+    let (value, rest) = field(rest)?;
+    Some(((key, value), rest))
+}
+
+/// The rows as which a backup stores a chunk of a snapshot. An item with the same rows shares the backup's objects.
+pub fn pieces(chunk: &[u8]) -> impl Iterator<Item = Row<'_>> {
+    let last = chunk.len().div_ceil(PIECE_BYTES).saturating_sub(1);
+    let row = move |(at, piece)| (if at == last { LAST_PIECE } else { EARLIER_PIECE }, piece);
+    chunk.chunks(PIECE_BYTES).enumerate().map(row)
+}
+
+/// Consecutive rows that are read together.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Frame(pub Bytes);
+
+impl Frame {
+    /// Its keys and values.
+    pub fn rows(&self) -> impl Iterator<Item = Row<'_>> {
+        let mut rest = &self.0[..];
+        std::iter::from_fn(move || {
+            let row;
+            (row, rest) = take_row(rest)?;
+            Some(row)
+        })
+    }
+}
