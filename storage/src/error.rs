@@ -1,5 +1,7 @@
 //! Errors of the store.
 
+use quorate_archive::ArchiveError;
+
 use crate::entry::EntryError;
 use crate::head::chunk::ChunkError;
 
@@ -60,6 +62,16 @@ pub enum StorageError {
         what: &'static str,
         /// The limit.
         max: u64,
+    },
+    /// Archived samples can't be read. The replica itself is intact.
+    #[error("shard {shard}: the archived samples of {days} can't be read: {source}")]
+    Archive {
+        /// The shard.
+        shard: u32,
+        /// The day, or the first and the last.
+        days: String,
+        /// Why not.
+        source: ArchiveError,
     },
     /// A snapshot's bytes do not fit together.
     #[error("shard {shard}: the received snapshot is damaged: {detail}; it has to be sent again")]

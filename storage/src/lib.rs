@@ -21,6 +21,7 @@ use quorate_golden as golden;
 #[cfg(test)]
 quorate_histogram_strategies::define!();
 
+pub use quorate_archive::ArchiveError;
 pub use quorate_shard_format::entry;
 use quorate_shard_format::{exemplar_rows, exemplars, frame, limits};
 

@@ -37,6 +37,7 @@ impl Default for StoreOptions {
 pub struct Store {
     db: Arc<Db>,
     scratch_dir: PathBuf,
+    archive: Arc<dyn Archive>,
     /// Each has a lock of its own, so that several are opened at a time.
     open: Mutex<HashMap<ReplicaKey, Arc<Mutex<Weak<Shard>>>>>,
 }
@@ -57,7 +58,7 @@ impl Store {
 
     /// Opens the store. `scratch_dir` is created if need be and should be on the database's file system,
     /// so that files move instead of being copied; SST files left there by a crash are removed.
-    pub fn open(db: Arc<Db>, scratch_dir: &Path, _options: StoreOptions) -> Result<Arc<Self>, StorageError> {
+    pub fn open(db: Arc<Db>, scratch_dir: &Path, options: StoreOptions) -> Result<Arc<Self>, StorageError> {
         let failed = || StorageError::io(0, "preparing the scratch directory");
         for name in Self::COLUMN_FAMILIES {
             cf(&db, 0, name)?;
@@ -73,6 +74,7 @@ impl Store {
         Ok(Arc::new(Self {
             db,
             scratch_dir: scratch_dir.to_owned(),
+            archive: options.archive,
             open,
         }))
     }
@@ -91,7 +93,13 @@ impl Store {
             return Ok(shard);
         }
         let state = open::open(&self.db, key)?;
-        let shard = Arc::new(Shard::new(key, self.db.clone(), self.scratch_dir.clone(), state));
+        let shard = Arc::new(Shard::new(
+            key,
+            self.db.clone(),
+            self.scratch_dir.clone(),
+            self.archive.clone(),
+            state,
+        ));
         *slot = Arc::downgrade(&shard);
         Ok(shard)
     }

@@ -3,6 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod activity;
+mod archive;
+mod archive_model;
 mod backup;
 mod cardinality;
 mod changes;

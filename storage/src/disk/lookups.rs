@@ -10,7 +10,7 @@ use crate::codec::histograms::{HistogramsDecoder, MAX_HISTOGRAM_CELLS, cells};
 use crate::codec::values::ValuesDecoder;
 use crate::disk::block::Block;
 use crate::disk::flushed::Flushed;
-use crate::disk::row_group::{RowGroupReader, corrupt_series};
+use crate::disk::row_group::{RowGroupReader, Source, corrupt_series};
 use crate::disk::rows::{Db, ReplicaKey, RowGroupKind, SeriesKey};
 use crate::disk::tombstones::Mask;
 use crate::error::StorageError;
@@ -195,7 +195,7 @@ impl<D: Decode> Columns<D> {
         for ahead_ms in LOOK_AHEAD_MS {
             let until_ms = timestamp_ms.saturating_add_unsigned(ahead_ms);
             reader.visit(
-                source.db,
+                Source::Local(source.db),
                 (block, D::KIND),
                 series,
                 timestamp_ms..=until_ms,

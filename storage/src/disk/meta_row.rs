@@ -3,10 +3,13 @@
 //! `"QSM" version fields crc32c`. It becomes durable in one write, so it is the switch by which a flush
 //! or an installed snapshot takes effect.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
 use roaring::RoaringBitmap;
 
+use crate::disk::archived::Archived;
 use crate::disk::block::{Block, Level};
 use crate::disk::index::list::EndedState;
 use crate::disk::tombstones::Tombstones;
@@ -17,10 +20,11 @@ use crate::limits::quota::Quotas;
 use crate::limits::retention::Retentions;
 
 const MAGIC: [u8; 3] = *b"QSM";
-/// The versions: before format level 6, and with what that and level 7 add at the end.
+/// The versions: before format level 6, and with what that, level 7 and the archive add at the end.
 const VERSION: u8 = 9;
 const VERSION_WITH_ENDED: u8 = 10;
 const VERSION_WITH_REMOVAL: u8 = 11;
+const VERSION_WITH_ARCHIVE: u8 = 12;
 
 /// A place in a shard's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -61,6 +65,7 @@ pub(crate) struct ShardMeta {
     pub(crate) with_histograms: RoaringBitmap,
     pub(crate) retentions: Retentions,
     pub(crate) ended: EndedState,
+    pub(crate) archived: Arc<Archived>,
 }
 
 impl ShardMeta {
@@ -69,6 +74,7 @@ impl ShardMeta {
         out.extend_from_slice(&MAGIC);
         let with_ended = self.clock.limits().active_series;
         out.push(match self.clock.removal_ms {
+            Some(_) if self.archived.is_used() => VERSION_WITH_ARCHIVE,
             Some(_) => VERSION_WITH_REMOVAL,
             None if with_ended => VERSION_WITH_ENDED,
             None => VERSION,
@@ -122,6 +128,9 @@ impl ShardMeta {
         }
         if let Some(removal_ms) = self.clock.removal_ms {
             put_i64(&mut out, removal_ms);
+            if self.archived.is_used() {
+                self.archived.encode(&mut out);
+            }
         }
         seal(&mut out);
         out
@@ -133,7 +142,7 @@ impl ShardMeta {
         if reader.array() != Some(MAGIC) {
             return Err("it does not begin with QSM");
         }
-        let Some(version @ VERSION..=VERSION_WITH_REMOVAL) = reader.u8() else {
+        let Some(version @ VERSION..=VERSION_WITH_ARCHIVE) = reader.u8() else {
             return Err("its version is unknown to this program");
         };
         let mut meta = Self::decode_fields(&mut reader).ok_or("its fields are malformed")?;
@@ -143,8 +152,11 @@ impl ShardMeta {
         if version >= VERSION_WITH_ENDED {
             meta.decode_ended(&mut reader).ok_or("its fields are malformed")?;
         }
-        if version == VERSION_WITH_REMOVAL {
+        if version >= VERSION_WITH_REMOVAL {
             meta.clock.removal_ms = Some(reader.varint_i64().ok_or("its fields are malformed")?);
+        }
+        if version >= VERSION_WITH_ARCHIVE {
+            meta.archived = Arc::new(Archived::decode(&mut reader).ok_or("its fields are malformed")?);
         }
         if !reader.is_empty() {
             return Err("bytes follow its end");
@@ -228,6 +240,7 @@ impl ShardMeta {
             with_histograms,
             retentions,
             ended: EndedState::default(),
+            archived: Arc::default(),
         })
     }
 }
@@ -300,6 +313,7 @@ mod tests {
             with_histograms: [4, 7].into_iter().collect(),
             retentions,
             ended: EndedState::default(),
+            archived: Arc::default(),
         }
     }
 
@@ -345,7 +359,37 @@ mod tests {
         let mut with_removal = meta_with_ended();
         with_removal.clock.removal_ms = Some(1_700_000_600_000);
         crate::golden::check("meta-v11", &with_removal.encode());
-        assert_eq!(ShardMeta::decode(&with_removal.encode()), Ok(with_removal));
+        assert_eq!(
+            ShardMeta::decode(&with_removal.encode()),
+            Ok(with_removal.clone())
+        );
+        let day = crate::entry::ArchivedDay {
+            item: quorate_archive::ItemRef {
+                group: 3,
+                name: [7; 16],
+                directory_bytes: 200,
+                bytes: 90_000,
+            },
+            min_ms: 1_690_000_000_000,
+            max_ms: 1_690_000_060_000,
+            samples: 600,
+            histogram_row_groups: 1,
+            as_of: 5,
+            expired_tenants: 12_345,
+        };
+        let archived = Archived {
+            closed_ms: 1_690_070_400_000,
+            opened: 80,
+            backfilled: [(19_500, 90)].into(),
+            days: [(19_560, day)].into(),
+            tombstones: with_removal.tombstones.clone(),
+        };
+        let with_archive = ShardMeta {
+            archived: Arc::new(archived),
+            ..with_removal
+        };
+        crate::golden::check("meta-v12", &with_archive.encode());
+        assert_eq!(ShardMeta::decode(&with_archive.encode()), Ok(with_archive));
         let empty = ShardMeta {
             membership: None,
             clock: Clock::START,

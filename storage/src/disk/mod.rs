@@ -1,5 +1,6 @@
 //! What is in RocksDB: rows, their formats, and how they are read and written.
 
+pub(crate) mod archived;
 pub(crate) mod block;
 pub(crate) mod flushed;
 pub(crate) mod index;

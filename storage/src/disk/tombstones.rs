@@ -37,6 +37,20 @@ pub(crate) struct Tombstone {
 }
 
 impl Tombstone {
+    /// A tombstone for all series below `next_id`. It is known by the id 0, which no series has.
+    pub(crate) fn of_all_series(next_id: u64, (start_ms, end_ms): (i64, i64), before: u64) -> Self {
+        let mut series = RoaringBitmap::new();
+        // Ids fit in 32 bits, see `SERIES_MAX`.
+        series.insert_range(0..=next_id.saturating_sub(1) as u32);
+        series.optimize();
+        Self {
+            series,
+            start_ms,
+            end_ms,
+            before,
+        }
+    }
+
     fn window(&self) -> Window {
         Window {
             start_ms: self.start_ms,
@@ -269,6 +283,12 @@ impl Tombstones {
         let all = self.mask(&|_| true);
         let affects = |g: &Block| all.hides_within(self.unaffected_up_to(g), g.min_ms, g.max_ms);
         blocks.iter().map(affects).collect()
+    }
+
+    /// Leaves out the blocks that a [tombstone of all series](Tombstone::of_all_series) hides, which spans whole days.
+    pub(crate) fn drop_hidden(&self, blocks: &mut Vec<Block>) {
+        let of_all = self.over(0);
+        blocks.retain(|g| !of_all.hides(g.number, g.min_ms));
     }
 
     /// The highest bound of the tombstones whose windows touch any of these blocks; 0 if there is none.

@@ -1,4 +1,4 @@
-//! What a selection copies of a series, and how its samples are merged from RocksDB and memory.
+//! What a selection copies of a series, and how its samples are merged from the archive, RocksDB and memory.
 
 use std::sync::Arc;
 
@@ -7,11 +7,12 @@ use quorate_series::SampleColumns;
 use roaring::RoaringBitmap;
 use smallvec::SmallVec;
 
+use super::archived::{ArchivedView, Wanted, drop_repeats};
 use crate::damage::DamageNote;
 use crate::disk::block::Block;
 use crate::disk::flushed::Flushed;
 use crate::disk::index::EndedSeries;
-use crate::disk::row_group::{RowGroupReader, Window};
+use crate::disk::row_group::{RowGroupReader, Source, Window};
 use crate::disk::rows::{Db, ReplicaKey, SeriesKey};
 use crate::disk::tombstones::Tombstones;
 use crate::error::StorageError;
@@ -62,6 +63,7 @@ pub(super) struct View {
     /// samples of every series would have to be sorted.
     blocks: Vec<Block>,
     tombstones: Arc<Tombstones>,
+    archived: Option<ArchivedView>,
     start_ms: i64,
     end_ms: i64,
     fills_block_cache: bool,
@@ -86,6 +88,7 @@ impl View {
             flushed: state.flushed.clone(),
             blocks,
             tombstones: state.tombstones.clone(),
+            archived: ArchivedView::new(&shard.archive, shard.key, &state.archived, (start_ms, end_ms)),
             start_ms,
             end_ms,
             fills_block_cache,
@@ -118,14 +121,21 @@ impl Held {
 
     /// A series of an index block.
     pub(super) fn on_disk(series: EndedSeries, view: &Arc<View>) -> Self {
-        Self::Window(Box::new(SeriesWindow {
+        Self::of(SeriesWindow {
             id: series.id.into(),
             key: Some(series.key()),
             life_ms: (series.oldest_ms, series.newest_ms),
             with_histograms: series.with_histograms,
             head: HeadCopy::default(),
             view: view.clone(),
-        }))
+        })
+    }
+
+    fn of(window: SeriesWindow) -> Self {
+        if let Some((archived, series)) = window.in_archive() {
+            archived.select(series);
+        }
+        Self::Window(Box::new(window))
     }
 
     /// Adds another part of the same series.
@@ -154,6 +164,14 @@ impl Held {
         }
     }
 
+    /// Its id, if the selection reaches into the archive.
+    fn id_beside_archive(&self) -> Option<u64> {
+        match self {
+            Held::Window(window) => window.view.archived.as_ref().map(|_| window.id),
+            _ => None,
+        }
+    }
+
     /// Appends the samples to `out`. It is empty, unless this is a part of a series.
     pub(super) fn samples(&self, out: &mut SampleColumns) -> Result<(), StorageError> {
         match self {
@@ -168,9 +186,13 @@ impl Held {
             Held::Joined(parts) => {
                 // Parts mostly follow each other in time, and then nothing is left to sort.
                 let mut parts: SmallVec<[&Held; 8]> = parts.iter().collect();
-                parts.sort_by_key(|part| part.oldest_ms());
+                // Beside the archive they may have the same timestamps, and the series that came first counts.
+                parts.sort_by_key(|part| (part.id_beside_archive(), part.oldest_ms()));
                 parts.iter().try_for_each(|part| part.samples(out))?;
                 out.put_in_order();
+                if parts.iter().any(|part| part.id_beside_archive().is_some()) {
+                    drop_repeats(out);
+                }
             }
         }
         Ok(())
@@ -178,10 +200,30 @@ impl Held {
 }
 
 impl SeriesWindow {
+    fn in_archive(&self) -> Option<(&ArchivedView, Wanted)> {
+        let archived = self.view.archived.as_ref()?;
+        Some((
+            archived,
+            Wanted {
+                key: self.key?,
+                life_ms: self.life_ms,
+                with_histograms: self.with_histograms,
+            },
+        ))
+    }
+
     fn samples(&self, out: &mut SampleColumns) -> Result<(), StorageError> {
         let view = &self.view;
         let (start_ms, end_ms) = (view.start_ms, view.end_ms);
         let mut ends = SmallVec::<[usize; 8]>::new();
+        if let Some((archived, series)) = self.in_archive() {
+            view.with_reader(|reader| {
+                archived.each_day(series, |day, window| {
+                    reader.read(Source::Archived(day), &day.block, series.key, window, out)
+                })
+            })?;
+            ends.push(out.len());
+        }
         if !view.blocks.is_empty()
             && let Some(key) = self.key
         {
@@ -197,7 +239,7 @@ impl SeriesWindow {
                     if block.max_ms < self.life_ms.0 || block.min_ms > self.life_ms.1 {
                         continue;
                     }
-                    reader.read(&view.db, block, key, window, out)?;
+                    reader.read(Source::Local(&view.db), block, key, window, out)?;
                     ends.push(out.len());
                 }
                 Ok(())
@@ -220,6 +262,9 @@ impl SeriesWindow {
         }
         if !sorted {
             out.put_in_order();
+            if view.archived.is_some() {
+                drop_repeats(out);
+            }
         }
         Ok(())
     }
@@ -229,6 +274,13 @@ impl SeriesWindow {
         let view = &self.view;
         let (start_ms, end_ms) = (view.start_ms, view.end_ms);
         let mut found = HistogramWindow::default();
+        if let Some((archived, series)) = self.in_archive() {
+            view.with_reader(|reader| {
+                archived.each_day(series, |day, window| {
+                    reader.read_histograms(Source::Archived(day), &day.block, series.key, window, &mut found)
+                })
+            })?;
+        }
         if let Some(key) = self.key {
             let mask = view.tombstones.over(self.id);
             let window = Window {
@@ -239,7 +291,9 @@ impl SeriesWindow {
             view.with_reader(|reader| {
                 let is_in_life = |g: &&Block| g.max_ms >= self.life_ms.0 && g.min_ms <= self.life_ms.1;
                 let mut blocks = view.blocks.iter().filter(is_in_life);
-                blocks.try_for_each(|block| reader.read_histograms(&view.db, block, key, window, &mut found))
+                blocks.try_for_each(|block| {
+                    reader.read_histograms(Source::Local(&view.db), block, key, window, &mut found)
+                })
             })?;
         }
         let decoded = unflushed.decode(start_ms, end_ms, &mut found);
@@ -267,19 +321,23 @@ pub(super) fn newest(state: &State, view: &View, id: u32) -> Option<Sample> {
 
 /// Copies what the query needs of a series.
 pub(super) fn hold(state: &State, view: &Arc<View>, id: u32, newest_only: bool) -> Held {
-    if newest_only && let Some(sample) = newest(state, view, id) {
+    // Backfill may repeat an archived sample, which then counts in its place.
+    if newest_only
+        && view.archived.is_none()
+        && let Some(sample) = newest(state, view, id)
+    {
         return Held::Newest(sample, 1);
     }
     let with_histograms = state.with_histograms.contains(id);
     let id = u64::from(id);
-    Held::Window(Box::new(SeriesWindow {
+    Held::of(SeriesWindow {
         id,
         key: view.flushed.series_key(id),
         life_ms: state.table.life_ms(id),
         with_histograms,
         head: copy_head(state, id, view.start_ms, view.end_ms),
         view: view.clone(),
-    }))
+    })
 }
 
 /// Copies what memory holds of a series in the window, frozen chunks first.

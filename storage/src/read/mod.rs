@@ -1,5 +1,6 @@
 //! Selection of series and their samples.
 
+mod archived;
 mod ended;
 pub(crate) mod exemplars_and_metadata;
 pub(crate) mod held;

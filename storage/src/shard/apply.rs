@@ -1,6 +1,7 @@
 //! Applying log entries. Every decision depends on the entries alone; whether a sample lies in memory
 //! or in RocksDB only changes where it is looked up.
 
+mod archive;
 mod deltas;
 mod ended;
 mod exemplars_and_metadata;
@@ -151,6 +152,17 @@ impl Shard {
                 self.apply_deletion(state, &deletion)?;
                 return Ok(Vec::new());
             }
+            Command::OpenArchive(before_ms) => {
+                state.open_archive(before_ms);
+                return Ok(Vec::new());
+            }
+            Command::ListArchived(listings) => {
+                return self.apply_listings(state, &listings).map(|()| Vec::new());
+            }
+            Command::DiscardArchived(items) => {
+                state.discard_archived(&items);
+                return Ok(Vec::new());
+            }
             Command::Write(parts) => parts,
         };
         let mut outcomes = Vec::with_capacity(parts.len());
@@ -173,6 +185,7 @@ impl Shard {
     ) -> Result<PartOutcome, StorageError> {
         let part = registration.part;
         state.changes.begin_part(part.tenant, part.backfill);
+        state.note_backfill(part);
         let tenant = state.table.tenant(part.tenant);
         let mut run = PartRun {
             rules: Rules::new(state, part),
@@ -270,7 +283,10 @@ impl Shard {
 /// The bounds in force for one part.
 #[derive(Clone, Copy, Debug)]
 struct Rules {
+    /// Earlier samples are refused.
     watermark_ms: i64,
+    /// Whether that is because their days are closed for the archive, and not because they have expired.
+    is_closed: bool,
     ahead_ms: i64,
     ooo_window_ms: u64,
     /// No ended series of the tenant has a later sample.
@@ -282,8 +298,11 @@ struct Rules {
 impl Rules {
     fn new(state: &State, part: &PartView<'_>) -> Self {
         let limits = state.clock.limits();
+        let (accepted_ms, closed_ms) = (state.accepted_ms(part.tenant), state.archived.closed_ms);
+        let is_closed = closed_ms > accepted_ms && !archive::passes_closed_days(part);
         Self {
-            watermark_ms: state.accepted_ms(part.tenant),
+            watermark_ms: if is_closed { closed_ms } else { accepted_ms },
+            is_closed,
             ahead_ms: state.clock.now_ms.saturating_add_unsigned(limits.max_ahead_ms),
             ooo_window_ms: if part.backfill {
                 u64::MAX
@@ -335,6 +354,10 @@ impl Rules {
     ) -> String {
         let labels = table.labels(id).unwrap_or_default();
         let bound = match reason {
+            RejectReason::TooOld if self.is_closed => format!(
+                "in archived time, which ends at {}; add older samples with `quorate import`",
+                show_time_ms(self.watermark_ms)
+            ),
             RejectReason::TooOld => {
                 format!(
                     "older than the retention, which begins at {}",

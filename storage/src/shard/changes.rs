@@ -130,6 +130,11 @@ impl Changes {
         self.of(tenant).all = self.entry;
     }
 
+    /// Any sample of any tenant may have changed.
+    pub(crate) fn mark_everything(&mut self) {
+        self.written.others = self.entry;
+    }
+
     /// Without room for a tenant, the one that changed longest ago is forgotten, and its change counts for all.
     fn of(&mut self, tenant: &str) -> &mut OfTenant {
         if self.tenants.len() >= TENANTS_MAX && !self.tenants.contains_key(tenant) {

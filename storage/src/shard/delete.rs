@@ -68,11 +68,7 @@ impl Shard {
         if series.is_empty() {
             return Ok(());
         }
-        if let Some(frozen) = state.frozen.take() {
-            let kept = without_frozen(&frozen, &series, start_ms, end_ms)
-                .map_err(StorageError::chunk(self.key.shard, 0))?;
-            state.frozen = Some(Arc::new(kept));
-        }
+        self.remove_from_frozen(state, &series, (start_ms, end_ms))?;
         // What a flush has frozen gets a block older than the bound.
         let tombstone = Tombstone {
             series,
@@ -80,7 +76,26 @@ impl Shard {
             end_ms: end_ms.min(lives.1),
             before: state.next_block,
         };
+        if state.archived.is_reached_from(tombstone.start_ms) {
+            let index = state.next_index();
+            Arc::make_mut(&mut state.archived).delete(index, &tombstone);
+        }
         Arc::make_mut(&mut state.tombstones).add(tombstone);
+        Ok(())
+    }
+
+    /// Takes the samples of an inclusive window out of what a flush is writing.
+    pub(super) fn remove_from_frozen(
+        &self,
+        state: &mut State,
+        series: &RoaringBitmap,
+        (start_ms, end_ms): (i64, i64),
+    ) -> Result<(), StorageError> {
+        if let Some(frozen) = state.frozen.take() {
+            let kept = without_frozen(&frozen, series, start_ms, end_ms)
+                .map_err(StorageError::chunk(self.key.shard, 0))?;
+            state.frozen = Some(Arc::new(kept));
+        }
         Ok(())
     }
 
@@ -122,12 +137,12 @@ impl Shard {
         Ok(series)
     }
 
-    fn delete_from_head(
+    /// Takes the samples of an inclusive window out of a head. The series keeps its bounds.
+    pub(super) fn remove_from_head(
         &self,
         state: &mut State,
         id: u64,
         (start_ms, end_ms): (i64, i64),
-        watermark_ms: i64,
     ) -> Result<(), StorageError> {
         let damaged = || StorageError::chunk(self.key.shard, id);
         let taken = state.table.take_head(id).map_err(damaged())?;
@@ -141,6 +156,17 @@ impl Shard {
             state.table.put_back_histograms(id, &kept);
         }
         state.head_samples = state.head_samples.saturating_sub(removed);
+        Ok(())
+    }
+
+    fn delete_from_head(
+        &self,
+        state: &mut State,
+        id: u64,
+        (start_ms, end_ms): (i64, i64),
+        watermark_ms: i64,
+    ) -> Result<(), StorageError> {
+        self.remove_from_head(state, id, (start_ms, end_ms))?;
         let Some(known) = state.table.state_of(id).filter(|s| s.newest_ms <= end_ms) else {
             return Ok(());
         };

@@ -239,9 +239,10 @@ impl Shard {
         let buckets = Buckets::of(&frozen, number);
         state.next_block = buckets.map_or(number + 1, |buckets| buckets.next_number());
         let watermark_ms = state.clock.watermark_ms;
-        // Blocks that lie before the retention watermark as a whole are left out, and so deleted.
+        // Blocks that lie before the retention watermark as a whole are left out, and so deleted, like those of archived days.
         let kept = state.flushed.blocks().iter().filter(|g| g.max_ms >= watermark_ms);
-        let blocks: Vec<Block> = kept.copied().collect();
+        let mut blocks: Vec<Block> = kept.copied().collect();
+        state.tombstones.drop_hidden(&mut blocks);
         Arc::make_mut(&mut state.tombstones).prune(&blocks);
         let now_ms = state.clock.now_ms;
         state.activity.pack(now_ms);
@@ -271,6 +272,7 @@ impl Shard {
             quotas: state.quotas.clone(),
             with_histograms: &state.with_histograms - &moved.ids,
             retentions: state.retentions.clone(),
+            archived: state.archived.clone(),
             ended: EndedState {
                 index_blocks: previous
                     .map(|meta| meta.ended.index_blocks.clone())

@@ -19,12 +19,14 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use hashbrown::HashSet;
 use parking_lot::{Condvar, Mutex, RwLock};
+use quorate_archive::Archive;
 use quorate_series::Labels;
 use quorate_shard_format::counts::ExemplarAndMetadataCounts;
 use quorate_shard_format::metadata::MetadataTable;
 use roaring::RoaringBitmap;
 
 use crate::damage::DamageNote;
+use crate::disk::archived::Archived;
 use crate::disk::flushed::{Flushed, RowRange};
 use crate::disk::index::DiskIndex;
 use crate::disk::lookups::LookupCache;
@@ -80,6 +82,8 @@ pub struct ShardStats {
     pub oldest_unflushed_index: Option<u64>,
     /// Live blocks.
     pub generations: u64,
+    /// Days in the archive.
+    pub archived_days: u64,
     /// Columns of live blocks.
     pub flushed_chunks: u64,
     /// Samples in live blocks.
@@ -156,6 +160,7 @@ pub(crate) struct State {
     /// Ended series that are deleted whole or expired, and may be in an index block.
     pub(crate) deleted: Arc<RoaringBitmap>,
     pub(crate) tombstones: Arc<Tombstones>,
+    pub(crate) archived: Arc<Archived>,
     /// Series whose newest sample may have been deleted: `newest_bits` is not to be trusted. May hold
     /// more series than need be.
     pub(crate) vacant: RoaringBitmap,
@@ -214,6 +219,11 @@ impl State {
             .unwrap_or(i64::MIN)
     }
 
+    /// An index above those of all earlier entries, and at most that of the entry that is being applied.
+    pub(crate) fn next_index(&self) -> u64 {
+        self.applied.map_or(1, |applied| applied.index + 1)
+    }
+
     pub(crate) fn durable_position(&self) -> Option<LogPosition> {
         self.flushed.meta.as_ref().map(|meta| meta.position)
     }
@@ -235,6 +245,7 @@ pub struct Shard {
     pub(crate) key: ReplicaKey,
     pub(crate) db: Arc<Db>,
     pub(crate) scratch_dir: PathBuf,
+    pub(crate) archive: Arc<dyn Archive>,
     pub(crate) state: RwLock<State>,
     pub(crate) gate: Mutex<Gate>,
     pub(crate) gate_changed: Condvar,
@@ -252,11 +263,18 @@ pub struct Shard {
 }
 
 impl Shard {
-    pub(crate) fn new(key: ReplicaKey, db: Arc<Db>, scratch_dir: PathBuf, state: State) -> Self {
+    pub(crate) fn new(
+        key: ReplicaKey,
+        db: Arc<Db>,
+        scratch_dir: PathBuf,
+        archive: Arc<dyn Archive>,
+        state: State,
+    ) -> Self {
         Self {
             key,
             db,
             scratch_dir,
+            archive,
             state: RwLock::new(state),
             gate: Mutex::new(Gate::Idle),
             gate_changed: Condvar::new(),
@@ -382,6 +400,7 @@ impl Shard {
             head_bytes: state.head_bytes + frozen_bytes,
             oldest_unflushed_index: behind.then_some(durable_index + 1),
             generations: blocks.len() as u64,
+            archived_days: state.archived.days.len() as u64,
             flushed_chunks: blocks.iter().map(|g| g.columns).sum(),
             flushed_samples: blocks.iter().map(|g| g.samples).sum(),
             flushed_histograms: blocks.iter().map(|g| g.histograms).sum(),

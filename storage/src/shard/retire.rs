@@ -69,6 +69,7 @@ impl Shard {
         if state.clock.expiry_ms() >= state.tenant_watermarks_due_ms {
             gone |= drop_of_tenants(state);
         }
+        state.expire_archived();
         self.retire_series(state, &gone)?;
         self.end_series(state)
     }

@@ -3,6 +3,8 @@
 //! No sample is deleted, because nobody knows which of the two times is right. Series with samples in what is now the
 //! future end, so their labels get a new id that takes current samples.
 
+use std::sync::Arc;
+
 use quorate_fault::mutant;
 use quorate_series::show_time_ms;
 use roaring::RoaringBitmap;
@@ -23,6 +25,8 @@ impl Shard {
             state.clock.set_back(now_ms);
             state.retentions.set_back(&state.clock);
         })?;
+        let index = state.next_index();
+        Arc::make_mut(&mut state.archived).set_back(index, now_ms);
         if mutant!("future_series_stay_open") {
             return Ok(());
         }

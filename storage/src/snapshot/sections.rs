@@ -2,9 +2,11 @@
 
 use std::ops::ControlFlow;
 
+use quorate_archive::ItemRef;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{FAMILY_CHUNKS, FAMILY_SERIES, PREFIX_BYTES, ShardSnapshot};
+use crate::disk::archived;
 use crate::disk::flushed::RowRange;
 use crate::disk::rows::{BLOCK_PREFIX_BYTES, CF_CHUNKS, KIND_INDEX, KIND_LABELS, block_of, trailing_u64};
 use crate::disk::staged::fingerprint;
@@ -26,7 +28,7 @@ pub struct Section {
     range: usize,
 }
 
-/// The flushed samples of a snapshot. Deleted ones count until they are compacted.
+/// The flushed and the archived samples of a snapshot. Deleted ones count until they are compacted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SampleSummary {
     /// How many there are.
@@ -45,9 +47,15 @@ impl ShardSnapshot {
         self.meta.encode()
     }
 
+    /// The items of its archived days. They are no sections, and a backup has to keep them too.
+    pub fn archived_items(&self) -> Vec<ItemRef> {
+        self.meta.archived.days.values().map(|day| day.item).collect()
+    }
+
     /// Counts its samples, without reading them.
     pub fn summary(&self) -> SampleSummary {
-        let blocks = self.meta.blocks.iter();
+        let archived = self.meta.archived.days.values().map(archived::block_of);
+        let blocks = archived.chain(self.meta.blocks.iter().copied());
         let oldest_ms = blocks.clone().map(|block| block.min_ms).min();
         SampleSummary {
             samples: blocks.map(|block| block.samples).sum(),

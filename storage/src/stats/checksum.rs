@@ -6,7 +6,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::disk::flushed::Flushed;
 use crate::disk::index::Selection;
-use crate::disk::row_group::{RowGroupReader, Window};
+use crate::disk::row_group::{RowGroupReader, Source, Window};
 use crate::disk::rows::SeriesKey;
 use crate::disk::tombstones::Tombstones;
 use crate::error::StorageError;
@@ -55,7 +55,7 @@ struct Pass<'a> {
 }
 
 impl Shard {
-    /// Reads every sample within the retention, from RocksDB and from memory, and digests it.
+    /// Reads every local sample within the retention, from RocksDB and from memory, and digests it.
     /// The lock is held while unflushed chunks are copied.
     pub fn checksum(&self) -> Result<LogicalChecksum, StorageError> {
         self.digest().inspect_err(|error| self.damage.note(error))
@@ -145,9 +145,10 @@ impl Pass<'_> {
             };
             let blocks = self.flushed.blocks().iter();
             for block in blocks.filter(|g| g.max_ms >= row.life_ms.0 && g.min_ms <= row.life_ms.1) {
-                self.reader.read(db, block, key, window, &mut columns)?;
                 self.reader
-                    .read_histograms(db, block, key, window, &mut histograms)?;
+                    .read(Source::Local(db), block, key, window, &mut columns)?;
+                self.reader
+                    .read_histograms(Source::Local(db), block, key, window, &mut histograms)?;
             }
         }
         let mut samples: Vec<(i64, u64)> = columns.iter().map(|(t, value)| (t, value.to_bits())).collect();
@@ -176,7 +177,7 @@ struct Digest {
     samples: u64,
 }
 
-/// Metadata, and exemplars with the labels of their series instead of ids.
+/// Metadata, exemplars with the labels of their series instead of ids, and the list of archived days.
 fn exemplars_and_metadata_bytes(state: &State) -> Vec<u8> {
     let mut out = Vec::new();
     if state.metadata.count() > 0 {
@@ -194,6 +195,8 @@ fn exemplars_and_metadata_bytes(state: &State) -> Vec<u8> {
         };
         exemplar.encode(&mut out);
     }
+    // Archived days aren't read, but replicas have to list the same ones.
+    state.archived.days.values().for_each(|day| day.encode(&mut out));
     out
 }
 

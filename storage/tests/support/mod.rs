@@ -6,6 +6,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use quorate_memory_archive::MemoryArchive;
 use quorate_series::Labels;
 use quorate_storage::{
     ApplyOutcome, CompactedBlock, Compaction, LogPosition, PendingFlush, Shard, ShardSnapshot, Store,
@@ -21,11 +22,17 @@ pub fn labels(series: usize) -> Labels {
 /// A database on disk that can be closed and opened again.
 pub struct Disk {
     pub dir: tempfile::TempDir,
+    pub archive: Arc<MemoryArchive>,
 }
 
 impl Disk {
     pub fn new() -> Self {
+        Self::beside(&MemoryArchive::new(1))
+    }
+
+    pub fn beside(archive: &Arc<MemoryArchive>) -> Self {
         Self {
+            archive: archive.clone(),
             dir: tempfile::tempdir().unwrap(),
         }
     }
@@ -45,7 +52,9 @@ impl Disk {
         let store = Store::open(
             db.clone(),
             &self.dir.path().join("scratch"),
-            StoreOptions::default(),
+            StoreOptions {
+                archive: self.archive.clone(),
+            },
         )
         .unwrap();
         let shard = store.open_shard(1, 5).unwrap();
@@ -54,7 +63,7 @@ impl Disk {
 
     /// What a crash of the process would leave right now, while the database is open.
     pub fn after_a_crash(&self) -> Self {
-        let copy = Self::new();
+        let copy = Self::beside(&self.archive);
         for sub in ["db", "scratch"] {
             let to = copy.dir.path().join(sub);
             std::fs::create_dir(&to).unwrap();
@@ -154,7 +163,10 @@ pub struct Replica {
 
 impl Replica {
     pub fn new() -> Self {
-        let disk = Disk::new();
+        Self::on(Disk::new())
+    }
+
+    pub fn on(disk: Disk) -> Self {
         Self {
             node: disk.open(),
             disk,
@@ -182,7 +194,7 @@ impl Replica {
         if self.node.shard.durable().position.is_none() {
             return;
         }
-        let disk = Disk::new();
+        let disk = Disk::beside(&self.disk.archive);
         let node = disk.open();
         node.install(&mut self.node.shard.snapshot().unwrap());
         (self.node, self.disk) = (node, disk);

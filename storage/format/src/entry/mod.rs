@@ -1,9 +1,10 @@
 //! The commands of a shard's log: batches of samples built by receiving nodes, changes of limits and
-//! retentions, deletions, quotas and the removal time.
+//! retentions, deletions, quotas, the removal time, and those that move days to the archive.
 //!
 //! Entry: `"QE" version kind zigzag(now_ms) body crc32c`. A write's body is a sequence of parts, each
 //! with its length before it; the leader concatenates parts without looking into them.
 
+mod archive;
 mod deletion;
 mod deltas;
 mod exemplars_and_metadata;
@@ -13,6 +14,7 @@ mod part;
 mod value;
 
 use bytes::Bytes;
+use quorate_archive::ItemRef;
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
 
 use crate::frame::{self, Damage};
@@ -21,6 +23,9 @@ pub use crate::limits::MAX_TENANT_BYTES;
 use crate::limits::quota::Quota;
 use crate::limits::retention::{TenantRetentions, put_retentions, take_retentions};
 
+pub use archive::{
+    ArchivedDay, Listing, encode_discarding_entry, encode_listing_entry, encode_opening_entry,
+};
 pub use deletion::{Deletion, MAX_DELETION_MATCHERS, encode_deletion_entry};
 pub use deltas::{Delta, DeltaSeries};
 pub use deltas::{DeltaRow, Value};
@@ -44,6 +49,9 @@ const KIND_QUOTA: u8 = 4;
 const KIND_RETENTIONS: u8 = 5;
 const KIND_QUOTA_RETURN: u8 = 6;
 const KIND_TIME: u8 = 7;
+const KIND_ARCHIVE_OPENING: u8 = 8;
+const KIND_ARCHIVE_LISTING: u8 = 9;
+const KIND_ARCHIVE_DISCARDING: u8 = 10;
 
 /// Why bytes are not an entry, a part or an outcome.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -186,6 +194,12 @@ pub enum Command<'a> {
     Retentions(TenantRetentions),
     /// The removal time.
     Time(i64),
+    /// Closes the days that have ended by this time, for the archive.
+    OpenArchive(i64),
+    /// Replaces days by items of the archive.
+    ListArchived(Vec<Listing>),
+    /// Gives up the archived days with these items.
+    DiscardArchived(Vec<ItemRef>),
 }
 
 /// Checks the frame of an entry and splits it into parts.
@@ -232,6 +246,13 @@ pub fn decode(bytes: &[u8]) -> Result<Entry<'_>, EntryError> {
             Command::Retentions(retentions.ok_or_else(|| malformed("retentions", "its fields do not fit"))?)
         }
         KIND_TIME => Command::Time(reader.varint_i64().ok_or_else(truncated)?),
+        KIND_ARCHIVE_OPENING => Command::OpenArchive(reader.varint_i64().ok_or_else(truncated)?),
+        KIND_ARCHIVE_LISTING => {
+            Command::ListArchived(archive::list(&mut reader, Listing::decode).ok_or_else(truncated)?)
+        }
+        KIND_ARCHIVE_DISCARDING => {
+            Command::DiscardArchived(archive::list(&mut reader, ItemRef::decode).ok_or_else(truncated)?)
+        }
         KIND_DELETION => Command::Delete(deletion::decode(&mut reader)?),
         found => return Err(EntryError::Unknown { what: "entry", found }),
     };

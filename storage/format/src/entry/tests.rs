@@ -81,6 +81,44 @@ fn golden_time_entry() {
 }
 
 #[test]
+fn golden_entries_of_the_archive() {
+    let item = ItemRef {
+        group: 3,
+        name: [7; 16],
+        directory_bytes: 200,
+        bytes: 90_000,
+    };
+    let content = ArchivedDay {
+        item,
+        min_ms: 1_690_000_000_000,
+        max_ms: 1_690_000_060_000,
+        samples: 600,
+        histogram_row_groups: 1,
+        as_of: 5,
+        expired_tenants: 12_345,
+    };
+    let listings = [(None, Some(content)), (Some(item), None)].map(|(replaces, content)| Listing {
+        day: 19_560,
+        as_of: 5,
+        replaces,
+        content,
+    });
+    let now_ms = 1_700_000_020_000;
+    let opening = encode_opening_entry(now_ms, 1_690_070_400_000);
+    crate::golden::check("entry-archive-opening-v1", &opening);
+    assert!(matches!(
+        decode(&opening).unwrap().command,
+        Command::OpenArchive(1_690_070_400_000)
+    ));
+    let listing = encode_listing_entry(now_ms, &listings);
+    crate::golden::check("entry-archive-listing-v1", &listing);
+    assert!(matches!(decode(&listing).unwrap().command, Command::ListArchived(read) if read == listings));
+    let discarding = encode_discarding_entry(now_ms, &[item]);
+    crate::golden::check("entry-archive-discarding-v1", &discarding);
+    assert!(matches!(decode(&discarding).unwrap().command, Command::DiscardArchived(read) if read == [item]));
+}
+
+#[test]
 fn golden_write_entry_with_histograms() {
     let entry = encode_write_entry(1_700_000_020_000, &[part_with_histograms()]);
     crate::golden::check("entry-write-histograms-v2", &entry);

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use hashbrown::HashMap;
 
+use super::source::Source;
 use super::times::{TimesRow, row_of};
-use crate::disk::flushed::cf;
-use crate::disk::rows::{CF_CHUNKS, Db, ReplicaKey};
+use crate::disk::rows::ReplicaKey;
 use crate::error::StorageError;
 
 /// Timestamp columns, decoded, and the rows they came from.
@@ -32,34 +32,38 @@ impl TimesCache {
         }
     }
 
-    pub(super) fn get(&mut self, db: &Db, block: u64, place: u64) -> Result<Arc<[i64]>, StorageError> {
-        if let Some(column) = self.columns.get(&(block, place)) {
+    pub(super) fn get(
+        &mut self,
+        source: Source<'_>,
+        block: u64,
+        place: u64,
+    ) -> Result<Arc<[i64]>, StorageError> {
+        if let Some(column) = self.columns.get(&(source.cache_key(block), place)) {
             return Ok(column.clone());
         }
-        let row = self.row(db, block, row_of(place))?;
+        let row = self.row(source, block, row_of(place))?;
         let column: Arc<[i64]> = row
             .column(place)
             .map_err(|detail| corrupt_times(self.key.shard, block, row_of(place), detail))?
             .into();
         self.make_room(column.len() * 8 + 50);
-        self.columns.insert((block, place), column.clone());
+        self.columns
+            .insert((source.cache_key(block), place), column.clone());
         Ok(column)
     }
 
-    fn row(&mut self, db: &Db, block: u64, number: u64) -> Result<Arc<TimesRow>, StorageError> {
-        if let Some(row) = self.rows.get(&(block, number)) {
+    fn row(&mut self, source: Source<'_>, block: u64, number: u64) -> Result<Arc<TimesRow>, StorageError> {
+        if let Some(row) = self.rows.get(&(source.cache_key(block), number)) {
             return Ok(row.clone());
         }
         let shard = self.key.shard;
-        let handle = cf(db, shard, CF_CHUNKS)?;
-        let bytes = db
-            .get_cf(&handle, self.key.times(block, number))
-            .map_err(StorageError::rocks(shard, "reading timestamps"))?
+        let bytes = source
+            .times(self.key, block, number)?
             .ok_or_else(|| corrupt_times(shard, block, number, "it is missing"))?;
         let row = TimesRow::parse(bytes).map_err(|detail| corrupt_times(shard, block, number, detail))?;
         let row = Arc::new(row);
         self.make_room(row.memory_bytes());
-        self.rows.insert((block, number), row.clone());
+        self.rows.insert((source.cache_key(block), number), row.clone());
         Ok(row)
     }
 

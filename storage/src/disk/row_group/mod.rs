@@ -5,19 +5,23 @@
 //! Times rows hold timestamp columns, each stored once however many series it belongs to: the series
 //! of a target are scraped together and share theirs.
 
+mod archived;
 mod cache;
 mod layout;
 mod reader;
 mod scan;
+mod source;
 mod times;
 mod writer;
 
 use quorate_series::Labels;
 use xxhash_rust::xxh3::Xxh3;
 
+pub(crate) use archived::{ArchivedRows, name_of_day, unreadable};
 pub(crate) use layout::RowGroup;
 pub(crate) use reader::{RowGroupReader, Window, corrupt_series};
 pub(crate) use scan::RowGroupScan;
+pub(crate) use source::Source;
 pub(crate) use times::{ROW_COLUMNS, TimesRow};
 pub(crate) use writer::{BlockWriter, WrittenBlock};
 

@@ -6,17 +6,14 @@ use std::sync::Arc;
 
 use hashbrown::HashMap;
 use quorate_series::SampleColumns;
-use rocksdb::{DBRawIteratorWithThreadMode, ReadOptions};
 
 use super::cache::TimesCache;
 use super::layout::{Column, RowGroup};
+use super::source::{Cursor, Source};
 use crate::codec::histograms::HistogramsDecoder;
 use crate::codec::values::ValuesDecoder;
 use crate::disk::block::Block;
-use crate::disk::flushed::cf;
-use crate::disk::rows::{
-    CF_CHUNKS, Db, ReplicaKey, RowGroupKey, RowGroupKind, SeriesKey, parse_row_group_key,
-};
+use crate::disk::rows::{ReplicaKey, RowGroupKey, RowGroupKind, SeriesKey, parse_row_group_key};
 use crate::disk::tombstones::Mask;
 use crate::error::StorageError;
 use crate::head::histogram_chunk::HistogramWindow;
@@ -61,7 +58,7 @@ impl RowGroupReader {
     /// Appends the floats of a series in a block.
     pub(crate) fn read(
         &mut self,
-        db: &Db,
+        source: Source<'_>,
         block: &Block,
         series: SeriesKey,
         window: Window<'_>,
@@ -70,7 +67,7 @@ impl RowGroupReader {
         let mut decoder = std::mem::take(&mut self.decoder);
         let shard = self.key.shard;
         let result = self.visit(
-            db,
+            source,
             (block, RowGroupKind::Values),
             series,
             window.start_ms..=window.end_ms,
@@ -86,7 +83,7 @@ impl RowGroupReader {
     /// Adds the native histograms of a series in a block to those of the window.
     pub(crate) fn read_histograms(
         &mut self,
-        db: &Db,
+        source: Source<'_>,
         block: &Block,
         series: SeriesKey,
         window: Window<'_>,
@@ -96,7 +93,7 @@ impl RowGroupReader {
         let mut histograms = Vec::new();
         let shard = self.key.shard;
         self.visit(
-            db,
+            source,
             (block, RowGroupKind::Histograms),
             series,
             window.start_ms..=window.end_ms,
@@ -118,7 +115,7 @@ impl RowGroupReader {
     /// overlaps the window of time, in order of time.
     pub(crate) fn visit(
         &mut self,
-        db: &Db,
+        source: Source<'_>,
         (block, kind): (&Block, RowGroupKind),
         series: SeriesKey,
         window_ms: RangeInclusive<i64>,
@@ -133,7 +130,7 @@ impl RowGroupReader {
         }
         let mut visit_row_group = |times: &mut TimesCache, row_group: &RowGroup, columns: &[Column]| {
             for column in columns {
-                let timestamps = times.get(db, block.number, column.times)?;
+                let timestamps = times.get(source, block.number, column.times)?;
                 let outside = timestamps.last().is_none_or(|last| *last < start_ms)
                     || timestamps.first().is_none_or(|first| *first > end_ms);
                 if !outside {
@@ -148,7 +145,7 @@ impl RowGroupReader {
             series: series.series,
             first_ms: start_ms,
         };
-        let of = (block.number, kind);
+        let of = (source.cache_key(block.number), kind);
         // If the series ends in a row group that is at hand and begins before the window, no other row group has more.
         if let Some((_, row_group)) = self
             .row_groups
@@ -160,51 +157,29 @@ impl RowGroupReader {
         }
         let target = self.key.row_group(block.number, kind, at);
         let row_groups_of = self.key.row_groups(block.number, kind);
-        let mut rows = self.seek(db, &row_groups_of, &target)?;
-        while let Some((key, value)) = rows.item().filter(|(key, _)| key.starts_with(&row_groups_of)) {
+        let mut rows = source.seek(self.key.shard, (row_groups_of, &target), self.fill_cache)?;
+        while let Some(key) = rows.key() {
             let at = parse_row_group_key(key).ok_or_else(|| malformed_key(self.key.shard))?;
             let behind = (at.metric, at.series) > (series.metric, series.series);
             if behind || (at.series == series.series && at.first_ms > end_ms) {
                 break;
             }
-            let row_group = self.keep(of, at, key, value)?;
+            let row_group = self.keep(of, at, &mut rows)?;
             let (columns, is_last) = row_group.columns_of(series.series);
             visit_row_group(&mut self.times, &row_group, columns)?;
             if is_last {
                 break;
             }
-            rows.next();
+            rows.next()?;
         }
-        rows.status()
-            .map_err(StorageError::rocks(self.key.shard, "reading samples"))
-    }
-
-    /// An iterator at the last row group that begins at or before the target, else at the first behind it.
-    fn seek<'db>(
-        &self,
-        db: &'db Db,
-        row_groups_of: &[u8],
-        target: &[u8],
-    ) -> Result<DBRawIteratorWithThreadMode<'db, Db>, StorageError> {
-        let handle = cf(db, self.key.shard, CF_CHUNKS)?;
-        let mut options = ReadOptions::default();
-        options.fill_cache(self.fill_cache);
-        let mut rows = db.raw_iterator_cf_opt(&handle, options);
-        rows.seek_for_prev(target);
-        if !rows.key().is_some_and(|key| key.starts_with(row_groups_of)) {
-            rows.status()
-                .map_err(StorageError::rocks(self.key.shard, "reading samples"))?;
-            rows.seek(target);
-        }
-        Ok(rows)
+        Ok(())
     }
 
     fn keep(
         &mut self,
         of: (u64, RowGroupKind),
         at: RowGroupKey,
-        key: &[u8],
-        value: &[u8],
+        rows: &mut Cursor<'_>,
     ) -> Result<Arc<RowGroup>, StorageError> {
         if let Some(row_group) = self
             .row_groups
@@ -213,7 +188,7 @@ impl RowGroupReader {
         {
             return Ok(row_group.clone());
         }
-        let row_group = parse_row_group(self.key.shard, key, value)?;
+        let row_group = parse_row_group(self.key.shard, rows)?;
         if self.kept + row_group.memory_bytes() > self.budget {
             self.row_groups.clear();
             self.kept = 0;
@@ -274,12 +249,14 @@ fn malformed_key(shard: u32) -> StorageError {
     StorageError::corrupt(shard, "a row group", "its key is malformed")
 }
 
-pub(super) fn parse_row_group(shard: u32, key: &[u8], value: &[u8]) -> Result<Arc<RowGroup>, StorageError> {
-    RowGroup::parse(value.to_vec()).map(Arc::new).map_err(|detail| {
-        let what = match parse_row_group_key(key) {
-            Some(at) => format!("the row group that begins with series {}", at.series),
-            None => "a row group".to_owned(),
-        };
-        StorageError::corrupt(shard, what, detail)
-    })
+pub(super) fn parse_row_group(shard: u32, rows: &mut Cursor<'_>) -> Result<Arc<RowGroup>, StorageError> {
+    RowGroup::parse(rows.value()?.to_vec())
+        .map(Arc::new)
+        .map_err(|detail| {
+            let what = match rows.key().and_then(parse_row_group_key) {
+                Some(at) => format!("the row group that begins with series {}", at.series),
+                None => "a row group".to_owned(),
+            };
+            StorageError::corrupt(shard, what, detail)
+        })
 }

@@ -3,25 +3,23 @@
 use std::sync::Arc;
 
 use quorate_series::SampleColumns;
-use rocksdb::DBRawIteratorWithThreadMode;
 
 use super::cache::TimesCache;
 use super::layout::{Column, RowGroup};
 use super::reader::{corrupt_series, parse_row_group};
+use super::source::{Cursor, Source};
 use crate::codec::histograms::HistogramsDecoder;
 use crate::codec::values::ValuesDecoder;
-use crate::disk::flushed::row_group_range;
-use crate::disk::recover::range_iterator;
-use crate::disk::rows::{Db, ReplicaKey, RowGroupKind};
+use crate::disk::rows::{ReplicaKey, RowGroupKind};
 use crate::error::StorageError;
 use crate::head::histogram_chunk::HistogramSample;
 
 /// All columns of one kind of a block, in their order on disk.
 pub(crate) struct RowGroupScan<'db> {
-    db: &'db Db,
+    source: Source<'db>,
     key: ReplicaKey,
     block: u64,
-    rows: DBRawIteratorWithThreadMode<'db, Db>,
+    rows: Cursor<'db>,
     row_group: Option<Arc<RowGroup>>,
     next: usize,
     times: TimesCache,
@@ -32,16 +30,14 @@ pub(crate) struct RowGroupScan<'db> {
 impl<'db> RowGroupScan<'db> {
     /// Timestamps are kept in about `budget` bytes.
     pub(crate) fn new(
-        db: &'db Db,
+        source: Source<'db>,
         key: ReplicaKey,
         (block, kind): (u64, RowGroupKind),
         budget: usize,
     ) -> Result<Self, StorageError> {
-        let range = row_group_range(key, block, kind);
-        let mut rows = range_iterator(db, key.shard, &range)?;
-        rows.seek(&range.from);
+        let rows = source.scan(key, block, kind)?;
         let mut scan = Self {
-            db,
+            source,
             key,
             block,
             rows,
@@ -57,13 +53,11 @@ impl<'db> RowGroupScan<'db> {
 
     fn load(&mut self) -> Result<(), StorageError> {
         self.next = 0;
-        self.row_group = match self.rows.item() {
-            Some((key, value)) => Some(parse_row_group(self.key.shard, key, value)?),
+        self.row_group = match self.rows.key() {
+            Some(_) => Some(parse_row_group(self.key.shard, &mut self.rows)?),
             None => None,
         };
-        self.rows
-            .status()
-            .map_err(StorageError::rocks(self.key.shard, "reading samples"))
+        Ok(())
     }
 
     /// The column that comes next; `None` at the end.
@@ -77,7 +71,7 @@ impl<'db> RowGroupScan<'db> {
         let (Some(row_group), Some(column)) = (self.row_group.clone(), self.peek()) else {
             return Ok(0);
         };
-        let times = self.times.get(self.db, self.block, column.times)?;
+        let times = self.times.get(self.source, self.block, column.times)?;
         let data = row_group.data(&column);
         let mut histograms = Vec::with_capacity(times.len());
         self.histograms
@@ -93,7 +87,7 @@ impl<'db> RowGroupScan<'db> {
         let (Some(row_group), Some(column)) = (self.row_group.clone(), self.peek()) else {
             return Ok(0);
         };
-        let times = self.times.get(self.db, self.block, column.times)?;
+        let times = self.times.get(self.source, self.block, column.times)?;
         out.timestamps.extend_from_slice(&times);
         let data = row_group.data(&column);
         self.decoder
@@ -108,7 +102,7 @@ impl<'db> RowGroupScan<'db> {
         let (Some(row_group), Some(column)) = (self.row_group.clone(), self.peek()) else {
             return Ok((Arc::default(), 0));
         };
-        let times = self.times.get(self.db, self.block, column.times)?;
+        let times = self.times.get(self.source, self.block, column.times)?;
         self.skip()?;
         Ok((times, row_group.data(&column).len() as u64))
     }
@@ -121,7 +115,7 @@ impl<'db> RowGroupScan<'db> {
             .as_ref()
             .is_some_and(|row_group| self.next >= row_group.columns().len())
         {
-            self.rows.next();
+            self.rows.next()?;
             self.load()?;
         }
         Ok(())

@@ -17,7 +17,7 @@ use super::plan::{Plan, bucket_of, end_ms};
 use super::{Begun, CompactedBlock};
 use crate::disk::block::Block;
 use crate::disk::meta_row::ShardMeta;
-use crate::disk::row_group::RowGroupScan;
+use crate::disk::row_group::{RowGroupScan, Source};
 use crate::disk::rows::RowGroupKind;
 use crate::disk::tombstones::Tombstones;
 use crate::error::StorageError;
@@ -56,10 +56,10 @@ pub(crate) struct Expiries(HashMap<u64, Expiry>);
 
 /// The durable watermarks of tenants that are later than the common one, latest first. Each comes with a hash of the names of
 /// its tenant and of all before it.
-struct Watermarks(Vec<(i64, u64)>);
+pub(super) struct Watermarks(Vec<(i64, u64)>);
 
 impl Watermarks {
-    fn of(meta: &ShardMeta) -> Self {
+    pub(super) fn of(meta: &ShardMeta) -> Self {
         let later = meta.retentions.watermarks(&meta.clock);
         let later = later.filter(|(_, watermark_ms)| *watermark_ms > meta.clock.watermark_ms);
         let hashed = later.map(|(tenant, watermark_ms)| (watermark_ms, xxh3_64(tenant.as_bytes())));
@@ -81,7 +81,7 @@ impl Watermarks {
     }
 
     /// A hash of the tenants of these watermarks, if there are any.
-    fn passed(&self, block: &Block) -> Option<u64> {
+    pub(super) fn passed(&self, block: &Block) -> Option<u64> {
         let last = self.count_passed(block).checked_sub(1)?;
         Some(self.0[last].1)
     }
@@ -217,7 +217,12 @@ fn find_hidden(
     }
     let shard = inputs.shard;
     for kind in RowGroupKind::ALL {
-        let mut scan = RowGroupScan::new(&shard.db, shard.key, (block.number, kind), TIMES_BYTES_MAX)?;
+        let mut scan = RowGroupScan::new(
+            Source::Local(&shard.db),
+            shard.key,
+            (block.number, kind),
+            TIMES_BYTES_MAX,
+        )?;
         while let Some(series) = scan.peek().map(|column| column.series) {
             if inputs.flushed.series_key(series).is_none() {
                 return Ok(ScanOutcome::Hidden);

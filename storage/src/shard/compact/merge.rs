@@ -12,7 +12,7 @@ use super::plan::{bucket_of, end_ms};
 use crate::disk::block::Block;
 use crate::disk::flushed::Flushed;
 use crate::disk::meta_row::ShardMeta;
-use crate::disk::row_group::{BUCKET_MS, BlockWriter, RowGroupScan, WrittenBlock};
+use crate::disk::row_group::{ArchivedRows, BUCKET_MS, BlockWriter, RowGroupScan, Source, WrittenBlock};
 use crate::disk::rows::{RowGroupKind, SeriesKey};
 use crate::disk::tombstones::Mask;
 use crate::error::StorageError;
@@ -28,10 +28,12 @@ pub(super) struct Inputs<'a> {
     pub(super) flushed: &'a Flushed,
     pub(super) meta: &'a ShardMeta,
     pub(super) shorter: &'a [(RoaringBitmap, i64)],
+    /// What the archive has of the same day. Its samples are the oldest.
+    pub(super) archived: Option<&'a ArchivedRows>,
     pub(super) blocks: &'a [Block],
 }
 
-impl Inputs<'_> {
+impl<'a> Inputs<'a> {
     /// Samples of a series before it are gone.
     pub(super) fn watermark_ms(&self, series: u64) -> i64 {
         let own = self.shorter.iter();
@@ -49,6 +51,45 @@ impl Inputs<'_> {
         let start_ms = bucket.saturating_mul(BUCKET_MS);
         self.meta.tombstones.within(series, start_ms, end_ms(bucket))
     }
+
+    /// All inputs, the oldest first.
+    fn sources(&self) -> impl Iterator<Item = (Source<'a>, &'a Block)> + use<'a> {
+        let (archived, db) = (
+            self.archived.map(|rows| (Source::Archived(rows), &rows.block)),
+            &*self.shard.db,
+        );
+        archived
+            .into_iter()
+            .chain(self.blocks.iter().map(move |block| (Source::Local(db), block)))
+    }
+
+    fn masks(&self, series: u64) -> Masks {
+        let of_day = |rows: &ArchivedRows| {
+            self.meta
+                .archived
+                .tombstones
+                .within(series, rows.block.min_ms, rows.block.max_ms)
+        };
+        Masks {
+            local: self.mask(series),
+            archived: self.archived.map(of_day).unwrap_or_default(),
+        }
+    }
+}
+
+/// What is deleted of a series. Local blocks and archived days have tombstones of their own.
+struct Masks {
+    local: Mask,
+    archived: Mask,
+}
+
+impl Masks {
+    fn of(&self, source: Source<'_>) -> &Mask {
+        match source {
+            Source::Local(_) => &self.local,
+            Source::Archived(_) => &self.archived,
+        }
+    }
 }
 
 /// Writes the samples of all inputs into one block. `None` when `pace`, which receives how many bytes
@@ -61,7 +102,7 @@ pub(super) fn merge(
     if merge_floats(inputs, &mut writer, pace)?.is_break() {
         return Ok(None);
     }
-    let any = inputs.blocks.iter().any(|g| g.histogram_row_groups > 0);
+    let any = inputs.sources().any(|(_, g)| g.histogram_row_groups > 0);
     if any && merge_histograms(inputs, &mut writer, pace)?.is_break() {
         return Ok(None);
     }
@@ -70,11 +111,10 @@ pub(super) fn merge(
 
 fn scans<'a>(inputs: &Inputs<'a>, kind: RowGroupKind) -> Result<Vec<RowGroupScan<'a>>, StorageError> {
     let shard = inputs.shard;
-    let budget = TIMES_BYTES_MAX / inputs.blocks.len().max(1);
+    let budget = TIMES_BYTES_MAX / inputs.sources().count().max(1);
     let scans = inputs
-        .blocks
-        .iter()
-        .map(|g| RowGroupScan::new(&shard.db, shard.key, (g.number, kind), budget));
+        .sources()
+        .map(|(source, g)| RowGroupScan::new(source, shard.key, (g.number, kind), budget));
     scans.collect()
 }
 
@@ -86,8 +126,8 @@ fn merge_floats(
     let mut scans = scans(inputs, RowGroupKind::Values)?;
     let mut merged = Merged::default();
     while let Some(key) = next_series(inputs, &mut scans)? {
-        let mask = inputs.mask(key.series);
-        let bytes = merged.take(inputs, &mut scans, key.series, &mask)?;
+        let masks = inputs.masks(key.series);
+        let bytes = merged.take(inputs, &mut scans, key.series, &masks)?;
         merged.put_in_order();
         writer.series(key.metric, key.series, &merged.columns.timestamps, &merged.bits)?;
         if pace(bytes).is_break() {
@@ -106,10 +146,11 @@ fn merge_histograms(
     let (mut merged, mut one): (Vec<HistogramSample>, Vec<HistogramSample>) = (Vec::new(), Vec::new());
     while let Some(key) = next_series(inputs, &mut scans)? {
         let watermark_ms = inputs.watermark_ms(key.series);
-        let mask = inputs.mask(key.series);
+        let masks = inputs.masks(key.series);
         merged.clear();
         let mut bytes = 0;
-        for (scan, block) in scans.iter_mut().zip(inputs.blocks) {
+        for (scan, (source, block)) in scans.iter_mut().zip(inputs.sources()) {
+            let mask = masks.of(source);
             while scan.peek().is_some_and(|column| column.series == key.series) {
                 bytes += scan.take_histograms(&mut one)?;
             }
@@ -182,12 +223,13 @@ impl Merged {
         inputs: &Inputs<'_>,
         scans: &mut [RowGroupScan<'_>],
         series: u64,
-        mask: &Mask,
+        masks: &Masks,
     ) -> Result<u64, StorageError> {
         self.columns.clear();
         let watermark_ms = inputs.watermark_ms(series);
         let mut bytes = 0;
-        for (scan, block) in scans.iter_mut().zip(inputs.blocks) {
+        for (scan, (source, block)) in scans.iter_mut().zip(inputs.sources()) {
+            let mask = masks.of(source);
             self.one.clear();
             while scan.peek().is_some_and(|column| column.series == series) {
                 bytes += scan.take(&mut self.one)?;

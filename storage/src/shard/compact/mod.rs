@@ -11,7 +11,9 @@
 //! It takes effect only when those tombstones are durable. Otherwise a restart would apply the entries before the
 //! deletion again, and they would not find the samples that they found the first time.
 
+mod archive;
 mod backups;
+mod digest;
 mod ended;
 mod hidden;
 mod merge;
@@ -121,6 +123,7 @@ impl Begun {
             flushed: &self.flushed,
             meta: &self.meta,
             shorter: &self.shorter,
+            archived: None,
             blocks,
         }
     }

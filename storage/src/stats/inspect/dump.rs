@@ -7,7 +7,7 @@ use quorate_series::{Labels, Matcher, SampleColumns};
 use super::{StoredReplica, labels_rows};
 use crate::disk::index::{ALL_TIME, DiskIndex, Selection};
 use crate::disk::recover::load_activity;
-use crate::disk::row_group::{RowGroupReader, Window, metric_number};
+use crate::disk::row_group::{RowGroupReader, Source, Window, metric_number};
 use crate::disk::rows::{Db, SeriesKey};
 use crate::error::StorageError;
 use crate::head::histogram_chunk::HistogramWindow;
@@ -56,8 +56,8 @@ pub fn dump(
             .filter(|g| g.max_ms >= oldest_ms && g.min_ms <= newest_ms)
         {
             let key = SeriesKey { metric, series };
-            reader.read(db, block, key, window, &mut samples)?;
-            reader.read_histograms(db, block, key, window, &mut histograms)?;
+            reader.read(Source::Local(db), block, key, window, &mut samples)?;
+            reader.read_histograms(Source::Local(db), block, key, window, &mut histograms)?;
         }
         for (t, histogram) in histograms.samples {
             samples.push_histogram(t, histogram);

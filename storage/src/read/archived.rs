@@ -1,0 +1,182 @@
+//! The archived days of a selection. The store is asked when samples are first read, and then for all series together.
+
+use std::ops::Range;
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::Mutex;
+use quorate_archive::Archive;
+use quorate_fault::mutant;
+use quorate_series::SampleColumns;
+
+use crate::disk::archived::Archived;
+use crate::disk::row_group::{ArchivedRows, Window, unreadable};
+use crate::disk::rows::{ReplicaKey, RowGroupKey, RowGroupKind, SeriesKey};
+use crate::entry::ArchivedDay;
+use crate::error::StorageError;
+
+/// What finding a series' rows needs.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Wanted {
+    pub(super) key: SeriesKey,
+    pub(super) life_ms: (i64, i64),
+    pub(super) with_histograms: bool,
+}
+
+impl Wanted {
+    fn lives_in(&self, min_ms: i64, max_ms: i64) -> bool {
+        min_ms <= self.life_ms.1 && max_ms >= self.life_ms.0
+    }
+}
+
+#[derive(Debug)]
+struct Opened {
+    days: Vec<ArchivedRows>,
+    /// Whether the cache has taken the frames of all series.
+    is_prefetched: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct ArchivedView {
+    archive: Arc<dyn Archive>,
+    key: ReplicaKey,
+    state: Arc<Archived>,
+    window_ms: (i64, i64),
+    /// Those in the window, ascending; at least one.
+    days: Vec<ArchivedDay>,
+    selected: Mutex<Vec<Wanted>>,
+    opened: OnceLock<Result<Opened, StorageError>>,
+}
+
+impl ArchivedView {
+    /// `None` if no archived day lies in the window.
+    pub(super) fn new(
+        archive: &Arc<dyn Archive>,
+        key: ReplicaKey,
+        state: &Arc<Archived>,
+        window_ms: (i64, i64),
+    ) -> Option<Self> {
+        let days = Vec::from_iter(state.within(window_ms).copied());
+        (!days.is_empty()).then(|| Self {
+            archive: archive.clone(),
+            key,
+            state: state.clone(),
+            window_ms,
+            days,
+            selected: Mutex::default(),
+            opened: OnceLock::new(),
+        })
+    }
+
+    fn may_have(&self, series: &Wanted) -> bool {
+        let first = self.days.partition_point(|day| day.max_ms < series.life_ms.0);
+        self.days
+            .get(first)
+            .is_some_and(|day| series.lives_in(day.min_ms, day.max_ms))
+    }
+
+    /// Notes a series of the selection.
+    pub(super) fn select(&self, series: Wanted) {
+        if self.may_have(&series) {
+            self.selected.lock().push(series);
+        }
+    }
+
+    /// Calls `read` for each day that may have samples of a series, in order.
+    pub(super) fn each_day(
+        &self,
+        series: Wanted,
+        mut read: impl FnMut(&ArchivedRows, Window<'_>) -> Result<(), StorageError>,
+    ) -> Result<(), StorageError> {
+        if !self.may_have(&series) {
+            return Ok(());
+        }
+        let opened = match self.opened.get_or_init(|| self.open()) {
+            Err(_) if mutant!("archived_day_skipped_on_error") => return Ok(()),
+            opened => opened.as_ref().map_err(Clone::clone)?,
+        };
+        let first = opened
+            .days
+            .partition_point(|day| day.block.max_ms < series.life_ms.0);
+        let count = opened.days[first..].partition_point(|day| day.block.min_ms <= series.life_ms.1);
+        let days = &opened.days[first..first + count];
+        if !opened.is_prefetched {
+            self.prefetch(days, &[series])?;
+        }
+        let (start_ms, end_ms) = self.window_ms;
+        let mask = self.state.tombstones.within(series.key.series, i64::MIN, end_ms);
+        let window = Window {
+            start_ms,
+            end_ms,
+            mask: &mask,
+        };
+        days.iter()
+            .try_for_each(|day| read(day, window).map_err(|error| day.blame(error)))
+    }
+
+    fn open(&self) -> Result<Opened, StorageError> {
+        let mut selected = std::mem::take(&mut *self.selected.lock());
+        selected.sort_unstable_by_key(|series| (series.key.metric, series.key.series));
+        let is_needed = |day: &&ArchivedDay| selected.iter().any(|one| one.lives_in(day.min_ms, day.max_ms));
+        let needed = Vec::from_iter(self.days.iter().filter(is_needed).copied());
+        let days = ArchivedRows::open(&self.archive, self.key.shard, &needed)?;
+        let is_prefetched = self.prefetch(&days, &selected)?;
+        Ok(Opened { days, is_prefetched })
+    }
+
+    /// Requests what these series, which are in the order of their keys, have in these days.
+    fn prefetch(&self, days: &[ArchivedRows], series: &[Wanted]) -> Result<bool, StorageError> {
+        let (Some(first), Some(last)) = (days.first(), days.last()) else {
+            return Ok(true);
+        };
+        let mut frames = Vec::new();
+        for day in days {
+            let mut next = 0;
+            let mut add = |range: Range<usize>| {
+                frames.extend((range.start.max(next)..range.end).map(|frame| (day.item, frame)));
+                next = next.max(range.end);
+            };
+            for kind in RowGroupKind::ALL {
+                let is_of_floats = kind == RowGroupKind::Values;
+                if is_of_floats || day.block.histogram_row_groups > 0 {
+                    let living = series
+                        .iter()
+                        .filter(|one| one.lives_in(day.block.min_ms, day.block.max_ms));
+                    let living = living.filter(|one| is_of_floats || one.with_histograms);
+                    living.for_each(|one| add(self.frames_of(day, kind, one.key)));
+                }
+            }
+            add(day.times_frames());
+        }
+        let failed = |error| unreadable(self.key.shard, (first.block.min_ms, last.block.max_ms), error);
+        self.archive.prefetch(&frames).map_err(failed)
+    }
+
+    fn frames_of(&self, day: &ArchivedRows, kind: RowGroupKind, series: SeriesKey) -> Range<usize> {
+        let key = |first_ms| {
+            let at = RowGroupKey {
+                metric: series.metric,
+                series: series.series,
+                first_ms,
+            };
+            self.key.row_group(0, kind, at)
+        };
+        day.frames_between(&key(self.window_ms.0), &key(self.window_ms.1))
+    }
+}
+
+/// Keeps the first of the ordered samples with one timestamp. Apply doesn't read the archive, so backfill may repeat it.
+pub(super) fn drop_repeats(samples: &mut SampleColumns) {
+    if samples.timestamps.windows(2).all(|two| two[0] < two[1]) {
+        return;
+    }
+    let mut kept = SampleColumns::with_capacity(samples.len());
+    for (index, (t, value)) in samples.iter().enumerate() {
+        match samples.histogram(index) {
+            _ if kept.timestamps.last() == Some(&t) => {}
+            Some(histogram) => kept.push_histogram(t, histogram.clone()),
+            None => kept.push(t, value),
+        }
+    }
+    kept.lead = samples.lead.take();
+    *samples = kept;
+}

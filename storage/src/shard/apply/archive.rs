@@ -1,0 +1,98 @@
+//! Applying the entries that move days to the archive. Nothing here reads the store.
+
+use std::sync::Arc;
+
+use quorate_archive::ItemRef;
+use quorate_fault::mutant;
+use roaring::RoaringBitmap;
+
+use crate::disk::archived::{day_of, window_of};
+use crate::disk::tombstones::Tombstone;
+use crate::entry::{Listing, PartView};
+use crate::error::StorageError;
+use crate::shard::{Shard, State};
+
+/// Whether a part may bring samples for closed days. A delta may not, because its resend would be added again.
+pub(super) fn passes_closed_days(part: &PartView<'_>) -> bool {
+    part.backfill && part.deltas.is_empty()
+}
+
+impl State {
+    pub(super) fn open_archive(&mut self, before_ms: i64) {
+        // The version of the meta row that lists archived days has a removal time.
+        if self.clock.removal_ms.is_some() {
+            let (index, now_ms) = (self.next_index(), self.clock.expiry_ms());
+            Arc::make_mut(&mut self.archived).open(index, before_ms, now_ms);
+        }
+    }
+
+    pub(super) fn discard_archived(&mut self, items: &[ItemRef]) {
+        let archived = Arc::make_mut(&mut self.archived);
+        archived.days.retain(|_, day| !items.contains(&day.item));
+        self.changes.mark_everything();
+    }
+
+    /// Notes the closed days for which a part, whose floats are in `columns`, has samples.
+    pub(super) fn note_backfill(&mut self, part: &PartView<'_>) {
+        let closed_ms = self.accepted_ms(part.tenant)..self.archived.closed_ms;
+        if closed_ms.is_empty() || !passes_closed_days(part) {
+            return;
+        }
+        let index = self.next_index();
+        let histograms = part.histograms.iter().map(|row| &row.timestamp_ms);
+        let times = self.columns.timestamps.iter().chain(histograms);
+        let mut last = None;
+        for day in times.filter(|t| closed_ms.contains(t)).map(|t| day_of(*t)) {
+            if last.replace(day) != Some(day) {
+                Arc::make_mut(&mut self.archived).backfilled.insert(day, index);
+            }
+        }
+    }
+
+    /// Forgets the archived days that have expired as a whole.
+    pub(crate) fn expire_archived(&mut self) {
+        while self.archived.has_expired(self.clock.watermark_ms) {
+            Arc::make_mut(&mut self.archived).days.pop_first();
+        }
+    }
+}
+
+impl Shard {
+    /// Lists days, and deletes their local samples at this entry. So what apply finds later doesn't depend on when a
+    /// replica drops its blocks.
+    pub(super) fn apply_listings(&self, state: &mut State, listings: &[Listing]) -> Result<(), StorageError> {
+        let index = state.next_index();
+        let durable_index = state.durable_position().map_or(0, |position| position.index);
+        // Neighbouring days are deleted together, and the flag says whether memory may have samples of them.
+        let mut windows: Vec<(i64, i64, bool)> = Vec::new();
+        for listing in listings {
+            if !state.archived.is_used() || !Arc::make_mut(&mut state.archived).list(index, listing) {
+                continue;
+            }
+            let ((start_ms, end_ms), in_memory) = (window_of(listing.day), durable_index < listing.as_of);
+            match windows
+                .last_mut()
+                .filter(|last| last.1.saturating_add(1) == start_ms)
+            {
+                Some(last) => *last = (last.0, end_ms, last.2 || in_memory),
+                None => windows.push((start_ms, end_ms, in_memory)),
+            }
+        }
+        for (start_ms, end_ms, in_memory) in windows {
+            let tombstone =
+                Tombstone::of_all_series(state.table.next_id(), (start_ms, end_ms), state.next_block);
+            if in_memory && !mutant!("delta_reads_closed_day") {
+                let ids = state.table.ids().map(|id| id as u32);
+                let ids = state
+                    .table
+                    .living_in(RoaringBitmap::from_iter(ids), (start_ms, end_ms));
+                for id in ids {
+                    self.remove_from_head(state, id.into(), (start_ms, end_ms))?;
+                }
+                self.remove_from_frozen(state, &tombstone.series, (start_ms, end_ms))?;
+            }
+            Arc::make_mut(&mut state.tombstones).add(tombstone);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,302 @@
+//! Preparing days for the archive, from the durable state.
+//!
+//! A day is always compacted first, with what the archive has of it. The compaction of one block without hidden samples
+//! gives the same rows again, so the store has their objects from a backup.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use quorate_archive::{Archivable, ArchiveUsage, Digest, Draft, ItemRef, ItemWriter, Prepared};
+use quorate_series::varint::Reader;
+
+use super::hidden::Watermarks;
+use super::plan::bucket_of;
+use super::{Begun, digest, merge};
+use crate::disk::archived::{Archived, block_of, spanning, window_of};
+use crate::disk::block::{Block, Level};
+use crate::disk::flushed::chunk_range;
+use crate::disk::meta_row::ShardMeta;
+use crate::disk::recover::scan_while;
+use crate::disk::row_group::{ArchivedRows, BlockWriter, name_of_day};
+use crate::disk::rows::BLOCK_PREFIX_BYTES;
+use crate::entry::{
+    ArchivedDay, Listing, encode_discarding_entry, encode_listing_entry, encode_opening_entry,
+};
+use crate::error::StorageError;
+use crate::shard::Shard;
+
+/// It is added to the cursor of a day without local blocks. A deletion may concern years, and must not keep the disk full.
+const REWRITES_LAST: i64 = 1 << 48;
+/// A draft is made before its item has a name.
+const UNNAMED: ItemRef = ItemRef {
+    group: 0,
+    name: [0; 16],
+    directory_bytes: 0,
+    bytes: 0,
+};
+
+struct Archiver(Arc<Shard>);
+
+impl Shard {
+    /// How its old days move to the archive.
+    pub fn archivable(self: &Arc<Self>) -> Arc<dyn Archivable> {
+        Arc::new(Archiver(self.clone()))
+    }
+
+    /// Reads of later times never wait for the store. `None` without archived days.
+    pub fn archived_until_ms(&self) -> Option<i64> {
+        self.state.read().archived.until_ms()
+    }
+
+    /// About how much memory the deletions take that wait for a backup to rewrite archived days.
+    pub fn archived_tombstone_bytes(&self) -> u64 {
+        self.state.read().archived.tombstones.bytes()
+    }
+
+    /// The durable state with its own tombstones, and its index.
+    fn begin_archiving(&self) -> Option<Begun> {
+        let mut begun = self.begin_compaction()?;
+        begun.meta.tombstones = begun.flushed.meta.as_ref()?.tombstones.clone();
+        Some(begun)
+    }
+}
+
+/// The days with local blocks that have ended by `before_ms`. One that is expiring is not worth the upload.
+fn local_days(meta: &ShardMeta, before_ms: Option<i64>) -> impl Iterator<Item = i64> {
+    meta.blocks.iter().map(bucket_of).filter(move |day| {
+        let (start_ms, end_ms) = window_of(*day);
+        Some(end_ms) < before_ms && start_ms >= meta.clock.visible_ms()
+    })
+}
+
+/// The cursors of the days that are due.
+fn due(meta: &ShardMeta, before_ms: Option<i64>) -> BTreeSet<i64> {
+    let (archived, watermarks) = (&meta.archived, Watermarks::of(meta));
+    let is_closed = |day: &i64| window_of(*day).1 < archived.closed_ms;
+    let mut due = BTreeSet::from_iter(local_days(meta, before_ms).filter(is_closed));
+    let blocks = Vec::from_iter(archived.days.values().map(block_of));
+    for ((day, listed), has_deleted) in archived.days.iter().zip(archived.tombstones.affect(&blocks)) {
+        let passed = watermarks.passed(&block_of(listed));
+        let has_expired = passed.is_some_and(|tenants| tenants != listed.expired_tenants);
+        if (has_deleted || has_expired) && is_closed(day) && !due.contains(day) {
+            due.insert(day + REWRITES_LAST);
+        }
+    }
+    due
+}
+
+fn blocks_of(meta: &ShardMeta, day: i64) -> Vec<Block> {
+    meta.blocks
+        .iter()
+        .filter(|block| bucket_of(block) == day)
+        .copied()
+        .collect()
+}
+
+fn listing_of(draft: &Draft) -> io::Result<Listing> {
+    let listing = Listing::decode(&mut Reader::new(&draft.description));
+    listing.ok_or_else(|| io::Error::other("the description of an archived day is malformed"))
+}
+
+impl Archiver {
+    /// Writes the rows of a day. `None` if the writer has stopped.
+    fn write_day(
+        &self,
+        begun: &Begun,
+        day: i64,
+        writer: &mut dyn ItemWriter,
+    ) -> Result<Option<Listing>, StorageError> {
+        let (shard, meta) = (&self.0, &begun.meta);
+        let (blocks, old) = (blocks_of(meta, day), meta.archived.days.get(&day));
+        let rows = ArchivedRows::open(&shard.archive, shard.key.shard, old.copied().as_slice())?;
+        // Dropping it deletes the merged rows.
+        let merged = shard.replacement(begun, blocks);
+        let mut inputs = begun.inputs(shard, &merged.inputs);
+        inputs.archived = rows.first();
+        let mut pace = |_| {
+            if writer.is_stopped() {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        };
+        let block_writer = BlockWriter::new(shard.destination(), begun.number, Level::Bucket);
+        let Some(written) = merge::merge(&inputs, block_writer, &mut pace)? else {
+            return Ok(None);
+        };
+        let mut listing = Listing {
+            day,
+            as_of: meta.position.index,
+            replaces: old.map(|old| old.item),
+            content: None,
+        };
+        if let Some(mut written) = written {
+            written.ingest()?;
+            let range = chunk_range(shard.key, begun.number);
+            scan_while(&shard.db, shard.key.shard, &range, |key, value| {
+                Ok(writer.push((&key[BLOCK_PREFIX_BYTES..], value)))
+            })?;
+            let block = written.block;
+            listing.content = Some(ArchivedDay {
+                item: UNNAMED,
+                min_ms: block.min_ms,
+                max_ms: block.max_ms,
+                samples: block.samples,
+                histogram_row_groups: block.histogram_row_groups,
+                as_of: listing.as_of,
+                expired_tenants: Watermarks::of(meta).passed(&block).unwrap_or(0),
+            });
+        }
+        Ok(Some(listing).filter(|_| !writer.is_stopped()))
+    }
+
+    /// The state for reading a day, with the series that have ended.
+    fn for_day(&self, begun: &Begun, day: i64) -> Result<Begun, StorageError> {
+        begun.with_ended(&self.0, &[spanning(0, window_of(day))])
+    }
+
+    fn digest_day(
+        &self,
+        begun: &Begun,
+        day: i64,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<Option<Digest>, StorageError> {
+        let blocks = blocks_of(&begun.meta, day);
+        let digest = digest::of_day(&begun.inputs(&self.0, &blocks), day, stop);
+        digest.inspect_err(|error| self.0.damage.note(error))
+    }
+
+    fn draft(
+        &self,
+        before_ms: Option<i64>,
+        after: Option<i64>,
+        writer: &mut dyn ItemWriter,
+    ) -> Result<Option<Draft>, StorageError> {
+        self.0.check_poison()?;
+        let Some(begun) = self.0.begin_archiving() else {
+            return Ok(None);
+        };
+        let Some(cursor) = due(&begun.meta, before_ms)
+            .into_iter()
+            .find(|cursor| Some(*cursor) > after)
+        else {
+            return Ok(None);
+        };
+        let day = if cursor > REWRITES_LAST / 2 {
+            cursor - REWRITES_LAST
+        } else {
+            cursor
+        };
+        let begun = self.for_day(&begun, day)?;
+        let Some(digest) = self.digest_day(&begun, day, &|| writer.is_stopped())? else {
+            return Ok(None);
+        };
+        let Some(listing) = self.write_day(&begun, day, writer)? else {
+            return Ok(None);
+        };
+        let mut description = Vec::new();
+        listing.encode(&mut description);
+        Ok(Some(Draft {
+            cursor,
+            as_of: listing.as_of,
+            name: name_of_day(window_of(day).0),
+            description,
+            digest: Some(digest).filter(|_| !blocks_of(&begun.meta, day).is_empty()),
+        }))
+    }
+
+    fn archived(&self) -> Arc<Archived> {
+        self.0.state.read().archived.clone()
+    }
+}
+
+impl Archivable for Archiver {
+    fn opening_entry(&self, now_ms: i64, before_ms: Option<i64>) -> Option<Bytes> {
+        let archived = self.archived();
+        let has_work = !archived.days.is_empty() || archived.tombstones.len() > 0;
+        (before_ms.is_some() || has_work).then(|| encode_opening_entry(now_ms, before_ms.unwrap_or(i64::MIN)))
+    }
+
+    fn durable_index(&self) -> u64 {
+        self.0.durable().position.map_or(0, |position| position.index)
+    }
+
+    fn prepare(
+        &self,
+        before_ms: Option<i64>,
+        after: Option<i64>,
+        writer: &mut dyn ItemWriter,
+    ) -> io::Result<Option<Draft>> {
+        self.draft(before_ms, after, writer).map_err(io::Error::other)
+    }
+
+    fn digest(&self, draft: &Draft, stop: &dyn Fn() -> bool) -> io::Result<Digest> {
+        let day = listing_of(draft)?.day;
+        let begun = self
+            .0
+            .begin_archiving()
+            .ok_or_else(|| io::Error::other("nothing is flushed yet"))?;
+        let digest = self
+            .for_day(&begun, day)
+            .and_then(|begun| self.digest_day(&begun, day, stop));
+        digest
+            .map_err(io::Error::other)?
+            .ok_or_else(|| io::ErrorKind::Interrupted.into())
+    }
+
+    fn listing_entry(&self, now_ms: i64, items: &[Prepared]) -> io::Result<Bytes> {
+        let named = |prepared: &Prepared| {
+            let listing = listing_of(&prepared.draft)?;
+            if listing.content.is_some() != prepared.item.is_some() {
+                return Err(io::Error::other(
+                    "an archived day and its item don't fit together",
+                ));
+            }
+            let content = listing.content.zip(prepared.item);
+            Ok(Listing {
+                content: content.map(|(day, item)| ArchivedDay { item, ..day }),
+                ..listing
+            })
+        };
+        let listings: Vec<Listing> = items.iter().map(named).collect::<io::Result<_>>()?;
+        Ok(encode_listing_entry(now_ms, &listings))
+    }
+
+    fn discarding_entry(&self, now_ms: i64, items: &[ItemRef]) -> Bytes {
+        encode_discarding_entry(now_ms, items)
+    }
+
+    fn items(&self) -> Vec<(ItemRef, String)> {
+        let archived = self.archived();
+        archived
+            .days
+            .values()
+            .map(|day| (day.item, name_of_day(day.min_ms)))
+            .collect()
+    }
+
+    fn usage(&self, before_ms: Option<i64>) -> ArchiveUsage {
+        let (flushed, archived) = {
+            let state = self.0.state.read();
+            (state.flushed.clone(), state.archived.clone())
+        };
+        // Backfill is old when it arrives, and is not late before a backup has had a chance to move it.
+        let is_late = |day: &i64| !archived.backfilled.contains_key(day);
+        let days = flushed.meta.iter().flat_map(|meta| local_days(meta, before_ms));
+        let oldest = days.filter(is_late).min().zip(before_ms);
+        ArchiveUsage {
+            local_bytes: flushed.blocks().iter().map(|block| block.bytes).sum(),
+            archived_bytes: archived.days.values().map(|day| day.item.bytes).sum(),
+            items: archived.days.len() as u64,
+            overdue_ms: oldest.map_or(0, |(day, before_ms)| before_ms.abs_diff(window_of(day).1)),
+            pending_deletions: archived.tombstones_of_days().len() as u64,
+        }
+    }
+
+    fn archived_until_ms(&self) -> Option<i64> {
+        self.0.archived_until_ms()
+    }
+}

@@ -1,0 +1,89 @@
+//! The digest of a day's local samples, by which replicas compare a day before they drop it for the archive.
+
+use quorate_archive::Digest;
+use quorate_series::SampleColumns;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+use super::merge::{Inputs, TIMES_BYTES_MAX};
+use crate::disk::archived::{spanning, window_of};
+use crate::disk::row_group::{RowGroupScan, Source};
+use crate::disk::rows::RowGroupKind;
+use crate::error::StorageError;
+use crate::head::histogram_head::encoded;
+
+/// A hash of all that may have changed the day since the last opening entry.
+fn basis(inputs: &Inputs<'_>, day: i64) -> u64 {
+    let (meta, window_ms) = (inputs.meta, window_of(day));
+    let archived = &meta.archived;
+    let watermarks = meta
+        .retentions
+        .watermarks(&meta.clock)
+        .map(|(_, watermark_ms)| watermark_ms);
+    let expiring = watermarks
+        .chain([meta.clock.watermark_ms])
+        .filter(|ms| *ms > window_ms.0);
+    let facts = [
+        archived.opened,
+        archived.backfilled.get(&day).copied().unwrap_or(0),
+        archived
+            .tombstones
+            .highest_bound(&[spanning(0, window_ms)])
+            .max(archived.opened),
+        archived.days.get(&day).map_or(0, |listed| listed.as_of),
+        expiring.count() as u64,
+    ];
+    xxh3_64(facts.map(u64::to_le_bytes).as_flattened())
+}
+
+/// Adds up a hash of each sample, so the blocks may be cut anywhere. Tenants whose watermark is in the day are left out,
+/// because it moves all the time. `None` if it was stopped.
+pub(super) fn of_day(
+    inputs: &Inputs<'_>,
+    day: i64,
+    stop: &dyn Fn() -> bool,
+) -> Result<Option<Digest>, StorageError> {
+    let (shard, mut sum) = (inputs.shard, 0_u64);
+    let (mut floats, mut histograms) = (SampleColumns::new(), Vec::new());
+    for (block, kind) in inputs
+        .blocks
+        .iter()
+        .flat_map(|block| RowGroupKind::ALL.map(|kind| (block.number, kind)))
+    {
+        let mut scan = RowGroupScan::new(
+            Source::Local(&shard.db),
+            shard.key,
+            (block, kind),
+            TIMES_BYTES_MAX,
+        )?;
+        while let Some(series) = scan.peek().map(|column| column.series) {
+            if stop() {
+                return Ok(None);
+            }
+            if inputs.flushed.series_key(series).is_none() || inputs.watermark_ms(series) > window_of(day).0 {
+                scan.skip()?;
+                continue;
+            }
+            floats.clear();
+            match kind {
+                RowGroupKind::Values => scan.take(&mut floats)?,
+                RowGroupKind::Histograms => scan.take_histograms(&mut histograms)?,
+            };
+            let of_floats = floats.iter().map(|(t, value)| (t, value.to_bits()));
+            let of_histograms = histograms
+                .drain(..)
+                .map(|(t, histogram)| (t, xxh3_64(&encoded(&histogram))));
+            let mask = inputs.mask(series);
+            for (t, bits) in of_floats
+                .chain(of_histograms)
+                .filter(|(t, _)| !mask.hides(block, *t))
+            {
+                let sample = [t.to_le_bytes(), bits.to_le_bytes()];
+                sum = sum.wrapping_add(xxh3_64_with_seed(sample.as_flattened(), series));
+            }
+        }
+    }
+    Ok(Some(Digest {
+        basis: basis(inputs, day),
+        sum,
+    }))
+}
