@@ -60,6 +60,7 @@ pub(super) async fn run(args: CopyArgs) -> anyhow::Result<()> {
     let Inventory {
         mut objects,
         problems,
+        ..
     } = store.inventory(&backups).await?;
     let is_damaged = |backup: &mut _| problems.iter().any(|problem| problem.backups.contains(backup));
     let damaged = backups.extract_if(.., is_damaged).count() as u64;
@@ -79,8 +80,12 @@ pub(super) async fn run(args: CopyArgs) -> anyhow::Result<()> {
         counted(backups.len() as u64, "backup"),
     );
     print::line(format_args!("Copied {backups} to {url}, which lacked {sent}."))?;
-    match problems.first() {
+    match problems.iter().min_by_key(|problem| problem.backups.is_empty()) {
         None => Ok(()),
+        Some(problem) if damaged == 0 => bail!(
+            "the copy lacks archived data, because {}; `quorate backup verify` lists all damage",
+            problem.what
+        ),
         Some(problem) => bail!(
             "left out {}, because {}; `quorate backup verify` lists all damage",
             counted(damaged, "backup"),

@@ -57,7 +57,9 @@ pub(super) async fn run(args: VerifyArgs) -> anyhow::Result<()> {
         progress.end();
         inventory.problems.extend(read?);
     }
-    let Inventory { objects, problems } = inventory;
+    let Inventory {
+        objects, problems, ..
+    } = inventory;
     let size = show_bytes(objects.keys().map(|object| object.bytes).sum());
     let (all, objects) = (
         counted(backups.len() as u64, "backup"),
@@ -78,9 +80,23 @@ pub(super) async fn run(args: VerifyArgs) -> anyhow::Result<()> {
     for backup in &spoiled {
         print::line(format_args!("Backup {backup} can't be restored."))?;
     }
-    match backups.iter().rfind(|backup| !spoiled.contains(backup)) {
+    let lacking: BTreeSet<&BackupId> = problems.iter().flat_map(|problem| &problem.archived_in).collect();
+    for backup in lacking.difference(&spoiled) {
+        print::line(format_args!(
+            "Backup {backup} can be restored, but lacks archived data."
+        ))?;
+    }
+    match backups
+        .iter()
+        .rfind(|backup| !spoiled.contains(backup) && !lacking.contains(backup))
+    {
         Some(newest) => print::line(format_args!("The newest backup without a problem is {newest}."))?,
         None => print::line("None of the checked backups is whole.")?,
+    }
+    if !lacking.is_empty() {
+        print::line(
+            "The nodes have no copy of archived data. Bring its objects back from a copy of the store.",
+        )?;
     }
     bail!(
         "found {}; while the cluster runs, `quorate backup create --repair` makes a whole backup. To mend a \
@@ -133,10 +149,7 @@ async fn read_all(
         match read {
             Err(error) if error.is_damage() => {
                 state.damaged.insert(*object);
-                problems.push(Problem {
-                    what: error.to_string(),
-                    backups: needing.clone(),
-                });
+                problems.push(inventory.problem(object, needing, &error));
             }
             read => read?,
         }

@@ -8,6 +8,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use quorate_api::limits::LOCAL_RETENTION;
+use quorate_archive::Archivable;
 use quorate_raft_log::{LogKey, run_blocking};
 use quorate_replica::{RaftLog, ShardMachine, ShardReplica, Shards, Unflushed, flush_replica};
 use quorate_storage::{
@@ -35,6 +37,7 @@ static SPEC: KindSpec = KindSpec {
     // A shard takes one change at a time, so its flushes alternate with its compactions.
     schedules_flushes: true,
     is_in_status: true,
+    local_retention: Some(&LOCAL_RETENTION),
     ..KindSpec::new("shard", SHARD_GROUPS)
 };
 
@@ -134,6 +137,10 @@ impl ReplicaState for OpenShard {
         }
     }
 
+    fn archivable(&self) -> Option<Arc<dyn Archivable>> {
+        Some(self.replica.storage().archivable())
+    }
+
     fn damage(&self) -> Option<String> {
         self.replica.storage().damage().map(|damage| damage.to_string())
     }
@@ -214,7 +221,7 @@ fn is_behind(shard: &Shard, now_ms: i64) -> bool {
         return false;
     }
     let stats = shard.stats();
-    stats.series > 0 || stats.generations > 0 || stats.head_samples > 0
+    stats.series > 0 || stats.generations > 0 || stats.archived_days > 0 || stats.head_samples > 0
 }
 
 /// The entries that bring a shard's log to the limits and retentions of the cluster; none when it has them.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use anyhow::anyhow;
 use quorate_access::Descriptors;
+use quorate_archive::Archive;
 use quorate_cluster::{Binding, BlockCache, Db, REJOIN, meta};
 use quorate_config::Config;
 use quorate_raft_log::{ENTRIES_CF, JournalDevice, LogDevice as _, STATE_CF};
@@ -25,6 +26,7 @@ pub(crate) async fn open(
     config: &Config,
     binding: &Arc<Binding>,
     memory_bytes: u64,
+    archive: Arc<dyn Archive>,
 ) -> anyhow::Result<(Arc<Db>, Arc<JournalDevice>, Arc<Store>, BlockCache)> {
     let share = usize::try_from((memory_bytes / 8).clamp(MIN_SHARE, MAX_SHARE))?;
     let dir = config.data_dir.join("db");
@@ -49,7 +51,7 @@ pub(crate) async fn open(
         let journal = JournalDevice::open(db.clone(), SEGMENT_BYTES)
             .map_err(|error| refused(&dir, &error, error.kind() == std::io::ErrorKind::InvalidData))?;
         std::fs::create_dir_all(&scratch)?;
-        let store = Store::open(db.clone(), &scratch, StoreOptions::default())?;
+        let store = Store::open(db.clone(), &scratch, StoreOptions { archive })?;
         let stored = journal.logs()?;
         Ok(((db, Arc::new(journal), store, cache), stored))
     });

@@ -1,5 +1,6 @@
 //! Backups, restores and recoveries, with real processes.
 
+mod archive;
 mod bucket_faults;
 mod buckets;
 mod faults;

@@ -17,18 +17,36 @@ const MAX_BLOCKING_THREADS: usize = 16;
 /// The runtime is started at its first use and never dropped, so a shutdown doesn't wait for a store that hangs.
 pub(crate) fn runtime() -> Result<&'static Handle, StoreError> {
     static RUNTIME: OnceLock<std::io::Result<Runtime>> = OnceLock::new();
-    let runtime = RUNTIME.get_or_init(|| {
-        Builder::new_multi_thread()
-            .worker_threads(WORKERS)
+    handle(&RUNTIME, |threads| {
+        threads
             .max_blocking_threads(MAX_BLOCKING_THREADS)
             .thread_name("backup")
             .on_thread_start(lower_priority)
+    })
+}
+
+/// The same for reads of the archive. Queries wait for them, so they have the usual priority, and no backup holds them up.
+pub(crate) fn reads() -> Result<&'static Handle, StoreError> {
+    static RUNTIME: OnceLock<std::io::Result<Runtime>> = OnceLock::new();
+    handle(&RUNTIME, |threads| {
+        threads
+            .max_blocking_threads(MAX_BLOCKING_THREADS)
+            .thread_name("archive")
+    })
+}
+
+fn handle(
+    runtime: &'static OnceLock<std::io::Result<Runtime>>,
+    threads: fn(&mut Builder) -> &mut Builder,
+) -> Result<&'static Handle, StoreError> {
+    let runtime = runtime.get_or_init(|| {
+        threads(Builder::new_multi_thread().worker_threads(WORKERS))
             .enable_all()
             .build()
     });
     let failed = |error| {
         StoreError::Config(format!(
-            "can't start the threads for backups: {error}; restart the node"
+            "can't start the threads for the store: {error}; restart the node"
         ))
     };
     runtime.as_ref().map(Runtime::handle).map_err(failed)

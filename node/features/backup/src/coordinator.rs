@@ -7,20 +7,24 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use parking_lot::Mutex;
 use quorate_api::ApiError;
-use quorate_backup_store::{BackupId, BackupStore, Choice, Manifest, Reason, Recheck, StoreError};
+use quorate_backup_store::{
+    BackupId, BackupStore, Choice, GroupEntry, Manifest, Reason, Recheck, StoreError,
+};
 use quorate_cluster::groups::GroupClient;
 use quorate_cluster::meta::{META_GROUP, is_record_group, is_shard};
 use quorate_cluster::{is_recovered_from, level};
 use quorate_config::StoreUrl;
-use quorate_fault::mutant;
+use quorate_fault::{crash_point, mutant};
 use quorate_raft_log::GroupId;
 use tokio::time::{Instant, sleep};
 
+use crate::archive::{ArchiveState, Archiving, Outcome};
 use crate::background;
 use crate::documents::{Document as _, Progress};
 use crate::node::Node;
 use crate::outage::{self, Fault, MAX_OUTAGE};
 use crate::pinned::UploadError;
+use crate::stores::{self, Refusal};
 use crate::uploads::{UploadRequest, UploadStatus, Uploaded, Uploads};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -49,6 +53,8 @@ pub(crate) enum BackupError {
     NoQuorum(String),
     #[error("{0}")]
     SecondCluster(String),
+    #[error(transparent)]
+    Archive(#[from] Refusal),
 }
 
 /// A backup that is to be made.
@@ -112,19 +118,18 @@ pub(crate) async fn back_up(node: &Node, local: &Uploads, order: &Order) -> Resu
     if let Some(why) = node.services.gate.second_cluster() {
         return Err(BackupError::SecondCluster(why));
     }
-    let (store, previous, newest) = tokio::select! {
+    let opened = tokio::select! {
         opened = open(node, order) => opened?,
         never = report_progress(node, || Progress { started_ms, ..Progress::default() }) => match never {},
     };
     let view = node.services.view.known()?;
-    let (peers, current) = (context.peers.clone(), node.services.view.clone());
     let coordinator = Coordinator {
         node,
         local,
-        client: GroupClient::new(META_GROUP, &node.services.replicas, peers, current),
+        client: node.client(META_GROUP),
         order,
-        store: &store,
-        previous: previous.as_ref(),
+        store: &opened.store,
+        previous: opened.previous.as_ref(),
         upload_locks: Mutex::default(),
         progress: Mutex::new(
             view.groups
@@ -134,29 +139,46 @@ pub(crate) async fn back_up(node: &Node, local: &Uploads, order: &Order) -> Resu
         ),
         warnings: Mutex::default(),
     };
-    let uploaded = tokio::select! {
-        uploaded = coordinator.upload_all() => uploaded?,
+    let mut archiving = Archiving::new(local.calls());
+    let (groups, archived) = tokio::select! {
+        uploaded = coordinator.upload_and_archive(&opened, &mut archiving) => uploaded?,
         never = report_progress(node, || coordinator.progress(started_ms)) => match never {},
     };
-    let mut warnings = coordinator.warnings.into_inner();
-    let repaired: u64 = uploaded.iter().map(|group| group.repaired).sum();
-    if repaired > 0 {
-        warnings.insert(format!(
-            "objects of earlier backups were missing or damaged, and {repaired} were uploaded again; run \
-             `quorate backup verify --read-data`"
-        ));
-    }
-    let mut manifest = Manifest {
+    let manifest = Manifest {
         // A restore takes the highest name, so names ascend even if the clock goes back.
-        id: BackupId(newest.map_or(started_ms, |newest| started_ms.max(newest.0 + 1))),
+        id: BackupId(
+            opened
+                .newest
+                .map_or(started_ms, |newest| started_ms.max(newest.0 + 1)),
+        ),
         finished_ms: node.now_ms(),
         level: node.services.view.known()?.level,
         cluster: node.services.founding.clone(),
         reason: order.reason.clone(),
-        groups: uploaded.into_iter().map(|group| group.entry).collect(),
+        groups,
     };
-    manifest.groups.sort_by_key(|entry| entry.group);
-    let max_outage = order.max_outage();
+    if mutant!("dropped_before_manifest") {
+        archiving.list(&archived, &opened.store, manifest.id).await;
+    }
+    if archived.has_prepared() {
+        crash_point!("archive_before_manifest");
+    }
+    let mut finished = commit(opened.store.clone(), manifest, order.max_outage()).await?;
+    if opened.is_own {
+        archiving
+            .list(&archived, &opened.store, finished.manifest.id)
+            .await;
+    }
+    finished.warnings = coordinator.warnings.into_inner();
+    finished.warnings.extend(archiving.take_warnings());
+    Ok(finished)
+}
+
+async fn commit(
+    store: BackupStore,
+    manifest: Manifest,
+    max_outage: Duration,
+) -> Result<Finished, BackupError> {
     background::run(async move {
         let commit = || async {
             // Another cluster may have taken the store over meanwhile.
@@ -172,27 +194,52 @@ pub(crate) async fn back_up(node: &Node, local: &Uploads, order: &Order) -> Resu
         Ok(Finished {
             manifest,
             held,
-            warnings,
+            warnings: BTreeSet::new(),
         })
     })
     .await
 }
 
-/// The store, its newest manifest unless that is damaged, and the name of that one.
-async fn open(
-    node: &Node,
-    order: &Order,
-) -> Result<(BackupStore, Option<Manifest>, Option<BackupId>), BackupError> {
+/// The store of a backup, which the cluster has claimed.
+struct Opened {
+    store: BackupStore,
+    is_own: bool,
+    /// The store with the archive, if this is another one.
+    source: Option<BackupStore>,
+    /// Its newest manifest, unless that is damaged.
+    previous: Option<Manifest>,
+    /// The name of that one.
+    newest: Option<BackupId>,
+}
+
+async fn open(node: &Node, order: &Order) -> Result<Opened, BackupError> {
     let (config, own, order) = (
         node.context.config.clone(),
         node.services.founding.clone(),
         order.clone(),
     );
+    let is_own = node.own_store().as_ref() == Some(&order.store);
+    let archive =
+        ArchiveState::read(&*node.context.documents.latest().await?)?.filter(ArchiveState::has_items);
     background::run(async move {
         let url: StoreUrl = order.store.parse().map_err(StoreError::Config)?;
         let open = || async {
+            let copy = match &archive {
+                Some(archive) if is_own => stores::check_own(&config, &url, archive, order.take_over)
+                    .await?
+                    .map(|()| None),
+                Some(archive) => stores::open_copy(&config, &url, archive).await?.map(Some),
+                None => Ok(None),
+            };
             let may_create = order.take_over || !order.was_used;
-            let store = BackupStore::open_for_writing(&config.store, &url, may_create).await?;
+            let (store, source) = match copy {
+                Ok(Some(copy)) => copy,
+                Ok(None) => (
+                    BackupStore::open_for_writing(&config.store, &url, may_create).await?,
+                    None,
+                ),
+                Err(refusal) => return Ok(Err(refusal)),
+            };
             store
                 .claim(&own, |owner| order.take_over || is_recovered_from(&own, owner))
                 .await?;
@@ -202,17 +249,71 @@ async fn open(
                 Err(error) if error.is_damage() => None,
                 previous => Some(previous?),
             };
-            Ok((store, previous, newest))
+            Ok(Ok(Opened {
+                store,
+                is_own,
+                source,
+                previous,
+                newest,
+            }))
         };
         match outage::retry(order.max_outage(), outage::is_busy, open).await {
             Err(StoreError::Empty(url)) => Err(BackupError::Emptied(url)),
-            opened => Ok(opened?),
+            opened => Ok(opened??),
         }
     })
     .await
 }
 
 impl Coordinator<'_> {
+    /// Writes all objects of the backup, and returns the entries of its manifest.
+    async fn upload_and_archive(
+        &self,
+        opened: &Opened,
+        archiving: &mut Archiving<'_>,
+    ) -> Result<(Vec<GroupEntry>, Outcome), BackupError> {
+        let (documents, order, store) = (&self.node.context.documents, self.order, self.store);
+        let state = ArchiveState::read(&documents.local())?;
+        let archives = opened.is_own
+            && !order.is_urgent()
+            && documents.supports(level::ARCHIVE)
+            && state.as_ref().is_none_or(|state| state.takes_more(store));
+        if archives {
+            archiving.open(state.as_ref()).await?;
+        }
+        let uploaded = self.upload_all().await?;
+        let repaired: u64 = uploaded.iter().map(|group| group.repaired).sum();
+        if repaired > 0 {
+            self.warnings.lock().insert(format!(
+                "objects of earlier backups were missing or damaged, and {repaired} were uploaded again; run \
+                 `quorate backup verify --read-data`"
+            ));
+        }
+        let mut groups = Vec::from_iter(uploaded.into_iter().map(|group| group.entry));
+        groups.sort_by_key(|entry| entry.group);
+        archiving.prepare(&groups, store.id(), &order.reason).await;
+        // If a group that was uploaded lists an item, this has the document.
+        let state = ArchiveState::read(&*documents.latest().await?)?;
+        let stores = (store, opened.source.as_ref());
+        let named = archiving.name_items(
+            stores,
+            (&mut groups, self.previous),
+            (order.recheck, order.max_outage()),
+            state.as_ref(),
+        );
+        let outcome = named.await?;
+        if let Some(state) =
+            state.filter(|state| opened.is_own && state.store != order.store && !order.take_over)
+            && outcome
+                .lost
+                .iter()
+                .any(|lost| state.lost.iter().all(|known| known.item != lost.item))
+        {
+            return Err(Refusal::of_own(&order.store, &state).into());
+        }
+        Ok((groups, outcome))
+    }
+
     /// Shards come last (BAK-1). The other groups say how far Kafka, rules and aggregation have got, and that must not be
     /// ahead of the samples. Record groups are in between: Kafka fills them, and their metrics go to the shards.
     async fn upload_all(&self) -> Result<Vec<Uploaded>, BackupError> {

@@ -164,23 +164,35 @@ impl Queue {
         record: Option<Change>,
         change: impl Fn(&mut Queue) -> Result<T, ApiError>,
     ) -> Result<T, ApiError> {
-        loop {
-            let latest = documents.latest().await?;
-            let stored = latest.get(DocumentKind::Backups, "", Queue::NAME);
-            let mut queue = Queue::read(&latest)?.unwrap_or_default();
-            let result = change(&mut queue)?;
-            let next = DocumentChange {
-                expected: Some(stored.map_or(0, |stored| stored.revision)),
-                ..Queue::change(Some(&queue))
-            };
-            match documents.compare_and_set(next, record.clone()).await? {
-                DocumentOutcome::Stored(revision) => {
-                    documents.catch_up(revision).await;
-                    return Ok(result);
-                }
-                DocumentOutcome::Conflict(_) => {}
-                DocumentOutcome::Full(why) => return Err(ApiError::new(ErrorCode::Overloaded, why)),
+        update(documents, record, |queue: &mut Option<Queue>| {
+            change(queue.get_or_insert_default())
+        })
+        .await
+    }
+}
+
+/// Changes a document. `change` is called again if another node was faster.
+pub(crate) async fn update<D: Document, T>(
+    documents: &DocumentStore,
+    record: Option<Change>,
+    change: impl Fn(&mut Option<D>) -> Result<T, ApiError>,
+) -> Result<T, ApiError> {
+    loop {
+        let latest = documents.latest().await?;
+        let stored = latest.get(DocumentKind::Backups, "", D::NAME);
+        let mut value = D::read(&latest)?;
+        let result = change(&mut value)?;
+        let next = DocumentChange {
+            expected: Some(stored.map_or(0, |stored| stored.revision)),
+            ..D::change(value.as_ref())
+        };
+        match documents.compare_and_set(next, record.clone()).await? {
+            DocumentOutcome::Stored(revision) => {
+                documents.catch_up(revision).await;
+                return Ok(result);
             }
+            DocumentOutcome::Conflict(_) => {}
+            DocumentOutcome::Full(why) => return Err(ApiError::new(ErrorCode::Overloaded, why)),
         }
     }
 }
@@ -290,7 +302,7 @@ pub(crate) mod tests {
         }
     }
 
-    fn check<T: Document + PartialEq + std::fmt::Debug>(value: T) {
+    pub(crate) fn check<T: Document + PartialEq + std::fmt::Debug>(value: T) {
         let (mut documents, change) = (Documents::default(), T::change(Some(&value)));
         check_golden(&format!("{}_v1", T::NAME), &change.body.as_ref().unwrap().0);
         documents.change(change);

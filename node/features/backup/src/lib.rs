@@ -4,9 +4,11 @@
 //! The leader of the meta group makes a backup. For each Raft group it has one replica upload its durable state, and then
 //! it writes the manifest. Shards are stored by block, and any other kind of group as its snapshot.
 
+mod archive;
 mod background;
 mod coordinator;
 mod documents;
+mod jobs;
 mod metrics;
 mod node;
 mod outage;
@@ -16,7 +18,10 @@ pub mod restore;
 mod schedule;
 mod service;
 mod stopped;
+mod stores;
 mod uploads;
 
+pub use archive::{Lost, SignalUsage, archive_of, archive_reader};
 pub use node::NodeServices;
+pub use quorate_backup_store::{ArchiveReader, ArchiveReads};
 pub use service::{Backups, STORE_SETUP, start};

@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use quorate_api::{ApiError, Change};
-use quorate_cluster::groups::Replicas;
+use quorate_backup_store::ArchiveReader;
+use quorate_cluster::groups::{GroupClient, KindSpec, Replicas};
 use quorate_cluster::meta::DocumentOutcome;
 use quorate_cluster::{CurrentView, Gate};
 use quorate_context::Context;
 use quorate_proto::ErrorCode;
+use quorate_raft_log::GroupId;
 use quorate_replica::Shards;
 
 use crate::documents::Document;
@@ -26,6 +28,8 @@ pub struct NodeServices {
     pub founding: String,
     /// Says whether this is a second cluster, which must not write to the store of the first.
     pub gate: Arc<Gate>,
+    /// What the replicas read their archived data with.
+    pub archive: Arc<ArchiveReader>,
 }
 
 pub(crate) struct Node {
@@ -54,6 +58,31 @@ impl Node {
             DocumentOutcome::Full(why) => return Err(ApiError::new(ErrorCode::Overloaded, why)),
         }
         Ok(())
+    }
+
+    pub(crate) fn client(&self, group: GroupId) -> GroupClient {
+        let (peers, view) = (self.context.peers.clone(), self.services.view.clone());
+        GroupClient::new(group, &self.services.replicas, peers, view)
+    }
+
+    /// The data of a kind from before this time is due for the archive.
+    pub(crate) fn archived_before_ms(&self, kind: &KindSpec) -> Option<i64> {
+        kind.archived_before_ms(&*self.services.view.get()?, self.now_ms())
+    }
+
+    pub(crate) fn is_archivable(&self, group: GroupId) -> bool {
+        let kind = self.services.replicas.kind(group);
+        kind.is_some_and(|kind| kind.spec().local_retention.is_some())
+    }
+
+    pub(crate) fn archivable_groups(&self) -> Result<Vec<GroupId>, ApiError> {
+        let view = self.services.view.known()?;
+        Ok(view
+            .groups
+            .keys()
+            .copied()
+            .filter(|group| self.is_archivable(*group))
+            .collect())
     }
 
     pub(crate) fn now_ms(&self) -> i64 {

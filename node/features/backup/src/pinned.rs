@@ -4,7 +4,9 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_archive::{ItemRef, pieces};
 use quorate_backup_store::{GroupWriter, Rows, Samples, StoreError};
+use quorate_cluster::groups::Replica;
 use quorate_raft_log::{GroupId, SnapshotOut, SnapshotSection};
 use quorate_replica::ShardReplica;
 use quorate_storage::{Shard, ShardSnapshot, StorageError};
@@ -24,11 +26,6 @@ const FLUSH_POLL: Duration = Duration::from_millis(20);
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 /// The node may be busy with a long compaction of another shard.
 const COMPACTION_TIMEOUT: Duration = Duration::from_secs(30);
-/// A chunk of a snapshot is cut into rows of this size.
-const PIECE_BYTES: usize = 1 << 20;
-/// The key of a row that ends its chunk, and of one that doesn't.
-pub(crate) const LAST_PIECE: &[u8] = &[0];
-const EARLIER_PIECE: &[u8] = &[1];
 
 /// Why a node hasn't uploaded a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
@@ -73,7 +70,7 @@ async fn unless_stalled<T>(work: impl Future<Output = T>) -> Result<T, UploadErr
     timeout(DISK_TIMEOUT, work).await.map_err(stalled)
 }
 
-fn failed(error: impl ToString) -> UploadError {
+pub(crate) fn failed(error: impl ToString) -> UploadError {
     UploadError::Failed(error.to_string())
 }
 
@@ -100,25 +97,10 @@ impl Pinned {
         group: GroupId,
         is_urgent: bool,
     ) -> Result<Pinned, UploadError> {
-        let gone = || UploadError::Unavailable("it holds no replica at the moment".into());
         let replica = services.replicas.get(group).ok_or_else(gone)?;
-        let caught_up = replica.catch_up(READ_TIMEOUT).await;
-        caught_up.map_err(|error| UploadError::Unavailable(error.message))?;
-        if !quorate_cluster::meta::is_shard(group) {
-            unless_stalled(replica.flush()).await?;
+        let Some(open) = catch_up_and_flush(services, &replica).await? else {
             return replica.group().snapshot().map(Pinned::Other).map_err(failed);
-        }
-        let open = services
-            .shards
-            .replica(group, replica.replica())
-            .ok_or_else(gone)?;
-        if let Some(damage) = open.storage().damage() {
-            return Err(failed(damage));
-        }
-        tokio::select! {
-            flushed = unless_stalled(flush(services, &open)) => flushed?,
-            () = replica.closed() => return Err(gone()),
-        }
+        };
         if !is_urgent {
             compact(services, open.storage()).await;
         }
@@ -162,11 +144,46 @@ impl Pinned {
                 source,
             } => {
                 write_shard((&shard, &snapshot, source), writer, pace).await?;
+                writer.note_items(&snapshot.archived_items());
                 Ok(snapshot.meta_row())
             }
-            Pinned::Other(snapshot) => write_chunks(snapshot, writer, pace).await.map(|()| Vec::new()),
+            Pinned::Other(snapshot) => {
+                let items = ItemRef::decode_all(&snapshot.chunks.references());
+                let items = items.ok_or_else(|| failed("its references to the archive are malformed"))?;
+                write_chunks(snapshot, writer, pace).await?;
+                writer.note_items(&items);
+                Ok(Vec::new())
+            }
         }
     }
+}
+
+fn gone() -> UploadError {
+    UploadError::Unavailable("it holds no replica at the moment".into())
+}
+
+/// Makes every entry durable that was committed before the call. Returns the shard, if the replica is one.
+pub(crate) async fn catch_up_and_flush(
+    services: &NodeServices,
+    replica: &Replica,
+) -> Result<Option<Arc<ShardReplica>>, UploadError> {
+    let caught_up = replica.catch_up(READ_TIMEOUT).await;
+    caught_up.map_err(|error| UploadError::Unavailable(error.message))?;
+    if !quorate_cluster::meta::is_shard(replica.id()) {
+        return unless_stalled(replica.flush()).await.map(|()| None);
+    }
+    let open = services
+        .shards
+        .replica(replica.id(), replica.replica())
+        .ok_or_else(gone)?;
+    if let Some(damage) = open.storage().damage() {
+        return Err(failed(damage));
+    }
+    tokio::select! {
+        flushed = unless_stalled(flush(services, &open)) => flushed?,
+        () = replica.closed() => return Err(gone()),
+    }
+    Ok(Some(open))
 }
 
 /// Waits until all that is applied now is durable.
@@ -269,16 +286,8 @@ async fn write_chunks(
             pace.read(chunk.len() as u64, done_bytes as f64 / all_bytes as f64, writer)
                 .await;
         }
-        let mut pieces = chunk.chunks(PIECE_BYTES).peekable();
-        while let Some(piece) = pieces.next() {
-            rows.push(
-                if pieces.peek().is_some() {
-                    EARLIER_PIECE
-                } else {
-                    LAST_PIECE
-                },
-                piece,
-            );
+        for (key, piece) in pieces(&chunk) {
+            rows.push(key, piece);
             if rows.is_full() {
                 writer.add(std::mem::take(&mut rows)).await?;
             }

@@ -6,8 +6,10 @@ use quorate_api::ApiError;
 use quorate_backup_store::{BackupId, BackupStore, Reason, Recheck, StoreError};
 use quorate_cluster::meta::DocumentKind;
 use quorate_cluster::{WorkKey, level};
+use quorate_fault::mutant;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::archive::ArchiveState;
 use crate::background;
 use crate::coordinator::{BackupError, Order, back_up};
 use crate::documents::{Document as _, Held, Outcome, Progress, Queue, Schedule, shortened};
@@ -102,7 +104,8 @@ async fn step(node: &Node, local: &Uploads, counted_until: &mut Instant) -> Resu
     // Also after a failure, which may be that the store is full.
     if may_thin && is_store_open {
         let elapsed = std::mem::replace(counted_until, Instant::now()).elapsed();
-        match remove_old(node, elapsed).await {
+        let archive = ArchiveState::read(&*documents.latest().await?)?;
+        match remove_old(node, elapsed, archive.and_then(|archive| archive.named_by)).await {
             Ok(held) => note_held(node, held).await?,
             Err(error) => note_unremoved(node, outcome, &error).await?,
         }
@@ -247,7 +250,11 @@ async fn attempt(node: &Node, local: &Uploads, order: &Order) -> Attempt {
 
 /// It runs between backups, so no upload relies on an object that it deletes (BAK-3). Returns the last backups of former
 /// histories that are held.
-async fn remove_old(node: &Node, elapsed: Duration) -> Result<Vec<BackupId>, StoreError> {
+async fn remove_old(
+    node: &Node,
+    elapsed: Duration,
+    archive_named_by: Option<BackupId>,
+) -> Result<Vec<BackupId>, StoreError> {
     let (config, own, now_ms) = (
         node.context.config.clone(),
         node.services.founding.clone(),
@@ -262,6 +269,11 @@ async fn remove_old(node: &Node, elapsed: Duration) -> Result<Vec<BackupId>, Sto
         let thinned = store.thin_out(&config.backup, now_ms, elapsed).await?;
         for backup in thinned.removed {
             tracing::info!(%backup, "removed an old backup");
+        }
+        // Somebody may have removed manifests, and the backup after that has failed. Archived data is then named by none (ARC-6).
+        if store.backups().await?.pop() < archive_named_by && !mutant!("collector_trusts_old_backup") {
+            tracing::warn!("no objects are deleted until a backup names all archived data again");
+            return Ok(thinned.ends_of_histories);
         }
         let collected = store.collect().await?;
         if collected.objects > 0 {

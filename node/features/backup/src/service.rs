@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use quorate_api::{ApiError, BackupApi, Change};
-use quorate_backup_store::Reason;
+use quorate_backup_store::{ArchiveReads, Reason};
 use quorate_cluster::groups::GroupHandler;
 use quorate_cluster::level;
 use quorate_cluster::meta::{DocumentKind, Documents};
@@ -15,6 +15,7 @@ use quorate_proto::ErrorCode;
 use quorate_proto::v1::{BackupOutcome, BackupProgress, BackupStatus, QuietCluster, StartBackupRequest};
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::archive::{self, ArchiveState, Lost, SignalUsage};
 use crate::documents::{Document as _, Held, Outcome, Progress, Queue, Quiet, Request, Schedule, shortened};
 use crate::metrics::BackupMetrics;
 use crate::node::{Node, NodeServices};
@@ -57,6 +58,38 @@ impl Backups {
     /// Handles the requests of a coordinator on another node.
     pub fn handler(&self) -> Arc<dyn GroupHandler> {
         Arc::new(self.uploads.clone())
+    }
+
+    /// Whether the cluster has archived data.
+    pub fn has_archive(&self) -> Result<bool, ApiError> {
+        let state = ArchiveState::read(&self.node.context.documents.local())?;
+        Ok(state.is_some_and(|state| state.has_items()))
+    }
+
+    /// For each signal, where one copy of the cluster's data is.
+    pub async fn archive_usage(&self) -> Result<Vec<SignalUsage>, ApiError> {
+        archive::cluster_usage(self.uploads.calls()).await
+    }
+
+    /// The same for this node's replicas.
+    pub fn local_archive_usage(&self) -> Vec<SignalUsage> {
+        archive::local_usage(&self.node)
+    }
+
+    /// What this node has read of the archive.
+    pub fn archive_reads(&self) -> ArchiveReads {
+        self.node.services.archive.reads()
+    }
+
+    /// The items that the last backup has found lost; at most 1,000.
+    pub fn lost_items(&self) -> Result<Vec<Lost>, ApiError> {
+        let state = ArchiveState::read(&self.node.context.documents.local())?;
+        Ok(state.map(|state| state.lost).unwrap_or_default())
+    }
+
+    /// Gives up those of them that are still lost, and returns them.
+    pub async fn discard_lost(&self, record: Change) -> Result<Vec<Lost>, ApiError> {
+        archive::discard_lost(self.uploads.calls(), record).await
     }
 
     /// Shows the state of backups in the metrics and in the log.

@@ -124,6 +124,7 @@ fn serve(node: &Node, gate: &Arc<Gate>, tasks: &mut JoinSet<()>) -> Served {
         replicas: replicas.clone(),
         shards: Arc::default(),
         founding: "testbed".into(),
+        archive: quorate_backup::archive_reader(&context.config, gate.clone()),
         gate: gate.clone(),
     };
     let backups = quorate_backup::start(&context, services);

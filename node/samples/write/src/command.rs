@@ -244,6 +244,14 @@ impl ShardCommands {
         deadline: Instant,
     ) -> Result<(), ApiError> {
         let deletion = from_proto(deletion)?;
+        if replica.storage().archived_tombstone_bytes() >= MAX_TOMBSTONE_BYTES {
+            let what = format!(
+                "shard {} has more than {} MiB of tombstones for archived days; retry after `quorate backup create` has rewritten those",
+                replica.id(),
+                MAX_TOMBSTONE_BYTES >> 20
+            );
+            return Err(ApiError::new(ErrorCode::Disabled, what));
+        }
         while replica.storage().tombstone_bytes() >= MAX_TOMBSTONE_BYTES {
             if Instant::now() + 2 * TOMBSTONES_POLL >= deadline {
                 let what = format!(

@@ -38,6 +38,7 @@ pub(super) struct Groups {
     pub shards: Arc<Shards>,
     pub leaders: Arc<Leaders>,
     pub logs_at_start: Vec<LogKey>,
+    archive: Arc<quorate_backup::ArchiveReader>,
     instance: String,
 }
 
@@ -63,7 +64,9 @@ impl Groups {
     ) -> anyhow::Result<(Groups, watch::Receiver<Arc<MetaState>>)> {
         let (peers, binding) = (cells.peers.clone(), &cells.binding);
         let memory = MemoryBudget::new(config.memory.budget_bytes.0);
-        let (db, journal, store, block_cache) = database::open(config, binding, memory.bytes()).await?;
+        let archive = quorate_backup::archive_reader(config, cells.gate.clone());
+        let (db, journal, store, block_cache) =
+            database::open(config, binding, memory.bytes(), archive.clone()).await?;
         let view = Arc::new(CurrentView::default());
         let network = Transport::new(peers.clone(), view.clone(), identity.meta_replicas.clone());
         let log = open_log(config, journal.clone(), network, cells, tasks)?;
@@ -146,6 +149,7 @@ impl Groups {
             shards,
             leaders,
             logs_at_start,
+            archive,
             instance,
         };
         Ok((groups, meta_states))
@@ -157,6 +161,7 @@ impl Groups {
             replicas: self.replicas.clone(),
             shards: self.shards.clone(),
             founding: self.instance.clone(),
+            archive: self.archive.clone(),
             gate: self.gate.clone(),
         }
     }

@@ -99,7 +99,12 @@ fn read(selection: &ShardSelection, out: &Sender<(Labels, SampleColumns)>) -> an
     options.create_missing_column_families(true);
     options.set_max_open_files(256);
     let db = Db::open_cf_descriptors(&options, dir.path().join("db"), Store::column_families())?;
-    let store = Store::open(Arc::new(db), &dir.path().join("scratch"), StoreOptions::default())?;
+    let archive = quorate_backup::archive_of(&selection.store, dir.path());
+    let store = Store::open(
+        Arc::new(db),
+        &dir.path().join("scratch"),
+        StoreOptions { archive },
+    )?;
     let shard = store.open_shard(selection.entry.group, REPLICA)?;
     let download = Download {
         store: &selection.store,

@@ -54,6 +54,17 @@ impl Restore {
                 return Err(StoreError::Newer(format!("backup {}", manifest.id)).into());
             }
             let problems = store.inventory(&[manifest.id]).await?.problems;
+            let (of_archive, problems): (Vec<_>, Vec<_>) = problems
+                .into_iter()
+                .partition(|problem| problem.backups.is_empty());
+            // Refusing the restore would give up all other data too.
+            if let Some(first) = of_archive.first() {
+                let (objects, first) = (of_archive.len(), &first.what);
+                tracing::warn!(
+                    objects,
+                    "archived data of the backup is lost, and reads of it will fail: {first}"
+                );
+            }
             if let Some(first) = problems.first() {
                 let why = format!(
                     "{}; `quorate backup verify` shows which backups are whole",

@@ -4,6 +4,7 @@ use std::io;
 
 use bytes::Bytes;
 use futures_util::StreamExt as _;
+use quorate_archive::LAST_PIECE;
 use quorate_backup_store::{BackupStore, GroupEntry, GroupIndex, ObjectRef, Rows, StoreError};
 use quorate_raft_log::{LogPosition, ReplicaId, SnapshotWriter, StateMachine, seed_of};
 use quorate_storage::{Needed, Seed};
@@ -11,7 +12,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::RestoreError;
 use crate::background;
-use crate::pinned::LAST_PIECE;
 
 /// One group of a backup, and what becomes of it.
 pub struct Download<'a> {
@@ -60,14 +60,20 @@ impl Download<'_> {
 
     fn index(&self) -> Result<GroupIndex, StoreError> {
         self.wait(self.store.index(&self.entry.index))
+            .map(GroupIndex::without_items)
     }
 
     /// A function that returns the rows of `objects`, one object at each call.
-    fn reader(&self, objects: Vec<ObjectRef>) -> impl FnMut() -> Result<Rows, StoreError> {
+    fn reader(
+        &self,
+        index: &GroupIndex,
+        objects: Vec<ObjectRef>,
+    ) -> impl FnMut() -> Result<Rows, StoreError> + use<'_> {
+        let all_bytes: u64 = index.objects().map(|object| object.bytes).sum();
         let mut left_bytes: u64 = objects.iter().map(|object| object.bytes).sum();
         let mut objects = Box::pin(self.store.read_all(objects));
         move || {
-            (self.progress)(1.0 - left_bytes as f64 / self.entry.bytes.max(1) as f64);
+            (self.progress)(1.0 - left_bytes as f64 / all_bytes.max(1) as f64);
             let (object, rows) =
                 self.wait(async { objects.next().await.unwrap_or(Err(StoreError::Interrupted)) })?;
             left_bytes -= object.bytes;
@@ -80,8 +86,9 @@ impl Download<'_> {
         &self,
         mut take: impl FnMut(Bytes) -> Result<(), RestoreError>,
     ) -> Result<(), RestoreError> {
-        let objects: Vec<ObjectRef> = self.index()?.objects().copied().collect();
-        let (count, mut next_rows, mut chunk) = (objects.len(), self.reader(objects), Vec::new());
+        let index = self.index()?;
+        let objects: Vec<ObjectRef> = index.objects().copied().collect();
+        let (count, mut next_rows, mut chunk) = (objects.len(), self.reader(&index, objects), Vec::new());
         for _ in 0..count {
             for (key, piece) in next_rows()?.iter() {
                 chunk.extend_from_slice(piece);
@@ -106,7 +113,10 @@ impl Download<'_> {
         seed.keep_only(self.window_ms.0, self.window_ms.1);
         writer.write(seed.first_frame())?;
         let parts = needed_parts(&mut seed, &index);
-        let mut next_rows = self.reader(parts.iter().flat_map(|part| part.objects).copied().collect());
+        let mut next_rows = self.reader(
+            &index,
+            parts.iter().flat_map(|part| part.objects).copied().collect(),
+        );
         for mut part in parts {
             part.skip_frame.map_or(Ok(()), |frame| writer.write(frame))?;
             for _ in part.objects {

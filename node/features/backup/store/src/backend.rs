@@ -1,4 +1,4 @@
-//! Whole objects by path, in a directory or a bucket. Every request has a time limit.
+//! Objects by path, in a directory or a bucket. Every request has a time limit.
 
 use std::collections::BTreeMap;
 use std::fs::Metadata;
@@ -21,6 +21,7 @@ use quorate_fault::mutant;
 use quorate_lanes::PIECE_BYTES;
 use tokio::task::spawn_blocking;
 
+use crate::bucket::Retries;
 use crate::error::StoreError;
 use crate::object::MAX_OBJECT_BYTES;
 use crate::{bucket, paced};
@@ -56,7 +57,11 @@ pub(crate) struct Backend {
 
 impl Backend {
     /// It reads files, and sends nothing.
-    pub(crate) fn connect(config: &StoreConfig, url: &StoreUrl) -> Result<Backend, StoreError> {
+    pub(crate) fn connect(
+        config: &StoreConfig,
+        url: &StoreUrl,
+        retries: Retries,
+    ) -> Result<Backend, StoreError> {
         let wrong = |error: &dyn std::fmt::Display| StoreError::Config(format!("can't use {url}: {error}"));
         let objects: Arc<dyn ObjectStore> = match url {
             StoreUrl::Directory(path) => {
@@ -71,7 +76,12 @@ impl Backend {
                 bucket,
                 prefix,
             } => {
-                let client = bucket::connect(config, (*provider, bucket), &|name| std::env::var(name).ok())?;
+                let client = bucket::connect(
+                    config,
+                    (*provider, bucket),
+                    &|name| std::env::var(name).ok(),
+                    retries,
+                )?;
                 Arc::new(PrefixStore::new(
                     client,
                     Path::parse(prefix).map_err(|error| wrong(&error))?,
@@ -172,6 +182,33 @@ impl Backend {
 
     pub(crate) async fn get(&self, path: &str) -> Result<Bytes, StoreError> {
         self.find(path)
+            .await?
+            .ok_or_else(|| StoreError::Missing(self.place(path)))
+    }
+
+    /// Some bytes of an object. They are fewer if it ends before the range does.
+    pub(crate) async fn get_range(
+        &self,
+        path: &str,
+        range: std::ops::Range<usize>,
+    ) -> Result<Bytes, StoreError> {
+        let (location, range) = (path.into(), range.start as u64..range.end as u64);
+        let get = async {
+            match self.objects.get_range(&location, range.clone()).await {
+                Err(Error::NotFound { .. }) => Ok(None),
+                Err(error) if status_of(&error) == Some(StatusCode::RANGE_NOT_SATISFIABLE) => {
+                    Ok(Some(Bytes::new()))
+                }
+                // A directory has no error of its own for a range after the end.
+                Err(_)
+                    if self.directory.is_some() && self.objects.head(&location).await?.size < range.end =>
+                {
+                    Ok(Some(Bytes::new()))
+                }
+                read => read.map(Some),
+            }
+        };
+        self.request(("read", path), get)
             .await?
             .ok_or_else(|| StoreError::Missing(self.place(path)))
     }

@@ -40,11 +40,41 @@ struct Settings<'a> {
     retry: RetryConfig,
 }
 
+/// How long a request is repeated.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Retries {
+    /// The pauses add up to 10 s at least, and to about 25 s on average.
+    Many,
+    /// They add up to less than 2 s, so that a query fails with the server's reason.
+    Few,
+}
+
+impl Retries {
+    fn config(self) -> RetryConfig {
+        let (max_retries, init_backoff, max_backoff) = match self {
+            Retries::Many if mutant!("store_retries_end_early") => (1, 1_000, 5_000),
+            // GCS and R2 allow one write a second to a name.
+            Retries::Many => (10, 1_000, 5_000),
+            Retries::Few => (4, 50, 500),
+        };
+        RetryConfig {
+            max_retries,
+            retry_timeout: Duration::from_secs(90),
+            backoff: BackoffConfig {
+                init_backoff: Duration::from_millis(init_backoff),
+                max_backoff: Duration::from_millis(max_backoff),
+                base: 2.0,
+            },
+        }
+    }
+}
+
 /// The client of a bucket. It sends nothing yet.
 pub(crate) fn connect(
     config: &StoreConfig,
     (provider, bucket): (Provider, &str),
     environment: Environment<'_>,
+    retries: Retries,
 ) -> Result<Arc<dyn ObjectStore>, StoreError> {
     let endpoint = &config.endpoint;
     let is_url = endpoint.starts_with("https://") || endpoint.starts_with("http://");
@@ -59,17 +89,7 @@ pub(crate) fn connect(
         environment,
         bucket,
         connector: Connector::new(config.http_config_file.as_deref())?,
-        // The pauses add up to 10 s at least, and to about 25 s on average.
-        retry: RetryConfig {
-            max_retries: if mutant!("store_retries_end_early") { 1 } else { 10 },
-            retry_timeout: Duration::from_secs(90),
-            backoff: BackoffConfig {
-                // GCS and R2 allow one write a second to a name.
-                init_backoff: Duration::from_secs(1),
-                max_backoff: Duration::from_secs(5),
-                base: 2.0,
-            },
-        },
+        retry: retries.config(),
     };
     match provider {
         Provider::S3 => settings.s3(),
@@ -242,7 +262,7 @@ mod tests {
     use super::*;
 
     fn refusal(config: &StoreConfig, provider: Provider) -> Option<String> {
-        connect(config, (provider, "b"), &|_| None)
+        connect(config, (provider, "b"), &|_| None, Retries::Many)
             .err()
             .map(|error| error.to_string())
     }
@@ -281,7 +301,12 @@ mod tests {
         let region_with = |variables: &[(&str, &str)]| {
             let all = [variables, &[(S3_KEY, "key"), (S3_SECRET, "secret")]].concat();
             let environment = |name: &str| Some(all.iter().find(|(set, _)| *set == name)?.1.to_owned());
-            let client = connect(&StoreConfig::default(), (Provider::S3, "b"), &environment);
+            let client = connect(
+                &StoreConfig::default(),
+                (Provider::S3, "b"),
+                &environment,
+                Retries::Many,
+            );
             format!("{:?}", client.unwrap())
         };
         let default = ("AWS_DEFAULT_REGION", "eu-north-1");

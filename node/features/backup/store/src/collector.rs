@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorate_fault::mutant;
+use quorate_fault::{crash_point, mutant};
 use serde::{Deserialize, Serialize};
 
 use crate::error::StoreError;
@@ -87,6 +87,7 @@ impl BackupStore {
             if is_gone {
                 collected.objects += 1;
                 collected.bytes += bytes;
+                crash_point!("collector_half_done");
             } else {
                 objects.push(object);
             }

@@ -24,6 +24,30 @@ pub struct Copied {
 }
 
 impl BackupStore {
+    /// Opens a copy of this store for writing. An empty place becomes one.
+    pub async fn open_copy(&self, config: &StoreConfig, url: &StoreUrl) -> Result<BackupStore, StoreError> {
+        let place = StoreLocation::connect(config, url).await?;
+        if place
+            .open()
+            .await?
+            .is_some_and(|(target, _)| target.id() != self.id())
+        {
+            return Err(StoreError::OtherStore(url.to_string()));
+        }
+        place.open_for_writing(Some(&self.keys)).await
+    }
+
+    /// Checks an object, and writes it to a copy. Returns its size.
+    pub(crate) async fn copy_object(
+        &self,
+        object: &ObjectRef,
+        target: &BackupStore,
+    ) -> Result<u64, StoreError> {
+        let path = object.path();
+        target.backend.put(&path, self.get_intact(&path).await?).await?;
+        Ok(object.bytes)
+    }
+
     /// Copies `backups`, which need `objects`, to the store at `url`. That is an empty place, or an earlier copy of this
     /// store. Only what it lacks is sent, and only after it was checked. `recheck` chooses the objects that
     /// are read there, to find damaged ones.
@@ -34,15 +58,7 @@ impl BackupStore {
         recheck: Recheck,
         mut progress: impl FnMut(Copied),
     ) -> Result<Copied, StoreError> {
-        let place = StoreLocation::connect(config, url).await?;
-        if place
-            .open()
-            .await?
-            .is_some_and(|(target, _)| target.id() != self.id())
-        {
-            return Err(StoreError::OtherStore(url.to_string()));
-        }
-        let target = place.open_for_writing(Some(&self.keys)).await?;
+        let target = self.open_copy(config, url).await?;
         // The cluster may remove a backup meanwhile. Its objects stay for a day.
         let mut manifests = Vec::new();
         for id in backups {
@@ -61,11 +77,8 @@ impl BackupStore {
             copied_bytes: 0,
         };
         let target = &target;
-        let copies = stream::iter(lacking).map(|object| async move {
-            let path = object.path();
-            target.backend.put(&path, self.get_intact(&path).await?).await?;
-            Ok::<_, StoreError>(object.bytes)
-        });
+        let copies =
+            stream::iter(lacking).map(|object| async move { self.copy_object(&object, target).await });
         let mut copies = copies.buffer_unordered(IN_FLIGHT);
         while let Some(bytes) = copies.try_next().await? {
             copied.copied_bytes += bytes;

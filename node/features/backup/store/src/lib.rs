@@ -2,6 +2,7 @@
 //!
 //! It knows rows of bytes, and nothing of what they mean. `docs/reference/formats.md` describes the bytes.
 
+mod archive;
 mod backend;
 mod bucket;
 mod catalog;
@@ -24,6 +25,7 @@ mod verify;
 mod versions;
 mod writer;
 
+pub use archive::{ArchiveReader, ArchiveReads, ArchiveStore, CacheSpace, ItemCheck, ItemUpload, LostItem};
 pub use collector::Collected;
 pub use copy::Copied;
 pub use error::StoreError;

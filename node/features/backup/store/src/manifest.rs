@@ -6,6 +6,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use jiff::Timestamp;
+use quorate_archive::ItemRef;
 use serde::{Deserialize, Serialize};
 
 use crate::keys::Name;
@@ -157,6 +158,37 @@ pub struct SectionEntry {
     pub objects: Vec<ObjectRef>,
 }
 
+/// The first byte of the prefix of a section that is an archived item. Those of shards begin with 1 or 2.
+const ARCHIVED: u8 = 0xac;
+
+impl SectionEntry {
+    /// The section of an item. Its first object is the directory, and a finished backup names the others too.
+    pub(crate) fn of_item(item: &ItemRef) -> SectionEntry {
+        let mut prefix = vec![ARCHIVED];
+        item.encode(&mut prefix);
+        SectionEntry {
+            prefix,
+            source: None,
+            objects: vec![directory_object(item)],
+        }
+    }
+
+    /// The archived item that it is, if any. A restore doesn't read its objects.
+    pub fn item(&self) -> Option<ItemRef> {
+        ItemRef::decode_all(self.prefix.strip_prefix(&[ARCHIVED])?)?.pop()
+    }
+}
+
+/// The object with an item's directory.
+pub(crate) fn directory_object(item: &ItemRef) -> ObjectRef {
+    ObjectRef {
+        group: item.group,
+        name: item.name,
+        bytes: item.directory_bytes,
+        rows: 1,
+    }
+}
+
 /// The state of one group in a backup.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupIndex {
@@ -167,6 +199,13 @@ pub struct GroupIndex {
 }
 
 impl GroupIndex {
+    /// The same without the archived items.
+    #[must_use]
+    pub fn without_items(mut self) -> GroupIndex {
+        self.sections.retain(|section| section.item().is_none());
+        self
+    }
+
     /// The objects of all sections.
     pub fn objects(&self) -> impl Iterator<Item = &ObjectRef> {
         self.sections.iter().flat_map(|section| &section.objects)

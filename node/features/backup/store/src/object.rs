@@ -1,14 +1,17 @@
 //! An object: rows in frames, each compressed and encrypted on its own.
 //!
-//! The footer lists the first key of each frame, so that a reader could fetch single frames by their range.
+//! The directory of an archived item has the layout of its objects, so that a reader can fetch single frames by their range.
 
+use quorate_archive::{push_row, take_row};
 use serde::{Deserialize, Serialize};
 
 use crate::error::StoreError;
-use crate::keys::{Keys, Name, Salt};
+use crate::keys::{Cipher, Keys, Name, Salt};
 
 const MAGIC: &[u8; 4] = b"QBO\x01";
-const FRAME_BYTES: usize = 256 << 10;
+pub(crate) const FIRST_FRAME_AT: usize = MAGIC.len() + size_of::<Salt>();
+/// A query of the archive reads whole frames.
+const FRAME_BYTES: usize = 64 << 10;
 /// An object is written with one request, so that it can be conditional and leaves no parts behind. On a disk that the
 /// store shares with the node, syncs of the log wait for it, so it is small.
 const FULL_BYTES: usize = 4 << 20;
@@ -22,11 +25,19 @@ const FOOTER: u64 = u64::MAX;
 const ZSTD_LEVEL: i32 = 1;
 
 /// What the footer says of a frame.
-#[derive(Serialize, Deserialize)]
-struct Frame {
-    sealed_bytes: usize,
-    rows_bytes: usize,
-    first_key: Vec<u8>,
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Frame {
+    pub(crate) sealed_bytes: usize,
+    pub(crate) rows_bytes: usize,
+    pub(crate) first_key: Vec<u8>,
+}
+
+/// What reading single frames of an object needs.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Layout {
+    pub(crate) salt: Salt,
+    /// With the bytes of their values.
+    pub(crate) frames: Vec<(Frame, u64)>,
 }
 
 /// Keys with their values, in the order in which they were added.
@@ -37,18 +48,26 @@ pub struct Rows {
     frame_starts: Vec<usize>,
 }
 
-/// A key and its value.
-type Row<'a> = (&'a [u8], &'a [u8]);
+fn rows_in(mut rest: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
+    std::iter::from_fn(move || {
+        let row;
+        (row, rest) = take_row(rest)?;
+        Some(row)
+    })
+}
 
-/// The first row, and the bytes after it.
-fn take_row(bytes: &[u8]) -> Option<(Row<'_>, &[u8])> {
-    fn field(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
-        let (length, rest) = bytes.split_first_chunk()?;
-        rest.split_at_checked(u32::from_le_bytes(*length) as usize)
+/// Decrypts and decompresses the frame with this path and number. Its rows have to fill `room`.
+pub(crate) fn open_frame(
+    cipher: &Cipher,
+    place: (&str, u64),
+    sealed: &[u8],
+    room: &mut [u8],
+) -> Result<(), &'static str> {
+    let packed = cipher.open(place, sealed).ok_or("a frame fails authentication")?;
+    if zstd_safe::decompress(room, &packed) != Ok(room.len()) {
+        return Err("a frame can't be decompressed");
     }
-    let (key, rest) = field(bytes)?;
-    let (value, rest) = field(rest)?;
-    Some(((key, value), rest))
+    Ok(())
 }
 
 impl Rows {
@@ -61,11 +80,8 @@ impl Rows {
         {
             self.frame_starts.push(self.bytes.len());
         }
-        for field in [key, value] {
-            // A longer field makes the object too large to be sealed.
-            self.bytes.extend_from_slice(&(field.len() as u32).to_le_bytes());
-            self.bytes.extend_from_slice(field);
-        }
+        // A field of 4 GiB makes the object too large to be sealed.
+        push_row(&mut self.bytes, (key, value));
     }
 
     /// Whether further rows belong into the next object.
@@ -80,12 +96,11 @@ impl Rows {
 
     /// The keys and values.
     pub fn iter(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
-        let mut rest = &self.bytes[..];
-        std::iter::from_fn(move || {
-            let row;
-            (row, rest) = take_row(rest)?;
-            Some(row)
-        })
+        rows_in(&self.bytes)
+    }
+
+    pub(crate) fn as_bytes(&self) -> &[u8] {
+        &self.bytes
     }
 
     pub(crate) fn name(&self, keys: &Keys) -> Name {
@@ -138,6 +153,14 @@ impl Rows {
 
     /// Reads an object. Every byte of it is checked. The error says what is damaged.
     pub(crate) fn open(keys: &Keys, path: &str, object: &[u8]) -> Result<Rows, &'static str> {
+        Rows::open_with_layout(keys, path, object).map(|(rows, _)| rows)
+    }
+
+    pub(crate) fn open_with_layout(
+        keys: &Keys,
+        path: &str,
+        object: &[u8],
+    ) -> Result<(Rows, Layout), &'static str> {
         const CUT: &str = "it is cut off, or its end has changed";
         let rest = object
             .strip_prefix(MAGIC)
@@ -159,21 +182,22 @@ impl Rows {
             .ok_or("it is too large")?;
         let (mut rows, mut start) = (Rows::default(), 0);
         rows.bytes = vec![0; bytes];
+        let mut layout = Layout {
+            salt: *salt,
+            frames: Vec::new(),
+        };
         for (number, frame) in (0..).zip(frames) {
             let sealed;
             (sealed, rest) = rest.split_at_checked(frame.sealed_bytes).ok_or(CUT)?;
-            let packed = cipher
-                .open((path, number), sealed)
-                .ok_or("a frame fails authentication")?;
             let room = &mut rows.bytes[start..start + frame.rows_bytes];
-            if zstd_safe::decompress(room, &packed) != Ok(frame.rows_bytes) {
-                return Err("a frame can't be decompressed");
-            }
+            open_frame(&cipher, (path, number), sealed, room)?;
+            let value_bytes = rows_in(room).map(|(_, value)| value.len() as u64).sum();
             rows.frame_starts.push(start);
             start += frame.rows_bytes;
+            layout.frames.push((frame, value_bytes));
         }
         rest.is_empty()
-            .then_some(rows)
+            .then_some((rows, layout))
             .ok_or("it has bytes that belong to no frame")
     }
 }

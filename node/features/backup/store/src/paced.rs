@@ -42,7 +42,8 @@ mod tests {
     async fn a_large_object_beside_the_node_is_created_once_and_leaves_no_other_file() {
         let directory = tempfile::tempdir().unwrap();
         let url = StoreUrl::Directory(directory.path().into());
-        let mut backend = Backend::connect(&StoreConfig::default(), &url).unwrap();
+        let mut backend =
+            Backend::connect(&StoreConfig::default(), &url, crate::bucket::Retries::Many).unwrap();
         backend.pace_beside(Path::new("/proc")).await;
         assert!(!backend.is_paced, "that is another file system");
         backend.pace_beside(directory.path()).await;

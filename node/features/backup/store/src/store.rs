@@ -11,6 +11,7 @@ use tokio::task::spawn_blocking;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::backend::{Backend, TIMEOUT};
+use crate::bucket::Retries;
 use crate::error::StoreError;
 use crate::keys::{HeaderError, Keys, Secret};
 use crate::manifest::{BackupId, GroupIndex, MANIFESTS, Manifest, ObjectRef, path_of};
@@ -42,6 +43,14 @@ pub(crate) struct StoreLocation {
 
 impl StoreLocation {
     pub(crate) async fn connect(config: &StoreConfig, url: &StoreUrl) -> Result<StoreLocation, StoreError> {
+        StoreLocation::connect_with(config, url, Retries::Many).await
+    }
+
+    async fn connect_with(
+        config: &StoreConfig,
+        url: &StoreUrl,
+        retries: Retries,
+    ) -> Result<StoreLocation, StoreError> {
         let hangs = StoreError::Request {
             action: "open",
             place: url.to_string(),
@@ -53,7 +62,7 @@ impl StoreLocation {
             Ok(StoreLocation {
                 secrets: file.map(Secret::read).transpose()?.unwrap_or_default(),
                 key_file: file.map(|file| file.display().to_string()).unwrap_or_default(),
-                backend: Backend::connect(&config, &url)?,
+                backend: Backend::connect(&config, &url, retries)?,
                 may_be_plain: !config.encrypt,
             })
         };
@@ -169,7 +178,23 @@ pub(crate) fn rows_of(value: &impl Serialize) -> Rows {
 impl BackupStore {
     /// Opens the store at `url` with the other settings of `config`. It writes nothing.
     pub async fn open(config: &StoreConfig, url: &StoreUrl) -> Result<BackupStore, StoreError> {
-        let place = StoreLocation::connect(config, url).await?;
+        BackupStore::open_with(config, url, Retries::Many).await
+    }
+
+    /// The same for requests that a query waits for.
+    pub(crate) async fn open_for_queries(
+        config: &StoreConfig,
+        url: &StoreUrl,
+    ) -> Result<BackupStore, StoreError> {
+        BackupStore::open_with(config, url, Retries::Few).await
+    }
+
+    async fn open_with(
+        config: &StoreConfig,
+        url: &StoreUrl,
+        retries: Retries,
+    ) -> Result<BackupStore, StoreError> {
+        let place = StoreLocation::connect_with(config, url, retries).await?;
         match place.open().await? {
             Some((store, _)) => Ok(store),
             // Only a listing distinguishes a bucket that doesn't exist from an empty one.
@@ -257,6 +282,17 @@ impl BackupStore {
     /// Reads the index of a group.
     pub async fn index(&self, object: &ObjectRef) -> Result<GroupIndex, StoreError> {
         self.read_value(&object.path()).await
+    }
+
+    /// The index of a group in the last backup; an empty one if that is damaged.
+    pub(crate) async fn previous_index(&self, previous: Option<ObjectRef>) -> Result<GroupIndex, StoreError> {
+        let Some(previous) = previous else {
+            return Ok(GroupIndex::default());
+        };
+        match self.index(&previous).await {
+            Err(error) if error.is_damage() => Ok(GroupIndex::default()),
+            index => index,
+        }
     }
 
     /// Reads objects in their order, a few ahead of the caller.

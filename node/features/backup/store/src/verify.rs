@@ -19,6 +19,8 @@ pub struct Problem {
     pub what: String,
     /// The backups that can't be restored without it.
     pub backups: BTreeSet<BackupId>,
+    /// Those in which it is archived data. They can be restored, and reads of that data fail.
+    pub archived_in: BTreeSet<BackupId>,
 }
 
 /// The objects of some backups.
@@ -28,9 +30,21 @@ pub struct Inventory {
     pub objects: BTreeMap<ObjectRef, BTreeSet<BackupId>>,
     /// What is wrong, as far as that shows without reading the objects of rows.
     pub problems: Vec<Problem>,
+    /// The objects that are archived data, with the backups in which they are nothing else.
+    archived: BTreeMap<ObjectRef, BTreeSet<BackupId>>,
 }
 
 impl Inventory {
+    /// The problem of an object that these backups name.
+    pub fn problem(&self, object: &ObjectRef, named_by: &BTreeSet<BackupId>, error: &StoreError) -> Problem {
+        let archived_in = self.archived.get(object).cloned().unwrap_or_default();
+        Problem {
+            what: error.to_string(),
+            backups: named_by - &archived_in,
+            archived_in,
+        }
+    }
+
     /// The value, or `None` after noting that it is damaged.
     fn sound<T>(
         &mut self,
@@ -42,6 +56,7 @@ impl Inventory {
                 self.problems.push(Problem {
                     what: error.to_string(),
                     backups: backups.clone(),
+                    archived_in: BTreeSet::new(),
                 });
                 Ok(None)
             }
@@ -67,6 +82,18 @@ impl BackupStore {
                 for object in index.objects().chain([&object]) {
                     named.entry(*object).or_default().extend(&backups);
                 }
+                let (items, own): (Vec<_>, Vec<_>) = index
+                    .sections
+                    .into_iter()
+                    .partition(|section| section.item().is_some());
+                let own = BTreeSet::from_iter(own.iter().flat_map(|section| &section.objects));
+                for object in items
+                    .iter()
+                    .flat_map(|section| &section.objects)
+                    .filter(|object| !own.contains(object))
+                {
+                    inventory.archived.entry(*object).or_default().extend(&backups);
+                }
             }
         }
         let listed = self.backend.list(OBJECTS).await?;
@@ -77,8 +104,12 @@ impl BackupStore {
                 // A repair by another version may have compressed it differently.
                 Some(_) => self.check(&object).await,
             };
-            if inventory.sound(found, &backups)?.is_some() {
-                inventory.objects.insert(object, backups);
+            match found {
+                Ok(()) => drop(inventory.objects.insert(object, backups)),
+                Err(error) if error.is_damage() => inventory
+                    .problems
+                    .push(inventory.problem(&object, &backups, &error)),
+                Err(error) => return Err(error),
             }
         }
         Ok(inventory)

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 
+use quorate_archive::ItemRef;
 use quorate_fault::mutant;
 use tokio::task::spawn_blocking;
 use tokio_util::task::AbortOnDropHandle;
@@ -15,7 +16,7 @@ use crate::recheck::Recheck;
 use crate::store::{BackupStore, rows_of};
 
 /// How many objects are sealed and sent at a time. This bounds the writer's memory.
-const IN_FLIGHT: usize = 3;
+pub(crate) const IN_FLIGHT: usize = 3;
 
 /// What a [`GroupWriter`] has done.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -70,14 +71,8 @@ impl GroupWriter {
         previous: Option<ObjectRef>,
         recheck: Recheck,
     ) -> Result<GroupWriter, StoreError> {
-        let index = match previous {
-            None => GroupIndex::default(),
-            Some(previous) => match store.index(&previous).await {
-                // All rows are read then, and their objects are found by their names.
-                Err(error) if error.is_damage() => GroupIndex::default(),
-                index => index?,
-            },
-        };
+        // If it is damaged, all rows are read, and their objects are found by their names.
+        let index = store.previous_index(previous).await?;
         let mut recorded: HashMap<Name, u64> = index
             .objects()
             .map(|object| (object.name, object.bytes))
@@ -121,6 +116,11 @@ impl GroupWriter {
             objects: objects.unwrap_or_default(),
         });
         Ok(needs_rows)
+    }
+
+    /// Notes the archived items of the state, after its last section. [`BackupStore::name_items`] adds their objects.
+    pub fn note_items(&mut self, items: &[ItemRef]) {
+        self.sections.extend(items.iter().map(SectionEntry::of_item));
     }
 
     /// Adds the next rows of the current section, as one object.

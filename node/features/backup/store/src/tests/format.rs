@@ -36,6 +36,12 @@ fn the_golden_files_are_read() {
         marked_ms: 3,
         objects: [(1, object.name)].into(),
     };
+    let (_, mut layout) =
+        Rows::open_with_layout(&keys, "a", &rows(1).seal(&keys, "a", [2; 32]).unwrap()).unwrap();
+    layout.frames[0].0.sealed_bytes = 100;
+    let directory = crate::archive::StoredDirectory {
+        objects: vec![(object, layout)],
+    };
     let golden = |name: &str, new: Vec<u8>| {
         let file = Path::new(env!("CARGO_MANIFEST_DIR"))
             .join("tests/golden")
@@ -53,6 +59,11 @@ fn the_golden_files_are_read() {
     for (name, path, rows) in [
         ("catalog_v1.bin", format!("catalog/{:020}", 1), rows_of(&catalog)),
         ("unused_v1.bin", format!("unused/{:020}", 1), rows_of(&unused)),
+        (
+            "directory_v1.bin",
+            "objects/1/directory".to_owned(),
+            rows_of(&directory),
+        ),
         ("rows_v1.bin", object.path(), rows(1)),
         ("index_v1.bin", "objects/1/index".to_owned(), rows_of(&index)),
         (

@@ -1,5 +1,6 @@
 //! Tests of stores in a directory, and what they share.
 
+mod archive;
 mod damage;
 mod encryption;
 mod format;

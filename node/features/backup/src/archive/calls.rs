@@ -1,0 +1,110 @@
+//! Sends the requests of the archive to the nodes of a group.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use quorate_api::ApiError;
+use quorate_cluster::groups::{GroupClient, GroupNetwork};
+use quorate_cluster::meta::META_GROUP;
+use quorate_proto::internal::WatchCallResponse;
+use quorate_raft_log::GroupId;
+use tokio::time::Instant;
+
+use super::message::{Entry, Reply, Request, Step, Work};
+use super::replica::Replicas;
+use crate::node::Node;
+
+const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The nodes of a group, reached through the meta group: shards take no requests of this kind, and every node has that one.
+struct ThroughMeta {
+    group: GroupClient,
+    meta: GroupClient,
+}
+
+impl GroupNetwork for ThroughMeta {
+    fn own(&self) -> u64 {
+        self.group.network().own()
+    }
+
+    fn holders(&self) -> Vec<u64> {
+        self.group.network().holders()
+    }
+
+    fn is_gone(&self, node: u64) -> BoxFuture<'_, bool> {
+        self.group.network().is_gone(node)
+    }
+
+    fn call(
+        &self,
+        node: u64,
+        request: Bytes,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<WatchCallResponse, ApiError>> {
+        self.meta.network().call(node, request, timeout)
+    }
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Calls<'a> {
+    pub(crate) node: &'a Node,
+    pub(crate) local: &'a Replicas,
+}
+
+impl Calls<'_> {
+    fn client(&self, group: GroupId) -> GroupClient {
+        let (group, meta) = (self.node.client(group), self.node.client(META_GROUP));
+        group.clone().with_network(Arc::new(ThroughMeta { group, meta }))
+    }
+
+    /// Asks the first node of a group that can respond.
+    pub(super) async fn ask(&self, group: GroupId, step: Step, timeout: Duration) -> Result<Reply, ApiError> {
+        let (request, deadline) = (Request { group, step }, Instant::now() + timeout);
+        self.client(group)
+            .call(&request, deadline, || self.local.respond(&request))
+            .await
+    }
+
+    /// Has the leader of a group commit an entry. Returns an index at or after it; `None` if the group needed none.
+    pub(super) async fn commit(&self, group: GroupId, entry: Entry) -> Result<Option<u64>, ApiError> {
+        Ok(match self.ask(group, Step::Commit(entry), CALL_TIMEOUT).await? {
+            Reply::Committed(index) => index,
+            _ => None,
+        })
+    }
+
+    /// Has one node do long work, and waits for its end.
+    pub(super) async fn run(
+        &self,
+        node: u64,
+        group: GroupId,
+        work: Work,
+        timeout: Duration,
+    ) -> Result<Reply, String> {
+        let request = Request {
+            group,
+            step: Step::Job(rand::random(), work),
+        };
+        let (client, deadline) = (self.client(group), Instant::now() + timeout);
+        while Instant::now() < deadline {
+            let reply = if node == self.node.context.peers.own() {
+                self.local.respond(&request).await
+            } else {
+                client
+                    .call_node(node, &request, Instant::now() + CALL_TIMEOUT)
+                    .await
+            };
+            match reply.map_err(|failure| format!("node {node}: {}", failure.error.message))? {
+                Reply::Running => {}
+                Reply::Failed(why) => return Err(format!("node {node}: {why}")),
+                ended => return Ok(ended),
+            }
+        }
+        Err(format!(
+            "node {node} has not finished within {} s",
+            timeout.as_secs()
+        ))
+    }
+}

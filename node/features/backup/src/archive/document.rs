@@ -1,0 +1,87 @@
+//! What the meta group holds of the archive. The fields are stored by position.
+
+use quorate_archive::ItemRef;
+use quorate_backup_store::{BackupId, BackupStore};
+use quorate_raft_log::GroupId;
+use serde::{Deserialize, Serialize};
+
+use crate::documents::Document;
+
+/// This many lost items are remembered. Backups find the others when these are mended or given up.
+pub(super) const MAX_LOST: usize = 1_000;
+pub(super) const MAX_PROBLEM_CHARS: usize = 200;
+
+/// An item of which a backup has found an object missing or damaged.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lost {
+    /// The group that lists it.
+    pub group: GroupId,
+    /// The item.
+    pub item: ItemRef,
+    /// What messages call it: `2026-03-01 of shard 3`.
+    pub name: String,
+    /// Which object it is, and what is wrong.
+    pub problem: String,
+}
+
+/// It is stored before any group lists an item, and never removed: without it, backups wouldn't name the items' objects.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ArchiveState {
+    /// The URL of the store that has the items.
+    pub(crate) store: String,
+    /// The id of that store, which its copies share.
+    pub(crate) store_id: u128,
+    /// This backup and all later ones name every item. `None` if there is no item.
+    pub(crate) named_by: Option<BackupId>,
+    pub(crate) lost: Vec<Lost>,
+}
+
+impl Document for ArchiveState {
+    const NAME: &'static str = "archive";
+}
+
+impl ArchiveState {
+    pub(crate) fn has_items(&self) -> bool {
+        self.named_by.is_some()
+    }
+
+    /// Whether further data may move to this store. One that has lost items, or may have, gets no other only copy.
+    pub(crate) fn takes_more(&self, store: &BackupStore) -> bool {
+        !self.has_items()
+            || (self.lost.is_empty() && self.store_id == store.id() && self.store == store.url())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::documents::tests::check;
+
+    fn state(text: &str, lost: usize) -> ArchiveState {
+        let item = ItemRef {
+            group: 1,
+            name: [2; 16],
+            directory_bytes: 3,
+            bytes: 4,
+        };
+        let one = Lost {
+            group: 5,
+            item,
+            name: "2026-03-01 of shard 5".into(),
+            problem: text.chars().take(MAX_PROBLEM_CHARS).collect(),
+        };
+        ArchiveState {
+            store: text.into(),
+            store_id: 6,
+            named_by: Some(BackupId(7)),
+            lost: vec![one; lost],
+        }
+    }
+
+    #[test]
+    fn the_document_has_its_golden_bytes_and_the_fullest_fits() {
+        check(state("/backups", 1));
+        let fullest = state(&"\u{10ffff}".repeat(256), MAX_LOST);
+        assert_eq!(ArchiveState::change(Some(&fullest)).check_size(), Ok(()));
+    }
+}

@@ -1,0 +1,77 @@
+//! What the coordinator of a backup asks of the replicas of a group, for the archive.
+
+use bytes::Bytes;
+use quorate_archive::{ArchiveUsage, Digest, Draft, ItemRef, Prepared};
+use quorate_cluster::framed;
+use quorate_cluster::groups::GroupRequest;
+use quorate_raft_log::GroupId;
+use serde::{Deserialize, Serialize};
+
+pub(super) const MAGIC: &[u8; 4] = b"QARC";
+pub(super) const VERSION: u8 = 1;
+
+/// Whether a request to the meta group is one of these, and not for an upload.
+pub(crate) fn is_request(bytes: &[u8]) -> bool {
+    bytes.starts_with(MAGIC)
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Request {
+    pub(super) group: GroupId,
+    pub(super) step: Step,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) enum Step {
+    /// The leader commits an entry.
+    Commit(Entry),
+    /// A replica does long work. The number is random, and the same in all requests for it.
+    Job(u64, Work),
+    Usage,
+    /// What messages call these items.
+    Names(Vec<ItemRef>),
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) enum Entry {
+    Opening,
+    Listing(Vec<Prepared>),
+    Discarding(Vec<ItemRef>),
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) enum Work {
+    /// Uploads the next item that is due, from a state that has the opening entry.
+    Prepare {
+        opened: u64,
+        after: Option<i64>,
+        store_id: u128,
+    },
+    Digest(Draft),
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) enum Reply {
+    /// The index of the entry; `None` if the group needed none.
+    Committed(Option<u64>),
+    Running,
+    Failed(String),
+    /// With the bytes that were uploaded; `None` if nothing is due.
+    Prepared(Option<(Prepared, u64)>),
+    Digest(Digest),
+    Usage(ArchiveUsage),
+    Names(Vec<(ItemRef, String)>),
+}
+
+impl GroupRequest for Request {
+    type Response = Reply;
+    type Error = String;
+
+    fn encode(&self) -> Result<Bytes, String> {
+        framed::encode(MAGIC, VERSION, self).map(Bytes::from)
+    }
+
+    fn decode_response(&self, response: Bytes) -> Result<Reply, String> {
+        framed::decode(MAGIC, VERSION, &response)
+    }
+}

@@ -1,0 +1,20 @@
+//! Moves old data to the archive, as a part of each backup to the cluster's own store
+//! (`docs/internals/adr/0037-the-archive.md`).
+
+mod calls;
+mod document;
+mod message;
+mod overview;
+mod reader;
+mod replica;
+mod run;
+
+pub(crate) use calls::Calls;
+pub(crate) use document::ArchiveState;
+pub use document::Lost;
+pub(crate) use message::is_request;
+pub use overview::SignalUsage;
+pub(crate) use overview::{cluster_usage, discard_lost, local_usage};
+pub use reader::{archive_of, archive_reader};
+pub(crate) use replica::Replicas;
+pub(crate) use run::{Archiving, Outcome};

@@ -1,0 +1,153 @@
+//! How much is archived, and giving up what is lost.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use quorate_api::{ApiError, Change, Limit};
+use quorate_archive::ArchiveUsage;
+use quorate_cluster::groups::KindSpec;
+use quorate_proto::ErrorCode;
+use quorate_raft_log::GroupId;
+
+use super::calls::Calls;
+use super::document::{ArchiveState, Lost};
+use super::message::{Entry, Reply, Step};
+use crate::background;
+use crate::documents::{Document as _, update};
+use crate::node::Node;
+use crate::pinned::UploadError;
+use crate::stores::open_store;
+
+const USAGE_TIMEOUT: Duration = Duration::from_secs(2);
+const CONCURRENT_CHECKS: usize = 8;
+
+/// Where the data of one signal is.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SignalUsage {
+    /// `samples`, `spans` or `lines`.
+    pub signal: &'static str,
+    /// The limit that is its local retention.
+    pub limit: &'static Limit,
+    /// The value of that limit, in milliseconds.
+    pub local_retention_ms: u64,
+    /// The sums over its groups, and the longest time for which one is overdue.
+    pub usage: ArchiveUsage,
+    /// The groups that are not counted, because none of their replicas has responded.
+    pub missing_groups: Vec<GroupId>,
+}
+
+fn by_signal(node: &Node, groups: &[(GroupId, Option<ArchiveUsage>)]) -> Vec<SignalUsage> {
+    let view = node.services.view.get();
+    let of_kind = |spec: &KindSpec| {
+        let limit = spec.local_retention?;
+        let mut signal = SignalUsage {
+            signal: if spec.records.is_empty() {
+                "samples"
+            } else {
+                spec.records
+            },
+            limit,
+            local_retention_ms: view
+                .as_ref()
+                .map_or(0, |view| view.tenants.limit(limit, None, &view.limits)),
+            usage: ArchiveUsage::default(),
+            missing_groups: Vec::new(),
+        };
+        for (group, usage) in groups.iter().filter(|(group, _)| spec.ids.contains(group)) {
+            let (Some(usage), sum) = (usage, &mut signal.usage) else {
+                signal.missing_groups.push(*group);
+                continue;
+            };
+            sum.local_bytes += usage.local_bytes;
+            sum.archived_bytes += usage.archived_bytes;
+            sum.items += usage.items;
+            sum.overdue_ms = sum.overdue_ms.max(usage.overdue_ms);
+            sum.pending_deletions += usage.pending_deletions;
+        }
+        Some(signal)
+    };
+    node.services
+        .replicas
+        .kinds()
+        .iter()
+        .filter_map(|kind| of_kind(kind.spec()))
+        .collect()
+}
+
+/// The usage of this node's replicas.
+pub(crate) fn local_usage(node: &Node) -> Vec<SignalUsage> {
+    let replicas = node.services.replicas.all().into_iter();
+    let usages = replicas.filter_map(|replica| {
+        let usage = replica
+            .archivable()?
+            .usage(node.archived_before_ms(replica.spec()));
+        Some((replica.id(), Some(usage)))
+    });
+    by_signal(node, &Vec::from_iter(usages))
+}
+
+/// The usage of one replica of each group.
+pub(crate) async fn cluster_usage(calls: Calls<'_>) -> Result<Vec<SignalUsage>, ApiError> {
+    let ask = |group| async move {
+        match calls.ask(group, Step::Usage, USAGE_TIMEOUT).await {
+            Ok(Reply::Usage(usage)) => (group, Some(usage)),
+            _ => (group, None),
+        }
+    };
+    let usages = join_all(calls.node.archivable_groups()?.into_iter().map(ask)).await;
+    Ok(by_signal(calls.node, &usages))
+}
+
+/// Gives up the items that the last backup has found lost, unless the store has them again. Returns those that it gave up.
+pub(crate) async fn discard_lost(calls: Calls<'_>, record: Change) -> Result<Vec<Lost>, ApiError> {
+    let node = calls.node;
+    let state = ArchiveState::read(&*node.context.documents.latest().await?)?;
+    let Some(mut state) = state.filter(|state| !state.lost.is_empty()) else {
+        return Ok(Vec::new());
+    };
+    // An empty or another store lacks every object, and says nothing about the archive.
+    if node.own_store().as_ref() != Some(&state.store) {
+        let what = format!(
+            "nothing was given up, because the archive is in {}, which is not this node's store.url",
+            state.store
+        );
+        return Err(ApiError::new(ErrorCode::Disabled, what));
+    }
+    let (config, url, store_id) = (node.context.config.clone(), state.store.clone(), state.store_id);
+    let suspects = std::mem::take(&mut state.lost);
+    let lost = background::run(async move {
+        let store = &open_store(&config, &url, store_id).await?;
+        let check = |one: Lost| async move {
+            store
+                .is_lost(one.item)
+                .await
+                .map(|is_lost| is_lost.then_some(one))
+        };
+        let checks = stream::iter(suspects).map(check).buffered(CONCURRENT_CHECKS);
+        let lost: Vec<Option<Lost>> = checks.try_collect().await?;
+        Ok::<Vec<Lost>, UploadError>(lost.into_iter().flatten().collect())
+    });
+    let lost = lost
+        .await
+        .map_err(|why| ApiError::new(ErrorCode::Disabled, format!("nothing was given up: {why}")))?;
+    let mut by_group: BTreeMap<GroupId, Vec<_>> = BTreeMap::new();
+    lost.iter()
+        .for_each(|one| by_group.entry(one.group).or_default().push(one.item));
+    for (group, items) in by_group {
+        calls.commit(group, Entry::Discarding(items)).await?;
+    }
+    let forget = |state: &mut Option<ArchiveState>| {
+        let is_gone = |one: &Lost| {
+            lost.iter()
+                .any(|gone| (gone.group, gone.item) == (one.group, one.item))
+        };
+        state
+            .iter_mut()
+            .for_each(|state| state.lost.retain(|one| !is_gone(one)));
+        Ok(())
+    };
+    update(&node.context.documents, Some(record), forget).await?;
+    Ok(lost)
+}

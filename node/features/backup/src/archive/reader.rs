@@ -1,0 +1,52 @@
+//! Makes the reader of the archive, for a node and for commands that read a backup.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use quorate_backup_store::{ArchiveReader, ArchiveStore, BackupStore, CacheSpace};
+use quorate_cluster::Gate;
+use quorate_config::Config;
+
+use crate::background;
+
+/// By default, the cache may take this part of the disk.
+const DISK_PER_CACHE_BYTE: u64 = 20;
+/// The memory that finds its frames is about a 500th of it.
+const MAX_DEFAULT_CACHE_BYTES: u64 = 16 << 30;
+/// A command reads each frame about once.
+const COMMAND_CACHE_BYTES: u64 = 1 << 30;
+
+/// The reader of a node. A restored cluster finds its archive where its backup was, until `store.url` has a copy.
+pub fn archive_reader(config: &Config, gate: Arc<Gate>) -> Arc<ArchiveReader> {
+    let mut urls = Vec::from_iter(config.store.url.iter().chain(&config.restore_from));
+    urls.dedup();
+    let of_disk = || {
+        // The disk monitor reports the error.
+        let disk = rustix::fs::statvfs(&config.data_dir);
+        let disk_bytes = disk.map_or(0, |disk| disk.f_blocks.saturating_mul(disk.f_frsize));
+        MAX_DEFAULT_CACHE_BYTES.min(disk_bytes / DISK_PER_CACHE_BYTE)
+    };
+    let space = CacheSpace {
+        dir: config.data_dir.clone(),
+        bytes: Some(config.store.cache_bytes.0)
+            .filter(|bytes| *bytes > 0)
+            .unwrap_or_else(of_disk),
+        headroom_bytes: Box::new(move || gate.disk_headroom_bytes()),
+    };
+    let stores = urls.into_iter().map(|url| ArchiveStore::at(&config.store, url));
+    Arc::new(ArchiveReader::new(stores.collect(), space, background::reads))
+}
+
+/// The reader of a command, whose cache is in `dir`.
+pub fn archive_of(store: &BackupStore, dir: &Path) -> Arc<ArchiveReader> {
+    let space = CacheSpace {
+        dir: dir.into(),
+        bytes: COMMAND_CACHE_BYTES,
+        headroom_bytes: Box::new(|| None),
+    };
+    Arc::new(ArchiveReader::new(
+        vec![ArchiveStore::of(store)],
+        space,
+        background::reads,
+    ))
+}

@@ -1,0 +1,218 @@
+//! What a node does with its replicas for the archive, when the coordinator of a backup asks.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use quorate_api::ApiError;
+use quorate_archive::{Archivable, Draft, ItemWriter, Prepared, Row};
+use quorate_backup_store::{ItemUpload, Rows, StoreError};
+use quorate_cluster::groups::{CallError, Replica};
+use quorate_cluster::{framed, propose_error};
+use quorate_proto::ErrorCode;
+use quorate_raft_log::{GroupId, TokenBucket, TokioRuntime};
+use tokio::sync::{Semaphore, mpsc};
+use tokio::task::spawn_blocking;
+use tokio_util::sync::CancellationToken;
+
+use super::message::{Entry, MAGIC, Reply, Request, Step, VERSION, Work};
+use crate::background;
+use crate::jobs::{Jobs, Status};
+use crate::node::Node;
+use crate::pinned::{self, UploadError, failed};
+use crate::stores::open_store;
+
+/// A node prepares one item at a time, and digests one for another node meanwhile.
+const MAX_RUNNING: usize = 2;
+
+impl Status for Reply {
+    const BEGUN: Reply = Reply::Running;
+
+    fn has_ended(&self) -> bool {
+        !matches!(self, Reply::Running)
+    }
+}
+
+/// Cuts rows into objects where a backup does, so that the store has them already.
+struct Objects {
+    rows: Rows,
+    full: mpsc::Sender<Rows>,
+    replica: Arc<Replica>,
+}
+
+impl ItemWriter for Objects {
+    fn push(&mut self, (key, value): Row<'_>) -> ControlFlow<()> {
+        if self.rows.is_full() && self.full.blocking_send(std::mem::take(&mut self.rows)).is_err() {
+            return ControlFlow::Break(());
+        }
+        self.rows.push(key, value);
+        ControlFlow::Continue(())
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.full.is_closed() || self.replica.is_closed()
+    }
+}
+
+/// This node's replicas. Clones share their jobs.
+#[derive(Clone)]
+pub(crate) struct Replicas {
+    node: Arc<Node>,
+    jobs: Jobs<Reply>,
+    permits: Arc<Semaphore>,
+    bucket: Arc<TokenBucket<TokioRuntime>>,
+}
+
+impl Replicas {
+    /// `bucket` throttles what is read for the store.
+    pub(crate) fn new(node: Arc<Node>, bucket: Arc<TokenBucket<TokioRuntime>>) -> Replicas {
+        Replicas {
+            node,
+            jobs: Jobs::new(),
+            permits: Arc::new(Semaphore::new(MAX_RUNNING)),
+            bucket,
+        }
+    }
+
+    /// Responds to another node.
+    pub(crate) async fn handle(&self, request: &[u8]) -> Result<Bytes, CallError> {
+        let unreadable = |why| ApiError::new(ErrorCode::BadData, format!("a request of the archive: {why}"));
+        let request = framed::decode(MAGIC, VERSION, request).map_err(unreadable)?;
+        let reply = self.respond(&request).await?;
+        Ok(framed::encode(MAGIC, VERSION, &reply).map_err(unreadable)?.into())
+    }
+
+    fn open(&self, group: GroupId) -> Result<(Arc<Replica>, Arc<dyn Archivable>), ApiError> {
+        let replicas = &self.node.services.replicas;
+        let found = replicas
+            .get(group)
+            .and_then(|replica| Some((replica.clone(), replica.archivable()?)));
+        let what = || format!("this node holds no replica of {}", replicas.describe(group));
+        found.ok_or_else(|| ApiError::new(ErrorCode::NotLeader, what()))
+    }
+
+    pub(super) async fn respond(&self, Request { group, step }: &Request) -> Result<Reply, CallError> {
+        let (replica, state) = self.open(*group)?;
+        Ok(match step {
+            Step::Commit(entry) => Reply::Committed(self.commit(&replica, &*state, entry).await?),
+            Step::Usage => Reply::Usage(state.usage(self.node.archived_before_ms(replica.spec()))),
+            Step::Names(items) => Reply::Names(
+                state
+                    .items()
+                    .into_iter()
+                    .filter(|(item, _)| items.contains(item))
+                    .collect(),
+            ),
+            Step::Job(number, work) => {
+                let (replicas, work) = (self.clone(), work.clone());
+                let ended = async move { replicas.work(replica, state, work).await };
+                let reply = |_| async { ended.await.unwrap_or_else(|why| Reply::Failed(why.to_string())) };
+                self.jobs.poll(*number, reply).await
+            }
+        })
+    }
+
+    async fn commit(
+        &self,
+        replica: &Replica,
+        state: &dyn Archivable,
+        entry: &Entry,
+    ) -> Result<Option<u64>, ApiError> {
+        if !replica.leads() {
+            return Err(ApiError::new(
+                ErrorCode::NotLeader,
+                format!("{} has another leader", replica.describe()),
+            ));
+        }
+        let now_ms = self.node.services.gate.stamp()?;
+        let entry = match entry {
+            Entry::Opening => state.opening_entry(now_ms, self.node.archived_before_ms(replica.spec())),
+            Entry::Listing(items) => {
+                let entry = state.listing_entry(now_ms, items);
+                Some(entry.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?)
+            }
+            Entry::Discarding(items) => Some(state.discarding_entry(now_ms, items)),
+        };
+        let Some(entry) = entry else { return Ok(None) };
+        replica
+            .group()
+            .propose(entry)
+            .await
+            .map_err(|error| propose_error(&error))?;
+        Ok(replica.group().applied().map(|position| position.index))
+    }
+
+    async fn work(
+        &self,
+        replica: Arc<Replica>,
+        state: Arc<dyn Archivable>,
+        work: Work,
+    ) -> Result<Reply, UploadError> {
+        let _permit = self.permits.acquire().await;
+        let needed = match &work {
+            Work::Prepare { opened, .. } => *opened,
+            Work::Digest(draft) => draft.as_of,
+        };
+        if state.durable_index() < needed {
+            pinned::catch_up_and_flush(&self.node.services, &replica).await?;
+        }
+        let replicas = self.clone();
+        background::run(async move {
+            match work {
+                Work::Prepare { after, store_id, .. } => {
+                    replicas.prepare((replica, state), after, store_id).await
+                }
+                Work::Digest(draft) => digest(replica, state, draft).await,
+            }
+        })
+        .await
+    }
+
+    async fn prepare(
+        &self,
+        (replica, state): (Arc<Replica>, Arc<dyn Archivable>),
+        after: Option<i64>,
+        store_id: u128,
+    ) -> Result<Reply, UploadError> {
+        let (node, group) = (&self.node, replica.id());
+        let before_ms = node.archived_before_ms(replica.spec());
+        let url = node.own_store().ok_or_else(|| failed("it has no store.url"))?;
+        let mut upload = ItemUpload::new(&open_store(&node.context.config, &url, store_id).await?, group);
+        let (full, mut objects) = mpsc::channel(1);
+        let writing = spawn_blocking(move || {
+            let mut writer = Objects {
+                rows: Rows::default(),
+                full,
+                replica,
+            };
+            state
+                .prepare(before_ms, after, &mut writer)
+                .map(|draft| draft.map(|draft| (draft, writer.rows)))
+        });
+        while let Some(rows) = objects.recv().await {
+            self.bucket.take(rows.bytes()).await;
+            upload.add(rows).await?;
+        }
+        let Some((draft, last)) = writing.await.map_err(StoreError::from)?.map_err(failed)? else {
+            return Ok(Reply::Prepared(None));
+        };
+        upload.add(last).await?;
+        let (item, uploaded_bytes) = upload.finish().await?;
+        node.metrics.uploaded.inc_by(uploaded_bytes);
+        Ok(Reply::Prepared(Some((Prepared { draft, item }, uploaded_bytes))))
+    }
+}
+
+async fn digest(
+    replica: Arc<Replica>,
+    state: Arc<dyn Archivable>,
+    draft: Draft,
+) -> Result<Reply, UploadError> {
+    let abandoned = CancellationToken::new();
+    let _cancels_when_dropped = abandoned.clone().drop_guard();
+    let digest =
+        spawn_blocking(move || state.digest(&draft, &|| abandoned.is_cancelled() || replica.is_closed()));
+    Ok(Reply::Digest(
+        digest.await.map_err(StoreError::from)?.map_err(failed)?,
+    ))
+}

@@ -1,0 +1,343 @@
+//! The steps of one backup that concern the archive.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use quorate_api::ApiError;
+use quorate_archive::{Draft, Prepared};
+use quorate_backup_store::{
+    BackupId, BackupStore, GroupEntry, ItemCheck, LostItem, Manifest, Reason, Recheck, StoreError,
+};
+use quorate_fault::crash_point;
+use quorate_raft_log::GroupId;
+use tokio::time::Instant;
+
+use super::calls::Calls;
+use super::document::{ArchiveState, Lost, MAX_LOST, MAX_PROBLEM_CHARS};
+use super::message::{Entry, Reply, Step, Work};
+use crate::documents::{Document as _, Queue};
+use crate::{background, outage};
+
+/// A backup begins further items for at least this long. A scheduled one does so for half its interval.
+const MIN_BUDGET: Duration = Duration::from_secs(60);
+/// An item takes a compaction and an upload. After this time, its node's disk probably hangs.
+const PREPARE_TIMEOUT: Duration = Duration::from_secs(1_800);
+/// Another replica gets this long for its digest, besides some times what preparing the item took.
+const DIGEST_TIMEOUT: Duration = Duration::from_secs(60);
+const DIGEST_SLOWNESS: u32 = 4;
+const NAMES_TIMEOUT: Duration = Duration::from_secs(2);
+/// An entry lists at most this many items.
+const ITEMS_PER_ENTRY: usize = 64;
+
+/// What a backup has found and prepared.
+#[derive(Debug, Default)]
+pub(crate) struct Outcome {
+    prepared: BTreeMap<GroupId, Vec<Prepared>>,
+    /// The number of items that the backup names.
+    items: usize,
+    pub(crate) lost: Vec<Lost>,
+}
+
+impl Outcome {
+    pub(crate) fn has_prepared(&self) -> bool {
+        !self.prepared.is_empty()
+    }
+}
+
+/// One backup's work on the archive.
+pub(crate) struct Archiving<'a> {
+    calls: Calls<'a>,
+    /// The groups with an opening entry, and its index.
+    opened: BTreeMap<GroupId, u64>,
+    prepared: Mutex<BTreeMap<GroupId, Vec<Prepared>>>,
+    uploaded_bytes: Mutex<BTreeMap<GroupId, u64>>,
+    warnings: Mutex<BTreeSet<String>>,
+}
+
+impl<'a> Archiving<'a> {
+    pub(crate) fn new(calls: Calls<'a>) -> Archiving<'a> {
+        Archiving {
+            calls,
+            opened: BTreeMap::new(),
+            prepared: Mutex::default(),
+            uploaded_bytes: Mutex::default(),
+            warnings: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn take_warnings(&self) -> BTreeSet<String> {
+        std::mem::take(&mut self.warnings.lock())
+    }
+
+    fn warn(&self, group: GroupId, why: &str) {
+        let name = self.calls.node.services.replicas.describe(group);
+        self.warnings
+            .lock()
+            .insert(format!("archiving {name} waits for the next backup: {why}"));
+    }
+
+    /// Has every group that uses the archive commit its opening entry.
+    pub(crate) async fn open(&mut self, state: Option<&ArchiveState>) -> Result<(), ApiError> {
+        let (calls, node) = (self.calls, self.calls.node);
+        let mut kinds = node.services.replicas.kinds().iter();
+        if state.is_none() && !kinds.any(|kind| node.archived_before_ms(kind.spec()).is_some()) {
+            return Ok(());
+        }
+        let open = |group| async move { (group, calls.commit(group, Entry::Opening).await) };
+        for (group, opened) in join_all(node.archivable_groups()?.into_iter().map(open)).await {
+            match opened {
+                Ok(index) => self.opened.extend(index.map(|index| (group, index))),
+                Err(error) => self.warn(group, &error.message),
+            }
+        }
+        crash_point!("archive_after_opening");
+        Ok(())
+    }
+
+    /// Has the replicas that were just uploaded prepare items, because the store has their blocks. A failure only leaves the
+    /// data where it is.
+    pub(crate) async fn prepare(&self, entries: &[GroupEntry], store_id: u128, reason: &Reason) {
+        let half = Duration::from_millis(self.calls.node.interval_ms().unsigned_abs() / 2);
+        let budget = if *reason == Reason::Schedule {
+            half.max(MIN_BUDGET)
+        } else {
+            MIN_BUDGET
+        };
+        let mut by_node: BTreeMap<u64, Vec<GroupId>> = BTreeMap::new();
+        for entry in entries
+            .iter()
+            .filter(|entry| self.opened.contains_key(&entry.group))
+        {
+            by_node.entry(entry.node).or_default().push(entry.group);
+        }
+        let deadline = Instant::now() + budget;
+        let on_node = |(node, groups)| self.prepare_on(node, groups, store_id, deadline);
+        join_all(by_node.into_iter().map(on_node)).await;
+    }
+
+    /// The groups of a node take turns, and each has at least one.
+    async fn prepare_on(&self, node: u64, groups: Vec<GroupId>, store_id: u128, deadline: Instant) {
+        let mut turns = std::collections::VecDeque::from_iter(groups.into_iter().map(|group| (group, None)));
+        while let Some((group, after)) = turns.pop_front() {
+            if (after.is_some() && Instant::now() >= deadline) || self.is_change_waiting() {
+                return;
+            }
+            let work = Work::Prepare {
+                opened: self.opened[&group],
+                after,
+                store_id,
+            };
+            let began = Instant::now();
+            let (prepared, uploaded_bytes) = match self.calls.run(node, group, work, PREPARE_TIMEOUT).await {
+                Ok(Reply::Prepared(Some(prepared))) => prepared,
+                Ok(_) => continue,
+                Err(why) => {
+                    self.warn(group, &why);
+                    continue;
+                }
+            };
+            turns.push_back((group, Some(prepared.draft.cursor)));
+            *self.uploaded_bytes.lock().entry(group).or_default() += uploaded_bytes;
+            let timeout = DIGEST_TIMEOUT + DIGEST_SLOWNESS * began.elapsed();
+            match self.confirm((node, group), &prepared.draft, timeout).await {
+                Ok(true) => self.prepared.lock().entry(group).or_default().push(prepared),
+                Ok(false) => {}
+                Err(why) => self.warn(group, &why),
+            }
+        }
+    }
+
+    /// Whether a client's change waits for the next backup.
+    fn is_change_waiting(&self) -> bool {
+        let queue = Queue::read(&self.calls.node.context.documents.local())
+            .ok()
+            .flatten();
+        queue.is_some_and(|queue| {
+            queue
+                .requests
+                .iter()
+                .any(|request| matches!(request.reason, Reason::Before(_)))
+        })
+    }
+
+    /// Whether another replica has the same data, and none has other data (ARC-5). It is false if the data has changed since.
+    async fn confirm(
+        &self,
+        (uploader, group): (u64, GroupId),
+        draft: &Draft,
+        timeout: Duration,
+    ) -> Result<bool, String> {
+        let (Some(own), node) = (draft.digest, self.calls.node) else {
+            return Ok(true);
+        };
+        let view = node.services.view.known().map_err(|error| error.message)?;
+        let voters = view
+            .groups
+            .get(&group)
+            .into_iter()
+            .flat_map(|info| &info.replicas);
+        let others = Vec::from_iter(voters.map(|voter| voter.node).filter(|other| *other != uploader));
+        let can_respond =
+            |other: &&u64| node.context.peers.reachable(**other) && !view.is_damaged(group, **other);
+        let ask = |other: &u64| {
+            let other = *other;
+            async move {
+                (
+                    other,
+                    self.calls
+                        .run(other, group, Work::Digest(draft.clone()), timeout)
+                        .await,
+                )
+            }
+        };
+        let mut verdict = if others.is_empty() {
+            Ok(true)
+        } else {
+            Err("no other replica responds".to_owned())
+        };
+        for (other, reply) in join_all(Vec::from_iter(others.iter().filter(can_respond).map(ask))).await {
+            verdict = match reply {
+                Ok(Reply::Digest(digest)) if digest == own => Ok(true),
+                Ok(Reply::Digest(digest)) if digest.basis == own.basis => {
+                    return Err(format!(
+                        "nodes {uploader} and {other} have different data of {}, so both keep it; run `quorate cluster scrub`",
+                        draft.name
+                    ));
+                }
+                Ok(_) => verdict.or(Ok(false)),
+                Err(why) => verdict.map_err(|_| why),
+            };
+        }
+        verdict
+    }
+
+    /// Makes the entries of a backup name every item, with those that were prepared, and checks their objects. `source` is
+    /// the store that has the archive, if the backup goes to another.
+    pub(crate) async fn name_items(
+        &self,
+        (store, source): (&BackupStore, Option<&BackupStore>),
+        (entries, previous): (&mut [GroupEntry], Option<&Manifest>),
+        (recheck, max_outage): (Recheck, Duration),
+        state: Option<&ArchiveState>,
+    ) -> Result<Outcome, StoreError> {
+        let mut outcome = Outcome {
+            prepared: self.prepared.lock().clone(),
+            ..Outcome::default()
+        };
+        if state.is_none() && outcome.prepared.is_empty() {
+            return Ok(outcome);
+        }
+        let suspects = BTreeSet::from_iter(state.iter().flat_map(|state| &state.lost).map(|lost| lost.item));
+        for entry in entries
+            .iter_mut()
+            .filter(|entry| self.calls.node.is_archivable(entry.group))
+        {
+            let group = entry.group;
+            let prepared = outcome.prepared.get(&group).into_iter().flatten();
+            let prepared = Vec::from_iter(prepared.filter_map(|prepared| prepared.item));
+            let previous = previous
+                .and_then(|manifest| manifest.group(group))
+                .map(|entry| entry.index);
+            let (store, source, suspects, mut uploaded) =
+                (store.clone(), source.cloned(), suspects.clone(), entry.clone());
+            uploaded.uploaded_bytes += self.uploaded_bytes.lock().get(&group).copied().unwrap_or(0);
+            let naming = background::run(async move {
+                let check = ItemCheck {
+                    recheck,
+                    suspects,
+                    source: source.as_ref(),
+                };
+                let name = || async {
+                    let mut named = uploaded.clone();
+                    let found = store.name_items(&mut named, previous, &prepared, &check).await;
+                    found.map(|found| (named, found))
+                };
+                outage::retry(max_outage, outage::is_unavailable, name).await
+            });
+            let (items, lost);
+            (*entry, (items, lost)) = naming.await?;
+            outcome.items += items;
+            // Its data is still on the nodes, or in the item that it would replace.
+            if let Some(prepared) = outcome.prepared.get_mut(&group) {
+                let is_lost = |one: &Prepared| lost.iter().any(|lost| Some(lost.item) == one.item);
+                prepared.retain(|one| !is_lost(one));
+            }
+            outcome.lost.extend(self.named(group, lost).await);
+        }
+        if let Some(first) = outcome.lost.first() {
+            self.warnings.lock().insert(format!(
+                "archived data of {} is lost: {}. Nothing more is archived until all that `quorate archive status` lists \
+                 is mended or given up",
+                first.name,
+                first.problem
+            ));
+        }
+        Ok(outcome)
+    }
+
+    async fn named(&self, group: GroupId, lost: Vec<LostItem>) -> Vec<Lost> {
+        if lost.is_empty() {
+            return Vec::new();
+        }
+        let step = Step::Names(lost.iter().map(|lost| lost.item).collect());
+        let names = match self.calls.ask(group, step, NAMES_TIMEOUT).await {
+            Ok(Reply::Names(names)) => BTreeMap::from_iter(names),
+            _ => BTreeMap::new(),
+        };
+        let of_group = self.calls.node.services.replicas.describe(group);
+        let named = |LostItem { item, problem }| Lost {
+            group,
+            item,
+            name: format!(
+                "{} of {of_group}",
+                names.get(&item).map_or("a part", String::as_str)
+            ),
+            problem: problem.chars().take(MAX_PROBLEM_CHARS).collect(),
+        };
+        lost.into_iter().map(named).collect()
+    }
+
+    /// Has the groups list what was prepared. A finished backup in the cluster's own store must name it (ARC-5).
+    pub(crate) async fn list(&self, outcome: &Outcome, store: &BackupStore, backup: BackupId) {
+        let node = self.calls.node;
+        if !outcome.has_prepared() && matches!(ArchiveState::read(&node.context.documents.local()), Ok(None))
+        {
+            return;
+        }
+        let next = ArchiveState {
+            store: store.url().into(),
+            store_id: store.id(),
+            named_by: Some(backup).filter(|_| outcome.items > 0),
+            lost: outcome.lost.iter().take(MAX_LOST).cloned().collect(),
+        };
+        if let Err(error) = node.store(Some(next), None).await {
+            self.warnings
+                .lock()
+                .insert(format!("archiving waits for the next backup: {}", error.message));
+            return;
+        }
+        if outcome.has_prepared() {
+            crash_point!("archive_before_listing");
+        }
+        join_all(
+            outcome
+                .prepared
+                .iter()
+                .map(|(group, items)| self.list_in(*group, items)),
+        )
+        .await;
+    }
+
+    async fn list_in(&self, group: GroupId, items: &[Prepared]) {
+        for items in items.chunks(ITEMS_PER_ENTRY) {
+            if let Err(error) = self.calls.commit(group, Entry::Listing(items.to_vec())).await {
+                return self.warn(group, &error.message);
+            }
+            crash_point!("archive_after_listing");
+            let rewritten = items.iter().filter(|one| one.draft.digest.is_none()).count();
+            tracing::info!(group, items = items.len(), rewritten, "archived");
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! The directory of an item: its objects, and where their frames are. Its fields are stored by position.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use quorate_archive::Directory;
+use serde::{Deserialize, Serialize};
+
+use crate::keys::Salt;
+use crate::manifest::ObjectRef;
+use crate::object::{FIRST_FRAME_AT, Layout};
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StoredDirectory {
+    /// In the order of their rows.
+    pub(crate) objects: Vec<(ObjectRef, Layout)>,
+}
+
+/// Where a frame is.
+#[derive(Debug, Clone)]
+pub(super) struct FramePlace {
+    /// The position of its object in the item.
+    pub(super) object: usize,
+    /// Its number in that object.
+    pub(super) number: u64,
+    /// Its bytes in the object.
+    pub(super) sealed: Range<usize>,
+    /// Its bytes among the object's rows.
+    pub(super) rows: Range<usize>,
+}
+
+/// A directory as readers use it.
+pub(super) struct OpenDirectory {
+    pub(super) starts: Arc<Directory>,
+    pub(super) objects: Vec<(ObjectRef, Salt)>,
+    pub(super) frames: Vec<FramePlace>,
+}
+
+impl OpenDirectory {
+    pub(super) fn of(stored: &StoredDirectory) -> OpenDirectory {
+        let (mut starts, mut frames) = (Directory::default(), Vec::new());
+        for (object, (_, layout)) in stored.objects.iter().enumerate() {
+            let (mut sealed, mut rows) = (0..FIRST_FRAME_AT, 0..0);
+            for (number, (frame, value_bytes)) in (0..).zip(&layout.frames) {
+                sealed = sealed.end..sealed.end + frame.sealed_bytes;
+                rows = rows.end..rows.end + frame.rows_bytes;
+                frames.push(FramePlace {
+                    object,
+                    number,
+                    sealed: sealed.clone(),
+                    rows: rows.clone(),
+                });
+                starts.push(&frame.first_key, *value_bytes);
+            }
+        }
+        OpenDirectory {
+            starts: Arc::new(starts),
+            objects: stored
+                .objects
+                .iter()
+                .map(|(object, layout)| (*object, layout.salt))
+                .collect(),
+            frames,
+        }
+    }
+
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.starts.memory_bytes()
+            + self.objects.capacity() * size_of::<(ObjectRef, Salt)>()
+            + self.frames.capacity() * size_of::<FramePlace>()
+    }
+}

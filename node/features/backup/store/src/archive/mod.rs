@@ -1,0 +1,15 @@
+//! The archive in a store: items whose rows are objects like those of backups, and whose directories allow reading single
+//! frames of them.
+
+mod cache;
+mod directory;
+mod naming;
+mod reader;
+mod upload;
+
+pub use cache::CacheSpace;
+#[cfg(test)]
+pub(crate) use directory::StoredDirectory;
+pub use naming::{ItemCheck, LostItem};
+pub use reader::{ArchiveReader, ArchiveReads, ArchiveStore};
+pub use upload::ItemUpload;

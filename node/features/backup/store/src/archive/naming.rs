@@ -1,0 +1,162 @@
+//! Makes the index of a backup name all objects of a group's items, so that collecting, copying and verifying treat them
+//! like any others (ARC-6).
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use quorate_archive::ItemRef;
+use serde::{Deserialize, Serialize};
+
+use super::directory::StoredDirectory;
+use crate::error::StoreError;
+use crate::manifest::{GroupEntry, ObjectRef, SectionEntry, directory_object, folder_of};
+use crate::recheck::Recheck;
+use crate::store::{BackupStore, CONCURRENT_REQUESTS, rows_of};
+
+/// An item of which an object is missing or damaged.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LostItem {
+    /// The item.
+    pub item: ItemRef,
+    /// Which object it is, and what is wrong.
+    pub problem: String,
+}
+
+/// How the objects of items are checked.
+pub struct ItemCheck<'a> {
+    /// The objects that are read, besides those whose size is wrong.
+    pub recheck: Recheck,
+    /// All objects of these items are read, because one was found lost before.
+    pub suspects: BTreeSet<ItemRef>,
+    /// The store that has the archive, if this is a copy of it. What is missing here is copied from there.
+    pub source: Option<&'a BackupStore>,
+}
+
+/// What a check has found of one item.
+struct Found {
+    section: SectionEntry,
+    lost: Option<LostItem>,
+    copied_bytes: u64,
+}
+
+impl BackupStore {
+    /// Replaces the index of a group by one that names every object of its items and of those that were `prepared`.
+    /// `previous` is its index in the last backup. Returns how many items it names, and those that are lost.
+    pub async fn name_items(
+        &self,
+        entry: &mut GroupEntry,
+        previous: Option<ObjectRef>,
+        prepared: &[ItemRef],
+        check: &ItemCheck<'_>,
+    ) -> Result<(usize, Vec<LostItem>), StoreError> {
+        let mut index = self.index(&entry.index).await?;
+        let mut items = BTreeSet::from_iter(index.sections.iter().filter_map(SectionEntry::item));
+        items.extend(prepared);
+        if items.is_empty() {
+            return Ok((0, Vec::new()));
+        }
+        let sections = self.previous_index(previous).await?.sections.into_iter();
+        let mut known: HashMap<ItemRef, Vec<ObjectRef>> = sections
+            .filter_map(|section| Some((section.item()?, section.objects)))
+            .collect();
+        let mut listed = BTreeMap::new();
+        for group in BTreeSet::from_iter(items.iter().map(|item| item.group)) {
+            listed.extend(self.backend.list(&folder_of(group)).await?);
+        }
+        let checks = Vec::from_iter(
+            items
+                .iter()
+                .map(|item| self.check_item(*item, known.remove(item), &listed, check)),
+        );
+        let found: Vec<Found> = stream::iter(checks)
+            .buffered(CONCURRENT_REQUESTS)
+            .try_collect()
+            .await?;
+
+        index = index.without_items();
+        let mut lost = Vec::new();
+        for one in found {
+            entry.uploaded_bytes += one.copied_bytes;
+            index.sections.push(one.section);
+            lost.extend(one.lost);
+        }
+        let written = self.clone().write_checked(entry.group, rows_of(&index)).await?;
+        entry.index = written.object;
+        entry.uploaded_bytes += written.uploaded_bytes;
+        entry.bytes = index
+            .objects()
+            .chain([&entry.index])
+            .map(|object| object.bytes)
+            .sum();
+        Ok((items.len(), lost))
+    }
+
+    /// Whether an object of an item is missing or damaged now. It reads all of them.
+    pub async fn is_lost(&self, item: ItemRef) -> Result<bool, StoreError> {
+        let check = ItemCheck {
+            recheck: Recheck::ALL,
+            suspects: BTreeSet::new(),
+            source: None,
+        };
+        Ok(self
+            .check_item(item, None, &BTreeMap::new(), &check)
+            .await?
+            .lost
+            .is_some())
+    }
+
+    /// A lost item stays named, so that the rest of it is still there when its object comes back.
+    async fn check_item(
+        &self,
+        item: ItemRef,
+        known: Option<Vec<ObjectRef>>,
+        listed: &BTreeMap<String, u64>,
+        check: &ItemCheck<'_>,
+    ) -> Result<Found, StoreError> {
+        let mut found = Found {
+            section: SectionEntry::of_item(&item),
+            lost: None,
+            copied_bytes: 0,
+        };
+        let mut problems = Vec::new();
+        // A section has only the directory if that was lost.
+        if let Some(objects) = known.filter(|objects| objects.len() > 1) {
+            found.section.objects = objects;
+        } else {
+            let path = directory_object(&item).path();
+            match check
+                .source
+                .unwrap_or(self)
+                .read_value::<StoredDirectory>(&path)
+                .await
+            {
+                Err(error) if error.is_damage() => problems.push(error),
+                directory => found
+                    .section
+                    .objects
+                    .extend(directory?.objects.iter().map(|(object, _)| object)),
+            }
+        }
+        for object in &found.section.objects {
+            let is_trusted = listed.get(&object.path()) == Some(&object.bytes)
+                && !check.recheck.has(object.name)
+                && !check.suspects.contains(&item);
+            if is_trusted {
+                continue;
+            }
+            let checked = match (self.check(object).await, check.source) {
+                (Err(error), Some(source)) if error.is_damage() => source.copy_object(object, self).await,
+                (checked, _) => checked.map(|()| 0),
+            };
+            match checked {
+                Err(error) if error.is_damage() => problems.push(error),
+                copied_bytes => found.copied_bytes += copied_bytes?,
+            }
+        }
+        found.lost = problems.first().map(|error| LostItem {
+            item,
+            problem: error.to_string(),
+        });
+        Ok(found)
+    }
+}

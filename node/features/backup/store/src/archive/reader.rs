@@ -1,0 +1,461 @@
+//! Reads frames of items, by ranges of their objects and through the disk cache.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Once};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use parking_lot::Mutex;
+use quorate_archive::{Archive, ArchiveError, Directory, Frame, ItemRef};
+use quorate_config::{StoreConfig, StoreUrl};
+use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
+
+use super::cache::{CacheSpace, DiskCache};
+use super::directory::{FramePlace, OpenDirectory, StoredDirectory};
+use crate::error::StoreError;
+use crate::keys::Name;
+use crate::manifest::directory_object;
+use crate::object::open_frame;
+use crate::store::BackupStore;
+
+/// For a request with its retries. A query waits for it, and may then try another replica.
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
+/// The requests of one reader at a time, and of the node.
+const REQUESTS_PER_READER: usize = 32;
+const MAX_REQUESTS: usize = 64;
+/// Neighbouring frames share a request up to this size.
+const RANGE_BYTES: usize = 1 << 20;
+/// A query can't be cancelled during a prefetch, so that is no larger than this.
+const MAX_PREFETCH_BYTES: u64 = 256 << 20;
+/// One reader may fill this part of the cache before it reads anything.
+const CACHE_PER_PREFETCH_BYTE: u64 = 8;
+/// The memory of the directories that stay decoded.
+const DIRECTORIES_BYTES: usize = 16 << 20;
+/// The frame under whose number the disk cache has an item's directory.
+const DIRECTORY: usize = usize::MAX;
+const SHRINK_INTERVAL: Duration = Duration::from_secs(5);
+
+/// A store that may have the archive. It is opened at the first read, and again after a failure.
+pub struct ArchiveStore {
+    /// `None` if it was given open.
+    location: Option<(StoreConfig, StoreUrl)>,
+    url: String,
+    open: tokio::sync::Mutex<Option<BackupStore>>,
+}
+
+impl ArchiveStore {
+    /// The store at `url`, with the other settings of `config`.
+    pub fn at(config: &StoreConfig, url: &StoreUrl) -> ArchiveStore {
+        ArchiveStore {
+            location: Some((config.clone(), url.clone())),
+            url: url.to_string(),
+            open: None.into(),
+        }
+    }
+
+    /// A store that is open already.
+    pub fn of(store: &BackupStore) -> ArchiveStore {
+        ArchiveStore {
+            location: None,
+            url: store.url().into(),
+            open: Some(store.clone()).into(),
+        }
+    }
+
+    async fn get(&self) -> Result<BackupStore, StoreError> {
+        let mut open = self.open.lock().await;
+        if let (None, Some((config, url))) = (&*open, &self.location) {
+            *open = Some(BackupStore::open_for_queries(config, url).await?);
+        }
+        open.clone().ok_or(StoreError::Interrupted)
+    }
+
+    /// Its credentials or its key may have been replaced.
+    fn close(&self) {
+        if let Some(mut open) = self.open.try_lock().ok().filter(|_| self.location.is_some()) {
+            *open = None;
+        }
+    }
+}
+
+/// What a node's reads of the archive have done since its start.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ArchiveReads {
+    /// The requests to the store, without their retries.
+    pub requests: u64,
+    /// Those that have failed, or got no response.
+    pub failed_requests: u64,
+    /// Those that have met a missing or damaged object.
+    pub lost_reads: u64,
+    /// The bytes that the store has sent.
+    pub read_bytes: u64,
+    /// The reads of frames that an earlier read had brought into the cache.
+    pub cache_hits: u64,
+    /// The frames that were read from the store.
+    pub cache_misses: u64,
+    /// The size of the cache now.
+    pub cache_bytes: u64,
+    /// The most that it may hold now.
+    pub cache_capacity_bytes: u64,
+}
+
+#[derive(Default)]
+struct Counters {
+    requests: AtomicU64,
+    failed_requests: AtomicU64,
+    lost_reads: AtomicU64,
+    read_bytes: AtomicU64,
+    cache_hits: AtomicU64,
+    cache_misses: AtomicU64,
+}
+
+/// The directories that were decoded last.
+#[derive(Default)]
+struct Directories {
+    by_name: HashMap<Name, Arc<OpenDirectory>>,
+    oldest_first: VecDeque<Name>,
+    bytes: usize,
+}
+
+impl Directories {
+    fn insert(&mut self, name: Name, directory: &Arc<OpenDirectory>) {
+        if self.by_name.insert(name, directory.clone()).is_none() {
+            self.oldest_first.push_back(name);
+            self.bytes += directory.memory_bytes();
+        }
+        while self.bytes > DIRECTORIES_BYTES
+            && let Some(oldest) = self.oldest_first.pop_front()
+        {
+            self.bytes -= self.by_name.remove(&oldest).map_or(0, |gone| gone.memory_bytes());
+        }
+    }
+}
+
+/// Neighbouring frames of one object.
+#[derive(Clone)]
+struct FrameRun {
+    item: ItemRef,
+    directory: Arc<OpenDirectory>,
+    frames: std::ops::Range<usize>,
+}
+
+impl FrameRun {
+    fn places(&self) -> &[FramePlace] {
+        self.directory.frames.get(self.frames.clone()).unwrap_or_default()
+    }
+
+    /// Takes in the next frame, if it fits into the same request.
+    fn extend(&mut self, item: &ItemRef, frame: usize) -> bool {
+        let fits = |(first, next): (&FramePlace, &FramePlace)| {
+            first.object == next.object && next.sealed.end - first.sealed.start <= RANGE_BYTES
+        };
+        let is_next = self.item == *item && self.frames.end == frame;
+        let is_taken = is_next
+            && self
+                .places()
+                .first()
+                .zip(self.directory.frames.get(frame))
+                .is_some_and(fits);
+        self.frames.end += usize::from(is_taken);
+        is_taken
+    }
+}
+
+struct Shared {
+    stores: Vec<ArchiveStore>,
+    cache: DiskCache,
+    directories: Mutex<Directories>,
+    permits: Semaphore,
+    counters: Counters,
+}
+
+/// The [`Archive`] of a node. It does nothing before the first read.
+pub struct ArchiveReader {
+    shared: Arc<Shared>,
+    runtime: fn() -> Result<&'static Handle, StoreError>,
+    shrinks: Once,
+}
+
+impl std::fmt::Debug for ArchiveReader {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.debug_list()
+            .entries(self.shared.stores.iter().map(|store| &store.url))
+            .finish()
+    }
+}
+
+impl ArchiveReader {
+    /// A reader that tries `stores` in their order. Its requests run on `runtime`, on which nothing else may block.
+    pub fn new(
+        stores: Vec<ArchiveStore>,
+        space: CacheSpace,
+        runtime: fn() -> Result<&'static Handle, StoreError>,
+    ) -> ArchiveReader {
+        let shared = Shared {
+            stores,
+            cache: DiskCache::new(space),
+            directories: Mutex::default(),
+            permits: Semaphore::new(MAX_REQUESTS),
+            counters: Counters::default(),
+        };
+        ArchiveReader {
+            shared: Arc::new(shared),
+            runtime,
+            shrinks: Once::new(),
+        }
+    }
+
+    /// What it has done so far.
+    pub fn reads(&self) -> ArchiveReads {
+        let Shared { counters, cache, .. } = &*self.shared;
+        ArchiveReads {
+            requests: counters.requests.load(Relaxed),
+            failed_requests: counters.failed_requests.load(Relaxed),
+            lost_reads: counters.lost_reads.load(Relaxed),
+            read_bytes: counters.read_bytes.load(Relaxed),
+            cache_hits: counters.cache_hits.load(Relaxed),
+            cache_misses: counters.cache_misses.load(Relaxed),
+            cache_bytes: cache.bytes(),
+            cache_capacity_bytes: cache.capacity(),
+        }
+    }
+
+    /// Runs requests, a few at a time, and blocks until all have succeeded or one has failed.
+    fn run<T, F>(&self, requests: Vec<F>) -> Result<Vec<T>, ArchiveError>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, StoreError>> + Send + 'static,
+    {
+        if requests.is_empty() {
+            return Ok(Vec::new());
+        }
+        let runtime = (self.runtime)().map_err(explain)?;
+        self.shrinks
+            .call_once(|| drop(runtime.spawn(shrink(Arc::downgrade(&self.shared)))));
+        // A channel, because the caller may be a thread of another runtime.
+        let (sender, receiver) = std::sync::mpsc::sync_channel(1);
+        runtime.spawn(async move {
+            let all = stream::iter(requests)
+                .buffered(REQUESTS_PER_READER)
+                .try_collect()
+                .await;
+            let _ = sender.send(all);
+        });
+        receiver
+            .recv()
+            .unwrap_or(Err(StoreError::Interrupted))
+            .map_err(explain)
+    }
+
+    fn open_directories(&self, items: &[ItemRef]) -> Result<Vec<Arc<OpenDirectory>>, ArchiveError> {
+        let cached = Vec::from_iter(items.iter().map(|item| self.shared.cached_directory(item)));
+        let missing = items.iter().zip(&cached).filter(|(_, cached)| cached.is_none());
+        let requests = missing.map(|(item, _)| self.shared.clone().fetch_directory(*item));
+        let mut fetched = self.run(requests.collect())?.into_iter();
+        Ok(cached
+            .into_iter()
+            .filter_map(|cached| cached.or_else(|| fetched.next()))
+            .collect())
+    }
+}
+
+fn explain(error: StoreError) -> ArchiveError {
+    if error.is_damage() {
+        ArchiveError::Lost(error.to_string())
+    } else {
+        ArchiveError::Unavailable(error.to_string())
+    }
+}
+
+async fn shrink(shared: std::sync::Weak<Shared>) {
+    while shared.upgrade().map(|shared| shared.cache.shrink()).is_some() {
+        tokio::time::sleep(SHRINK_INTERVAL).await;
+    }
+}
+
+impl Archive for ArchiveReader {
+    fn directories(&self, items: &[ItemRef]) -> Result<Vec<Arc<Directory>>, ArchiveError> {
+        Ok(self
+            .open_directories(items)?
+            .iter()
+            .map(|open| open.starts.clone())
+            .collect())
+    }
+
+    fn frame(&self, item: &ItemRef, frame: usize) -> Result<Frame, ArchiveError> {
+        if let Some((rows, was_read)) = self.shared.cache.get(&(item.name, frame)) {
+            self.shared
+                .counters
+                .cache_hits
+                .fetch_add(was_read.into(), Relaxed);
+            return Ok(Frame(rows));
+        }
+        let run = |directory| FrameRun {
+            item: *item,
+            directory,
+            frames: frame..frame + 1,
+        };
+        let runs = self.open_directories(&[*item])?.into_iter().map(run);
+        let fetched = self.run(
+            runs.map(|run| self.shared.clone().fetch_frames(run, true))
+                .collect(),
+        )?;
+        let rows = fetched.into_iter().flatten().next();
+        rows.map(Frame)
+            .ok_or_else(|| ArchiveError::Lost(format!("an item has no frame {frame}")))
+    }
+
+    fn prefetch(&self, frames: &[(ItemRef, usize)]) -> Result<bool, ArchiveError> {
+        let cache = &self.shared.cache;
+        let missing = Vec::from_iter(
+            frames
+                .iter()
+                .filter(|(item, frame)| !cache.has(&(item.name, *frame))),
+        );
+        let mut items = Vec::from_iter(missing.iter().map(|(item, _)| *item));
+        items.sort_unstable();
+        items.dedup();
+        let directories: HashMap<&ItemRef, _> = items.iter().zip(self.open_directories(&items)?).collect();
+        let mut room = Some(MAX_PREFETCH_BYTES.min(cache.capacity() / CACHE_PER_PREFETCH_BYTE));
+        let mut runs: Vec<FrameRun> = Vec::new();
+        for (item, frame) in missing {
+            let Some(directory) = directories.get(item) else {
+                continue;
+            };
+            let bytes = directory.frames.get(*frame).map_or(0, |place| place.rows.len());
+            room = room.and_then(|room| room.checked_sub(bytes as u64));
+            if room.is_some() && !runs.last_mut().is_some_and(|last| last.extend(item, *frame)) {
+                runs.push(FrameRun {
+                    item: *item,
+                    directory: directory.clone(),
+                    frames: *frame..*frame + 1,
+                });
+            }
+        }
+        self.run(
+            runs.into_iter()
+                .map(|run| self.shared.clone().fetch_frames(run, false))
+                .collect(),
+        )?;
+        Ok(room.is_some())
+    }
+}
+
+impl Shared {
+    /// Sends a request to one store after the other. An object is lost only if every store says so.
+    async fn request<T, F>(&self, path: &str, request: impl Fn(BackupStore) -> F) -> Result<T, StoreError>
+    where
+        F: Future<Output = Result<T, StoreError>>,
+    {
+        let _permit = self.permits.acquire().await;
+        let mut errors = Vec::new();
+        for store in &self.stores {
+            self.counters.requests.fetch_add(1, Relaxed);
+            let response = tokio::time::timeout(READ_TIMEOUT, async { request(store.get().await?).await });
+            let silent = |_| StoreError::Request {
+                action: "read",
+                place: format!("{}/{path}", store.url),
+                detail: format!("there is no response within {} s", READ_TIMEOUT.as_secs()),
+            };
+            match response.await.map_err(silent).flatten() {
+                Ok(response) => return Ok(response),
+                Err(error) if error.is_damage() => errors.push(error),
+                Err(error) => {
+                    store.close();
+                    errors.push(error);
+                }
+            }
+        }
+        let unset = "this node has no store.url; set it to the store that holds the archive";
+        let error = errors.into_iter().min_by_key(StoreError::is_damage);
+        let error = error.unwrap_or_else(|| StoreError::Config(unset.into()));
+        let counter = if error.is_damage() {
+            &self.counters.lost_reads
+        } else {
+            &self.counters.failed_requests
+        };
+        counter.fetch_add(1, Relaxed);
+        Err(error)
+    }
+
+    fn keep_directory(&self, item: &ItemRef, stored: &StoredDirectory) -> Arc<OpenDirectory> {
+        let directory = Arc::new(OpenDirectory::of(stored));
+        self.directories.lock().insert(item.name, &directory);
+        directory
+    }
+
+    fn cached_directory(&self, item: &ItemRef) -> Option<Arc<OpenDirectory>> {
+        let decoded = self.directories.lock().by_name.get(&item.name).cloned();
+        decoded.or_else(|| {
+            let (bytes, _) = self.cache.get(&(item.name, DIRECTORY))?;
+            Some(self.keep_directory(item, &postcard::from_bytes(&bytes).ok()?))
+        })
+    }
+
+    async fn fetch_directory(self: Arc<Self>, item: ItemRef) -> Result<Arc<OpenDirectory>, StoreError> {
+        let path = &directory_object(&item).path();
+        let read = |store: BackupStore| async move { store.read_value::<StoredDirectory>(path).await };
+        let stored = self.request(path, read).await?;
+        self.counters.read_bytes.fetch_add(item.directory_bytes, Relaxed);
+        if let Ok(bytes) = postcard::to_allocvec(&stored) {
+            self.cache.put((item.name, DIRECTORY), &bytes, true);
+        }
+        Ok(self.keep_directory(&item, &stored))
+    }
+
+    /// Brings frames into the cache, and returns their rows if they are read at once.
+    async fn fetch_frames(self: Arc<Self>, run: FrameRun, is_read: bool) -> Result<Vec<Bytes>, StoreError> {
+        let Some(first) = run.places().first() else {
+            return Ok(Vec::new());
+        };
+        let (path, run, shared) = (&run.directory.objects[first.object].0.path(), &run, &*self);
+        let mut rows = self
+            .request(path, |store| shared.read_frames(store, path, run))
+            .await?;
+        self.counters.cache_misses.fetch_add(rows.len() as u64, Relaxed);
+        for (frame, rows) in run.frames.clone().zip(&rows) {
+            self.cache.put((run.item.name, frame), rows, is_read);
+        }
+        rows.retain(|_| is_read);
+        Ok(rows)
+    }
+
+    async fn read_frames(
+        &self,
+        store: BackupStore,
+        path: &str,
+        run: &FrameRun,
+    ) -> Result<Vec<Bytes>, StoreError> {
+        let places = run.places();
+        let (first, last) = (&places[0], &places[places.len() - 1]);
+        let range = first.sealed.start..last.sealed.end;
+        let sealed = store.backend.get_range(path, range.clone()).await?;
+        self.counters.read_bytes.fetch_add(sealed.len() as u64, Relaxed);
+        let cipher = store.keys.cipher(&run.directory.objects[first.object].1)?;
+        let open = |place: &FramePlace| {
+            let sealed = sealed.get(place.sealed.start - range.start..place.sealed.end - range.start)?;
+            let mut rows = vec![0; place.rows.len()];
+            open_frame(&cipher, (path, place.number), sealed, &mut rows).ok()?;
+            Some(Bytes::from(rows))
+        };
+        if let Some(frames) = places.iter().map(open).collect() {
+            return Ok(frames);
+        }
+        // A repair writes the same rows with another salt. Reading all of the object tells that from damage.
+        let whole = store.read(path).await?;
+        let cut = |place: &FramePlace| {
+            whole
+                .as_bytes()
+                .get(place.rows.clone())
+                .map(Bytes::copy_from_slice)
+        };
+        let frames: Option<Vec<Bytes>> = places.iter().map(cut).collect();
+        frames.ok_or_else(|| StoreError::Damaged {
+            place: store.backend.place(path),
+            why: "it lacks rows of its item",
+        })
+    }
+}
