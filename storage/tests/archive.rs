@@ -334,6 +334,7 @@ fn apply_finds_the_same_whether_or_not_a_replica_has_flushed_a_listed_day() {
     let mut group = five_days(2);
     group.back_up();
     // The second replica had all samples in memory. `append` compares the outcomes.
+    assert_eq!(group.try_read(1, (i64::MIN, i64::MAX)).unwrap(), group.read());
     group.import(0, 20..30, 2.0);
     group.import(OF_HISTOGRAMS, 20..30, 2.0);
     assert_eq!(

@@ -62,9 +62,13 @@ fn archived_samples_are_read_deleted_copied_and_restored() {
     let (copy, own) = (Store::directory(), Store::directory());
     nodes.run(&format!("backup create --to {}", copy.url));
     drop((nodes, store));
-    let exported = copy
-        .nodes(&[])
-        .run(&format!("backup export --match old {}", copy.flag()));
+    let file = copy.path("export");
+    copy.nodes(&[]).run(&format!(
+        "backup export --match old --openmetrics {} {}",
+        file.display(),
+        copy.flag()
+    ));
+    let exported = std::fs::read_to_string(file).unwrap();
     assert_eq!(exported.matches("old{").count() as u64, 120 * SERIES);
     let restored = own
         .nodes(&[&format!("--restore-from={}", copy.url)])

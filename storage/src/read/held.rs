@@ -12,7 +12,7 @@ use crate::damage::DamageNote;
 use crate::disk::block::Block;
 use crate::disk::flushed::Flushed;
 use crate::disk::index::EndedSeries;
-use crate::disk::row_group::{RowGroupReader, Source, Window};
+use crate::disk::row_group::{RowGroupReader, Source, Window, metric_number};
 use crate::disk::rows::{Db, ReplicaKey, SeriesKey};
 use crate::disk::tombstones::Tombstones;
 use crate::error::StorageError;
@@ -42,7 +42,7 @@ pub(super) enum Held {
 #[derive(Clone, Debug)]
 pub(super) struct SeriesWindow {
     id: u64,
-    /// `None` if nothing of it was flushed.
+    /// `None` if nothing of it was flushed or archived.
     key: Option<SeriesKey>,
     /// No sample is older than the first or newer than the second.
     life_ms: (i64, i64),
@@ -332,11 +332,24 @@ pub(super) fn hold(state: &State, view: &Arc<View>, id: u32, newest_only: bool) 
     let id = u64::from(id);
     Held::of(SeriesWindow {
         id,
-        key: view.flushed.series_key(id),
+        key: view
+            .flushed
+            .series_key(id)
+            .or_else(|| unflushed_key(state, view, id)),
         life_ms: state.table.life_ms(id),
         with_histograms,
         head: copy_head(state, id, view.start_ms, view.end_ms),
         view: view.clone(),
+    })
+}
+
+/// The archive may have samples of a series that this replica has never flushed.
+fn unflushed_key(state: &State, view: &View, id: u64) -> Option<SeriesKey> {
+    view.archived.as_ref()?;
+    let tenant = state.table.tenant_name(state.table.tenant_of(id)?);
+    Some(SeriesKey {
+        metric: metric_number(tenant, &state.table.labels(id)?),
+        series: id,
     })
 }
 
