@@ -10,7 +10,7 @@ use crate::pinned::UploadError;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Refusal {
     #[error(
-        "{url} doesn't have the cluster's archive, which is in {archive}; run `quorate backup copy --store {archive} --to \
+        "{url} doesn't have the cluster's archive, which is in {archive}; run `quorate backup copy {archive} --to \
          {url}` into an empty place, or set store.url back. If the archive is gone for good, run `quorate backup create \
          --take-over`"
     )]
