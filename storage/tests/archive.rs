@@ -206,6 +206,8 @@ fn archived_days_leave_the_disk_and_read_as_before() {
     assert_eq!(group.shard(0).archived_until_ms(), Some(START + 3 * DAY));
     assert_eq!(group.read(), before);
     assert_eq!(group.back_up(), 0);
+    let stored = quorate_storage::inspect::replicas(&group.replicas[0].node.db).unwrap();
+    assert_eq!(stored[0].archived_days(), 3);
 
     // Neither a start, a move nor a read of local days asks the store.
     let reads = group.archive.reads.load(Relaxed);
@@ -377,6 +379,11 @@ fn expired_samples_leave_the_archive() {
     group.append(encode_retentions_entry(group.now_ms, &retentions));
     group.pass(2 * HOUR);
     assert_eq!((group.back_up(), group.back_up()), (1, 0));
+    // `clean_tombstones` deletes the rest, which only the archive has.
+    let cut_ms = group
+        .shard(0)
+        .expired_before(TENANT, 4 * DAY as u64, group.now_ms);
+    assert_eq!(cut_ms, Some(group.now_ms - 4 * DAY));
     assert_eq!(group.shard(0).stats().archived_days, 2);
     group.pass(17 * DAY);
     assert_eq!(group.shard(0).stats().archived_days, 1);

@@ -74,7 +74,7 @@ fn archived_samples_are_read_deleted_copied_and_restored() {
         .nodes(&[&format!("--restore-from={}", copy.url)])
         .bootstrapped(1, 1);
     assert_eq!(total(&restored), 120.0);
-    restored.run("cluster resume --yes");
+    restored.run("cluster resume");
     restored.assert_refused("backup create", "doesn't have the cluster's archive");
     restored.run(&format!("backup copy --to {} {}", own.url, copy.flag()));
     restored.run("backup create");

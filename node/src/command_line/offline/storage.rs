@@ -188,6 +188,12 @@ fn dump(args: &DumpArgs) -> anyhow::Result<()> {
     let offline = database::open(&args.selection.dir)?;
     let mut out = BufWriter::new(io::stdout().lock());
     for replica in replicas(&offline.db, args.selection.shard)? {
+        if let days @ 1.. = replica.archived_days() {
+            print::note(format_args!(
+                "shard {} has archived days, which are left out: {days}; `quorate backup export` reads them",
+                replica.shard
+            ));
+        }
         let listed = args.series || args.selector.is_some();
         if !args.samples
             && let Err(error) = summary(&mut out, &replica, args.json)

@@ -134,7 +134,12 @@ impl Shard {
         // The retention was shortened a moment ago, and samples before the watermark may be in memory too.
         let in_grace = watermark_at(state.clock.now_ms) > state.retentions.watermark_ms(tenant, &state.clock);
         let is_flushed = state.flushed.blocks().iter().any(|g| g.min_ms < watermark_ms);
-        (in_grace || is_flushed).then_some(watermark_ms)
+        let is_archived = state
+            .archived
+            .within((i64::MIN, watermark_ms.saturating_sub(1)))
+            .next()
+            .is_some();
+        (in_grace || is_flushed || is_archived).then_some(watermark_ms)
     }
 
     /// The blocks that may hold hidden samples.

@@ -77,6 +77,11 @@ impl StoredReplica {
         self.meta.as_ref().map(|meta| meta.clock.watermark_ms)
     }
 
+    /// The days that are in the archive. Their samples are neither dumped nor verified.
+    pub fn archived_days(&self) -> usize {
+        self.meta.as_ref().map_or(0, |meta| meta.archived.days.len())
+    }
+
     /// Deletions that hide samples.
     pub fn tombstones(&self) -> usize {
         self.meta.as_ref().map_or(0, |meta| meta.tombstones.len())
