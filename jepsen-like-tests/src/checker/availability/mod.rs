@@ -27,6 +27,8 @@ pub const MAX_DELAY: Duration = Duration::from_secs(5);
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The round trips that are allowed on top of [`MAX_DELAY`].
 const ROUND_TRIPS: u64 = 4;
+/// How much faster than it falls due a task has to do the work that is left from the time of recovery.
+const CATCH_UP_SPEED: u64 = 2;
 /// Nodes are polled at different moments. Responses that are this close count as simultaneous.
 const POLL_SKEW_US: u64 = 1_000_000;
 
@@ -314,21 +316,11 @@ impl Check<'_> {
 
     fn tasks_go_on(&self) -> Option<Violation> {
         let max_us = self.max_delay_us(None);
-        let stalled_since = |progress: &[(u64, u64)]| {
-            // Nothing is demanded of the time in which the cluster may still recover.
-            let mut done_until_us = self.checked_us.start;
-            for (seen_us, due_us) in progress {
-                if *seen_us > done_until_us + max_us {
-                    break;
-                }
-                done_until_us = done_until_us.max(*due_us);
-            }
-            (done_until_us + max_us < self.checked_us.end).then_some(done_until_us)
-        };
         let tasks = self.observed.progress.iter();
-        let stalled = tasks.filter_map(|(task, progress)| Some((*task, stalled_since(progress)?)));
+        let stalled = tasks
+            .filter_map(|(task, progress)| Some((*task, stalled_since(progress, &self.checked_us, max_us)?)));
         let (tasks, times_us): (Vec<Task>, Vec<u64>) = stalled.unzip();
-        let what = format!("{tasks:?} made no progress for {:.1} s", seconds(max_us));
+        let what = format!("{tasks:?} fell behind by more than {:.1} s", seconds(max_us));
         Some(self.violation("work_stalled", times_us.into_iter().min()?, &what))
     }
 
@@ -342,6 +334,25 @@ impl Check<'_> {
         );
         Violation::Unavailable { rule, detail }
     }
+}
+
+/// Up to when a task had done its work, if it then fell behind by more than `max_us`. `progress` is as in [`Observed`].
+fn stalled_since(progress: &[(u64, u64)], checked_us: &Range<u64>, max_us: u64) -> Option<u64> {
+    // Nothing is demanded of the time in which the cluster may still recover. But a rule evaluates the ticks that it
+    // has missed in that time first, and in order.
+    let (before, after) =
+        progress.split_at(progress.partition_point(|(seen_us, _)| *seen_us <= checked_us.start));
+    let backlog_from_us = before.iter().map(|(_, due_us)| *due_us).max();
+    let mut done_until_us = backlog_from_us.unwrap_or(0).max(checked_us.start);
+    for (seen_us, due_us) in after {
+        if *seen_us > done_until_us + max_us {
+            break;
+        }
+        let caught_up_us = backlog_from_us.map_or(0, |from_us| due_us.saturating_sub(from_us));
+        let earned_us = (checked_us.start + caught_up_us / CATCH_UP_SPEED).min(*seen_us);
+        done_until_us = done_until_us.max(*due_us).max(earned_us);
+    }
+    (done_until_us + max_us < checked_us.end).then_some(done_until_us)
 }
 
 fn seconds(us: u64) -> f64 {

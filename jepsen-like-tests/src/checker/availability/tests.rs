@@ -204,6 +204,27 @@ fn every_task_has_to_go_on_and_catching_up_is_no_excuse() {
     }
 }
 
+/// On a busy machine, a rule took until 7 s after the recovery to evaluate the ticks that it had missed in an MTU black hole.
+/// The checker took that for a stall, because it counted only ticks that were due after the recovery.
+#[test]
+fn the_backlog_of_the_recovery_has_to_shrink() {
+    let stalled_s = |seen_ms: &[u64]| {
+        let ticks = seen_ms.iter().zip(31..);
+        let progress = Vec::from_iter(ticks.map(|(seen_ms, due_s)| (seen_ms * 1_000, due_s * SECOND_US)));
+        stalled_since(&progress, &(42_180_000..70 * SECOND_US), MAX_DELAY_US).map(|us| us / SECOND_US)
+    };
+    let mut seen_ms = vec![
+        31_590, 40_170, 40_750, 41_610, 42_830, 43_680, 44_620, 44_900, 45_160, 45_590, 46_030, 47_110,
+        47_990, 48_470, 48_700, 48_920, 49_150, 49_440,
+    ];
+    assert_eq!(stalled_s(&seen_ms), Some(49), "it stops after catching up");
+    assert_eq!(stalled_s(&seen_ms[..5]), Some(42), "it stops before");
+    seen_ms.extend((49..70).map(|due_s| due_s * 1_000 + 700));
+    assert_eq!(stalled_s(&seen_ms), None);
+    let always_late = Vec::from_iter((31..70).map(|due_s| (due_s + 8) * 1_000));
+    assert_eq!(stalled_s(&always_late), Some(46));
+}
+
 #[test]
 fn a_node_with_a_route_through_a_third_one_has_to_be_ready() {
     let cycle = run(&[Refused(link(1, 2)), Refused(link(2, 3)), Refused(link(3, 1))]);
