@@ -114,7 +114,8 @@ pub enum Order {
     Write(Page),
     /// Samples to delete.
     Delete(Deletion),
-    /// Samples at the end of their retention. It is acknowledged when a read no longer shows them.
+    /// Samples at the end of their retention. It is acknowledged when a read no longer shows them. It counts as a
+    /// deletion, so the removal time of their shards must have passed them.
     Expire(Deletion),
     /// How many series [`LIMITED`] may have.
     MaxSeries(u64),

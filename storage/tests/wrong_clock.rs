@@ -138,6 +138,28 @@ fn nothing_is_lost_to_a_clock_that_was_years_ahead() {
     }
 }
 
+/// After a restart the removal time lags, so samples are hidden that have not been removed. A fault test once took them for
+/// deleted. A shortening before the raise makes no difference, nor does a removal time that has gone back since.
+#[test]
+fn a_longer_retention_shows_only_what_the_removal_time_has_not_reached() {
+    for retentions in [&[60 * DAY][..], &[10 * DAY, 60 * DAY]] {
+        let mut replica = replica(BASE_MS);
+        let (removed_ms, hidden_ms) = (BASE_MS, BASE_MS + 2_000);
+        for timestamp_ms in [removed_ms, hidden_ms] {
+            assert_eq!(write(&mut replica, timestamp_ms, timestamp_ms).stored, 4);
+        }
+        let now_ms = hidden_ms + 15 * DAY + 1_000;
+        replica.append(encode_time_entry(now_ms, now_ms - 2_000));
+        assert!(timestamps(&replica).is_empty());
+        for retention_ms in retentions {
+            replica.append(encode_time_entry(now_ms, now_ms - 600_000));
+            replica.append(encode_limits_entry(now_ms, &limits(*retention_ms)));
+        }
+        assert_eq!(timestamps(&replica), [hidden_ms], "{retentions:?}");
+        assert_equals_a_replay(&replica);
+    }
+}
+
 /// The deletion begins between two expired samples. Before format level 6, the series isn't retired, but forgets its bounds.
 #[test]
 fn a_longer_retention_brings_nothing_back_of_a_deleted_series() {

@@ -14,6 +14,7 @@ use crate::retention::{
     CLEANED, Deletion, Extent, LATE, LIMITED, LIMITED_PODS, Order, PROMPT, Page, pod_of, selector_of,
     tenant_of,
 };
+use crate::workload::now_ms;
 use crate::workload::send::{ATTEMPT_TIMEOUT, CALL_TIMEOUT};
 
 /// The state that all tasks of this workload share.
@@ -172,6 +173,18 @@ impl Executor {
             self.memory.lock().active = pods;
         }
         Ok(kept)
+    }
+
+    /// A time that the removal time of each node has reached, while their clocks are right.
+    pub(super) async fn removal_ms(&self) -> Result<i64> {
+        let (asked_ms, mut delay_s) = (now_ms(), 0.0_f64);
+        for node in &self.nodes {
+            let http = node.http_client(CALL_TIMEOUT);
+            let ask = move || http.figure("quorate_removal_delay_seconds");
+            delay_s = delay_s.max(tokio::task::spawn_blocking(ask).await??);
+        }
+        // The metric is rounded down.
+        Ok(asked_ms - (delay_s as i64 + 1) * 1_000)
     }
 
     async fn clean_tombstones(&self) -> Result<()> {

@@ -41,7 +41,7 @@ const SERIES: u32 = 10;
 /// The limit of the limited tenant.
 const MAX_SERIES: u64 = 60;
 /// How long after their write the first samples expire.
-const EXPIRES_IN_MS: i64 = 4_000;
+const EXPIRES_IN_MS: i64 = 2_000;
 /// How long a healed cluster may take for each step of the conclusion.
 const WAIT_LIMIT: Duration = Duration::from_secs(60);
 /// How long freed quota may take to reach the shard that needs it.
@@ -61,7 +61,7 @@ pub(super) const DUTIES: [Duty; 6] = [
 
 /// Writes history before any fault, so that it is certain what later deletions take away.
 pub(super) async fn prepare(executor: &Executor) -> Result<()> {
-    until_done(executor, Order::MaxSeries(MAX_SERIES)).await?;
+    until_done(executor, Order::MaxSeries(MAX_SERIES - 1)).await?;
     for pods in [ARCHIVE_PODS, CLEANED_PODS] {
         for age_ms in AGES_MS.into_iter().filter(|age_ms| *age_ms < FIRST_RETENTION_MS) {
             let series = pods.clone().flat_map(|pod| series_of_pod(pod, SERIES));
@@ -71,6 +71,15 @@ pub(super) async fn prepare(executor: &Executor) -> Result<()> {
     let series = ARCHIVE_PODS.flat_map(|pod| series_of_pod(pod, 2));
     let page = backfill_of(executor, series, now_ms() - FIRST_RETENTION_MS + EXPIRES_IN_MS);
     executor.carry_out(Order::Write(page.clone())).await?;
+    // A restart sets a node's removal time back, and a raise shows again what a shard has only hidden. So each shard has
+    // to learn of a removal time after the expiry before the faults begin. It does with any change of its limits.
+    wait::until_async("the removal time", WAIT_LIMIT, async || {
+        let early_ms = page.timestamp_ms + FIRST_RETENTION_MS - executor.removal_ms().await?;
+        ensure!(early_ms < 0, "it is {early_ms} ms before the expiry");
+        Ok(())
+    })
+    .await?;
+    until_done(executor, Order::MaxSeries(MAX_SERIES)).await?;
     let mut memory = executor.memory.lock();
     // If these samples were sent again after a raise, they would be there by right.
     memory.pages.retain(|stored| *stored != page);
