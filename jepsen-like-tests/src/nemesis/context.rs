@@ -189,20 +189,12 @@ impl<'a> FaultContext<'a> {
     /// Starts a node and waits until it is ready, or has ended.
     pub fn start(&self, id: u64) -> Result<Started> {
         self.testbed.start_node(id)?;
-        let http = self.node(id)?.http_client(STATUS);
         let started = wait::until(format_args!("node {id} to be ready"), BACK, || {
             if !self.testbed.is_running(id) {
                 let exit = self.testbed.exit_of(id).unwrap_or_else(|| "ended".to_owned());
                 return Ok(Started::Refused(exit));
             }
-            let response = http.get("/-/ready")?;
-            let text = response.text();
-            // Some of its shards may be sound, so the node goes on, and says what its operator has to do.
-            if response.status == 503 && text.contains("is damaged") {
-                return Ok(Started::Refused(text));
-            }
-            ensure!(response.status == 200, "{}: {text}", response.status);
-            Ok(Started::Ready)
+            self.readiness(id)
         })?;
         match &started {
             Started::Ready => self.must_be_up(&[id]),
@@ -213,6 +205,18 @@ impl<'a> FaultContext<'a> {
             Started::Refused(_) => {}
         }
         Ok(started)
+    }
+
+    /// What a node says of its readiness. It is an error if the node doesn't respond, or still waits for something.
+    fn readiness(&self, id: u64) -> Result<Started> {
+        let response = self.node(id)?.http_client(STATUS).get("/-/ready")?;
+        let text = response.text();
+        // Some of its shards may be sound, so the node goes on, and says what its operator has to do.
+        if response.status == 503 && text.contains("is damaged") {
+            return Ok(Started::Refused(text));
+        }
+        ensure!(response.status == 200, "{}: {text}", response.status);
+        Ok(Started::Ready)
     }
 
     /// Starts a node that has no reason to refuse.
@@ -269,11 +273,6 @@ impl<'a> FaultContext<'a> {
         self.start_sound(id)
     }
 
-    /// Waits until a running node votes in all its groups. Its status doesn't show those of spans and lines.
-    pub fn await_ready(&self, id: u64) -> Result<()> {
-        self.node(id)?.await_ready(BACK)
-    }
-
     /// Makes a node read all that its replicas store.
     pub fn rescan(&self, id: u64) -> Result<()> {
         let client = self.clients.get(&id).with_context(|| format!("no node {id}"))?;
@@ -311,6 +310,16 @@ impl<'a> FaultContext<'a> {
     /// among them for each group, and all replicas are voters. Then losing every other disk loses no data, and each
     /// group keeps a majority with one more node down.
     pub fn await_complete(&self, ids: &[u64]) -> Result<()> {
+        // The status doesn't show the groups of spans and lines. A node is ready only once it votes in them too, and has
+        // caught up (IDS-6).
+        for id in ids {
+            wait::until(format_args!("node {id} to be ready"), COMPLETE, || {
+                match self.readiness(*id)? {
+                    Started::Ready => Ok(()),
+                    Started::Refused(why) => bail!(why),
+                }
+            })?;
+        }
         let goal = wait::until(format_args!("nodes {ids:?} to answer"), COMPLETE, || {
             committed(&self.statuses(ids)?)
         })?;

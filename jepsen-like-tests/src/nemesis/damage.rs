@@ -270,7 +270,6 @@ impl Fault for InterruptedSnapshot {
         for id in context.ids() {
             context.revive(id)?;
         }
-        context.await_ready(self.victim)?;
         context.await_complete(&context.ids())
     }
 }
