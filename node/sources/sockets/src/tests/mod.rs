@@ -32,6 +32,14 @@ struct Writes {
     requests: Mutex<Vec<(DecodedLines, bool)>>,
     /// Lines wait until this is cancelled.
     outage: Mutex<Option<CancellationToken>>,
+    attempts: Mutex<Attempts>,
+}
+
+/// The attempts to store lines.
+#[derive(Default)]
+struct Attempts {
+    begun: usize,
+    most_at_once: usize,
 }
 
 impl LineApi for Writes {
@@ -43,6 +51,10 @@ impl LineApi for Writes {
     ) -> Reply<'a, ()> {
         assert_eq!((protocol, &*caller.tenant), ("syslog", "team"));
         let (failure, outage) = (self.failures.lock().pop(), self.outage.lock().clone());
+        let mut attempts = self.attempts.lock();
+        attempts.begun += 1;
+        let running = attempts.begun - self.requests.lock().len();
+        attempts.most_at_once = attempts.most_at_once.max(running);
         Box::pin(async move {
             if let Some(outage) = outage {
                 outage.cancelled().await;

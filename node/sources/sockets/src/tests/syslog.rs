@@ -79,19 +79,21 @@ async fn a_connection_is_not_read_while_the_cluster_can_not_store() {
 #[tokio::test]
 async fn of_many_connections_only_a_few_store_at_once() {
     let served = serve_syslog().await;
-    let outage = served.begin_outage();
+    let mut outage = served.begin_outage();
     let message = format!("<13>{}\n", "x".repeat(200_000));
     let senders = futures_util::future::join_all((0..50).map(|_| served.send(message.as_bytes())));
-    let in_flight = || served.metrics.span_bytes_in_flight().used() as usize;
+    let at_once = intake::SYSLOG_BYTES_AT_ONCE / message.len();
+    // Stores end only when as many run as may, so without the bound the others would pile up beside them.
     let watch = async {
-        until(|| in_flight() >= 2_000_000).await;
-        // Without the bound, the others would follow within the time for which a batch lingers.
-        tokio::time::sleep(3 * batch::LINGER).await;
-        assert!(in_flight() < 2 * intake::SYSLOG_BYTES_AT_ONCE, "{}", in_flight());
+        for begun in (at_once..=50).step_by(at_once) {
+            until(|| served.fake.attempts.lock().begun >= begun).await;
+            std::mem::replace(&mut outage, served.begin_outage()).cancel();
+        }
         outage.cancel();
     };
     tokio::join!(senders, watch);
     assert_eq!(served.texts().len(), 50);
+    assert_eq!(served.fake.attempts.lock().most_at_once, at_once);
 }
 
 #[tokio::test]
