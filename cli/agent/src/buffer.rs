@@ -207,6 +207,19 @@ mod tests {
     }
 
     #[test]
+    #[cfg(target_os = "linux")]
+    fn a_full_disk_keeps_no_part_of_a_request() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut buffer = Buffer::open(folder.path(), u64::MAX, "lines").unwrap();
+        std::os::unix::fs::symlink("/dev/full", buffer.path(0)).unwrap();
+        let error = buffer.push_if(&[1], |_| panic!("it is not written")).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::StorageFull);
+        assert!(fs::symlink_metadata(buffer.path(0)).is_err());
+        buffer.push_if(&[2], |_| Ok(())).unwrap();
+        assert_eq!(drain(&mut buffer), [2]);
+    }
+
+    #[test]
     fn the_newest_requests_outlive_the_agent_in_order() {
         let folder = tempfile::tempdir().unwrap();
         let mut buffer = Buffer::open(folder.path(), 3 * BLOCK_BYTES, "samples").unwrap();

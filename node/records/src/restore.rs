@@ -20,7 +20,7 @@ use quorate_runtime::off_worker_at_low_priority;
 use crate::kind::store_of;
 use crate::maintenance::max_group_bytes;
 use crate::message::{Call, Purpose, Request, Restore};
-use crate::node::{blocking, stopping};
+use crate::node::stopping;
 use crate::placement::Placement;
 use crate::signal::GroupSignal;
 use crate::write::{LONG_REQUEST_BYTES, PARTS_IN_FLIGHT, Writer};
@@ -125,12 +125,7 @@ impl Restorer {
         })?;
         let stats = store.stats();
         let search = move || S::missing(&store, &restore.tenant, &restore.records.0);
-        // At low priority, a busy node would let the tenant's writes wait for this lock until they time out.
-        let found = if purpose.is_live() {
-            blocking(search).await?
-        } else {
-            run_in_lane(Lane::Low, search).await.map_err(stopping)?
-        };
+        let found = run_search(purpose, search).await?;
         let (added, part) = found.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
         if added > 0 && purpose.stores() {
             let max_bytes = max_group_bytes(node);
@@ -150,5 +145,36 @@ impl Restorer {
             writer.commit_part(&replica, part).await?;
         }
         Ok(added)
+    }
+}
+
+/// Runs the search for missing records, which holds the tenant's lock.
+async fn run_search<T: Send + 'static>(
+    purpose: Purpose,
+    search: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, ApiError> {
+    // At low priority, a busy node would let the tenant's writes wait for the lock until they time out.
+    let lane = if purpose.is_live() { Lane::High } else { Lane::Low };
+    run_in_lane(lane, search).await.map_err(stopping)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn only_a_write_searches_at_normal_priority() {
+        for (purpose, is_low) in [
+            (Purpose::Write, false),
+            (Purpose::Restore, true),
+            (Purpose::DryRun, true),
+        ] {
+            let is_in_low_lane = || std::thread::current().name() == Some("low-lane");
+            assert_eq!(
+                run_search(purpose, is_in_low_lane).await.unwrap(),
+                is_low,
+                "{purpose:?}"
+            );
+        }
     }
 }

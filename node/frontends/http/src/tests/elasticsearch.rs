@@ -144,7 +144,10 @@ fn rsyslog_gets_no_complete_503() {
     };
     assert!(response().contains(r#""status":201"#));
     *stored.failure.lock() = Some(ApiError::new(ErrorCode::Overloaded, "later"));
+    let began = std::time::Instant::now();
     let broken = response();
+    // rsyslog would retry at once.
+    assert!(began.elapsed() >= std::time::Duration::from_secs(1));
     let lacks_its_end = broken.contains("chunked") && !broken.ends_with("\r\n0\r\n\r\n");
     assert!(broken.is_empty() || lacks_its_end, "{broken}");
 }
