@@ -127,8 +127,7 @@ impl Sender {
     /// and then another address may accept them. A node responds in plain text, begins with its error code, and accepts
     /// an empty request. Lines can be divided, so for them the 413 of a proxy counts too.
     async fn rejects_content(&self, response: &Response) -> bool {
-        let kind = response.headers.get("content-type").map(HeaderValue::as_bytes);
-        let is_text = kind.is_some_and(|kind| kind.starts_with(b"text/plain"));
+        let is_text = has_type(response, "text/plain");
         let is_rejection = match response.status {
             StatusCode::BAD_REQUEST => is_text,
             StatusCode::PAYLOAD_TOO_LARGE => {
@@ -174,8 +173,12 @@ impl Sender {
 
 /// A proxy may respond to any request with its login or maintenance page, and with the status 200.
 fn is_page(response: &Response) -> bool {
-    let kind = response.headers.get("content-type").map(HeaderValue::as_bytes);
-    !response.body.is_empty() && kind.is_some_and(|kind| kind.starts_with(b"text/html"))
+    !response.body.is_empty() && has_type(response, "text/html")
+}
+
+fn has_type(response: &Response, media_type: &str) -> bool {
+    let sent = response.headers.get("content-type");
+    sent.is_some_and(|sent| sent.as_bytes().starts_with(media_type.as_bytes()))
 }
 
 #[cfg(test)]

@@ -1,11 +1,12 @@
 //! Tells the keys of a JSON object from those of the objects within it.
 
+use quorate_line::quoted;
+
 /// Reads a line once, from its start.
 pub(super) struct Nesting<'a> {
     line: &'a [u8],
     at: usize,
     depth: isize,
-    is_in_string: bool,
 }
 
 impl<'a> Nesting<'a> {
@@ -14,7 +15,6 @@ impl<'a> Nesting<'a> {
             line,
             at: 0,
             depth: 0,
-            is_in_string: false,
         }
     }
 
@@ -24,14 +24,14 @@ impl<'a> Nesting<'a> {
             return false;
         }
         while self.at < position {
-            match (self.line[self.at], self.is_in_string) {
-                (b'\\', true) => self.at += 1,
-                (b'"', _) => self.is_in_string = !self.is_in_string,
-                (b'{', false) => self.depth += 1,
-                (b'}', false) => self.depth -= 1,
+            let (byte, mut rest) = (self.line[self.at], &self.line[self.at + 1..]);
+            match byte {
+                b'"' => rest = quoted::split(rest, b'"').unwrap_or_default().1,
+                b'{' => self.depth += 1,
+                b'}' => self.depth -= 1,
                 _ => {}
             }
-            self.at += 1;
+            self.at = self.line.len() - rest.len();
         }
         self.depth > 1
     }
