@@ -316,7 +316,7 @@ impl Builder {
         let distinct = take(&mut self.distinct_fields);
         if fields::has_repeats(&self.fields) {
             fields::number_repeats(&mut self.fields[..distinct], &mut self.texts)?;
-            fields::keep_last(&mut self.fields);
+            fields::remove_repeats(&mut self.fields);
         }
         let room = Room {
             fields: self.limits.fields,

@@ -81,11 +81,17 @@ pub(super) fn has_repeats(fields: &[Label]) -> bool {
 #[inline]
 pub(super) fn keep_last(fields: &mut Vec<Label>) {
     if has_repeats(fields) {
-        let mut seen = HashSet::new();
-        fields.reverse();
-        fields.retain(|(name, _)| seen.insert(name.clone()));
-        fields.reverse();
+        remove_repeats(fields);
     }
+}
+
+/// As [`keep_last`], for a caller that has found repeats already.
+#[cold]
+pub(super) fn remove_repeats(fields: &mut Vec<Label>) {
+    let mut seen = HashSet::new();
+    fields.reverse();
+    fields.retain(|(name, _)| seen.insert(name.clone()));
+    fields.reverse();
 }
 
 /// Appends `_2`, `_3` and so on to a name that an earlier field has.
