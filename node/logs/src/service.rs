@@ -40,9 +40,15 @@ const FOLLOWED: (usize, usize) = (5_000, 4 << 20);
 pub struct Logs {
     groups: Arc<RecordGroups<LineSignal>>,
     metrics: LineMetrics,
-    cleaner: OnceLock<Weak<Cleaner>>,
-    /// Whether its caller is the ruler.
-    is_for_rules: bool,
+    user: User,
+}
+
+/// Who calls a [`Logs`].
+enum User {
+    /// Frontends and sources, whose lines are cleaned.
+    Clients(OnceLock<Weak<Cleaner>>),
+    /// It only reads.
+    Ruler,
 }
 
 impl Logs {
@@ -51,8 +57,7 @@ impl Logs {
         Logs {
             groups: Arc::new(RecordGroups::new(services, metrics)),
             metrics: LineMetrics::new(metrics),
-            cleaner: OnceLock::new(),
-            is_for_rules: false,
+            user: User::Clients(OnceLock::new()),
         }
     }
 
@@ -61,18 +66,26 @@ impl Logs {
         Logs {
             groups: self.groups.clone(),
             metrics: self.metrics.clone(),
-            cleaner: OnceLock::new(),
-            is_for_rules: true,
+            user: User::Ruler,
         }
     }
 
     /// No line is stored before this is called, because it might have a secret.
     pub fn clean_with(&self, cleaner: &Arc<Cleaner>) {
-        self.cleaner.get_or_init(|| Arc::downgrade(cleaner));
+        if let User::Clients(own) = &self.user {
+            own.get_or_init(|| Arc::downgrade(cleaner));
+        }
+    }
+
+    fn is_for_rules(&self) -> bool {
+        matches!(self.user, User::Ruler)
     }
 
     fn cleaned(&self, caller: &Caller, sent: &DecodedLines) -> Result<Option<DecodedLines>, ApiError> {
-        let cleaner = self.cleaner.get().and_then(Weak::upgrade);
+        let User::Clients(cleaner) = &self.user else {
+            return Err(ApiError::new(ErrorCode::Internal, "the ruler can't store lines"));
+        };
+        let cleaner = cleaner.get().and_then(Weak::upgrade);
         let cleaner = cleaner
             .ok_or_else(|| ApiError::new(ErrorCode::Starting, "the node takes no lines now; retry"))?;
         cleaner.clean_lines(&caller.tenant, sent, caller.deadline)
@@ -89,7 +102,7 @@ impl Logs {
     }
 
     fn check_range(&self, caller: &Caller, window: Window) -> Result<(), ApiError> {
-        if self.is_for_rules {
+        if self.is_for_rules() {
             return Ok(());
         }
         TenantLimits::of(&*self.groups.services().view.known()?, &caller.tenant)
@@ -102,13 +115,13 @@ impl Logs {
         query: ReadQuery,
         read: ReadOptions,
     ) -> Result<Vec<Response>, ApiError> {
-        let query = if self.is_for_rules {
+        let query = if self.is_for_rules() {
             ReadQuery::ForRule(Box::new(query))
         } else {
             query
         };
         let route = |placement: Placement| placement.groups().map(|group| (group, query.clone())).collect();
-        if self.is_for_rules {
+        if self.is_for_rules() {
             self.groups.read_for_rule(caller, route).await
         } else {
             self.groups.read(caller, read, route).await
