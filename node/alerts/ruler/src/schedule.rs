@@ -11,7 +11,7 @@ use quorate_alerting::rules::{ActiveAlert, Language, RuleGroup, next_tick, offse
 use quorate_fault::mutant;
 
 use crate::Ruler;
-use crate::evaluate::{Job, RuleOutcome, Version, Written};
+use crate::job::{Job, RuleOutcome, Version, Written};
 use crate::plan::may_fit;
 use crate::tenant::{GroupName, Tenant};
 

@@ -6,7 +6,7 @@ use quorate_alerting::rules::Language;
 use quorate_fault::mutant;
 use quorate_runtime::{Bound, FairQueue, Permit, QueueError, QueueOptions, Reserve};
 
-use crate::evaluate::Job;
+use crate::job::Job;
 
 /// Each tenant has one slot of each kind, and all share the others. No limit on waiting evaluations is needed, because a rule
 /// group has at most one.

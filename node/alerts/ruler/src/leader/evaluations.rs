@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use super::Leadership;
 use crate::backend::Sample;
 use crate::budget::AlertBudget;
-use crate::evaluate::Job;
+use crate::job::Job;
 use crate::record::{AlertSeries, Problem};
 use crate::schedule::Schedule;
 use crate::tenant::GroupName;

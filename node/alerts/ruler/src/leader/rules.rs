@@ -13,10 +13,11 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::evaluations::Evaluated;
 use super::worker::Worker;
-use crate::evaluate::{Job, Scope, bytes_of, stale_marker};
 use crate::health::NOT_EVALUATED;
+use crate::job::{Job, Scope};
 use crate::message::Message;
 use crate::rows::Formats;
+use crate::rule_step::{bytes_of, stale_marker};
 use crate::tenant::{GroupName, Progress};
 use crate::transition::{AlertChange, Transition, changes};
 

@@ -3,7 +3,7 @@ use std::time::Duration;
 use tokio::time::{Instant, advance};
 
 use super::world::{VirtualClock, new_ruler};
-use crate::evaluate::Job;
+use crate::job::Job;
 use crate::schedule::Schedule;
 use crate::tenant::{GroupName, Progress, Tenant};
 

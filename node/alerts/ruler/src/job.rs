@@ -1,0 +1,103 @@
+//! An evaluation of a rule group: what the leader hands to the evaluator, and gets back.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use quorate_alerting::rules::{ActiveAlert, RuleError, RuleGroup};
+use quorate_api::{ParsedQuery, RuleQuery};
+use quorate_ruler_api::AlertLabeling;
+use quorate_series::Labels;
+
+use crate::backend::Sample;
+use crate::budget::{AlertBudget, Reservation};
+use crate::plan::Planned;
+use crate::record::{AlertSeries, Problem};
+use crate::tenant::GroupName;
+use crate::transition::AlertChange;
+
+/// A query may take as long as the interval of its group, and at least this long. So may the templates of a rule.
+const MIN_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The series that a rule wrote at a tick.
+pub(crate) type Written = Arc<[Labels]>;
+
+/// One version of a rule group, which lasts until the group is changed.
+pub(crate) struct Version {
+    pub(crate) name: GroupName,
+    pub(crate) group: RuleGroup,
+    /// A name for each rule, for the tenant's own Alertmanagers.
+    pub(crate) identities: Vec<Arc<str>>,
+    /// For each rule, the last error of writing its `ALERTS`.
+    pub(crate) problems: Vec<Problem>,
+    pub(crate) interval_ms: i64,
+    /// How far queries and samples lie before the tick.
+    pub(crate) offset_ms: i64,
+    /// Made at the first evaluation, so that the leader's loop doesn't wait for it.
+    pub(crate) plan: OnceLock<Vec<Planned>>,
+    /// Set when the group is changed or deleted, or the lead ends: its templates stop then.
+    pub(crate) is_obsolete: AtomicBool,
+}
+
+impl Version {
+    pub(crate) fn timeout(&self) -> Duration {
+        Duration::from_millis(self.interval_ms.unsigned_abs()).max(MIN_TIMEOUT)
+    }
+
+    /// How much longer the templates of a rule may run.
+    pub(crate) fn time_left(&self, started: Instant) -> Result<Duration, RuleError> {
+        let left = self.timeout().checked_sub(started.elapsed());
+        left.filter(|_| !self.is_obsolete.load(Ordering::Relaxed))
+            .ok_or(RuleError::TooSlow(self.timeout()))
+    }
+
+    pub(crate) fn query(&self, query: Arc<ParsedQuery>, time_ms: i64) -> RuleQuery {
+        let timeout = self.timeout();
+        RuleQuery {
+            query,
+            time_ms,
+            timeout,
+        }
+    }
+}
+
+/// One evaluation of a group.
+pub(crate) struct Job {
+    pub(crate) version: Arc<Version>,
+    /// Unix milliseconds.
+    pub(crate) tick_ms: i64,
+    /// The tick before, if there was one.
+    pub(crate) last_tick_ms: Option<i64>,
+    /// Whether its samples may have been written already.
+    pub(crate) may_be_repeat: bool,
+    /// Whether the tick before took long, or there was none.
+    pub(crate) may_be_slow: bool,
+    /// What each rule made at the tick before; after the evaluation, at this one.
+    pub(crate) rules: Vec<RuleOutcome>,
+}
+
+/// The result of one evaluation of a rule.
+pub(crate) struct RuleOutcome {
+    /// Why it failed; empty if it didn't.
+    pub(crate) error: String,
+    pub(crate) took: Duration,
+    pub(crate) alerts: Arc<[ActiveAlert]>,
+    /// How they differ from those of the tick before.
+    pub(crate) changes: Vec<AlertChange>,
+    /// Samples of `ALERTS` that are too numerous to be written before the alerts have been routed.
+    pub(crate) deferred: Vec<Sample>,
+    /// The additional memory of the alerts, reserved until the worker has counted them.
+    pub(crate) reservation: Option<Reservation>,
+    /// `None` if this node didn't evaluate it.
+    pub(crate) written: Option<Written>,
+}
+
+/// What the evaluations of one tenant share.
+pub(crate) struct Scope {
+    pub(crate) tenant: Arc<str>,
+    /// The external URL of the tenant's web UI.
+    pub(crate) url: Arc<str>,
+    pub(crate) labeling: Option<Arc<dyn AlertLabeling>>,
+    pub(crate) budget: Arc<AlertBudget>,
+    pub(crate) series: AlertSeries,
+}

@@ -1,0 +1,212 @@
+//! Makes the alerts and samples of one rule from the response to its query.
+
+use std::cell::LazyCell;
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use quorate_alerting::rules::{
+    ActiveAlert, AlertsSize, Evaluation, GroupContext, Language, QueryError, RuleError, RuleKind, RuleResult,
+    STALE, series_of_alerts,
+};
+use quorate_api::{ParsedQuery, RuleQueries, RuleQuery, RuleQueryResult};
+use quorate_promql::value::{Value, VectorSample};
+use quorate_records_api::LineApi;
+use quorate_series::Labels;
+use tokio::runtime::Handle;
+
+use crate::backend::Sample;
+use crate::job::{RuleOutcome, Scope, Version, Written};
+use crate::logql;
+use crate::plan::{Expression, Planned};
+use crate::transition::changes;
+
+/// Once a rule's alerts take this fraction of `alerting.max_alerts_bytes`, their total is extrapolated from those so
+/// far.
+const LARGE_SHARE: usize = 32;
+/// The alerts of a rule may always take this many bytes, so that a storm of one rule doesn't suppress the others.
+const ALWAYS_BYTES: usize = 16 << 10;
+
+/// The `query` of a template has a result that templates can't use.
+#[derive(Debug, thiserror::Error)]
+#[error("the query gives no vector or scalar")]
+struct NoVector;
+
+/// A rule of a job.
+pub(crate) struct RuleStep<'a> {
+    pub(crate) version: &'a Version,
+    /// The place of the rule in its group.
+    pub(crate) at: usize,
+    pub(crate) planned: &'a Planned,
+    pub(crate) query: &'a Expression,
+    pub(crate) tick_ms: i64,
+    /// The previous tick, if it has to be replayed to find the series that need a stale marker.
+    pub(crate) replay_ms: Option<i64>,
+    pub(crate) may_be_repeat: bool,
+    pub(crate) done: &'a mut RuleOutcome,
+    /// The samples that it has produced.
+    pub(crate) samples: Vec<Sample>,
+}
+
+impl RuleStep<'_> {
+    pub(crate) fn is_alerting(&self) -> bool {
+        self.version.group.rules[self.at].kind == RuleKind::Alerting
+    }
+
+    /// The times of its queries: that of the replay, if any, and that of the tick.
+    pub(crate) fn times_ms(&self) -> Vec<i64> {
+        let ticks = self.replay_ms.into_iter().chain([self.tick_ms]);
+        ticks.map(|tick_ms| tick_ms - self.version.offset_ms).collect()
+    }
+}
+
+/// What rules need besides their responses. Templates can run further queries.
+pub(crate) struct StepContext<'a> {
+    pub(crate) queries: &'a dyn RuleQueries,
+    pub(crate) lines: &'a dyn LineApi,
+    /// Most alerts of a rule.
+    pub(crate) max_alerts: usize,
+}
+
+impl StepContext<'_> {
+    /// Makes alerts and samples of a rule's response. A rule that fails keeps its alerts, and writes nothing.
+    pub(crate) fn finish(
+        &self,
+        scope: &Scope,
+        step: &mut RuleStep<'_>,
+        replayed: Option<RuleQueryResult>,
+        response: RuleQueryResult,
+    ) {
+        let (started, version, tick_ms, done) = (Instant::now(), step.version, step.tick_ms, &mut *step.done);
+        let query = |expr: &str| {
+            let timeout = version.time_left(started)?;
+            self.template_query(&scope.tenant, version, expr, tick_ms, timeout)
+        };
+        let lines = step.planned.lines.lock();
+        let context = GroupContext {
+            lines: Some(&lines.by_series),
+            external_labels: scope.labeling.as_ref().map(|labeling| labeling.external_labels()),
+            external_url: &scope.url,
+        };
+        let before = done.alerts.clone();
+        let rule = &version.group.rules[step.at];
+        let link_bytes = LazyCell::new(|| version.group.language.link(&scope.url, &rule.expr).len());
+        let free_bytes = LazyCell::new(|| bytes_of(&before, *link_bytes).max(ALWAYS_BYTES));
+        let mut reservation = scope.budget.reservation();
+        let mut admit = |size: AlertsSize| {
+            if size.alerts > self.max_alerts {
+                let (limit, found) = (self.max_alerts, size.alerts);
+                return Err(RuleError::TooManyAlerts { limit, found });
+            }
+            version.time_left(started)?;
+            if size.made == 0 {
+                return Ok(());
+            }
+            // Many rules that each ran up to the limit before they failed would take many times as much memory.
+            let is_large = size.bytes > scope.budget.limit / LARGE_SHARE;
+            let bytes = if is_large {
+                size.bytes / size.made * size.alerts
+            } else {
+                size.bytes
+            };
+            let fits = reservation.grow_to((bytes + size.alerts * *link_bytes).saturating_sub(*free_bytes));
+            fits.then_some(()).ok_or(RuleError::TooLarge(scope.budget.limit))
+        };
+        let compiled = &step.planned.compiled;
+        let mut evaluate =
+            |value| compiled.evaluate_within(tick_ms, value, &before, &query, context, &mut admit);
+        let written = done.written.get_or_insert_with(|| {
+            let replayed = replayed.and_then(|response| evaluate(response.value.ok()?).ok());
+            let recorded = replayed.unwrap_or_default().samples.into_iter();
+            recorded
+                .map(|sample| sample.labels)
+                .chain(series_of_alerts(&before))
+                .collect()
+        });
+        match response.value.map(evaluate) {
+            Ok(Ok(Evaluation { samples, alerts })) => {
+                step.samples = with_stale_markers(samples, written, tick_ms - version.offset_ms);
+                if *alerts != *before {
+                    done.changes = changes(&before, &alerts);
+                    done.alerts = alerts.into();
+                    done.reservation = Some(reservation);
+                }
+            }
+            Ok(Err(error)) => {
+                // As in Prometheus, a rule that exceeds the `limit` of its group forgets its alerts.
+                if matches!(error, RuleError::Limit { .. }) {
+                    done.changes = changes(&std::mem::take(&mut done.alerts), &[]);
+                }
+                done.error = error.to_string();
+            }
+            Err(error) => done.error = error,
+        }
+        done.took = response.took + started.elapsed();
+    }
+
+    /// Runs the `query` of a template. As in Loki, it has the language of its group. It blocks.
+    fn template_query(
+        &self,
+        tenant: &Arc<str>,
+        version: &Version,
+        expr: &str,
+        time_ms: i64,
+        timeout: Duration,
+    ) -> Result<Vec<VectorSample>, QueryError> {
+        let evaluated = match version.group.language {
+            Language::PromQl => {
+                let query = RuleQuery {
+                    query: Arc::new(ParsedQuery::parse(expr.to_owned(), self.queries.features())?),
+                    time_ms,
+                    timeout,
+                };
+                let evaluated = self.queries.evaluate_all(tenant.clone(), vec![query]);
+                Handle::current().block_on(evaluated).map(|mut all| all.pop())
+            }
+            Language::LogQl => {
+                let evaluated =
+                    logql::evaluate(self.lines, tenant, expr, time_ms - version.offset_ms, timeout);
+                Handle::current().block_on(evaluated).map(Some)
+            }
+        };
+        let response = evaluated.map_err(|error| error.message)?;
+        match response.map(|response| response.value).transpose()? {
+            Some(Value::Vector(samples)) => Ok(samples),
+            Some(Value::Scalar { value, .. }) => Ok(vec![VectorSample {
+                labels: Labels::empty(),
+                timestamp_ms: time_ms,
+                value,
+                histogram: None,
+            }]),
+            _ => Err(NoVector.into()),
+        }
+    }
+}
+
+/// The samples of a tick, preceded by stale markers for the series that were `written` at the previous tick and are
+/// absent now.
+fn with_stale_markers(samples: Vec<RuleResult>, written: &mut Written, time_ms: i64) -> Vec<Sample> {
+    let (mut all, series) = (Vec::new(), || samples.iter().map(|sample| &sample.labels));
+    if !series().eq(written.iter()) {
+        let still: HashSet<&Labels> = series().collect();
+        let ended = written.iter().filter(|labels| !still.contains(labels));
+        all.extend(ended.map(|labels| (time_ms, stale_marker(labels))));
+        *written = series().cloned().collect();
+    }
+    all.extend(samples.into_iter().map(|sample| (time_ms, sample)));
+    all
+}
+
+/// The size of a rule's alerts for `alerting.max_alerts_bytes`. Each is stored with the link to its expression.
+pub(crate) fn bytes_of(alerts: &[ActiveAlert], link_bytes: usize) -> usize {
+    alerts.iter().map(|alert| alert.bytes() + link_bytes).sum()
+}
+
+/// The sample that ends a series.
+pub(crate) fn stale_marker(labels: &Labels) -> RuleResult {
+    RuleResult {
+        labels: labels.clone(),
+        value: STALE,
+        histogram: None,
+    }
+}
