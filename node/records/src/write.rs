@@ -107,12 +107,12 @@ impl Writer {
         let (rate, name) = (self.node.spec.rate, self.node.spec.rate.name);
         let per_second = self.node.services.view.known()?.limit(rate, tenant);
         let taken = self.rates.take(tenant, units, per_second, Instant::now());
-        taken.map_err(|wait| {
+        taken.map_err(|wait_ms| {
             let what = format!(
                 "tenant {tenant} sends more than {name}={per_second} to this node; \
                  to raise the limit: quorate cluster limits set {name}=N --tenant {tenant}"
             );
-            ApiError::new(ErrorCode::RateLimited, what).retry_after(retry_after_ms(wait))
+            ApiError::new(ErrorCode::RateLimited, what).retry_after(wait_ms)
         })
     }
 
@@ -255,11 +255,6 @@ impl Writer {
     }
 }
 
-/// A large request at a low rate may have to wait for hours. Its sender asks again sooner, because the limit may be raised.
-fn retry_after_ms(wait: std::time::Duration) -> u64 {
-    wait.as_millis().clamp(1, 10_000) as u64
-}
-
 /// Whether a head takes no more records of a tenant.
 fn is_head_full(flush_bytes: u64, head_bytes: u64, tenant_bytes: impl FnOnce() -> u64) -> bool {
     let max_bytes = flush_bytes + MAX_EXTRA_BYTES.min(MAX_EXTRA_HEADS * flush_bytes);
@@ -291,15 +286,9 @@ impl Proposer for WriteEntries {
 
 #[cfg(test)]
 mod tests {
-    use super::{is_head_full, retry_after_ms};
+    use super::is_head_full;
 
     const MIB: u64 = 1 << 20;
-
-    #[test]
-    fn a_sender_learns_soon_that_its_limit_was_raised() {
-        let waits = [0, 250, 3_600_000].map(std::time::Duration::from_millis);
-        assert_eq!(waits.map(retry_after_ms), [1, 250, 10_000]);
-    }
 
     #[test]
     fn a_full_head_refuses_its_large_tenants_first() {

@@ -9,6 +9,8 @@ use parking_lot::Mutex;
 const BURST_SECONDS: f64 = 10.0;
 /// Beyond this number of tenants, the buckets of idle ones are dropped.
 const MAX_TENANTS: usize = 10_000;
+/// A large request at a low rate may take hours to repay. Its sender asks again sooner, because the limit may be raised.
+const MAX_WAIT_MS: f64 = 10_000.0;
 
 /// A token bucket for each tenant that has a limit.
 #[derive(Debug, Default)]
@@ -25,8 +27,9 @@ struct Bucket {
 
 impl RateLimits {
     /// Takes `tokens` from a tenant's bucket, which refills at `per_second`. A whole request is admitted while any
-    /// tokens are left, so that one larger than the rate can pass. Otherwise `Err` says how long to wait.
-    pub fn take(&self, tenant: &str, tokens: u64, per_second: u64, now: Instant) -> Result<(), Duration> {
+    /// tokens are left, so that one larger than the rate can pass. Otherwise `Err` has the milliseconds after
+    /// which to ask again, from 1 to 10,000.
+    pub fn take(&self, tenant: &str, tokens: u64, per_second: u64, now: Instant) -> Result<(), u64> {
         if per_second == 0 || tokens == 0 {
             return Ok(());
         }
@@ -47,8 +50,8 @@ impl RateLimits {
         bucket.tokens = (bucket.tokens + passed * rate).min(full);
         bucket.filled_at = now.max(bucket.filled_at);
         if bucket.tokens <= 0.0 {
-            let wait = (1.0 - bucket.tokens) / rate;
-            return Err(Duration::try_from_secs_f64(wait).unwrap_or(Duration::from_secs(3_600)));
+            let wait_ms = (1.0 - bucket.tokens) / rate * 1_000.0;
+            return Err(wait_ms.clamp(1.0, MAX_WAIT_MS) as u64);
         }
         bucket.tokens -= tokens as f64;
         Ok(())
@@ -68,8 +71,8 @@ mod tests {
             let now = start + Duration::from_millis(ms);
             match limits.take("t", 10, 1_000, now) {
                 Ok(()) => taken += 10,
-                Err(wait) => {
-                    assert!(wait <= Duration::from_millis(20), "{wait:?}");
+                Err(wait_ms) => {
+                    assert!((1..=20).contains(&wait_ms), "{wait_ms}");
                     refused += 1;
                 }
             }
@@ -83,7 +86,16 @@ mod tests {
         // One request larger than all there is passes, and is paid for afterwards.
         let later = end + Duration::from_secs(60);
         assert!(limits.take("t", 30_000, 1_000, later).is_ok());
-        let wait = limits.take("t", 1, 1_000, later).unwrap_err();
-        assert!((19..=21).contains(&wait.as_secs()), "{wait:?}");
+        let after = |seconds| limits.take("t", 1, 1_000, later + Duration::from_secs(seconds));
+        assert!(matches!(after(15), Err(5_000..=5_001)));
+        assert_eq!(after(21), Ok(()));
+    }
+
+    #[test]
+    fn a_sender_learns_soon_that_its_limit_was_raised() {
+        let (limits, now) = (RateLimits::default(), Instant::now());
+        assert_eq!(limits.take("t", 3_600, 1, now), Ok(()));
+        assert_eq!(limits.take("t", 1, 1, now), Err(10_000));
+        assert_eq!(limits.take("t", 1, 1_000, now + Duration::from_secs(10)), Ok(()));
     }
 }

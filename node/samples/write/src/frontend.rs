@@ -96,15 +96,14 @@ impl WriteFrontend {
         let taken = self
             .rates
             .take(tenant, samples as u64, per_second, Instant::now());
-        taken.map_err(|wait| {
+        taken.map_err(|wait_ms| {
             self.observer
                 .count_limited("max_samples_per_second", samples as u64);
             let what = format!(
                 "tenant {tenant} sends more than max_samples_per_second={per_second} to this node; \
                  to raise the limit: quorate cluster limits set max_samples_per_second=N --tenant {tenant}"
             );
-            let wait_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
-            ApiError::new(ErrorCode::RateLimited, what).retry_after(wait_ms.max(1))
+            ApiError::new(ErrorCode::RateLimited, what).retry_after(wait_ms)
         })
     }
 }
