@@ -84,13 +84,14 @@ pub(super) fn status(status: &MembershipStatus) -> String {
         ]);
     }
     let settings = status.settings.unwrap_or_default();
-    let settings = SETTINGS.iter().map(|setting| {
+    let settings = SETTINGS.iter().filter_map(|setting| {
         let value = match (setting.kind, (setting.get)(&settings)) {
             (SettingKind::Duration(_), ms) => duration::format_ms(ms),
             (SettingKind::Rate(_), rate @ 1..) => show_bytes(rate),
+            (SettingKind::Groups(_), 0) => return None,
             (_, value) => setting.show(value),
         };
-        format!("{}={value}", setting.name)
+        Some(format!("{}={value}", setting.name))
     });
     let mut lines = vec![members.to_string(), settings.collect::<Vec<_>>().join(" ")];
     // The table of groups has only the meta group and the shards.

@@ -81,7 +81,7 @@ pub(crate) enum MembershipCommand {
         #[command(flatten)]
         connect: ConnectArgs,
     },
-    /// Change the replication factor, healing and balancing, or the zone and weight of a node.
+    /// Change the replication factor, healing, balancing and the number of record groups, or the zone and weight of a node.
     #[command(long_about = settings::help())]
     Set {
         /// The new values.
@@ -314,7 +314,10 @@ async fn set(session: &Session, changes: Changes, yes: bool) -> anyhow::Result<(
                 ensure!(settings::confirm_lowering(from, to)?, "nothing was changed");
             }
             change.allow_fewer_replicas = yes || lowered.is_some();
-            session.client.set_settings(change).await?
+            let notes = settings::added_groups(&session.before.settings.unwrap_or_default(), &change);
+            let meta_index = session.client.set_settings(change).await?;
+            notes.iter().for_each(print::note);
+            meta_index
         }
     };
     if moves_replicas {

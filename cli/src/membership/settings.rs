@@ -1,8 +1,10 @@
 //! The `KEY=VALUE` arguments of `quorate cluster set`.
 
 use anyhow::{bail, ensure};
-use quorate_api::settings::{SETTINGS, Setting, SettingKind};
-use quorate_client::{SetNodeRequest, SetSettingsRequest};
+use quorate_api::settings::{
+    GROUP_SWITCH_MINUTES, LINE_GROUP_COUNT, SETTINGS, SPAN_GROUP_COUNT, Setting, SettingKind,
+};
+use quorate_client::{MembershipSettings, SetNodeRequest, SetSettingsRequest};
 use quorate_config::{ByteSize, duration};
 
 use crate::print::counted;
@@ -24,7 +26,7 @@ pub(super) fn help() -> String {
     let mut keys: Vec<String> = keys.collect();
     let last = keys.pop().unwrap_or_default();
     format!(
-        "Change the replication factor, healing and balancing, or the zone and weight of a node.\n\n\
+        "Change the replication factor, healing, balancing and the number of record groups, or the zone and weight of a node.\n\n\
          The cluster's keys are {} and {last}. With --node, the keys are zone and weight.",
         keys.join(", ")
     )
@@ -56,7 +58,7 @@ pub(super) fn parse(text: &str) -> Result<Assignment, String> {
 /// The error says what is expected.
 fn parse_value(setting: &Setting, text: &str) -> Result<u64, String> {
     match setting.kind {
-        SettingKind::Count(_) => text
+        SettingKind::Count(_) | SettingKind::Groups(_) => text
             .parse::<u32>()
             .map(u64::from)
             .or(Err("a whole number".into())),
@@ -117,6 +119,38 @@ impl Changes {
             Changes::Node(_) => true,
         }
     }
+}
+
+/// Sentences about the record groups that a change adds.
+pub(super) fn added_groups(before: &MembershipSettings, change: &SetSettingsRequest) -> Vec<String> {
+    let straddling = "A trace that runs across that moment may be in two groups. Its id finds all of it. But a search \
+                      misses it if only spans from both sides match together, and the service graph misses a call \
+                      whose two spans start on different sides.";
+    let mut notes = Vec::new();
+    for (setting, record, caveat) in [
+        (SPAN_GROUP_COUNT, "span", Some(straddling)),
+        (LINE_GROUP_COUNT, "line", None),
+    ] {
+        let from = (setting.get)(before);
+        match (setting.requested)(change).filter(|to| *to > from) {
+            Some(to) if from == 0 => {
+                notes.push(format!(
+                    "The first {record} will create {}.",
+                    counted(to, &format!("{record} group"))
+                ));
+            }
+            Some(to) => {
+                notes.push(format!(
+                    "Adding {} to the {from} that there are. In about {GROUP_SWITCH_MINUTES} minutes, new {record}s are \
+                     spread over all {to}; each node logs the exact time. No stored {record} moves.",
+                    counted(to - from, &format!("{record} group"))
+                ));
+                notes.extend(caveat.map(str::to_owned));
+            }
+            None => {}
+        }
+    }
+    notes
 }
 
 /// Asks whether to lower the replication factor. Fails if there is no terminal to ask on.

@@ -571,6 +571,26 @@ pub const TESTED: &[Tested] = &[
         "a_repeated_step_keeps_the_settings_with_which_it_began",
     ),
     (
+        "records_placed_by_arrival",
+        "node/traces/src/tests/added_groups.rs",
+        "traces_that_run_while_groups_are_added_are_stored_once_and_found_whole",
+    ),
+    (
+        "placement_lease_never_ends",
+        "node/traces/src/tests/added_groups.rs",
+        "a_node_that_misses_added_groups_serves_only_until_they_take_writes",
+    ),
+    (
+        "added_groups_open_at_once",
+        "node/traces/src/tests/added_groups.rs",
+        "a_node_that_misses_added_groups_serves_only_until_they_take_writes",
+    ),
+    (
+        "added_groups_evict_records",
+        "node/records/src/growth.rs",
+        "full_groups_give_way_only_as_fast_as_added_ones_fill",
+    ),
+    (
         "log_overtakes_itself",
         "raft-log/src/log/queue.rs",
         "each_log_keeps_its_order_and_nothing_starves",

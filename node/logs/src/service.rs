@@ -160,8 +160,11 @@ fn total(each: impl Iterator<Item = Scanned>) -> Scanned {
     })
 }
 
-fn position(groups: &[Paged]) -> String {
-    Vec::from_iter(groups.iter().map(|group| group.tail)).to_text()
+/// The position after what the groups have returned. A node that doesn't know all groups yet keeps the tails that the others had
+/// `before`, or it would send the follower back to their beginning.
+fn position(groups: &[Paged], before: &[Tail]) -> String {
+    let unknown = before.iter().skip(groups.len()).copied();
+    Vec::from_iter(groups.iter().map(|group| group.tail).chain(unknown)).to_text()
 }
 
 impl LineApi for Logs {
@@ -243,7 +246,10 @@ impl LineApi for Logs {
                 .read_all(caller, ReadQuery::Page(search.query, request), read)
                 .await?;
             let groups: Vec<Paged> = replies!(responses, Response::Page);
-            let (position, scanned) = (position(&groups), total(groups.iter().map(|group| group.scanned)));
+            let (position, scanned) = (
+                position(&groups, &[]),
+                total(groups.iter().map(|group| group.scanned)),
+            );
             let page = merge_pages(&request, groups.into_iter().map(|group| group.page).collect());
             Ok(LinePage {
                 next: request
@@ -266,7 +272,7 @@ impl LineApi for Logs {
         Box::pin(async move {
             let tails = Vec::<Tail>::from_text(&after)?;
             let route = |placement: Placement| {
-                let count = placement.count as usize;
+                let count = placement.count() as usize;
                 let of_group = |(number, group)| {
                     let (query, tail) = (query.clone(), tails.get(number).copied().unwrap_or_default());
                     let limits = (FOLLOWED.0 / count, FOLLOWED.1 / count);
@@ -280,12 +286,7 @@ impl LineApi for Logs {
                 parse_query(&caller.tenant, &query, line_query).await?;
             }
             let has_more = groups.iter().any(|group| group.page.is_cut);
-            // A node that doesn't know the groups yet must not send the follower back to their beginning.
-            let position = if groups.is_empty() {
-                after
-            } else {
-                position(&groups)
-            };
+            let position = position(&groups, &tails);
             let mut lines: Vec<_> = groups.into_iter().flat_map(|group| group.page.lines).collect();
             lines.sort_by_key(|(place, _)| place.key());
             Ok(Arrived {
@@ -434,5 +435,23 @@ impl LineApi for Logs {
                 .map(|(node, deletions)| PendingErasure { node, deletions })
                 .collect())
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_position_keeps_the_tails_of_groups_that_the_node_does_not_know() {
+        let known = || Paged {
+            page: quorate_line_store::Page::default(),
+            tail: Tail::default(),
+            scanned: Scanned::default(),
+        };
+        let before = vec![Tail::default(); 3];
+        for groups in [vec![], vec![known()], vec![known(), known(), known()]] {
+            assert_eq!(position(&groups, &before), before.to_text());
+        }
     }
 }

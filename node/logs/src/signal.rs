@@ -65,6 +65,10 @@ impl GroupSignal for LineSignal {
         u128::from(line.stream.key()) << 64 | u128::from(line.time_ns / MINUTE_NS)
     }
 
+    fn time_ns(line: &Line) -> u64 {
+        line.time_ns
+    }
+
     fn memory_bytes(line: &Line, previous: Option<&Line>) -> usize {
         let is_shared = previous.is_some_and(|previous| Arc::ptr_eq(&previous.stream, &line.stream));
         line.memory_bytes() + if is_shared { 0 } else { line.stream.memory_bytes() }
@@ -107,7 +111,7 @@ impl GroupSignal for LineSignal {
     }
 
     /// The leader counts equal lines, so it has to see them together.
-    fn split_restored<'a>(placement: Placement, tenant: &str, lines: &'a [Line]) -> Parts<'a, Line> {
+    fn split_restored<'a>(placement: &Placement, tenant: &str, lines: &'a [Line]) -> Parts<'a, Line> {
         let (mut parts, mut part_of) = (Parts::new(), HashMap::with_capacity(lines.len()));
         for (number, (group, part)) in split::<LineSignal>(placement, tenant, lines)
             .into_iter()
@@ -143,11 +147,8 @@ mod tests {
             text: letter.repeat(600 << 10),
             metadata: Vec::new(),
         });
-        let placement = Placement {
-            spec: &LINE_GROUPS,
-            count: 3,
-        };
-        let parts = LineSignal::split_restored(placement, "a", &lines).into_iter();
+        let placement = Placement::new(&LINE_GROUPS, 3);
+        let parts = LineSignal::split_restored(&placement, "a", &lines).into_iter();
         let letters = parts.map(|(_, part)| String::from_iter(part.iter().map(|line| &line.text[..1])));
         assert_eq!(Vec::from_iter(letters), ["aba", "cc", "d"]);
     }

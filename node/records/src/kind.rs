@@ -114,9 +114,7 @@ impl GroupKind for RecordKind {
     }
 
     fn wanted_groups(&self, view: &View) -> Vec<GroupId> {
-        // Writes and reads report a placement that can't be read.
-        let placement = Placement::read(self.of_signal, &view.documents).ok().flatten();
-        placement.into_iter().flat_map(Placement::groups).collect()
+        Placement::wanted_groups(self.of_signal, view)
     }
 
     fn open(&self, replica: LogKey) -> io::Result<Loaded> {

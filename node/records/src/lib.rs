@@ -1,11 +1,13 @@
 //! The Raft groups that store records (`docs/internals/adr/0028-span-groups.md`). Each signal has groups of its own, and
 //! declares the rest as a [`GroupSignal`].
 //!
-//! The first write of a signal bootstraps its groups. A hash of the tenant and a key places a record, and a read runs at one
-//! replica of each group that it concerns.
+//! The first write of a signal bootstraps its groups. A hash of the tenant and a key places a record among the groups of its
+//! time, and a read runs at one replica of each group that it concerns.
 
 mod erasure;
+mod growth;
 mod kind;
+mod lease;
 mod maintenance;
 mod message;
 mod metrics;

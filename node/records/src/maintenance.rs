@@ -14,6 +14,7 @@ use quorate_runtime::{at_low_priority, next_tick};
 use tokio_util::sync::CancellationToken;
 
 use crate::erasure::{self, NodeLogs};
+use crate::growth::borrowed_bytes;
 use crate::kind::log_bytes;
 use crate::node::Node;
 use crate::spec::SignalSpec;
@@ -175,7 +176,8 @@ pub(crate) fn max_group_bytes(node: &Node) -> u64 {
                 .for_each(|voter| *held.entry(voter.node).or_default() += 1);
         }
     }
-    given.unwrap_or_else(of_disk) / held.into_values().max().unwrap_or(1)
+    let share_bytes = given.unwrap_or_else(of_disk) / held.into_values().max().unwrap_or(1);
+    share_bytes.saturating_add(borrowed_bytes(node, share_bytes))
 }
 
 async fn expire(node: &Node) {

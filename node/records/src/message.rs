@@ -20,6 +20,8 @@ pub(crate) enum Request<D = (), Q = ()> {
     Restore(Restore),
     /// For any replica, from format level 7 on. It responds with the number of the tenant's deletions that it has not erased.
     PendingErasures(String),
+    /// For the leader, from format level 7 on. It responds once a majority has confirmed it.
+    HasQuorum,
 }
 
 /// Records of which the leader stores those that the group doesn't have.

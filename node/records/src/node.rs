@@ -17,6 +17,7 @@ use quorate_runtime::Bound;
 use tokio::sync::Mutex;
 
 use crate::kind::store_of;
+use crate::lease::Lease;
 use crate::metrics::GroupMetrics;
 use crate::placement::Placement;
 use crate::spec::{SignalConfig, SignalSpec};
@@ -55,6 +56,7 @@ pub(crate) struct Node {
     pub(crate) spec: &'static SignalSpec,
     pub(crate) services: NodeServices,
     pub(crate) metrics: GroupMetrics,
+    pub(crate) lease: Lease,
 }
 
 /// A group's records in memory are flushed at this size, whatever the budget.
@@ -104,7 +106,15 @@ impl Node {
 
     /// Waits until the cluster has stored records of the signal.
     pub(crate) async fn placement(&self) -> Placement {
-        let read = |view: &View| Placement::read(self.spec, &view.documents).ok().flatten();
+        self.placement_beyond(0).await
+    }
+
+    /// Waits until the signal has more than `count` groups.
+    pub(crate) async fn placement_beyond(&self, count: u32) -> Placement {
+        let read = |view: &View| {
+            let placement = Placement::read(self.spec, &view.documents).ok().flatten();
+            placement.filter(|placement| placement.count() > count)
+        };
         loop {
             if let Some(placement) = read(&*self.services.view.until(|view| read(view).is_some()).await) {
                 return placement;
@@ -112,8 +122,36 @@ impl Node {
         }
     }
 
+    /// Returns when the view has every group that may take writes now. That seldom costs a message.
+    pub(crate) async fn hold_lease(&self, deadline: Instant) -> Result<(), ApiError> {
+        if self.lease.holds(&self.services.gate) {
+            return Ok(());
+        }
+        self.renew_lease(deadline).await.map_err(|error| {
+            let (own, name) = (self.services.peers.own(), self.spec.group_name);
+            let what = format!("node {own} may not know all {name}s: {}", error.message);
+            ApiError::new(error.code, what)
+        })
+    }
+
+    pub(crate) async fn renew_lease(&self, deadline: Instant) -> Result<(), ApiError> {
+        let services = &self.services;
+        services.view.known()?;
+        let renewed = self
+            .lease
+            .renew(&services.gate, &services.documents, &services.view);
+        let late = |_| ApiError::new(ErrorCode::Timeout, "it lags behind the meta group; retry");
+        tokio::time::timeout_at(deadline.into(), renewed)
+            .await
+            .map_err(late)?
+    }
+
     /// Waits until the placement of the cluster lists all its groups.
-    pub(crate) async fn bootstrapped(&self, placement: Placement, deadline: Instant) -> Result<(), ApiError> {
+    pub(crate) async fn bootstrapped(
+        &self,
+        placement: &Placement,
+        deadline: Instant,
+    ) -> Result<(), ApiError> {
         let has_all = |view: &View| placement.groups().all(|group| view.groups.contains_key(&group));
         let bootstrapped = tokio::time::timeout_at(deadline.into(), self.services.view.until(has_all)).await;
         let late = |_| {

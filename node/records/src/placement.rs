@@ -1,8 +1,10 @@
-//! How many groups a signal has, and which of them holds a record.
+//! How many groups a signal has, and which of them holds a record (`docs/internals/adr/0028-span-groups.md`).
 
 use quorate_api::ApiError;
-use quorate_cluster::framed;
+use quorate_api::settings::{GROUP_SWITCH_MINUTES, SETTINGS, SettingKind};
 use quorate_cluster::meta::{DocumentBody, DocumentChange, DocumentKind, Documents};
+use quorate_cluster::{View, framed};
+use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 use serde::{Deserialize, Serialize};
@@ -11,63 +13,183 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 use crate::spec::SignalSpec;
 
 const MAGIC: &[u8; 4] = b"QSPG";
-const VERSION: u8 = 1;
+/// The number of groups.
+const VERSION_1: u8 = 1;
+/// As before, and behind it the switches. It is written only if there is one.
+const VERSION_2: u8 = 2;
 
-/// The document of the meta group that the first write of a signal stores, under the name of its records. It never changes.
-#[derive(Serialize, Deserialize)]
-struct Document {
+const MINUTE_MS: u64 = 60_000;
+const MINUTE_NS: u64 = MINUTE_MS * 1_000_000;
+/// Added groups take writes from this long before their switch. So the group of a record doesn't depend on when it is sent,
+/// unless its time is further ahead than this.
+pub(crate) const OPEN_MINUTES: u64 = 5;
+
+/// The records whose times are from a minute on are spread over more groups.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct Switch {
+    /// Since the Unix epoch.
+    minute: u64,
     count: u32,
 }
 
-/// The groups that a signal has in the cluster.
-#[derive(Clone, Copy)]
+/// The groups that a signal has in the cluster. The first write of the signal stores it as a document of the meta group, under
+/// the name of its records.
+#[derive(Clone)]
 pub struct Placement {
-    /// The signal.
-    pub spec: &'static SignalSpec,
-    /// The number of groups, at least 1.
-    pub count: u32,
+    spec: &'static SignalSpec,
+    first_count: u32,
+    /// By ascending count. Their minutes don't descend.
+    switches: Vec<Switch>,
 }
 
 impl Placement {
-    /// `None` until the first write of the signal.
-    pub(crate) fn read(
-        spec: &'static SignalSpec,
-        documents: &Documents,
-    ) -> Result<Option<Placement>, ApiError> {
-        let name = spec.signal.records;
-        let found = documents.get(DocumentKind::Records, "", name);
-        let decoded = found.map(|document| framed::decode(MAGIC, VERSION, &document.body.0));
-        let placement = |Document { count }| Placement { spec, count };
-        decoded
-            .map(|decoded| decoded.map(placement))
-            .transpose()
-            .map_err(|why| {
-                let what = format!("the placement of {name} can't be read by this version: {why}");
-                ApiError::new(ErrorCode::Internal, what)
-            })
+    /// That of a signal which has always had `count` groups, at least 1.
+    pub fn new(spec: &'static SignalSpec, count: u32) -> Placement {
+        Placement {
+            spec,
+            first_count: count,
+            switches: Vec::new(),
+        }
     }
 
-    /// The change that stores it, unless the cluster has one.
-    pub fn first(self) -> DocumentChange {
-        // A number can always be encoded.
-        let body = framed::encode(MAGIC, VERSION, &Document { count: self.count }).unwrap_or_default();
+    /// `None` until the first write of the signal.
+    pub fn read(spec: &'static SignalSpec, documents: &Documents) -> Result<Option<Placement>, ApiError> {
+        let name = spec.signal.records;
+        let found = documents.get(DocumentKind::Records, "", name);
+        let decoded = found.map(|document| Placement::decode(spec, &document.body.0));
+        decoded.transpose().map_err(|why| {
+            let what = format!("the placement of {name} can't be read by this version: {why}");
+            ApiError::new(ErrorCode::Internal, what)
+        })
+    }
+
+    fn decode(spec: &'static SignalSpec, bytes: &[u8]) -> Result<Placement, String> {
+        let (first_count, switches) = match bytes.get(MAGIC.len()) {
+            Some(&VERSION_1) => (framed::decode(MAGIC, VERSION_1, bytes)?, Vec::new()),
+            _ => framed::decode(MAGIC, VERSION_2, bytes)?,
+        };
+        let placement = Placement {
+            spec,
+            first_count,
+            switches,
+        };
+        let counts = placement.switches.iter().map(|switch| switch.count);
+        let is_valid = [0, first_count]
+            .into_iter()
+            .chain(counts)
+            .is_sorted_by(|fewer, more| fewer < more)
+            && placement.switches.is_sorted_by_key(|switch| switch.minute)
+            && placement.groups().count() == placement.count() as usize;
+        if is_valid {
+            Ok(placement)
+        } else {
+            Err("its numbers of groups are out of order or out of range".into())
+        }
+    }
+
+    /// The change that stores it in place of the document with this revision, or with 0, unless the cluster has one.
+    pub fn change(&self, revision: u64) -> DocumentChange {
+        let body = if self.switches.is_empty() {
+            framed::encode(MAGIC, VERSION_1, &self.first_count)
+        } else {
+            framed::encode(MAGIC, VERSION_2, &(self.first_count, &self.switches))
+        };
         DocumentChange {
             kind: DocumentKind::Records,
             tenant: String::new(),
             name: self.spec.signal.records.into(),
-            body: Some(DocumentBody(body.into())),
-            expected: Some(0),
+            // Numbers can always be encoded.
+            body: Some(DocumentBody(body.unwrap_or_default().into())),
+            expected: Some(revision),
         }
     }
 
-    /// The ids of the groups.
-    pub fn groups(self) -> impl Iterator<Item = GroupId> {
-        self.spec.groups.clone().take(self.count as usize)
+    /// The number of groups that an administrator has set for a signal.
+    pub(crate) fn set_count(spec: &SignalSpec, view: &View) -> Option<u32> {
+        let kind = SettingKind::Groups(*spec.groups.start());
+        let setting = SETTINGS.iter().find(|setting| setting.kind == kind)?;
+        u32::try_from(view.members.settings.get(setting))
+            .ok()
+            .filter(|count| *count > 0)
     }
 
-    /// The group of the records with a [placement key](crate::GroupSignal::placement_key).
-    pub fn group_of(self, tenant: &str, key: u128) -> GroupId {
-        let hash = xxh3_64_with_seed(&key.to_be_bytes(), xxh3_64(tenant.as_bytes()));
-        self.spec.groups.start() + (hash % u64::from(self.count)) as u32
+    /// The groups that the cluster has to have: those of the placement, and those that are to be added to it.
+    pub(crate) fn wanted_groups(spec: &'static SignalSpec, view: &View) -> Vec<GroupId> {
+        // Writes and reads report a placement that can't be read.
+        let Ok(Some(placement)) = Placement::read(spec, &view.documents) else {
+            return Vec::new();
+        };
+        let count = placement
+            .count()
+            .max(Placement::set_count(spec, view).unwrap_or(0));
+        spec.groups.clone().take(count as usize).collect()
+    }
+
+    /// The placement with `count` groups, which must be more than it has, if that is decided at `now_ms`.
+    pub fn grown(mut self, count: u32, now_ms: i64) -> Placement {
+        let minute = u64::try_from(now_ms).unwrap_or(0).div_ceil(MINUTE_MS) + GROUP_SWITCH_MINUTES;
+        let minute = self
+            .switches
+            .last()
+            .map_or(minute, |last| last.minute.max(minute));
+        self.switches.push(Switch { minute, count });
+        self
+    }
+
+    /// The placement without the groups that take no writes yet at `now_ms`, unless they are among the first `open_count`.
+    pub(crate) fn open_at(mut self, now_ms: i64, open_count: u32) -> Placement {
+        let minute = u64::try_from(now_ms).unwrap_or(0) / MINUTE_MS + OPEN_MINUTES;
+        self.switches
+            .retain(|switch| switch.minute <= minute || switch.count <= open_count);
+        self
+    }
+
+    /// The number of groups, at least 1.
+    pub fn count(&self) -> u32 {
+        self.switches.last().map_or(self.first_count, |last| last.count)
+    }
+
+    /// The number of groups that the first write has created.
+    pub(crate) fn first_count(&self) -> u32 {
+        self.first_count
+    }
+
+    /// The ids of the groups.
+    pub fn groups(&self) -> impl Iterator<Item = GroupId> + use<> {
+        self.spec.groups.clone().take(self.count() as usize)
+    }
+
+    /// The times of records from which there are more groups, in ascending order.
+    pub fn switches_ns(&self) -> impl Iterator<Item = u64> {
+        self.switches
+            .iter()
+            .map(|switch| switch.minute.saturating_mul(MINUTE_NS))
+    }
+
+    /// The group of a record with a [placement key](crate::GroupSignal::placement_key) and a [time](crate::GroupSignal::time_ns).
+    pub fn group_of(&self, tenant: &str, key: u128, time_ns: u64) -> GroupId {
+        let has_begun = |(minute, _): &(u64, GroupId)| {
+            *minute <= time_ns / MINUTE_NS || mutant!("records_placed_by_arrival")
+        };
+        let last = self.moves(tenant, key).take_while(has_begun).last();
+        last.map_or(*self.spec.groups.start(), |(_, group)| group)
+    }
+
+    /// The groups that may have records with a placement key, each once.
+    pub fn groups_of(&self, tenant: &str, key: u128) -> impl Iterator<Item = GroupId> {
+        self.moves(tenant, key).map(|(_, group)| group)
+    }
+
+    /// Each group of a key, with the minute from which it takes the records. A switch moves a key only to an added group, and
+    /// only as many keys as give all groups equal shares.
+    fn moves(&self, tenant: &str, key: u128) -> impl Iterator<Item = (u64, GroupId)> {
+        let (seed, first_id) = (xxh3_64(tenant.as_bytes()), *self.spec.groups.start());
+        let draw = move |seed, count| (xxh3_64_with_seed(&key.to_be_bytes(), seed) % u64::from(count)) as u32;
+        let mut count_before = self.first_count;
+        let later = self.switches.iter().filter_map(move |&Switch { minute, count }| {
+            let number = draw(seed.wrapping_add(count.into()), count);
+            (number >= std::mem::replace(&mut count_before, count)).then_some((minute, first_id + number))
+        });
+        std::iter::once((0, first_id + draw(seed, self.first_count))).chain(later)
     }
 }

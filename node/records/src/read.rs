@@ -64,11 +64,14 @@ impl Reads {
         deadline: Instant,
     ) -> Result<Option<Placement>, ApiError> {
         let services = &self.node.services;
+        if is_linearizable {
+            self.node.hold_lease(deadline).await?;
+        }
         let mut placement = Placement::read(self.node.spec, &services.view.known()?.documents)?;
         if placement.is_none() && is_linearizable {
             placement = Placement::read(self.node.spec, &*services.documents.latest().await?)?;
         }
-        if let Some(placement) = placement {
+        if let Some(placement) = &placement {
             self.node.bootstrapped(placement, deadline).await?;
         }
         Ok(placement)

@@ -73,7 +73,7 @@ impl Restorer {
         let memory_bytes = records.iter().map(|record| S::memory_bytes(record, Some(record)));
         let is_long = !purpose.is_live() || memory_bytes.sum::<usize>() >= LONG_REQUEST_BYTES;
         let parts: Vec<(GroupId, Bytes)> = off_worker_at_low_priority(is_long, || {
-            let parts = S::split_restored(placement, tenant, records).into_iter();
+            let parts = S::split_restored(&placement, tenant, records).into_iter();
             parts
                 .map(|(group, records)| (group, encode_message(S::table(&records)).into()))
                 .collect()

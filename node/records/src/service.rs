@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
-use futures_util::future::{BoxFuture, try_join_all};
+use futures_util::future::{BoxFuture, join, try_join_all};
 use quorate_api::{ApiError, Caller, Change, ReadOptions};
 use quorate_cluster::groups::{CallError, GroupHandler, Replica};
 use quorate_metrics::Metrics;
@@ -16,6 +16,8 @@ use quorate_raft_log::GroupId;
 use quorate_records::{Checkpoint, Command};
 
 use crate::erasure::{self, NodeLogs};
+use crate::growth;
+use crate::lease::Lease;
 use crate::maintenance;
 use crate::message::{GroupChange, Purpose, Request};
 use crate::metrics::GroupMetrics;
@@ -29,7 +31,7 @@ use crate::write::Writer;
 /// The records of one signal in the cluster, as one node serves them.
 pub struct RecordGroups<S> {
     node: Arc<Node>,
-    writer: Writer,
+    writer: Arc<Writer>,
     restorer: Restorer,
     reads: Reads,
     signal: PhantomData<fn() -> S>,
@@ -42,9 +44,10 @@ impl<S: GroupSignal> RecordGroups<S> {
             spec: S::SPEC,
             services,
             metrics: GroupMetrics::new(S::SPEC, metrics),
+            lease: Lease::default(),
         });
         RecordGroups {
-            writer: Writer::new(node.clone()),
+            writer: Arc::new(Writer::new(node.clone())),
             restorer: Restorer::default(),
             reads: Reads::new(node.clone(), metrics),
             node,
@@ -57,9 +60,15 @@ impl<S: GroupSignal> RecordGroups<S> {
         &self.node.services
     }
 
-    /// Flushes, compacts, expires and erases records. It never returns.
+    /// Flushes, compacts, expires and erases records, and adds groups. It never returns.
     pub fn maintain(&self, logs: NodeLogs) -> BoxFuture<'static, ()> {
-        maintenance::run(self.node.clone(), logs).boxed()
+        let maintained = maintenance::run(self.node.clone(), logs);
+        join(maintained, self.grow()).map(drop).boxed()
+    }
+
+    /// The part of [`RecordGroups::maintain`] that adds groups. It never returns.
+    pub fn grow(&self) -> BoxFuture<'static, ()> {
+        growth::run(self.writer.clone()).boxed()
     }
 
     /// The nodes that have not erased all deletions of the tenant, each with their number, or `None` if it doesn't respond.
@@ -70,9 +79,9 @@ impl<S: GroupSignal> RecordGroups<S> {
         }
     }
 
-    /// Waits until the cluster has stored records of the signal.
-    pub async fn placement(&self) -> Placement {
-        self.node.placement().await
+    /// Waits until the signal has more than `count` groups. It has none until the cluster has stored records of it.
+    pub async fn placement_beyond(&self, count: u32) -> Placement {
+        self.node.placement_beyond(count).await
     }
 
     /// Stores records that take `memory_bytes`, and returns when all are committed. The first write creates the groups.
@@ -169,6 +178,10 @@ impl<S: GroupSignal> RecordGroups<S> {
             ),
             Request::PendingErasures(tenant) => {
                 postcard::to_allocvec(&erasure::pending_here(&self.node, group, &tenant).await?)
+            }
+            Request::HasQuorum => {
+                growth::has_quorum(leading()?).await?;
+                Ok(Vec::new())
             }
             Request::Read(read) => postcard::to_allocvec(&self.reads.here::<S>(group, read).await?),
         };

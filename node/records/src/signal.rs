@@ -40,8 +40,11 @@ pub trait GroupSignal: 'static {
     /// Says which records are to be deleted.
     type Deletion: Message + Clone;
 
-    /// The records of a tenant with the same key are in the same group.
+    /// The records of a tenant with the same key are in the same group, unless groups were added between their times.
     fn placement_key(record: &Self::Record) -> u128;
+
+    /// The time that its sender has given a record. A resend has the same, so it goes to the same group.
+    fn time_ns(record: &Self::Record) -> u64;
 
     /// The memory of a record, without what it shares with the one before it.
     fn memory_bytes(record: &Self::Record, previous: Option<&Self::Record>) -> usize;
@@ -70,7 +73,7 @@ pub trait GroupSignal: 'static {
 
     /// Divides records from a backup into the messages for their groups.
     fn split_restored<'a>(
-        placement: Placement,
+        placement: &Placement,
         tenant: &str,
         records: &'a [Self::Record],
     ) -> Parts<'a, Self::Record>
@@ -87,14 +90,14 @@ pub trait GroupSignal: 'static {
 
 /// Divides a request into parts. They depend on the request alone, so that a resend has the same fingerprints (TRC-2).
 pub fn split<'a, S: GroupSignal>(
-    placement: Placement,
+    placement: &Placement,
     tenant: &str,
     records: &'a [S::Record],
 ) -> Parts<'a, S::Record> {
     let mut open: BTreeMap<GroupId, (Vec<&S::Record>, usize)> = BTreeMap::new();
     let mut parts = Vec::new();
     for record in records {
-        let group = placement.group_of(tenant, S::placement_key(record));
+        let group = placement.group_of(tenant, S::placement_key(record), S::time_ns(record));
         let (part, bytes) = open.entry(group).or_default();
         *bytes += S::memory_bytes(record, part.last().copied());
         part.push(record);

@@ -86,7 +86,7 @@ impl Writer {
         self.admit(&caller.tenant, S::rate_units(records))?;
         let placement = self.placement(caller.deadline).await?;
         let parts = off_worker_at_low_priority(memory_bytes >= LONG_REQUEST_BYTES, || {
-            let parts = split::<S>(placement, &caller.tenant, records).into_iter();
+            let parts = split::<S>(&placement, &caller.tenant, records).into_iter();
             let encoded = parts.zip(0..).map(|((group, records), place)| {
                 (
                     group,
@@ -116,25 +116,27 @@ impl Writer {
         })
     }
 
-    /// The placement of the signal. The first write of the cluster stores it.
+    /// The groups of the signal that take writes. The first write of the cluster stores it.
     pub(crate) async fn placement(&self, deadline: Instant) -> Result<Placement, ApiError> {
         let services = &self.node.services;
-        let view = services.view.known()?;
-        if view.level < self.node.spec.level {
+        if services.view.known()?.level < self.node.spec.level {
             let what = format!(
                 "{} need a newer format level; upgrade all nodes, then run `quorate cluster finalize`",
                 self.node.records()
             );
             return Err(ApiError::new(ErrorCode::OutdatedNode, what));
         }
+        self.node.hold_lease(deadline).await?;
+        let view = services.view.known()?;
         let placement = match Placement::read(self.node.spec, &view.documents)? {
             Some(placement) => placement,
             None => {
-                let (spec, count) = (self.node.spec, self.node.config().groups);
+                let spec = self.node.spec;
+                let count = Placement::set_count(spec, &view).unwrap_or(self.node.config().groups);
                 // Another node may have been first, so the outcome doesn't matter.
                 services
                     .documents
-                    .compare_and_set(Placement { spec, count }.first(), None)
+                    .compare_and_set(Placement::new(spec, count).change(0), None)
                     .await?;
                 let stored = tokio::time::timeout_at(deadline.into(), self.node.placement()).await;
                 stored.map_err(|_| {
@@ -142,8 +144,8 @@ impl Writer {
                 })?
             }
         };
-        self.node.bootstrapped(placement, deadline).await?;
-        Ok(placement)
+        self.node.bootstrapped(&placement, deadline).await?;
+        self.node.lease.open(placement, &services.gate)
     }
 
     /// Has the leader of a group commit a change. It may be committed more than once.

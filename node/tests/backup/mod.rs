@@ -1,5 +1,6 @@
 //! Backups, restores and recoveries, with real processes.
 
+mod added_groups;
 mod bucket_faults;
 mod buckets;
 mod faults;

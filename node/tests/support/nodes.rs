@@ -190,6 +190,10 @@ impl Nodes {
 
     /// The nodes that start from now on have clocks that are wrong by this many days.
     pub(crate) fn set_clock(&mut self, error_days: i64) {
+        self.set_clock_minutes(error_days * 24 * 60);
+    }
+
+    pub(crate) fn set_clock_minutes(&mut self, error_minutes: i64) {
         let folders = std::fs::read_dir("/usr/lib").unwrap().flatten();
         let mut files = folders.map(|folder| folder.path().join("faketime/libfaketimeMT.so.1"));
         let library = files
@@ -197,10 +201,10 @@ impl Nodes {
             .expect("libfaketime is missing; run scripts/setup.sh");
         let faked = [
             ("LD_PRELOAD", library.display().to_string()),
-            ("FAKETIME", format!("{error_days:+}d")),
+            ("FAKETIME", format!("{error_minutes:+}m")),
             ("FAKETIME_DONT_FAKE_MONOTONIC", "1".into()),
         ];
-        self.environment = faked.into_iter().filter(|_| error_days != 0).collect();
+        self.environment = faked.into_iter().filter(|_| error_minutes != 0).collect();
     }
 
     /// Waits until a node has logged this text since its last start.

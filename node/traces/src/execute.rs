@@ -21,7 +21,7 @@ const MAX_SEARCHED_SPANS: usize = 100_000;
 /// The spans that are read of one trace take at most this much memory.
 const MAX_TRACE_BYTES: usize = 64 << 20;
 /// A page of a trace takes at most this much memory, so that it fits into a response of gRPC.
-const MAX_PAGE_BYTES: usize = 16 << 20;
+pub(crate) const MAX_PAGE_BYTES: usize = 16 << 20;
 /// The reader also holds the failed spans of a trace, and row groups.
 const QUERY_BYTES_PER_TRACE_BYTE: u64 = 4;
 

@@ -1,6 +1,7 @@
 //! Traces in the cluster: spans as a signal of record groups, the service that frontends call, and the metrics from spans.
 //!
-//! The trace id places a span, so each trace is in one group, and a search runs at one replica of each group.
+//! The trace id places a span, so a trace is in one group unless it ran while groups were added. A search runs at one replica
+//! of each group.
 
 mod execute;
 mod message;
@@ -10,6 +11,7 @@ mod read;
 mod service;
 mod signal;
 mod span_metrics;
+mod straddling;
 mod tags;
 #[cfg(test)]
 mod tests;

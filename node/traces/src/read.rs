@@ -1,19 +1,80 @@
 //! Which groups a read concerns, and how their values are ordered.
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use quorate_api::{ApiError, Caller, ReadOptions};
+use quorate_cluster::table::Blob;
+use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 use quorate_read::TenantLimits;
-use quorate_record_groups::{Placement, past_ms};
+use quorate_record_groups::{Placement, mismatch, past_ms, replies};
+use quorate_records_api::Trace;
+use quorate_runtime::{LARGE_BODY_BYTES, off_worker};
 use quorate_search::{MetricsQuery, Search, Step};
 use quorate_span::{TraceId, Value, ValueRef, Window};
+use quorate_span_store::decode_spans;
 
 use crate::message::{ReadQuery, Response};
 use crate::node::Node;
 
+/// The traces that are read together take at most this much memory.
+pub(crate) const SMALL_TRACES_BYTES: usize = 16 << 20;
+
+pub(crate) fn decode_trace(spans: &[u8], omitted: u64) -> Result<Trace, ApiError> {
+    let spans = off_worker(spans.len() >= LARGE_BODY_BYTES, || decode_spans(spans));
+    let spans = spans.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
+    Ok(Trace { spans, omitted })
+}
+
 impl Node {
+    /// What each group that may have spans of a trace has of it.
+    pub(crate) async fn parts(
+        &self,
+        caller: &Caller,
+        id: TraceId,
+        read: ReadOptions,
+    ) -> Result<Vec<Trace>, ApiError> {
+        let part = |response| match response {
+            Response::Trace {
+                spans: Blob(spans),
+                omitted,
+            } => decode_trace(&spans, omitted),
+            _ => Err(mismatch()),
+        };
+        let responses = self.read_groups(caller, ReadQuery::Trace(id), read).await?;
+        responses.into_iter().map(part).collect()
+    }
+
+    /// The encoded parts of those traces that fit into [`SMALL_TRACES_BYTES`] with all their parts.
+    pub(crate) async fn small_parts(
+        &self,
+        caller: &Caller,
+        ids: &[TraceId],
+        read: ReadOptions,
+    ) -> Result<HashMap<TraceId, Vec<Blob>>, ApiError> {
+        let mut asked: HashMap<TraceId, usize> = HashMap::new();
+        let route = |placement: Placement| {
+            let mut groups: BTreeMap<GroupId, Vec<TraceId>> = BTreeMap::new();
+            for id in ids {
+                for group in placement.groups_of(&caller.tenant, id.0) {
+                    groups.entry(group).or_default().push(*id);
+                    *asked.entry(*id).or_default() += 1;
+                }
+            }
+            let share = SMALL_TRACES_BYTES / groups.len().max(1);
+            let query = |(group, ids)| (group, ReadQuery::SmallTraces(ids, share));
+            groups.into_iter().map(query).collect()
+        };
+        let responses = self.groups.read(caller, read, route).await?;
+        let mut parts: HashMap<TraceId, Vec<Blob>> = HashMap::new();
+        for (id, part) in replies!(responses, Response::SmallTraces).into_iter().flatten() {
+            parts.entry(id).or_default().push(part);
+        }
+        parts.retain(|id, parts| asked.get(id) == Some(&parts.len()));
+        Ok(parts)
+    }
+
     /// The responses of the groups that the request concerns.
     pub(crate) async fn read_groups(
         &self,
@@ -42,19 +103,8 @@ impl Node {
         }
         let route = |placement: Placement| match query {
             ReadQuery::Trace(id) | ReadQuery::TracePage(id, _) => {
-                vec![(placement.group_of(&caller.tenant, id.0), query)]
-            }
-            ReadQuery::SmallTraces(ids, max_bytes) => {
-                let mut groups: BTreeMap<GroupId, Vec<TraceId>> = BTreeMap::new();
-                for id in ids {
-                    groups
-                        .entry(placement.group_of(&caller.tenant, id.0))
-                        .or_default()
-                        .push(id);
-                }
-                let share = max_bytes / groups.len().max(1);
-                let query = |(group, ids)| (group, ReadQuery::SmallTraces(ids, share));
-                groups.into_iter().map(query).collect()
+                let groups = placement.groups_of(&caller.tenant, id.0);
+                groups.map(|group| (group, query.clone())).collect()
             }
             _ => placement.groups().map(|group| (group, query.clone())).collect(),
         };

@@ -1,6 +1,5 @@
 //! What frontends call.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
@@ -18,24 +17,20 @@ use quorate_record_groups::{NodeLogs, NodeServices, Purpose, RecordGroups, block
 use quorate_records_api::{
     Deletion, Listed, MAX_TRACES, Reply, Restored, SearchPosition, Selection, SpanPosition, Trace, TraceApi,
 };
-use quorate_runtime::{LARGE_BODY_BYTES, off_worker};
 use quorate_search::{MetricsPlan, MetricsQuery, MetricsResult, PartialMetrics, Search, SearchResult};
 use quorate_span::{Field, Kind, Scope, Span, Text, TraceId, Value, Window};
-use quorate_span_store::decode_spans;
 
 use crate::execute::{filter_of, metrics_error, plan};
 use crate::message::{ReadQuery, Response};
 use crate::metrics::TraceMetrics;
 use crate::node::Node;
-use crate::read::order_values;
+use crate::read::{decode_trace, order_values};
 use crate::span_metrics;
-
-/// The traces that are read together take at most this much memory.
-const SMALL_TRACES_BYTES: usize = 16 << 20;
+use crate::straddling::{Extent, join, join_pages};
 
 /// The traces of the cluster, as one node serves them.
 pub struct Traces {
-    node: Arc<Node>,
+    pub(crate) node: Arc<Node>,
 }
 
 impl Traces {
@@ -76,12 +71,6 @@ impl Traces {
         documents.require_level(level::TRACE_PAGES, "exporting traces")?;
         self.node.read_groups(caller, query, read).await
     }
-}
-
-fn decode_trace(spans: &[u8], omitted: u64) -> Result<Trace, ApiError> {
-    let spans = off_worker(spans.len() >= LARGE_BODY_BYTES, || decode_spans(spans));
-    let spans = spans.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
-    Ok(Trace { spans, omitted })
 }
 
 impl TraceApi for Traces {
@@ -154,21 +143,7 @@ impl TraceApi for Traces {
     }
 
     fn trace<'a>(&'a self, caller: &'a Caller, id: TraceId, read: ReadOptions) -> Reply<'a, Trace> {
-        Box::pin(async move {
-            match self
-                .node
-                .read_groups(caller, ReadQuery::Trace(id), read)
-                .await?
-                .pop()
-            {
-                None => Ok(Trace::default()),
-                Some(Response::Trace {
-                    spans: Blob(spans),
-                    omitted,
-                }) => decode_trace(&spans, omitted),
-                Some(_) => Err(mismatch()),
-            }
-        })
+        Box::pin(async move { Ok(join(self.node.parts(caller, id, read).await?)) })
     }
 
     fn trace_page<'a>(
@@ -179,17 +154,16 @@ impl TraceApi for Traces {
         read: ReadOptions,
     ) -> Reply<'a, (Vec<Span>, bool)> {
         Box::pin(async move {
-            match self
+            let page = |response| match response {
+                Response::TracePage(Blob(spans), has_more) => Ok((decode_trace(&spans, 0)?.spans, has_more)),
+                _ => Err(mismatch()),
+            };
+            let responses = self
                 .read_page(caller, ReadQuery::TracePage(id, after), read)
-                .await?
-                .pop()
-            {
-                None => Ok((Vec::new(), false)),
-                Some(Response::TracePage(Blob(spans), has_more)) => {
-                    Ok((decode_trace(&spans, 0)?.spans, has_more))
-                }
-                Some(_) => Err(mismatch()),
-            }
+                .await?;
+            Ok(join_pages(
+                responses.into_iter().map(page).collect::<Result<_, _>>()?,
+            ))
         })
     }
 
@@ -201,15 +175,13 @@ impl TraceApi for Traces {
         read: ReadOptions,
     ) -> Reply<'a, SearchResult> {
         Box::pin(async move {
-            let limit = search.limit;
             plan(&search.query)?;
-            let responses = self
-                .read_page(caller, ReadQuery::SearchPage(search, after), read)
-                .await?;
-            Ok(quorate_search::merge(
-                replies!(responses, Response::Search),
-                limit,
-            ))
+            let query = ReadQuery::SearchPage(search.clone(), after);
+            let responses = self.read_page(caller, query, read).await?;
+            let results = replies!(responses, Response::Search);
+            self.node
+                .merge_results(caller, (&search, Extent::Page(after)), results, read)
+                .await
         })
     }
 
@@ -220,16 +192,12 @@ impl TraceApi for Traces {
         read: ReadOptions,
     ) -> Reply<'a, Vec<Option<Trace>>> {
         Box::pin(async move {
-            let query = ReadQuery::SmallTraces(ids.to_vec(), SMALL_TRACES_BYTES);
-            let responses = self.node.read_groups(caller, query, read).await?;
-            let replies: Vec<_> = replies!(responses, Response::SmallTraces);
-            let mut found: HashMap<TraceId, Blob> = replies.into_iter().flatten().collect();
-            let decode = |id| {
-                found
-                    .remove(id)
-                    .map(|Blob(spans)| decode_trace(&spans, 0))
-                    .transpose()
+            let mut found = self.node.small_parts(caller, ids, read).await?;
+            let whole = |parts: Vec<Blob>| {
+                let parts = parts.iter().map(|Blob(spans)| decode_trace(spans, 0));
+                parts.collect::<Result<_, _>>().map(join)
             };
+            let decode = |id| found.remove(id).map(whole).transpose();
             ids.iter().map(decode).collect()
         })
     }
@@ -249,9 +217,9 @@ impl TraceApi for Traces {
             // A mistake is reported also while there are no groups to ask.
             plan(&search.query)?;
             let query = if self.node.groups.services().view.known()?.level >= level::TRACE_PAGES {
-                ReadQuery::SearchWithReach(search)
+                ReadQuery::SearchWithReach(search.clone())
             } else {
-                ReadQuery::Search(search)
+                ReadQuery::Search(search.clone())
             };
             let result = |response| match response {
                 Response::Search(result) => Ok(result),
@@ -261,13 +229,11 @@ impl TraceApi for Traces {
                 }),
                 _ => Err(mismatch()),
             };
-            let results = self
-                .node
-                .read_groups(caller, query, read)
-                .await?
-                .into_iter()
-                .map(result);
-            Ok(quorate_search::merge(results.collect::<Result<_, _>>()?, limit))
+            let responses = self.node.read_groups(caller, query, read).await?;
+            let results = responses.into_iter().map(result).collect::<Result<_, _>>()?;
+            self.node
+                .merge_results(caller, (&search, Extent::Whole), results, read)
+                .await
         })
     }
 

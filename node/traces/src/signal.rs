@@ -57,9 +57,13 @@ impl GroupSignal for SpanSignal {
     type Response = Response;
     type Deletion = Deletion;
 
-    /// So each trace is in one group.
+    /// So a trace is in one group.
     fn placement_key(span: &Span) -> u128 {
         span.trace_id.0
+    }
+
+    fn time_ns(span: &Span) -> u64 {
+        span.start_ns
     }
 
     fn memory_bytes(span: &Span, previous: Option<&Span>) -> usize {
@@ -118,24 +122,99 @@ fn condition(deletion: &Deletion, level: u32) -> Result<(Filter, Window), ApiErr
 
 #[cfg(test)]
 mod tests {
+    use quorate_cluster::meta::{DocumentBody, DocumentChange, Documents};
     use quorate_record_groups::{Placement, split};
     use quorate_span::Attribute;
 
     use super::*;
 
-    static THREE: Placement = Placement {
-        spec: &SPAN_GROUPS,
-        count: 3,
-    };
+    const MINUTE_NS: u64 = 60_000_000_000;
+
+    fn three() -> Placement {
+        Placement::new(&SPAN_GROUPS, 3)
+    }
+
+    /// It has 4 groups from minute 16 on, and 12 from minute 25 on.
+    fn grown() -> Placement {
+        three().grown(4, 1).grown(12, 600_000)
+    }
+
+    fn stored(body: &[u8]) -> Result<Option<Placement>, ApiError> {
+        let mut documents = Documents::default();
+        documents.change(DocumentChange {
+            body: Some(DocumentBody(body.into())),
+            ..three().change(0)
+        });
+        Placement::read(&SPAN_GROUPS, &documents)
+    }
 
     /// Stored traces are found only while these stay as they are.
     #[test]
     fn the_document_and_the_groups_of_traces_are_stable() {
-        let document = THREE.first();
+        let document = three().change(0);
         assert_eq!(document.name, "spans");
         assert_eq!(*document.body.unwrap().0, *b"QSPG\x01\xa5\xa0\x2d\x41\x03");
-        let groups = (1..=8).map(|id| THREE.group_of("default", id) - 0x2_0000);
+        let groups = (1..=8).map(|id| three().group_of("default", id, u64::MAX) - 0x2_0000);
         assert_eq!(groups.collect::<Vec<_>>(), [0, 1, 0, 0, 2, 1, 1, 2]);
+
+        let body = grown().change(0).body.unwrap().0;
+        assert_eq!(*body, *b"QSPG\x02\xb1\x18\x3e\x98\x03\x02\x10\x04\x19\x0c");
+        let read = stored(&body).unwrap().unwrap();
+        let at = |time_ns| Vec::from_iter((1..=8).map(|id| read.group_of("default", id, time_ns) - 0x2_0000));
+        let expected = [
+            [0, 1, 0, 0, 2, 1, 1, 2],
+            [0, 1, 0, 3, 2, 3, 3, 2],
+            [10, 10, 4, 10, 2, 3, 9, 5],
+        ];
+        assert_eq!(
+            [16 * MINUTE_NS - 1, 16 * MINUTE_NS, 25 * MINUTE_NS].map(at),
+            expected
+        );
+    }
+
+    #[test]
+    fn a_damaged_or_impossible_placement_is_refused() {
+        let body = grown().change(0).body.unwrap().0;
+        for bit in 0..body.len() * 8 {
+            let mut damaged = body.to_vec();
+            damaged[bit / 8] ^= 1 << (bit % 8);
+            assert!(stored(&damaged).is_err(), "bit {bit}");
+            assert!(stored(&body[..bit / 8]).is_err(), "{} bytes", bit / 8);
+        }
+        for impossible in [
+            Placement::new(&SPAN_GROUPS, 0),
+            three().grown(3, 0),
+            three().grown(65, 0),
+        ] {
+            assert!(stored(&impossible.change(0).body.unwrap().0).is_err());
+        }
+        let most = (2..=64).fold(Placement::new(&SPAN_GROUPS, 1), |placement, count| {
+            placement.grown(count, i64::MAX)
+        });
+        assert_eq!(most.change(0).check_size(), Ok(()));
+        assert_eq!(
+            stored(&most.change(0).body.unwrap().0).unwrap().unwrap().count(),
+            64
+        );
+    }
+
+    #[test]
+    fn a_switch_moves_traces_only_to_added_groups_and_leaves_all_equal_shares() {
+        let (placement, mut traces) = (grown(), [0; 12]);
+        for id in 0..12_000 {
+            let [first, second, third] =
+                [0, 16, 25].map(|minute| placement.group_of("t", id, minute * MINUTE_NS));
+            assert_eq!(first, three().group_of("t", id, 0));
+            assert!((second == first || second == 0x2_0003) && (third == second || third > 0x2_0003));
+            let mut expected = vec![first, second, third];
+            expected.dedup();
+            assert_eq!(Vec::from_iter(placement.groups_of("t", id)), expected);
+            traces[third as usize - 0x2_0000] += 1;
+        }
+        assert!(
+            traces.iter().all(|count| (880..1_120).contains(count)),
+            "{traces:?}"
+        );
     }
 
     #[test]
@@ -163,14 +242,14 @@ mod tests {
             attributes: attributes.clone(),
             ..Span::default()
         };
-        let (spans, placement) = ((0..3_000).map(span).collect::<Vec<_>>(), THREE);
+        let (spans, placement) = ((0..3_000).map(span).collect::<Vec<_>>(), three());
         let mut starts = Vec::new();
-        for (group, part) in split::<SpanSignal>(placement, "t", &spans) {
+        for (group, part) in split::<SpanSignal>(&placement, "t", &spans) {
             let bytes = part[1..].iter().map(|span| span.memory_bytes()).sum::<usize>();
             assert!(bytes < 1 << 20, "{bytes}");
             assert!(
                 part.iter()
-                    .all(|span| placement.group_of("t", span.trace_id.0) == group)
+                    .all(|span| placement.group_of("t", span.trace_id.0, span.start_ns) == group)
             );
             starts.extend(part.iter().map(|span| span.start_ns));
         }

@@ -1,5 +1,6 @@
 //! Span groups in a testbed. Each group lacks a replica on one of the three nodes, so requests cross nodes.
 
+mod added_groups;
 mod traceql_metrics;
 
 use std::sync::Arc;
@@ -8,7 +9,7 @@ use std::time::{Duration, Instant};
 use quorate_api::{Caller, Change, ReadOptions};
 use quorate_cluster::memory::MemoryBudget;
 use quorate_cluster::meta::{Command, Reply};
-use quorate_cluster::{Audit, DocumentStore, Gate};
+use quorate_cluster::{Audit, CurrentView, DocumentStore, Gate};
 use quorate_config::Config;
 use quorate_fakes::Fake;
 use quorate_ingest::spans::DecodedSpans;
@@ -17,7 +18,7 @@ use quorate_proto::ErrorCode;
 use quorate_read::{QueryMemory, ReplicaPolicy, Router};
 use quorate_record_groups::NodeServices;
 use quorate_records_api::{Deletion, MAX_TRACES, Selection, TraceApi as _};
-use quorate_runtime::{Bound, SystemClock, next_tick};
+use quorate_runtime::{Bound, Clock, SystemClock, next_tick};
 use quorate_search::{Query, Search};
 use quorate_span::{Attribute, Field, SERVICE_NAME, Span, SpanId, Stream, TraceId, Value, Window};
 use quorate_testbed::{LIMIT, Node, Testbed, until};
@@ -31,7 +32,13 @@ async fn start(config: Config) -> (Testbed, [Arc<Traces>; 3]) {
         Testbed::start(|db| SPAN_GROUPS.group_kind(db.path())).await,
         Arc::new(config),
     );
-    let gate = Arc::new(Gate::new(Arc::new(SystemClock)));
+    let gate = open_gate(Arc::new(SystemClock));
+    let traces = [1, 2, 3].map(|id| serve(testbed.node(id), &config, &gate));
+    (testbed, traces)
+}
+
+fn open_gate(clock: Arc<dyn Clock>) -> Arc<Gate> {
+    let gate = Arc::new(Gate::new(clock));
     gate.assume_clocks_agree();
     let compared = gate.clone();
     tokio::spawn(async move {
@@ -40,12 +47,17 @@ async fn start(config: Config) -> (Testbed, [Arc<Traces>; 3]) {
             compared.assume_clocks_agree();
         }
     });
-    let traces = [1, 2, 3].map(|id| serve(testbed.node(id), &config, &gate));
-    (testbed, traces)
+    gate
 }
 
 fn serve(node: &Node, config: &Arc<Config>, gate: &Arc<Gate>) -> Arc<Traces> {
-    let (view, peers, meta) = (node.host.view.clone(), node.peers.clone(), node.meta.clone());
+    let traces = service(node, node.host.view.clone(), config, gate);
+    node.serve(traces.handler());
+    traces
+}
+
+fn service(node: &Node, view: Arc<CurrentView>, config: &Arc<Config>, gate: &Arc<Gate>) -> Arc<Traces> {
+    let (peers, meta) = (node.peers.clone(), node.meta.clone());
     let memory = MemoryBudget::new(MEMORY_BYTES);
     let parts = NodeServices {
         config: config.clone(),
@@ -62,13 +74,11 @@ fn serve(node: &Node, config: &Arc<Config>, gate: &Arc<Gate>) -> Arc<Traces> {
         audit: Audit { peers, view, meta },
         flushing: Arc::default(),
     };
-    let traces = Arc::new(Traces::new(
+    Arc::new(Traces::new(
         parts,
         Arc::new(Fake::default()),
         &Metrics::new(config),
-    ));
-    node.serve(traces.handler());
-    traces
+    ))
 }
 
 fn caller(tenant: &str) -> Caller {

@@ -7,6 +7,11 @@
 
 use quorate_proto::v1::{MembershipSettings, SetSettingsRequest};
 
+/// A signal has this many ids for its groups.
+pub const MAX_GROUPS_OF_SIGNAL: u32 = 64;
+/// Groups that are added take the records whose times are this many minutes later.
+pub const GROUP_SWITCH_MINUTES: u64 = 15;
+
 /// The type of a setting and its bounds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SettingKind {
@@ -18,6 +23,8 @@ pub enum SettingKind {
     Duration(u64),
     /// At least this many bytes per second, or 0 for no limit.
     Rate(u64),
+    /// The number of the record groups whose ids begin with this one. It can only be raised, up to [`MAX_GROUPS_OF_SIGNAL`].
+    Groups(u32),
 }
 
 /// The declaration of a setting.
@@ -134,6 +141,18 @@ settings! {
     SCRUB_INTERVAL(scrub_interval_ms) {
         id: 4, name: "scrub_interval", help: "a duration; 0 turns the scrub off",
         kind: SettingKind::Duration(1_000), default: 7 * 24 * 60 * 60 * 1_000, level: 6,
+    }
+
+    /// The number of groups that store spans. Until it is set, the first span takes it from `traces.groups`.
+    SPAN_GROUP_COUNT(span_groups) {
+        id: 5, name: "span_groups", help: "up to 64; it can only be raised",
+        kind: SettingKind::Groups(0x2_0000), default: 0, level: 7,
+    }
+
+    /// The number of groups that store lines. Until it is set, the first line takes it from `logs.groups`.
+    LINE_GROUP_COUNT(line_groups) {
+        id: 6, name: "line_groups", help: "up to 64; it can only be raised",
+        kind: SettingKind::Groups(0x2_0040), default: 0, level: 7,
     }
 }
 

@@ -9,7 +9,7 @@ section! {
     /// How spans are stored and read.
     pub struct TracesConfig {
         /// The number of Raft groups that store spans, from 1 to 64. It is used once, by the node that
-        /// receives the first span of the cluster.
+        /// receives the first span of the cluster. Later, `quorate cluster set span_groups=N` adds groups.
         pub groups: u32 = 3,
         /// The disk space that spans may take on a node. Beyond it, the oldest spans are deleted before their
         /// retention ends. With 0, spans and lines share a quarter of the disk; set it if the nodes have disks of

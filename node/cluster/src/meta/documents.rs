@@ -22,7 +22,7 @@ pub enum DocumentKind {
     PushGroup,
     /// The state of backups and of a restore. It belongs to no tenant.
     Backups,
-    /// The number of the groups that store spans. It belongs to no tenant.
+    /// The number of the groups that store a signal. It belongs to no tenant.
     Records,
     /// The time by which data is removed. It belongs to no tenant.
     Clock,

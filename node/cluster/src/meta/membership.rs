@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_api::settings::{REBALANCE, REPLICATION_FACTOR, Setting};
+use quorate_api::settings::{MAX_GROUPS_OF_SIGNAL, REBALANCE, REPLICATION_FACTOR, Setting, SettingKind};
 use quorate_ring::{MAX_WEIGHT, MIN_WEIGHT};
 use serde::{Deserialize, Serialize};
 
@@ -126,6 +126,12 @@ fn settings_of(cluster: &mut Cluster, node: u64) -> Result<&mut NodeSettings, Me
 fn set(cluster: &mut Cluster, changes: &[SettingChange]) -> Result<(), SettingError> {
     let settings = changes.iter().map(|change| change.check(cluster.level));
     let settings = settings.collect::<Result<Vec<_>, _>>()?;
+    for (setting, change) in settings.iter().zip(changes) {
+        let now = cluster.setting(setting);
+        if matches!(setting.kind, SettingKind::Groups(_)) && change.value < now {
+            return Err(SettingError::Lowered(setting.name, change.value, now));
+        }
+    }
     let members = Arc::make_mut(&mut cluster.members);
     for (setting, &SettingChange { value, .. }) in settings.into_iter().zip(changes) {
         if setting.id == REPLICATION_FACTOR.id {
@@ -144,7 +150,14 @@ impl Cluster {
         if setting.id == REPLICATION_FACTOR.id {
             return self.replication_factor.into();
         }
-        self.members.settings.get(setting)
+        let stored = self.members.settings.get(setting);
+        match setting.kind {
+            // The first record adds groups without the setting.
+            SettingKind::Groups(first) => {
+                stored.max(self.groups.range(first..first + MAX_GROUPS_OF_SIGNAL).count() as u64)
+            }
+            _ => stored,
+        }
     }
 
     /// Whether `node` is being removed, and holds nothing but a learner of the meta group.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use quorate_api::settings::{SETTINGS, Setting, SettingKind};
+use quorate_api::settings::{MAX_GROUPS_OF_SIGNAL, SETTINGS, Setting, SettingKind};
 use serde::{Deserialize, Serialize};
 
 /// A setting with its new value. The bytes are those of an enum with a variant for each setting.
@@ -24,6 +24,8 @@ pub(super) enum SettingError {
     Duration(&'static str, u64, u64),
     #[error("{0} of {1} is too low; use at least {min_kb}KB, or 0 for no limit", min_kb = .2 / 1_000)]
     Rate(&'static str, u64, u64),
+    #[error("{0} is {2}, and can't be lowered to {1}, because stored records stay in their groups")]
+    Lowered(&'static str, u64, u64),
 }
 
 impl SettingChange {
@@ -48,6 +50,9 @@ impl SettingChange {
                 Err(SettingError::Duration(name, value, min))
             }
             SettingKind::Rate(min) if (1..min).contains(&value) => Err(SettingError::Rate(name, value, min)),
+            SettingKind::Groups(_) if !(1..=MAX_GROUPS_OF_SIGNAL.into()).contains(&value) => {
+                Err(SettingError::Count(name, value, MAX_GROUPS_OF_SIGNAL))
+            }
             _ => Ok(setting),
         }
     }

@@ -133,6 +133,10 @@ impl GroupSignal for Notes {
         xxh3_128(note.stream.service().as_bytes())
     }
 
+    fn time_ns(note: &Note) -> u64 {
+        note.time_ns
+    }
+
     fn memory_bytes(note: &Note, _: Option<&Note>) -> usize {
         size_of::<Note>() + note.body.len()
     }

@@ -16,7 +16,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use futures_util::future::join_all;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use quorate_api::limits::MAX_SPAN_OPERATIONS;
 use quorate_api::{ApiError, Caller};
 use quorate_cluster::groups::Replica;
@@ -46,10 +47,22 @@ const MANY_SUBJECTS: usize = 1_000;
 
 /// Never returns. It has no timer until the cluster stores spans.
 pub(crate) async fn run(node: Arc<Node>) {
-    let (placement, counting) = (node.groups.placement().await, Mutex::new(()));
-    let spacing = node.groups.services().config.traces.metrics_interval / placement.count;
-    let groups = placement.groups().zip(0u32..);
-    join_all(groups.map(|(group, number)| run_group(&node, group, spacing * number, &counting))).await;
+    let (interval, counting) = (
+        node.groups.services().config.traces.metrics_interval,
+        Mutex::new(()),
+    );
+    let (mut running, mut count) = (FuturesUnordered::new(), 0);
+    loop {
+        let placement = tokio::select! {
+            placement = node.groups.placement_beyond(count) => placement,
+            Some(()) = running.next() => continue,
+        };
+        let spacing = interval / placement.count();
+        for (group, number) in placement.groups().zip(0u32..).skip(count as usize) {
+            running.push(run_group(&node, group, spacing * number, &counting));
+        }
+        count = placement.count();
+    }
 }
 
 /// Each group has its own `offset` in the interval, which spreads their work.

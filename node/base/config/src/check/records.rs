@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use quorate_api::settings::MAX_GROUPS_OF_SIGNAL;
+
 use super::checker::Checker;
 use crate::logs::LogsConfig;
 use crate::traces::TracesConfig;
 use crate::values::ByteSize;
 
-/// As many as there are ids for the groups of a signal.
-const MAX_GROUPS: u32 = 64;
 /// A group needs room for several flushes.
 const MIN_MIB_PER_GROUP: u64 = 16;
 
@@ -16,9 +16,9 @@ impl Checker<'_> {
     fn record_groups(&mut self, keys: [&str; 3], groups: u32, max_disk_bytes: ByteSize, max_reads: u32) {
         let [groups_key, disk_key, reads_key] = keys;
         self.at_least(groups_key, &groups, 1);
-        self.at_most(groups_key, &groups, MAX_GROUPS);
+        self.at_most(groups_key, &groups, MAX_GROUPS_OF_SIGNAL);
         if max_disk_bytes.0 > 0 {
-            let min = ByteSize::mib(MIN_MIB_PER_GROUP * u64::from(groups.min(MAX_GROUPS)));
+            let min = ByteSize::mib(MIN_MIB_PER_GROUP * u64::from(groups.min(MAX_GROUPS_OF_SIGNAL)));
             self.at_least(disk_key, &max_disk_bytes, min);
         }
         self.at_least(reads_key, &max_reads, 1);

@@ -1,0 +1,162 @@
+//! Adds groups to a signal when an administrator has raised their number. The meta group bootstraps them. Once all have a
+//! quorum, any node stores the switch from which they take records.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::future::try_join_all;
+use quorate_api::ApiError;
+use quorate_cluster::View;
+use quorate_cluster::groups::Replica;
+use quorate_cluster::meta::{DocumentKind, DocumentOutcome};
+use quorate_fault::mutant;
+use quorate_proto::ErrorCode;
+use quorate_raft_log::GroupId;
+use quorate_series::show_time_ms;
+
+use crate::message::{Call, Request};
+use crate::node::Node;
+use crate::placement::Placement;
+use crate::write::Writer;
+
+/// The lease is renewed this often, so that requests don't wait for it and an election of the meta group doesn't end it.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(30);
+/// The time for a renewal, and for each step of a switch.
+const TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY: Duration = Duration::from_secs(1);
+
+/// Never returns. It has no timer until the cluster stores records of the signal.
+pub(crate) async fn run(writer: Arc<Writer>) {
+    let (node, count) = (&*writer.node, writer.node.placement().await.count());
+    tokio::join!(renew_lease(node), add_groups(&writer), log_switches(node, count));
+}
+
+async fn log_switches(node: &Node, mut count: u32) {
+    loop {
+        let placement = node.placement_beyond(count).await;
+        count = placement.count();
+        let from_ms = placement.switches_ns().last().unwrap_or(0) / 1_000_000;
+        let from = show_time_ms(from_ms.cast_signed());
+        tracing::info!(
+            "{} with times from {from} on go to {count} groups",
+            node.records()
+        );
+    }
+}
+
+async fn renew_lease(node: &Node) {
+    loop {
+        // Requests report it once the lease has ended.
+        if let Err(error) = node.renew_lease(Instant::now() + TIMEOUT).await {
+            tracing::debug!(%error, "the placement of {} is not confirmed", node.records());
+        }
+        tokio::time::sleep(RENEWAL_INTERVAL).await;
+    }
+}
+
+/// The placement and the groups that it lacks, once all of these are in the view.
+fn due(node: &Node, view: &View) -> Option<(Placement, Vec<GroupId>)> {
+    let placement = Placement::read(node.spec, &view.documents).ok()??;
+    let wanted = Placement::wanted_groups(node.spec, view);
+    let added = wanted.get(placement.count() as usize..)?;
+    let are_placed = added.iter().all(|group| view.groups.contains_key(group));
+    (are_placed && !added.is_empty()).then(|| (placement, added.to_vec()))
+}
+
+async fn add_groups(writer: &Writer) {
+    let node = &*writer.node;
+    loop {
+        let view = node.services.view.until(|view| due(node, view).is_some()).await;
+        if let Err(error) = switch(writer, &view).await {
+            tracing::warn!(%error, "the added {}s are not in use yet; this node tries again", node.spec.group_name);
+        }
+        tokio::time::sleep(RETRY).await;
+    }
+}
+
+async fn switch(writer: &Writer, view: &View) -> Result<(), ApiError> {
+    let node = &*writer.node;
+    let document = view.documents.get(DocumentKind::Records, "", node.records());
+    let Some(((placement, added), document)) = due(node, view).zip(document) else {
+        return Ok(());
+    };
+    // Reads ask all groups of the placement, so one without a quorum would fail them.
+    let (request, deadline) = (Call::<()>::new(Request::HasQuorum), Instant::now() + TIMEOUT);
+    let ask = |group: &GroupId| writer.at_leader(*group, &request, deadline, has_quorum);
+    try_join_all(added.iter().map(ask)).await?;
+
+    let count = placement.count() + added.len() as u32;
+    let grown = placement.grown(count, node.services.gate.stamp()?);
+    let stored = node
+        .services
+        .documents
+        .compare_and_set(grown.change(document.revision), None);
+    let late = |_| {
+        ApiError::new(
+            ErrorCode::Timeout,
+            "the meta group has not stored the switch in time",
+        )
+    };
+    match tokio::time::timeout(TIMEOUT, stored).await.map_err(late)?? {
+        // After a conflict, another node was first.
+        DocumentOutcome::Stored(_) | DocumentOutcome::Conflict(_) => Ok(()),
+        DocumentOutcome::Full(why) => Err(ApiError::new(ErrorCode::TooLarge, why)),
+    }
+}
+
+/// Returns when a majority of the group has confirmed its leader.
+pub(crate) async fn has_quorum(replica: Arc<Replica>) -> Result<(), ApiError> {
+    replica.catch_up(TIMEOUT).await
+}
+
+/// The disk space that a group may take beyond its share. Added groups lower the shares at once, and fill slowly. So the older
+/// groups use their space meanwhile, and delete no records for it.
+pub(crate) fn borrowed_bytes(node: &Node, share_bytes: u64) -> u64 {
+    let Some(view) = node.services.view.get() else {
+        return 0;
+    };
+    let Ok(Some(placement)) = Placement::read(node.spec, &view.documents) else {
+        return 0;
+    };
+    let groups = || view.groups.range(node.spec.groups.clone());
+    if groups().count() <= placement.first_count() as usize {
+        return 0;
+    }
+    let (own, stores) = (node.services.peers.own(), node.stores());
+    let bytes_of = |group: GroupId| {
+        let found = stores.iter().find(|(replica, _)| replica.id() == group);
+        found.map_or(0, |(_, store)| store.stats().disk_bytes)
+    };
+    let held = groups().filter(|(_, info)| info.on(own).is_some());
+    unused_per_borrower(
+        share_bytes,
+        &Vec::from_iter(held.map(|(group, _)| bytes_of(*group))),
+    )
+}
+
+/// What some groups leave of their shares, divided among those that exceed theirs.
+fn unused_per_borrower(share_bytes: u64, group_bytes: &[u64]) -> u64 {
+    let unused = group_bytes.iter().map(|bytes| share_bytes.saturating_sub(*bytes));
+    let borrowers = group_bytes.iter().filter(|bytes| **bytes > share_bytes).count();
+    let each = unused.fold(0, u64::saturating_add).checked_div(borrowers as u64);
+    each.filter(|_| !mutant!("added_groups_evict_records"))
+        .unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn full_groups_give_way_only_as_fast_as_added_ones_fill() {
+        let (limit_bytes, share_bytes) = (600, 100);
+        let mut old_bytes = limit_bytes / 2;
+        for added_bytes in (0..=share_bytes).step_by(10) {
+            let groups = [[old_bytes; 2].as_slice(), &[added_bytes; 4]].concat();
+            old_bytes = share_bytes + unused_per_borrower(share_bytes, &groups);
+            assert_eq!(2 * old_bytes + 4 * added_bytes, limit_bytes);
+        }
+        assert_eq!(old_bytes, share_bytes);
+        assert_eq!(unused_per_borrower(share_bytes, &[share_bytes, 0]), 0);
+    }
+}
