@@ -86,6 +86,7 @@ dashboards:
 scrape: {}
 
 # Limits of `quorate cluster limits set`, such as `retention: 30d`. A shorter retention deletes samples, also in a rollback.
+# local_retention, span_local_retention and line_local_retention move older data to backups.url, which then has its only copy.
 limits: {}
 
 # Secrets to mount as /etc/quorate/secrets/NAME, for keys such as password_file in receivers and in `config`.
@@ -104,6 +105,8 @@ monitors:
   secretNamespaces: []
 
 # More keys of the nodes' configuration file. A change restarts the pods one by one.
+# Unless they are set here, a new cluster gets `shards: 32`, and 6 for traces.groups and logs.groups. A restore keeps the
+# backup's shards, unless `shards` is set here. store.cache_bytes is the part of each volume that caches the archive.
 config: {}
 # More environment variables of the nodes, as in a container's `env`.
 env: []

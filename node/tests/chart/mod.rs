@@ -128,6 +128,21 @@ fn validate() {
         fs::write("objects.yaml", objects).unwrap();
         run("kubectl create --dry-run=server --validate=strict --warnings-as-errors --filename objects.yaml");
     }
+    for (values, shards) in [
+        ("replicas=3", Some("32")),
+        ("config.shards=8", Some("8")),
+        ("config.restore_from=s3://b", None),
+        ("env[0].name=QUORATE_RESTORE_FROM,env[0].value=s3://b", None),
+        ("config.restore_from=s3://b,config.shards=64", Some("64")),
+    ] {
+        let objects = output(command("helm template quorate").args([CHART, "--set", values]));
+        let after_key = objects.split_once("\\nshards: ").map(|(_, rest)| rest);
+        assert_eq!(
+            after_key.and_then(|rest| rest.split(['\\', '"']).next()),
+            shards,
+            "{values}"
+        );
+    }
     for (value, why) in [
         ("storage.sise=1Gi", "sise"),
         ("replicas=2", "minimum"),

@@ -77,6 +77,17 @@ securityContext:
 {{- define "quorate.config" -}}
 {{- $config := dict "http_listen" "0.0.0.0:7400" "grpc_listen" "0.0.0.0:7401" -}}
 {{- $_ := set $config "scrape" (dict "folders" "/etc/quorate/scrape,/var/run/secrets/kubernetes.io/serviceaccount") -}}
+{{- /* Only a new cluster uses these numbers. A restore would split the backup's shards into 32, so it gets no number. */ -}}
+{{- $restores := .Values.config.restore_from -}}
+{{- range .Values.env -}}
+  {{- $restores = or $restores (eq .name "QUORATE_RESTORE_FROM") -}}
+{{- end -}}
+{{- if not $restores -}}
+  {{- $_ := set $config "shards" 32 -}}
+{{- end -}}
+{{- range list "traces" "logs" -}}
+  {{- $_ := set $config . (dict "groups" 6) -}}
+{{- end -}}
 {{- with .Values.ingress.host -}}
   {{- $_ := set $config "alerting" (dict "external_url" (printf "https://%s" .)) -}}
 {{- end -}}

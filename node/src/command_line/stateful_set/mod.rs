@@ -141,7 +141,13 @@ fn load(
     let flags = names.into_iter().chain(plan.keys(pod)).chain(own);
     let flags: BTreeMap<_, _> = flags.map(|(key, value)| (key.to_owned(), value)).collect();
     let config = Some(config.to_owned());
-    ServerArgs { config, flags }.load()
+    let mut loaded = ServerArgs { config, flags }.load()?;
+    if matches!(plan, Plan::Join(_)) {
+        // The file is that of the founders too, and each of them joins after a restart.
+        let is_for_founders = |key: &str| ["shards", "spread", "replication_factor"].contains(&key);
+        loaded.warnings.retain(|warning| !is_for_founders(&warning.key));
+    }
+    Ok(loaded)
 }
 
 fn check(args: &CheckArgs) -> anyhow::Result<()> {
@@ -295,5 +301,25 @@ mod tests {
         };
         check_with("shards: 3").unwrap();
         assert!(check_with("shrads: 3").unwrap_err().contains("shrads"));
+    }
+
+    #[test]
+    fn a_pod_that_joins_is_not_warned_of_the_number_of_shards() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let text = "http_listen: 0.0.0.0:7400\ngrpc_listen: 0.0.0.0:7401\nshards: 32\n";
+        std::fs::write(&file, text).unwrap();
+        let own = vec![
+            ("data_dir", "/data".into()),
+            ("certificates_dir", "/certificates".into()),
+        ];
+        let loaded = load(
+            file.path(),
+            &"quorate-1.nodes".parse().unwrap(),
+            1,
+            &Plan::Join(3),
+            own,
+        )
+        .unwrap();
+        assert!(loaded.warnings.is_empty(), "{:?}", loaded.warnings);
     }
 }
