@@ -13,8 +13,8 @@ use crate::support::{assert_contains, now_ms, wait_for};
 use crate::traces::{self, await_value, search, send};
 
 const MINUTE_MS: i64 = 60_000;
-const ADDED_SPAN_GROUPS: RangeInclusive<u64> = 0x2_0003..=0x2_0004;
-const ADDED_LINE_GROUPS: RangeInclusive<u64> = 0x2_0043..=0x2_0045;
+const ADDED_SPAN_GROUPS: (&str, RangeInclusive<u64>) = ("spans", 0x2_0003..=0x2_0004);
+const ADDED_LINE_GROUPS: (&str, RangeInclusive<u64>) = ("lines", 0x2_0043..=0x2_0045);
 const CALLS: &str = r#"{ resource.service.name = "shop" } >> { resource.service.name = "cart" }"#;
 
 /// A request for each of these minutes before `now_ms`, with six lines of two streams.
@@ -23,15 +23,15 @@ fn lines(now_ms: i64, minutes: Range<i64>) -> Vec<String> {
     minutes.map(body).collect()
 }
 
-/// The records of some groups, once their replicas agree.
-fn records_in(nodes: &Nodes, ids: RangeInclusive<u64>) -> u64 {
+/// The number of `spans` or `lines` in some groups, once their replicas agree.
+fn records_in(nodes: &Nodes, (name, ids): (&str, RangeInclusive<u64>)) -> u64 {
     wait_for("equal checksums", || {
         let checksums: Value =
             serde_json::from_str(&nodes.try_run("cluster checksums --json").stdout).ok()?;
         let groups = checksums["groups"].as_array().unwrap().iter();
         let groups = groups.filter(|group| ids.contains(&group["group"].as_u64().unwrap()));
         let records = |group: &Value| {
-            group["replicas"][0]["samples"]
+            group["replicas"][0][name]
                 .as_u64()
                 .filter(|_| group["verdict"] == "equal")
         };
@@ -77,7 +77,7 @@ fn grown(store: &Store) -> Nodes {
         "runs across that moment",
         "Adding 3 line groups"
     );
-    assert_contains!(nodes.run("audit"), "span_groups=5 line_groups=6");
+    assert_contains!(nodes.run("audit"), "span_groups=5", "line_groups=6");
     push(&nodes, 2, &earlier[1]);
     nodes.await_log(1, "go to 5 groups");
     nodes.await_log(1, "go to 6 groups");
