@@ -314,7 +314,7 @@ async fn set(session: &Session, changes: Changes, yes: bool) -> anyhow::Result<(
                 ensure!(settings::confirm_lowering(from, to)?, "nothing was changed");
             }
             change.allow_fewer_replicas = yes || lowered.is_some();
-            let notes = settings::added_groups(&session.before.settings.unwrap_or_default(), &change);
+            let notes = settings::added_groups(&session.before, &change);
             let meta_index = session.client.set_settings(change).await?;
             notes.iter().for_each(print::note);
             meta_index

@@ -4,7 +4,7 @@ use anyhow::{bail, ensure};
 use quorate_api::settings::{
     GROUP_SWITCH_MINUTES, LINE_GROUP_COUNT, SETTINGS, SPAN_GROUP_COUNT, Setting, SettingKind,
 };
-use quorate_client::{MembershipSettings, SetNodeRequest, SetSettingsRequest};
+use quorate_client::{MembershipStatus, SetNodeRequest, SetSettingsRequest};
 use quorate_config::{ByteSize, duration};
 
 use crate::print::counted;
@@ -122,7 +122,7 @@ impl Changes {
 }
 
 /// Sentences about the record groups that a change adds.
-pub(super) fn added_groups(before: &MembershipSettings, change: &SetSettingsRequest) -> Vec<String> {
+pub(super) fn added_groups(before: &MembershipStatus, change: &SetSettingsRequest) -> Vec<String> {
     let straddling = "A trace that runs across that moment may be in two groups. Its id finds all of it. But a search \
                       misses it if only spans from both sides match together, and the service graph misses a call \
                       whose two spans start on different sides.";
@@ -131,9 +131,11 @@ pub(super) fn added_groups(before: &MembershipSettings, change: &SetSettingsRequ
         (SPAN_GROUP_COUNT, "span", Some(straddling)),
         (LINE_GROUP_COUNT, "line", None),
     ] {
-        let from = (setting.get)(before);
+        let from = (setting.get)(&before.settings.unwrap_or_default());
+        let mut kinds = before.groups.iter().map(|held| SettingKind::Groups(held.group));
+        let has_groups = kinds.any(|kind| kind == setting.kind);
         match (setting.requested)(change).filter(|to| *to > from) {
-            Some(to) if from == 0 => {
+            Some(to) if !has_groups => {
                 notes.push(format!(
                     "The first {record} will create {}.",
                     counted(to, &format!("{record} group"))
