@@ -213,6 +213,7 @@ fix: ## Format, and let clippy repair what it can
 jepsen: ## Run real clusters under faults for 90 minutes: make jepsen ARGS="--minutes 10 --mixes power"
 	@scripts/setup.sh test
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-fault-programs
+	@$(if $(findstring archive,$(ARGS))$(findstring crash-points,$(ARGS)),$(MAKE) --no-print-directory quorate-mutant)
 	@exec "$(dir $(QUORATE))jepsen" --out "$(CARGO_TARGET_DIR)/jepsen-runs" $(ARGS)
 
 .PHONY: availability

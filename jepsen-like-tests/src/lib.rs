@@ -31,6 +31,7 @@ pub mod retention;
 pub mod run;
 pub mod server;
 pub mod spans;
+pub mod store;
 pub mod testbed;
 pub mod turn;
 pub mod upgrade;

@@ -125,6 +125,13 @@ pub enum Order {
         /// The retention in milliseconds. `None` gives the tenant the default.
         ms: Option<u64>,
     },
+    /// How long a signal stays on the nodes' disks.
+    LocalRetention {
+        /// The name of the limit.
+        limit: String,
+        /// Its value in milliseconds.
+        ms: u64,
+    },
     /// [`CLEANED`] calls `clean_tombstones`.
     Clean,
     /// Samples to read.

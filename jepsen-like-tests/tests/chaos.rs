@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use anyhow::Result;
 use quorate_jepsen_like_tests::history::FaultKind;
-use quorate_jepsen_like_tests::nemesis::mixes::{AVAILABILITY, CHAOS, MONTHS, Mix};
+use quorate_jepsen_like_tests::mutants;
+use quorate_jepsen_like_tests::nemesis::mixes::{ARCHIVE, AVAILABILITY, CHAOS, MONTHS, Mix};
 use quorate_jepsen_like_tests::process::quorate_binary;
 use quorate_jepsen_like_tests::report::{number_from_env, say, seed, skip};
-use quorate_jepsen_like_tests::run::{RunOptions, RunResult, run};
+use quorate_jepsen_like_tests::run::{CRASH_FILE, RunOptions, RunResult, run};
 use quorate_jepsen_like_tests::testbed::{Medium, Testbed};
 use quorate_jepsen_like_tests::turn;
 
@@ -42,6 +43,13 @@ fn service_goes_on_while_the_network_half_works() -> Result<()> {
     Ok(())
 }
 
+/// A run in which a signal was never archived or rewritten is void, and fails.
+#[test]
+#[ignore = "long: make test-long"]
+fn nothing_archived_is_lost_and_service_goes_on_without_the_store() -> Result<()> {
+    run_faults(ARCHIVE, 15).map(drop)
+}
+
 /// Begins faults for this many seconds, or as many as `QUORATE_TEST_SECONDS` says. `None` if the machine can't.
 fn run_faults(mix: Mix, seconds: u64) -> Result<Option<RunResult>> {
     let name = mix.name;
@@ -51,6 +59,16 @@ fn run_faults(mix: Mix, seconds: u64) -> Result<Option<RunResult>> {
     }
     let _turn = turn::take()?;
     let seed = seed(name);
+    let out_dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{seed}"));
+    let (binary, environment) = if mix.kinds.contains(&FaultKind::CrashPoint) {
+        let file = out_dir.join("crash-at").display().to_string();
+        (
+            mutants::program(mutants::NODE)?,
+            vec![(CRASH_FILE.to_owned(), file)],
+        )
+    } else {
+        (quorate_binary()?, Vec::new())
+    };
     let options = RunOptions {
         seed,
         duration: Duration::from_secs(number_from_env("QUORATE_TEST_SECONDS", seconds)),
@@ -58,9 +76,9 @@ fn run_faults(mix: Mix, seconds: u64) -> Result<Option<RunResult>> {
         medium: Medium::Memory,
         certificates: true,
         rate: number_from_env("QUORATE_TEST_RATE", RATE),
-        binary: quorate_binary()?,
-        environment: Vec::new(),
-        out_dir: Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{seed}")),
+        binary,
+        environment,
+        out_dir,
     };
     let result = run(&options)?.into_result()?;
     say(format_args!("{result}"));

@@ -1,11 +1,12 @@
 //! One mistake of each kind that operators make, others with every seed. All of them: `make jepsen ARGS="--mixes operator"`.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::Result;
-use quorate_jepsen_like_tests::operator::{self, Scenario, ScenarioOptions};
+use quorate_jepsen_like_tests::operator::{self, Scenario, ScenarioOptions, ScenarioResult, Script};
 use quorate_jepsen_like_tests::process::quorate_binary;
-use quorate_jepsen_like_tests::report::{say, seed, skip};
+use quorate_jepsen_like_tests::report::{number_from_env, say, seed, skip};
 use quorate_jepsen_like_tests::testbed::{Medium, Testbed};
 use quorate_jepsen_like_tests::turn;
 
@@ -16,8 +17,39 @@ fn no_mistake_of_an_operator_loses_data_unreported() -> Result<()> {
         skip("no_mistake_of_an_operator_loses_data_unreported", missing);
         return Ok(());
     }
-    let _turn = turn::take()?;
     let seed = seed("operator");
+    let results = play(Scenario::round(seed).into_iter().take(Scenario::KINDS), seed)?;
+    assert_eq!(results.len(), Scenario::KINDS);
+    Ok(())
+}
+
+/// `QUORATE_TEST_ROUNDS` sets the number of sequences.
+#[test]
+#[ignore = "long: make test-long"]
+fn no_step_of_an_operator_destroys_or_locks_out_archived_data() -> Result<()> {
+    let sequences = number_from_env("QUORATE_TEST_ROUNDS", 24);
+    let scenarios = (0..sequences).map(|_| Scenario::Archive(Script::Random));
+    let results = play(scenarios, seed("archive-steps"))?;
+    let steps = results.iter().flat_map(|result| &result.steps);
+    let taken = BTreeSet::from_iter(
+        steps
+            .filter(|(_, [taken, _])| *taken > 0)
+            .map(|(step, _)| step.as_str()),
+    );
+    say(format_args!("steps that were taken: {taken:?}"));
+    // A product that refuses everything would lose nothing.
+    for step in ["BackUp", "ChangeStore", "Delete", "DeleteBackups", "PassDays"] {
+        assert!(
+            sequences < 12 || taken.contains(step),
+            "{step} was always refused"
+        );
+    }
+    Ok(())
+}
+
+/// Plays scenarios, which must all pass. Their seeds count up.
+fn play(scenarios: impl Iterator<Item = Scenario> + Send, seed: u64) -> Result<Vec<ScenarioResult>> {
+    let _turn = turn::take()?;
     let options = ScenarioOptions {
         seed,
         binary: quorate_binary()?,
@@ -27,14 +59,12 @@ fn no_mistake_of_an_operator_loses_data_unreported() -> Result<()> {
         out_dir: Path::new(env!("CARGO_TARGET_TMPDIR")).join("operator"),
     };
     let mut results = Vec::new();
-    let scenarios = Scenario::round(seed).into_iter().take(Scenario::KINDS);
     operator::play_all(scenarios, &options, |result| {
         say(format_args!("operator: {result}"));
         results.push(result);
     });
-    assert_eq!(results.len(), Scenario::KINDS);
-    for result in results {
+    for result in &results {
         assert!(result.is_good() && result.acked > 0, "{result}");
     }
-    Ok(())
+    Ok(results)
 }

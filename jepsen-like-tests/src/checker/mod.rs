@@ -13,6 +13,7 @@ mod marks;
 mod mistakes;
 mod notifications;
 mod order;
+mod outages;
 mod placement;
 mod records;
 mod replicas;
@@ -40,6 +41,7 @@ pub use freshness::{check_indexes, check_probes};
 pub use mistakes::{Aftermath, Allowance, Breach, Reading, Span, check_mistake};
 pub use notifications::{AlertEvent, Notification, check_notifications};
 pub use order::check_order;
+pub use outages::check_outages;
 pub use placement::Placement;
 pub use records::check_records;
 pub use replicas::check_replicas;
@@ -77,6 +79,7 @@ pub fn check_history(history: &[Operation]) -> Verdict {
         acked
     });
     verdict.blame_all(check_availability(history).violations);
+    verdict.blame_all(check_outages(history));
     verdict.blame_all(check_coverage(history));
     verdict
 }

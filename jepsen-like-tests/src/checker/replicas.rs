@@ -43,7 +43,13 @@ pub fn check_replicas(history: &[Operation]) -> Vec<Violation> {
     for sum in all.filter(|sum| !Signal::all_groups().contains(&sum.shard)) {
         copy.insert(sum.shard, sum);
     }
-    violations.extend(check_owners(history, &copy));
+    // A checksum doesn't read the archive, so it can't count what reads return.
+    if !history
+        .iter()
+        .any(|operation| operation.action.is_local_retention())
+    {
+        violations.extend(check_owners(history, &copy));
+    }
     violations
 }
 

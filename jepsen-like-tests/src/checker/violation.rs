@@ -255,7 +255,7 @@ pub enum Violation {
     NotReplicated(String),
     /// The cluster did not serve although its links allowed it.
     Unavailable {
-        /// The rule of [`super::check_availability`] that is broken.
+        /// The rule of [`super::check_availability`] or [`super::check_outages`] that is broken.
         rule: &'static str,
         /// The faults, the time, and what failed.
         detail: String,
@@ -272,7 +272,7 @@ pub enum Violation {
 }
 
 /// Every name that [`Violation::checker`] gives.
-pub const CHECKERS: [&str; 55] = [
+pub const CHECKERS: [&str; 56] = [
     "lost",
     "invented",
     "altered",
@@ -328,6 +328,7 @@ pub const CHECKERS: [&str; 55] = [
     "nobody_ready",
     "not_relayed",
     "work_stalled",
+    "waits_for_store",
 ];
 
 impl Violation {

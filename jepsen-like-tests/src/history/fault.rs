@@ -94,11 +94,19 @@ pub enum FaultKind {
     CrashPoint,
     /// Memory is short.
     MemoryPressure,
+    /// The store doesn't respond, or fails every request.
+    StoreAway,
+    /// Requests to the store take long.
+    SlowStore,
+    /// Requests to the store take effect, and get no response.
+    LostResponses,
+    /// All replicas move off a node, and back.
+    Drain,
 }
 
 impl FaultKind {
     /// Every kind.
-    pub const ALL: [FaultKind; 44] = [
+    pub const ALL: [FaultKind; 48] = [
         FaultKind::KillLeader,
         FaultKind::KillRandom,
         FaultKind::KillAll,
@@ -143,6 +151,10 @@ impl FaultKind {
         FaultKind::CpuStarvation,
         FaultKind::CrashPoint,
         FaultKind::MemoryPressure,
+        FaultKind::StoreAway,
+        FaultKind::SlowStore,
+        FaultKind::LostResponses,
+        FaultKind::Drain,
     ];
 
     /// Its name in a history, e.g. `kill_leader`.
@@ -192,6 +204,10 @@ impl FaultKind {
             FaultKind::CpuStarvation => "cpu_starvation",
             FaultKind::CrashPoint => "crash_point",
             FaultKind::MemoryPressure => "memory_pressure",
+            FaultKind::StoreAway => "store_away",
+            FaultKind::SlowStore => "slow_store",
+            FaultKind::LostResponses => "lost_responses",
+            FaultKind::Drain => "drain",
         }
     }
 

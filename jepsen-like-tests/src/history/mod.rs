@@ -184,6 +184,17 @@ pub enum Action {
 }
 
 impl Action {
+    /// Whether it lets the cluster archive.
+    pub fn is_local_retention(&self) -> bool {
+        matches!(
+            self,
+            Action::Keep {
+                order: Order::LocalRetention { .. },
+                ..
+            }
+        )
+    }
+
     /// The request, if it is about this signal.
     pub fn call_of(&self, signal: Signal) -> Option<&RecordCall> {
         match self {

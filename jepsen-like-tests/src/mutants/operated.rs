@@ -38,6 +38,18 @@ pub const OPERATED: &[Operated] = &[
         "segment-cut-3",
         &["split", "unreported"],
     ),
+    // Replicas drop their copy of an item before a backup names it.
+    (
+        "dropped_before_manifest",
+        "archive-manifest-refused",
+        &["dropped_early"],
+    ),
+    // The collector runs although no backup names some archived items.
+    (
+        "collector_trusts_old_backup",
+        "archive-backup-deleted",
+        &["locked_out"],
+    ),
 ];
 
 /// Plays the scenario of a bug, with the bug. `node` is `quorate-mutant`.

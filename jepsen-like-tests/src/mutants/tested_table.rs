@@ -506,6 +506,31 @@ pub const TESTED: &[Tested] = &[
         "two_owners_store_each_cycle_once",
     ),
     (
+        "archived_day_skipped_on_error",
+        "storage/tests/archive.rs",
+        "a_failed_read_of_the_archive_fails_the_selection",
+    ),
+    (
+        "backfill_passes_close",
+        "storage/tests/archive.rs",
+        "a_day_that_got_backfill_since_it_was_prepared_is_not_listed",
+    ),
+    (
+        "delta_reads_closed_day",
+        "storage/tests/archive.rs",
+        "apply_finds_the_same_whether_or_not_a_replica_has_flushed_a_listed_day",
+    ),
+    (
+        "deletion_lost_during_rewrite",
+        "storage/tests/archive.rs",
+        "a_deletion_during_a_rewrite_still_hides_its_samples",
+    ),
+    (
+        "old_tombstone_masks_archive",
+        "storage/tests/archive.rs",
+        "an_earlier_deletion_does_not_hide_what_is_imported_and_archived_later",
+    ),
+    (
         "any_caller",
         "node/server/src/grpc/guard_tests.rs",
         "without_certificates_a_node_is_asked_whether_it_calls",

@@ -31,6 +31,8 @@ pub enum Claim {
     Disk(u64),
     /// The leadership of shards, moved on purpose.
     Leadership,
+    /// How the store treats requests.
+    Store,
 }
 
 /// The table of all claims.

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::{Mutex, PoisonError};
+use std::sync::atomic::AtomicUsize;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
@@ -15,6 +16,7 @@ use tokio::runtime::Handle;
 use super::claims::Claims;
 use crate::cluster::{Node, led_by};
 use crate::history::{Action, Orphan, Recorder, Stage};
+use crate::store::Store;
 use crate::testbed::Testbed;
 use crate::wait;
 
@@ -40,6 +42,10 @@ pub struct FaultContext<'a> {
     pub claims: Claims,
     /// The file that names the next crash point, if the binary has crash points.
     pub crash_file: Option<PathBuf>,
+    /// The store, if the cluster has an archive.
+    pub store: Option<Arc<Store>>,
+    /// How many crash points have been chosen.
+    pub(super) crashes: AtomicUsize,
     runtime: Handle,
     clients: BTreeMap<u64, Client>,
     /// Nodes that are down, or may go down at any moment, because a fault wants it so.
@@ -72,11 +78,18 @@ impl<'a> FaultContext<'a> {
             recorder,
             claims: Claims::default(),
             crash_file: None,
+            store: None,
+            crashes: AtomicUsize::new(0),
             runtime,
             clients,
             down: Mutex::default(),
             damaged: Mutex::default(),
         })
+    }
+
+    /// The runtime for calls to nodes.
+    pub(super) fn runtime(&self) -> &Handle {
+        &self.runtime
     }
 
     /// All node ids.

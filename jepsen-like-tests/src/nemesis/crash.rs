@@ -2,6 +2,7 @@
 //! binary with planted bugs has these points, see `docs/internals/planted-bugs.md`.
 
 use std::path::PathBuf;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
@@ -41,8 +42,18 @@ const WHILE_FILLED: [&str; 3] = [
 ];
 /// Places that are passed when a node has lost its identity alone: what its old replicas stored is deleted.
 const WHILE_ERASED: [&str; 3] = ["erase_before_rows", "erase_after_meta", "erase_before_log"];
+/// The steps of a backup that archives, and of the collector after it.
+pub(super) const WHILE_ARCHIVING: [&str; 7] = [
+    "archive_after_opening",
+    "archive_half_uploaded",
+    "archive_before_directory",
+    "archive_before_manifest",
+    "archive_before_listing",
+    "archive_after_listing",
+    "collector_half_done",
+];
 /// How long it may take until a node reaches the point.
-const PASSED: Duration = Duration::from_secs(60);
+const PASSED: Duration = Duration::from_secs(90);
 
 /// The node that reaches the place first dies there.
 pub(super) struct CrashPoint {
@@ -57,8 +68,12 @@ pub(super) struct CrashPoint {
 
 impl CrashPoint {
     pub(super) fn new(context: &FaultContext<'_>, rng: &mut StdRng) -> Result<CrashPoint> {
-        let filled = rng.random_ratio(1, 4).then(|| context.some_node(rng));
+        // With an archive, its steps take turns, so that the first round of a plan has them all.
+        let turn = context.crashes.fetch_add(1, Ordering::Relaxed);
+        let is_of_archive = context.store.is_some() && (turn / WHILE_ARCHIVING.len()) % 3 != 2;
+        let filled = (!is_of_archive && rng.random_ratio(1, 4)).then(|| context.some_node(rng));
         let points = match filled {
+            None if is_of_archive => std::slice::from_ref(&WHILE_ARCHIVING[turn % WHILE_ARCHIVING.len()]),
             None => &UNDER_LOAD[..],
             Some(_) if rng.random_ratio(1, 2) => &WHILE_ERASED[..],
             Some(_) => &WHILE_FILLED[..],

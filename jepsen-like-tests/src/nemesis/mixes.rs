@@ -23,6 +23,8 @@ pub struct Mix {
     pub max_gap: Duration,
     /// Whether the load is months of short-lived series, whose retention changes, instead of many current samples.
     pub months: bool,
+    /// Whether the cluster has a store, to which backups move old samples, spans and lines all the time.
+    pub archive: bool,
     /// If it is `Some(n)`, availability is checked, and every nth fault runs alone and lasts long enough for that.
     pub lasting_every: Option<u64>,
 }
@@ -43,6 +45,7 @@ const fn mix(name: &'static str, kinds: &'static [FaultKind]) -> Mix {
         small_logs: false,
         max_gap: GAP,
         months: false,
+        archive: false,
         lasting_every: None,
     }
 }
@@ -259,6 +262,36 @@ pub const CRASH_POINTS: Mix = Mix {
     ..mix("crash-points", &[CrashPoint, KillLeader, PartitionMinority])
 };
 
+/// Months of history, spans and lines with an archive, while its store fails and nodes die at each step of archiving.
+/// Needs a binary with crash points.
+pub const ARCHIVE: Mix = Mix {
+    lanes: 2,
+    archive: true,
+    // Backups need some time without faults.
+    max_gap: Duration::from_secs(6),
+    ..mix(
+        "archive",
+        &[
+            StoreAway,
+            SlowStore,
+            LostResponses,
+            KillLeader,
+            PowerCutAll,
+            PartitionMinority,
+            WipedDisk,
+            Drain,
+            // One for each step.
+            CrashPoint,
+            CrashPoint,
+            CrashPoint,
+            CrashPoint,
+            CrashPoint,
+            CrashPoint,
+            CrashPoint,
+        ],
+    )
+};
+
 /// Nothing but power cuts of all voters, back to back.
 pub const POWER_CUTS: Mix = Mix {
     lanes: ALONE,
@@ -290,7 +323,7 @@ pub const CHAOS: Mix = Mix {
 
 /// All mixes that can be asked for by name.
 pub fn by_name(name: &str) -> Option<Mix> {
-    let special = [CRASH_POINTS, POWER_CUTS, CHAOS];
+    let special = [ARCHIVE, CRASH_POINTS, POWER_CUTS, CHAOS];
     ROTATION.into_iter().chain(special).find(|mix| mix.name == name)
 }
 
@@ -309,6 +342,12 @@ mod tests {
             );
         }
         assert!(by_name("weather").is_none());
+    }
+
+    #[test]
+    fn a_round_of_the_archive_has_a_crash_for_each_step() {
+        let crashes = ARCHIVE.kinds.iter().filter(|kind| **kind == CrashPoint);
+        assert_eq!(crashes.count(), crate::nemesis::crash::WHILE_ARCHIVING.len());
     }
 
     #[test]

@@ -17,10 +17,12 @@ mod fault;
 mod impair;
 mod kill;
 mod leadership;
+mod moves;
 mod network;
 mod power;
 mod resources;
 mod sending;
+mod store;
 mod wire;
 
 use std::collections::BTreeMap;
@@ -45,7 +47,7 @@ use crate::history::{Action, FaultKind, Impairment, Observation, Phase, Stage};
 pub use impair::{DISTANCES_MS, NARROW_KBIT_PER_S, random_cuts};
 
 /// How long a fault may wait for others to end.
-const WAIT_LIMIT: Duration = Duration::from_secs(120);
+const WAIT_LIMIT: Duration = Duration::from_secs(240);
 /// How often victims are chosen again because they changed while the fault waited.
 const CHOICES: usize = 5;
 
@@ -340,6 +342,10 @@ fn choose(kind: FaultKind, context: &FaultContext<'_>, rng: &mut StdRng) -> Resu
         Kind::CpuStarvation => Box::new(resources::Starved::new(context, rng)),
         Kind::MemoryPressure => Box::new(resources::NoMemory::new(context, rng)),
         Kind::CrashPoint => Box::new(crash::CrashPoint::new(context, rng)?),
+        Kind::StoreAway => Box::new(store::Outage::new(context, rng)?),
+        Kind::SlowStore => Box::new(store::Flaky::slow(context, rng)?),
+        Kind::LostResponses => Box::new(store::Flaky::losing(context, rng)?),
+        Kind::Drain => Box::new(moves::Drain::new(context, rng)),
     })
 }
 

@@ -93,6 +93,9 @@ fn hold_ms(kind: FaultKind) -> RangeInclusive<u64> {
         FaultKind::InterruptedSnapshot | FaultKind::RollingRestart | FaultKind::CrashPoint => 0..=500,
         // Two checks a second apart have to see the clock, or the free space, in any case.
         FaultKind::ClockForward | FaultKind::ClockBack | FaultKind::DiskFull => 1_500..=8_000,
+        // The store is silent for two thirds of it, which is longer than a request may take.
+        FaultKind::StoreAway => 18_000..=24_000,
+        FaultKind::SlowStore | FaultKind::LostResponses => 4_000..=12_000,
         _ => 1_000..=8_000,
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use rand::RngExt as _;
 
 use super::files;
@@ -44,6 +44,7 @@ pub(super) fn make(stage: &mut Stage, scenario: Scenario) -> Result<Mistake> {
         Scenario::CleanUp(CleanUp::SegmentCut, Reach::All) => cut_all_to_one_moment(stage),
         Scenario::CleanUp(what, Reach::All) => clean_up_all(stage, what),
         Scenario::BootstrappedAgain(newest) => found_again(stage, newest),
+        Scenario::Archive(_) => bail!("{scenario} is played without a testbed"),
     }
 }
 

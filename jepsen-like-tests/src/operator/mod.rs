@@ -2,7 +2,9 @@
 //!
 //! Many of these mistakes destroy data on purpose, so they don't share one history as other faults do. Each is a
 //! [`Scenario`] on a fresh cluster under the usual workload. [`crate::checker::check_mistake`] has the rules.
+//! The scenarios with an archive are sequences of steps, and have rules of their own.
 
+mod archive;
 mod check;
 mod clients;
 mod files;
@@ -18,7 +20,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use parking_lot::Mutex;
 
-pub use scenarios::{CleanUp, Images, Moments, Newest, Reach, Scenario, Taken};
+pub use scenarios::{CleanUp, Images, Moments, Newest, Reach, Scenario, Script, Taken};
 
 use crate::testbed::Medium;
 use stage::{NODES, Stage};
@@ -64,6 +66,8 @@ pub struct ScenarioResult {
     pub lost_unknowable: u64,
     /// What nodes said of the mistake, by node.
     pub reports: BTreeMap<u64, String>,
+    /// With an archive, how often each kind of step was taken, and how often it was refused.
+    pub steps: BTreeMap<String, [u64; 2]>,
     /// Broken rules: how often, and the first case.
     pub violations: BTreeMap<&'static str, (u64, String)>,
     /// The error that kept the scenario from its verdict.
@@ -106,6 +110,10 @@ impl fmt::Display for ScenarioResult {
                 self.reports.keys().collect::<Vec<_>>()
             )?;
         }
+        if !self.steps.is_empty() {
+            let [taken, refused] = [0, 1].map(|at| self.steps.values().map(|counts| counts[at]).sum::<u64>());
+            write!(f, ", {taken} steps taken and {refused} refused")?;
+        }
         if self.lost_reported > 0 {
             write!(f, ", {} lost with their majority", self.lost_reported)?;
         }
@@ -145,6 +153,7 @@ pub fn play(scenario: Scenario, options: &ScenarioOptions) -> ScenarioResult {
         lost_reported: 0,
         lost_unknowable: 0,
         reports: BTreeMap::new(),
+        steps: BTreeMap::new(),
         violations: BTreeMap::new(),
         trouble: None,
     };
@@ -158,6 +167,9 @@ pub fn play(scenario: Scenario, options: &ScenarioOptions) -> ScenarioResult {
 fn play_into(options: &ScenarioOptions, result: &mut ScenarioResult) -> Result<()> {
     let scenario = result.scenario;
     std::fs::create_dir_all(&options.out_dir)?;
+    if let Scenario::Archive(script) = scenario {
+        return archive::play(script, options, result);
+    }
     // One log gets long sooner than two.
     let shards = if scenario == Scenario::DisksInTurn { 1 } else { 2 };
     let certificates = options.certificates || matches!(scenario, Scenario::BootstrappedAgain(_));

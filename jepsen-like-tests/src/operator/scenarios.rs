@@ -6,7 +6,7 @@ use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 
-/// One mistake, made on a fresh cluster of three nodes.
+/// One mistake, made on a fresh cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scenario {
     /// Nodes get old images of their disks back.
@@ -20,6 +20,19 @@ pub enum Scenario {
     /// All disks are emptied and the cluster is bootstrapped again with the same certificates. Then one node gets its
     /// disk of the first cluster back.
     BootstrappedAgain(Newest),
+    /// An operator takes one step after another on a cluster with an archive.
+    Archive(Script),
+}
+
+/// The steps on a cluster with an archive.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Script {
+    /// The seed chooses them.
+    Random,
+    /// The first backup with a local retention fails at its manifest.
+    ManifestRefused,
+    /// An older backup is restored and then deleted, and the restored cluster's backups fail for days.
+    RestoredBackupDeleted,
 }
 
 /// Which images are restored, and how.
@@ -124,11 +137,18 @@ impl Scenario {
             images,
             clean_ups.collect(),
             bootstrapped_again.to_vec(),
+            [
+                Script::Random,
+                Script::ManifestRefused,
+                Script::RestoredBackupDeleted,
+            ]
+            .map(Scenario::Archive)
+            .to_vec(),
         ]
     }
 
     /// How many scenarios at the start of a [`Scenario::round`] show every kind of mistake once.
-    pub const KINDS: usize = 4;
+    pub const KINDS: usize = 5;
 
     /// Every scenario once, in an order that follows from the seed. The kinds of mistakes take turns.
     pub fn round(seed: u64) -> Vec<Scenario> {
@@ -187,6 +207,11 @@ impl fmt::Display for Scenario {
                 }
             }
             Scenario::BootstrappedAgain(newest) => write!(f, "founded-again{}", away(newest)),
+            Scenario::Archive(script) => f.write_str(match script {
+                Script::Random => "archive-steps",
+                Script::ManifestRefused => "archive-manifest-refused",
+                Script::RestoredBackupDeleted => "archive-backup-deleted",
+            }),
         }
     }
 }

@@ -34,11 +34,11 @@ impl Family {
             PartitionMajority | PartitionMinority | PartitionOneWay | PartitionBridge | PartitionClients
             | FlappingLink | Delay | Loss | Duplicate | Reorder | SlowLink | ResetConnections
             | NarrowLink | DistantNode | ClosedPort | RefusedDials | FlappingPair | MtuBlackHole
-            | DirectedCuts | NoDiscovery | NoKafka => Family::Network,
+            | DirectedCuts | NoDiscovery | NoKafka | StoreAway | SlowStore | LostResponses => Family::Network,
             DiskFull | SlowDisk | HungDisk | FsyncEio | TornLogTail | BitRot | WipedDisk => Family::Disk,
             ClockForward | ClockBack | ClockDrift => Family::Clock,
             FdExhaustion | CpuStarvation | MemoryPressure => Family::Scarcity,
-            InterruptedSnapshot | TransferStorm | RollingRestart => Family::Operation,
+            InterruptedSnapshot | TransferStorm | RollingRestart | Drain => Family::Operation,
         }
     }
 

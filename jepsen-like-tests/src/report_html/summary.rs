@@ -103,7 +103,7 @@ pub struct Coverage {
 }
 
 /// Every checker, with what it verifies.
-pub const CHECKERS: [(&str, &str); 45] = [
+pub const CHECKERS: [(&str, &str); 46] = [
     ("lost", "Every acknowledged sample is returned by every node."),
     (
         "invented",
@@ -236,6 +236,10 @@ pub const CHECKERS: [(&str, &str); 45] = [
     (
         "work_stalled",
         "Rules, notifications, scrapes and Kafka go on while a majority is connected.",
+    ),
+    (
+        "waits_for_store",
+        "Writes and queries of local time go on while the store is away.",
     ),
     ("crashed", "No node exits unless it is stopped or killed."),
     ("void", "Every planned fault happened, and the load ran under it."),

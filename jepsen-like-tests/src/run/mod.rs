@@ -4,16 +4,19 @@
 //! acknowledge writes again, reads all of it back from every node, restarts all nodes, and reads once more.
 //! A run in which some kind of its mix never fired proves nothing, and is an error.
 
+mod archived;
 mod monitor;
 mod outcome;
 mod totals;
 pub(crate) mod verify;
 
+pub use archived::{Archived, Items};
 pub use outcome::RunResult;
 pub use totals::Totals;
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -26,16 +29,23 @@ use crate::nemesis::context::FaultContext;
 use crate::nemesis::mixes::Mix;
 use crate::nemesis::{Injected, Nemesis, RESERVE_BYTES};
 use crate::report_html;
+use crate::store::{self, Condition, Store};
 use crate::testbed::{Medium, Testbed, TestbedOptions};
+use crate::workload::backups::Backups;
 use crate::workload::records::{self, Records};
 use crate::workload::services::{Brokers, Services};
-use crate::workload::{self, MONTHS_SETTINGS, RetentionWorkload, Workload, WorkloadOptions};
+use crate::workload::{
+    self, ARCHIVE_SETTINGS, MONTHS_SETTINGS, RetentionWorkload, Workload, WorkloadOptions,
+};
 
 /// Of each node, in MiB: far more than a run writes, so that a full disk is always the nemesis's doing.
 const DISK_MIB: u64 = 1_024;
 
 /// Between two requests of a client of records. Together they send about 50 spans and 50 lines a second.
 const RECORD_PAUSE: Duration = Duration::from_millis(400);
+
+/// With an archive, clients are slower by this factor. The processors go to backups instead.
+const ARCHIVE_DIVISOR: u32 = 8;
 
 /// What to run.
 #[derive(Debug, Clone)]
@@ -76,6 +86,13 @@ pub fn run(options: &RunOptions) -> Result<RunResult> {
         .lasting_every
         .map(|_| Brokers::start(&mut testbed))
         .transpose()?;
+    let store = if options.mix.archive {
+        let store = runtime.block_on(Store::start(&testbed.clients_address(), options.seed))?;
+        testbed.add_settings(&store.settings(store::URL));
+        Some(Arc::new(store))
+    } else {
+        None
+    };
     testbed.start_all().context("the testbed")?;
     let recorder = Recorder::to_file(&options.out_dir.join(HISTORY))?;
     recorder.record(
@@ -85,10 +102,12 @@ pub fn run(options: &RunOptions) -> Result<RunResult> {
             wished: options.mix.kinds.to_vec(),
         },
     );
-    let checked = inject_and_check(options, &testbed, brokers, &recorder, &runtime);
+    let checked = inject_and_check(options, &testbed, brokers, store.clone(), &recorder, &runtime);
     runtime.shutdown_timeout(Duration::from_secs(10));
     recorder.finish()?;
-    if !checked.as_ref().is_ok_and(RunResult::is_good) {
+    let is_passed =
+        |result: &RunResult| result.is_good() && result.ensure_not_void(options.mix.kinds).is_ok();
+    if !checked.as_ref().is_ok_and(is_passed) {
         keep_texts(&testbed, &options.out_dir)?;
     }
     testbed.stop()?;
@@ -114,6 +133,10 @@ fn testbed_options(options: &RunOptions) -> TestbedOptions {
         let own = MONTHS_SETTINGS.into_iter().chain([("shards", "3")]);
         settings.extend(own.map(|(key, value)| (key.to_owned(), value.to_owned())));
     }
+    if options.mix.archive {
+        let own = ARCHIVE_SETTINGS.into_iter().chain([("shards", "3")]);
+        settings.extend(own.map(|(key, value)| (key.to_owned(), value.to_owned())));
+    }
     TestbedOptions {
         nodes: 3,
         network: options.mix.wire,
@@ -132,6 +155,7 @@ fn inject_and_check(
     options: &RunOptions,
     testbed: &Testbed,
     brokers: Option<Brokers>,
+    store: Option<Arc<Store>>,
     recorder: &Recorder,
     runtime: &Runtime,
 ) -> Result<RunResult> {
@@ -142,6 +166,7 @@ fn inject_and_check(
     let mut context = FaultContext::new(testbed, recorder.clone(), runtime.handle().clone())?;
     let variable = options.environment.iter().find(|(name, _)| name == CRASH_FILE);
     context.crash_file = variable.map(|(_, path)| PathBuf::from(path));
+    context.store = store;
     let services = options
         .mix
         .lasting_every
@@ -150,16 +175,11 @@ fn inject_and_check(
     let (workload, retention) = runtime.block_on(start_load(options, &nodes, shards, recorder))?;
     // The shards of `months` have no room for span metrics.
     let signals = Signal::ALL.into_iter().filter(|_| !options.mix.months);
-    let start = |signal| {
-        runtime.block_on(Records::start(
-            signal,
-            &nodes,
-            RECORD_PAUSE,
-            options.seed,
-            recorder,
-        ))
-    };
+    let pause = RECORD_PAUSE * if options.mix.archive { 2 } else { 1 };
+    let start = |signal| runtime.block_on(Records::start(signal, &nodes, pause, options.seed, recorder));
     let records = signals.map(start).collect::<Result<Vec<_>>>()?;
+    let backups = context.store.clone().map(|store| Backups::start(&nodes, store));
+    let backups = backups.map(|start| runtime.block_on(start)).transpose()?;
     let (over, injected, mut troubles) = run_faults(options, &context);
     let mut result = RunResult::new(options, &injected);
     // Whatever went wrong, the cluster has to come together now.
@@ -177,14 +197,18 @@ fn inject_and_check(
     let sent = records
         .into_iter()
         .try_for_each(|load| runtime.block_on(load.stop()));
+    let backed_up = backups.map_or(Ok(()), |backups| runtime.block_on(backups.stop()));
     result.loaded_s = recorder.now_us() as f64 / 1e6;
     result.troubles.append(&mut troubles);
-    let errors = [writes, probed, concluded, sent]
+    let errors = [writes, probed, concluded, sent, backed_up]
         .into_iter()
         .filter_map(Result::err);
     result.troubles.extend(errors.map(|error| format!("{error:#}")));
     if is_whole {
         check_cluster(options, &context, runtime, &nodes, &mut result)?;
+    }
+    if let Some(archived) = &mut result.archived {
+        archived.add_logs(testbed)?;
     }
     result.measure(&recorder.operations());
     Ok(result)
@@ -197,8 +221,15 @@ async fn start_load(
     recorder: &Recorder,
 ) -> Result<(Workload, RetentionWorkload)> {
     let seed = options.seed;
+    if options.mix.archive {
+        let workload = workload::start_light(nodes, shards, ARCHIVE_DIVISOR, recorder).await?;
+        return Ok((
+            workload,
+            RetentionWorkload::start_archive(nodes, seed, recorder).await?,
+        ));
+    }
     if options.mix.months {
-        let workload = workload::start_light(nodes, shards, recorder).await?;
+        let workload = workload::start_light(nodes, shards, 1, recorder).await?;
         return Ok((
             workload,
             RetentionWorkload::start_months(nodes, seed, recorder).await?,
@@ -228,7 +259,18 @@ fn check_cluster(
     let before = runtime.block_on(verify::read_all(nodes, &context.recorder));
     result.add_reading("healed", before);
     let in_order = options.seed.is_multiple_of(2);
-    match verify::restart_all(context, in_order) {
+    let restarted = match (&context.store, &mut result.archived) {
+        (Some(store), Some(archived)) => {
+            // A request that is refused so is not retried.
+            store.set(Condition::Refuses(403));
+            let restarted = verify::restart_all(context, in_order).context("without their store");
+            let needed = restarted
+                .and_then(|()| runtime.block_on(verify::needs_store(store, nodes, &context.recorder)));
+            needed.map(|needs_store| archived.needs_store = needs_store)
+        }
+        _ => verify::restart_all(context, in_order),
+    };
+    match restarted {
         Ok(()) => {
             let after = runtime.block_on(verify::read_all(&context.testbed.nodes(), &context.recorder));
             result.add_reading("restarted", after);

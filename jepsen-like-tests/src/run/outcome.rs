@@ -7,6 +7,7 @@ use anyhow::{Result, ensure};
 use serde::Serialize;
 
 use super::RunOptions;
+use super::archived::Archived;
 use crate::checker::{Verdict, check_availability};
 use crate::failover::{Times, stalls, write_failovers};
 use crate::history::{Action, FaultKind, Operation};
@@ -39,6 +40,8 @@ pub struct RunResult {
     pub unknown_absent: u64,
     /// Faults that lasted long enough for availability to be checked.
     pub lasting_faults: u64,
+    /// What was done with the archive, if the mix has one.
+    pub archived: Option<Archived>,
     /// Seconds under load.
     pub loaded_s: f64,
     /// Violations, by the name of the rule that found them.
@@ -69,6 +72,7 @@ impl RunResult {
             unknown_stored: 0,
             unknown_absent: 0,
             lasting_faults: 0,
+            archived: options.mix.archive.then(Archived::default),
             loaded_s: 0.0,
             violations: BTreeMap::new(),
             shown: Vec::new(),
@@ -89,7 +93,7 @@ impl RunResult {
         self.fired.values().sum()
     }
 
-    /// Fails if a planned kind of fault never fired.
+    /// Fails if a planned kind of fault never fired, or a step of archiving never happened.
     pub fn ensure_not_void(&self, wished: &[FaultKind]) -> Result<()> {
         let missing: Vec<&str> = wished
             .iter()
@@ -99,6 +103,16 @@ impl RunResult {
         ensure!(
             missing.is_empty() || !self.is_good(),
             "the run is void, it was too short: {missing:?} never fired"
+        );
+        let omissions = self
+            .archived
+            .as_ref()
+            .map(Archived::omissions)
+            .unwrap_or_default();
+        ensure!(
+            omissions.is_empty() || !self.is_good(),
+            "the run is void: {}",
+            omissions.join(", ")
         );
         Ok(())
     }
@@ -167,13 +181,15 @@ impl RunResult {
             (false, _) if self.violations.is_empty() => Outcome::Broken(self.troubles.join("; ")),
             (false, _) => Outcome::Failed,
         };
-        let coverage = |kind: &FaultKind| Coverage {
-            kind: *kind,
-            wished: 1,
-            fired: self.fired.get(kind).copied().unwrap_or_default(),
+        let coverage = |same: &[FaultKind]| Coverage {
+            kind: same[0],
+            wished: same.len() as u64,
+            fired: self.fired.get(&same[0]).copied().unwrap_or_default(),
         };
         let (network, medium) = (options.mix.wire, options.medium);
-        let load = if options.mix.months {
+        let load = if let Some(archived) = &self.archived {
+            format!("months of short-lived series, spans and lines; {archived}")
+        } else if options.mix.months {
             "months of short-lived series".to_owned()
         } else {
             format!("{} samples/s", options.rate)
@@ -203,7 +219,7 @@ impl RunResult {
             unknown_stored: self.unknown_stored,
             unknown_absent: self.unknown_absent,
             checkers: CheckerResult::all(&self.violations, &self.shown),
-            coverage: options.mix.kinds.iter().map(coverage).collect(),
+            coverage: options.mix.kinds.chunk_by(FaultKind::eq).map(coverage).collect(),
             failovers_ms: self.failover_ms.clone(),
             failovers_unfinished: self.failover_unfinished as u64,
             kept: vec![("history".to_owned(), options.out_dir.join(super::HISTORY))],
@@ -231,6 +247,9 @@ impl fmt::Display for RunResult {
             self.faults(),
             fired.join(", ")
         )?;
+        if let Some(archived) = &self.archived {
+            write!(f, "{archived}; ")?;
+        }
         if self.lasting_faults > 0 {
             write!(f, "availability was checked in {} of them; ", self.lasting_faults)?;
         }

@@ -7,10 +7,12 @@ use anyhow::{Context as _, Result, ensure};
 
 use crate::checker::Verdict;
 use crate::cluster::{Node, client_of_all};
-use crate::history::{Action, Recorder, Signal, Stage};
+use crate::history::{Action, Level, Recorder, Signal, Stage};
 use crate::nemesis::context::FaultContext;
+use crate::retention::Extent;
+use crate::store::{Condition, Store, URL};
 use crate::testbed::{Clock, DiskFault, Testbed};
-use crate::workload::records;
+use crate::workload::{read_kept, records};
 use crate::{readback, wait};
 
 /// How long a healed cluster may take until it is whole.
@@ -92,6 +94,27 @@ pub(super) async fn read_all(nodes: &[Node], recorder: &Recorder) -> Result<Verd
         records::stop_metrics(nodes).await?;
     }
     readback::final_check(nodes, recorder, HEAL).await
+}
+
+/// Reads old samples from nodes with empty caches while their store refuses, and then brings the store back. Returns whether
+/// a read has failed and named the store. One that succeeds is recorded, so it has to be whole.
+pub(super) async fn needs_store(store: &Store, nodes: &[Node], recorder: &Recorder) -> Result<bool> {
+    let read = async |node: &Node| {
+        let kept = read_kept(node, Level::Linearizable, Extent::All, HEAL, recorder).await?;
+        recorder.record(Stage::Ok, Action::Kept(Box::new(kept)));
+        anyhow::Ok(())
+    };
+    let mut is_needed = false;
+    for node in nodes {
+        is_needed |= read(node)
+            .await
+            .is_err_and(|error| format!("{error:#}").contains(URL));
+    }
+    store.set(Condition::Working);
+    for node in nodes {
+        wait::until_async("a read of the archive", HEAL, async || read(node).await).await?;
+    }
+    Ok(is_needed)
 }
 
 /// Ends all processes, in order or not, starts them, and reads each replica again.

@@ -159,6 +159,13 @@ impl Testbed {
         }
     }
 
+    /// Adds configuration by key to every node that starts from now on.
+    pub fn add_settings(&mut self, settings: &[(String, String)]) {
+        for host in &mut self.hosts {
+            host.launch.arguments.extend(settings.iter().map(flag));
+        }
+    }
+
     /// Where logs are, and the mounted disks.
     pub fn directory(&self) -> &Path {
         &self.names.directory
@@ -379,10 +386,14 @@ fn arguments(id: u64, ids: &[u64], names: &Names, options: &TestbedOptions) -> V
         settings.push(("certificates_dir".to_owned(), folder.display().to_string()));
     }
     settings.extend(options.settings.iter().cloned());
-    let flag = |(key, value): &(String, String)| format!("--{}={value}", key.replace(['.', '_'], "-"));
     std::iter::once("server".to_owned())
         .chain(settings.iter().map(flag))
         .collect()
+}
+
+/// The flag that sets a key of the configuration.
+pub(crate) fn flag((key, value): &(String, String)) -> String {
+    format!("--{}={value}", key.replace(['.', '_'], "-"))
 }
 
 /// Does something to several nodes in parallel.

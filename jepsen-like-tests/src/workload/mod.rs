@@ -3,6 +3,7 @@
 
 pub mod alerts;
 mod append;
+pub mod backups;
 pub mod deltas;
 mod execute;
 mod overwrite;
@@ -37,7 +38,7 @@ use send::Target;
 pub use append::{Load, LoadOptions};
 pub use execute::read_level;
 pub use readers::query_in_the_end;
-pub use retention::{MONTHS_SETTINGS, RetentionWorkload, read_kept};
+pub use retention::{ARCHIVE_SETTINGS, MONTHS_SETTINGS, RetentionWorkload, read_kept};
 pub use send::{conclude, remote_series_of, series_of};
 
 /// Series of each load writer.
@@ -109,11 +110,15 @@ pub async fn start_all(nodes: &[Node], options: WorkloadOptions, recorder: &Reco
     Ok(Workload { probes, ..others })
 }
 
-/// Only probes and a load of a few series, for clusters whose shards have room for no more.
-pub async fn start_light(nodes: &[Node], shards: u32, recorder: &Recorder) -> Result<Workload> {
+/// Only probes and a load of a few series, for clusters whose shards have room for no more. Their rates are divided by `divisor`.
+pub async fn start_light(nodes: &[Node], shards: u32, divisor: u32, recorder: &Recorder) -> Result<Workload> {
+    let load = LoadOptions {
+        samples_per_second: LIGHT_LOAD.samples_per_second / u64::from(divisor),
+        ..LIGHT_LOAD
+    };
     Ok(Workload {
-        probes: Some(Probes::start(nodes, shards, recorder).await?),
-        load: Load::start(nodes, LIGHT_LOAD, recorder)?,
+        probes: Some(Probes::start_slower(nodes, shards, divisor, recorder).await?),
+        load: Load::start(nodes, load, recorder)?,
         stop: watch::channel(false).0,
         tasks: JoinSet::new(),
     })

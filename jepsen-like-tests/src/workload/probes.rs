@@ -40,6 +40,16 @@ pub struct Probes {
 impl Probes {
     /// Finds a series in each of the shards 1 to `shards` and starts writing to them and reading them.
     pub async fn start(nodes: &[Node], shards: u32, recorder: &Recorder) -> Result<Probes> {
+        Probes::start_slower(nodes, shards, 1, recorder).await
+    }
+
+    /// As [`Probes::start`], with intervals that are `factor` times as long.
+    pub async fn start_slower(
+        nodes: &[Node],
+        shards: u32,
+        factor: u32,
+        recorder: &Recorder,
+    ) -> Result<Probes> {
         let client = client_of_all(nodes)
             .timeout(Duration::from_secs(10))
             .attempt_timeout(Duration::from_secs(2))
@@ -50,6 +60,7 @@ impl Probes {
         for batch in writers {
             tasks.spawn(write_steadily(
                 batch,
+                WRITE_INTERVAL * factor,
                 client.clone(),
                 recorder.clone(),
                 stopped.clone(),
@@ -61,6 +72,7 @@ impl Probes {
                 tasks.spawn(query_steadily(
                     node.id,
                     level,
+                    QUERY_INTERVAL * factor,
                     client.clone(),
                     recorder.clone(),
                     stopped.clone(),
@@ -76,7 +88,14 @@ impl Probes {
         let (stop, stopped) = watch::channel(false);
         let mut tasks = JoinSet::new();
         let (level, recorder) = (Level::Linearizable, recorder.clone());
-        tasks.spawn(query_steadily(node.id, level, client, recorder, stopped));
+        tasks.spawn(query_steadily(
+            node.id,
+            level,
+            QUERY_INTERVAL,
+            client,
+            recorder,
+            stopped,
+        ));
         Ok(Probes { stop, tasks })
     }
 
@@ -129,12 +148,13 @@ async fn one_in_each_shard(client: &Client, shards: u32, recorder: &Recorder) ->
 
 async fn write_steadily(
     mut batch: Batch,
+    interval: Duration,
     client: Client,
     recorder: Recorder,
     mut stopped: watch::Receiver<bool>,
 ) {
     let permits = Arc::new(Semaphore::new(MAX_IN_FLIGHT));
-    let mut ticks = ticks(WRITE_INTERVAL);
+    let mut ticks = ticks(interval);
     while !*stopped.borrow() {
         tokio::select! {
             _ = ticks.tick() => {}
@@ -166,12 +186,13 @@ async fn write_steadily(
 async fn query_steadily(
     node: u64,
     level: Level,
+    interval: Duration,
     client: Client,
     recorder: Recorder,
     mut stopped: watch::Receiver<bool>,
 ) {
     let permits = Arc::new(Semaphore::new(MAX_IN_FLIGHT));
-    let mut ticks = ticks(QUERY_INTERVAL);
+    let mut ticks = ticks(interval);
     while !*stopped.borrow() {
         tokio::select! {
             _ = ticks.tick() => {}

@@ -29,7 +29,8 @@ struct Args {
     /// The seed of all random choices. Default: a random one. It is always printed.
     #[arg(long)]
     seed: Option<u64>,
-    /// `all`, or names separated by commas. `operator` is the mix of an operator's mistakes.
+    /// `all`, or names separated by commas. `operator` is the mix of an operator's mistakes. `archive` needs
+    /// `quorate-mutant` beside the binary, so it runs only if it is named.
     #[arg(long, default_value = "all")]
     mixes: String,
     /// Instead of mixes, play these scenarios of `operator` once each: names separated by commas.
@@ -41,7 +42,7 @@ struct Args {
     /// Give nodes and clients certificates: nothing goes without encryption.
     #[arg(long)]
     certificates: bool,
-    /// Load in samples per second. The mixes `months` and `operator` have a light load of their own.
+    /// Load in samples per second. The mixes `months`, `archive` and `operator` have a light load of their own.
     #[arg(long, default_value_t = 20_000)]
     rate: u64,
     /// Minutes of one run; a mix has several runs if its share is longer.
@@ -233,9 +234,14 @@ fn chosen(names: &str) -> Result<Vec<Chosen>> {
     let known = || ROTATION.map(|mix| mix.name).join(", ");
     let find = |name: &str| match name {
         operator::NAME => Ok(Chosen::Operator),
-        _ => mixes::by_name(name)
-            .map(Chosen::Faults)
-            .with_context(|| format!("no mix {name:?}; there are {}, {}", known(), operator::NAME)),
+        _ => mixes::by_name(name).map(Chosen::Faults).with_context(|| {
+            format!(
+                "no mix {name:?}; there are {}, {}, {}",
+                known(),
+                mixes::ARCHIVE.name,
+                operator::NAME
+            )
+        }),
     };
     let mixes: Vec<Chosen> = names.split(',').map(find).collect::<Result<_>>()?;
     ensure!(!mixes.is_empty(), "no mix");

@@ -10,7 +10,7 @@ use std::collections::{BTreeSet, HashSet};
 use super::Violation;
 use crate::history::{Action, Kept, Operation};
 use crate::retention::{
-    ARCHIVE, Extent, KEPT, MIN_MONTHS_RETENTION_MS, MIN_RETENTION_MS, Sample, min_refilled, tenant_of,
+    ARCHIVE, DAY_MS, Extent, KEPT, MIN_MONTHS_RETENTION_MS, MIN_RETENTION_MS, Sample, min_refilled, tenant_of,
 };
 use orders::{Orders, Time};
 
@@ -20,6 +20,9 @@ const CLOCKS_MS: i64 = 5 * 60_000;
 /// Checks everything that nodes returned of those tenants; says also how many samples had to be gone.
 pub fn check_retention(history: &[Operation]) -> (Vec<Violation>, u64) {
     let orders = Orders::of(history);
+    let has_archive = history
+        .iter()
+        .any(|operation| operation.action.is_local_retention());
     let mut violations = Vec::new();
     for operation in history {
         if let Action::Kept(kept) = &operation.action {
@@ -28,6 +31,7 @@ pub fn check_retention(history: &[Operation]) -> (Vec<Violation>, u64) {
                 orders: &orders,
                 kept,
                 ended_us,
+                has_archive,
             };
             violations.extend(reading.surplus());
             violations.extend(reading.repeated());
@@ -51,6 +55,7 @@ struct Reading<'a> {
     orders: &'a Orders<'a>,
     kept: &'a Kept,
     ended_us: u64,
+    has_archive: bool,
 }
 
 impl Reading<'_> {
@@ -90,11 +95,25 @@ impl Reading<'_> {
             let had_to_stay = |time: &Time| {
                 time.is_acked_by(began_us)
                     && !self.orders.may_be_deleted(sample, time.began_us, self.ended_us)
+                    && !self.yields_to_archived(sample, *time, &found)
             };
             let is_missing = self.covers(sample) && !found.contains(&sample) && times.iter().any(had_to_stay);
             is_missing.then_some(Violation::Vanished { node, sample })
         };
         self.orders.written.iter().filter_map(is_missing)
+    }
+
+    /// Whether the read has another value at this timestamp, which may have been archived before this write. An import is not
+    /// compared with the archive, so it is acknowledged, and the earlier sample stays.
+    fn yields_to_archived(&self, sample: Sample, written: Time, found: &BTreeSet<&Sample>) -> bool {
+        let [lowest, highest] = [0, u64::MAX].map(|bits| Sample { bits, ..sample });
+        let rivals = found.range::<Sample, _>(lowest..=highest);
+        let mut times = rivals
+            .filter_map(|rival| self.orders.written.get(*rival))
+            .flatten();
+        self.has_archive
+            && sample.timestamp_ms < self.kept.at_ms - DAY_MS
+            && times.any(|rival| !written.is_acked_by(rival.began_us))
     }
 
     /// Whether the read asked for a sample, and no retention can have hidden it.

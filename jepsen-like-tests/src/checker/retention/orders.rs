@@ -61,7 +61,7 @@ impl<'a> Orders<'a> {
                 }
                 Order::MaxSeries(max) => orders.max_series = orders.max_series.max(Some(*max)),
                 Order::Refill(max) => orders.refilled = Some(*max),
-                Order::Retention { .. } | Order::Clean | Order::Read(_) => {}
+                Order::Retention { .. } | Order::LocalRetention { .. } | Order::Clean | Order::Read(_) => {}
             }
         }
         orders

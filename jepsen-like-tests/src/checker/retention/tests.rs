@@ -337,3 +337,24 @@ fn freed_quota_has_to_be_usable() {
     assert!(check(&mut script, all[..57].to_vec()).is_empty());
     assert_eq!(check(&mut script, all[..56].to_vec()), ["quota_lost"]);
 }
+
+#[test]
+fn only_in_archived_time_may_an_import_yield_to_an_earlier_sample() {
+    let check = |has_archive: bool, age_ms, kept_page: usize| {
+        let mut script = Script::default();
+        if has_archive {
+            let (limit, ms) = ("local_retention".to_owned(), DAY_MS as u64);
+            request(&mut script, Order::LocalRetention { limit, ms }, Stage::Ok);
+        }
+        let pages = [1, 2].map(|number| pod_page(number, ARCHIVE_PODS.start, 1, age_ms));
+        for page in &pages {
+            request(&mut script, Order::Write(page.clone()), Stage::Ok);
+        }
+        let kept = kept(&script, Extent::All, pages[kept_page].samples().collect());
+        check_kept(&mut script, kept)
+    };
+    assert!(check(true, 3 * DAY_MS, 0).is_empty());
+    assert_eq!(check(true, 3 * DAY_MS, 1), ["vanished"]);
+    assert_eq!(check(true, INACTIVE_MS, 0), ["vanished"]);
+    assert_eq!(check(false, 3 * DAY_MS, 0), ["vanished"]);
+}

@@ -106,7 +106,10 @@ impl Writer {
 
     fn delete(&mut self, trace: TraceKey, is_stopped: &dyn Fn() -> bool) -> Result<()> {
         let path = match self.signal {
-            Signal::Spans => format!("/api/v1/admin/traces/delete?trace_id={}", trace.id()),
+            Signal::Spans => format!(
+                "/api/v1/admin/traces/delete?no_backup=true&trace_id={}",
+                trace.id()
+            ),
             Signal::Lines => {
                 let query = form_urlencoded::Serializer::new(String::new())
                     .append_pair(
@@ -116,7 +119,7 @@ impl Writer {
                     .append_pair("start", &lines::time_before_s(0).to_string())
                     .append_pair("end", &lines::time_before_s(trace.round + 1).to_string())
                     .finish();
-                format!("/loki/api/v1/delete?{query}")
+                format!("/loki/api/v1/delete?no_backup=true&{query}")
             }
         };
         let send = |node: &Http| node.post(&path, &[("x-scope-orgid", tenant_of(trace.writer))], &[]);

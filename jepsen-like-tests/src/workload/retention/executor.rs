@@ -63,6 +63,14 @@ impl Executor {
         })
     }
 
+    /// Its deletions and shorter retentions don't wait for a backup.
+    pub(super) fn without_backups(self) -> Executor {
+        Executor {
+            client: self.client.without_backup(),
+            ..self
+        }
+    }
+
     fn number(&self) -> u64 {
         self.next.fetch_add(1, Ordering::Relaxed)
     }
@@ -144,6 +152,7 @@ impl Executor {
             }
             Order::MaxSeries(max) => limit(Some(LIMITED), "max_series", Some(*max)).await?,
             Order::Retention { tenant, ms } => limit(tenant.as_deref(), "retention", *ms).await?,
+            Order::LocalRetention { limit: name, ms } => limit(None, name, Some(*ms)).await?,
             Order::Clean => self.clean_tombstones().await?,
             Order::Read(extent) => drop(self.read(extent.clone()).await?),
             Order::Refill(_) => {}

@@ -1,6 +1,7 @@
 //! An operator at work while faults go on: samples are written, deleted and written again, retentions change, and a
 //! tenant sends more series than it may have.
 
+mod archive;
 mod executor;
 mod limited;
 mod months;
@@ -22,6 +23,7 @@ use crate::history::Recorder;
 use crate::retention::Order;
 use executor::Executor;
 
+pub use archive::ARCHIVE_SETTINGS;
 pub use months::MONTHS_SETTINGS;
 pub use read::read_kept;
 
@@ -43,8 +45,16 @@ const ALWAYS: [Duty; 6] = [
 pub struct RetentionWorkload {
     stop: watch::Sender<bool>,
     tasks: JoinSet<()>,
-    /// Set in the mix `months`, which has work left when the faults are over.
-    months: Option<Arc<Executor>>,
+    executor: Arc<Executor>,
+    ending: Ending,
+}
+
+/// The work that is left when the faults are over.
+#[derive(Debug, Clone, Copy)]
+enum Ending {
+    Nothing,
+    Months,
+    Archive,
 }
 
 impl RetentionWorkload {
@@ -72,24 +82,43 @@ impl RetentionWorkload {
         let executor = Arc::new(Executor::new(nodes, recorder)?);
         let first = executor.carry_out(Order::MaxSeries(limited::FIRST_LIMIT)).await;
         first.context("the first limit of series")?;
-        Ok(RetentionWorkload::run(&executor, more, seed))
+        Ok(RetentionWorkload::run(
+            executor,
+            &[&ALWAYS[..], more].concat(),
+            Ending::Nothing,
+            seed,
+        ))
     }
 
     /// As [`RetentionWorkload::start`], and also backfills and deletes months of short-lived series while their retention
     /// changes. The nodes also need [`MONTHS_SETTINGS`].
     pub async fn start_months(nodes: &[Node], seed: u64, recorder: &Recorder) -> Result<RetentionWorkload> {
         let executor = Arc::new(Executor::new(nodes, recorder)?);
-        months::prepare(&executor).await.context("the first samples")?;
-        let running = RetentionWorkload::run(&executor, &months::DUTIES, seed);
-        let months = Some(executor);
-        Ok(RetentionWorkload { months, ..running })
+        months::prepare(&executor, months::EXPIRES_IN_MS)
+            .await
+            .context("the first samples")?;
+        let duties = [ALWAYS, months::DUTIES].concat();
+        Ok(RetentionWorkload::run(executor, &duties, Ending::Months, seed))
     }
 
-    fn run(executor: &Arc<Executor>, more: &[Duty], seed: u64) -> RetentionWorkload {
+    /// As [`RetentionWorkload::start_months`], with local retentions and without the limited tenant. The nodes need a store and
+    /// [`ARCHIVE_SETTINGS`].
+    pub async fn start_archive(nodes: &[Node], seed: u64, recorder: &Recorder) -> Result<RetentionWorkload> {
+        let executor = Arc::new(Executor::new(nodes, recorder)?.without_backups());
+        archive::prepare(&executor).await.context("the first samples")?;
+        Ok(RetentionWorkload::run(
+            executor,
+            &archive::DUTIES,
+            Ending::Archive,
+            seed,
+        ))
+    }
+
+    fn run(executor: Arc<Executor>, duties: &[Duty], ending: Ending, seed: u64) -> RetentionWorkload {
         let (stop, stopped) = watch::channel(false);
         let mut tasks = JoinSet::new();
         let mut rng = StdRng::seed_from_u64(seed);
-        for &(interval_ms, next) in ALWAYS.iter().chain(more) {
+        for &(interval_ms, next) in duties {
             let (executor, mut rng) = (executor.clone(), StdRng::seed_from_u64(rng.random()));
             let mut pace = Pace::new(Duration::from_millis(interval_ms), stopped.clone());
             tasks.spawn(async move {
@@ -107,8 +136,12 @@ impl RetentionWorkload {
                 pace.drain().await;
             });
         }
-        let months = None;
-        RetentionWorkload { stop, tasks, months }
+        RetentionWorkload {
+            stop,
+            tasks,
+            executor,
+            ending,
+        }
     }
 
     /// Stops, and waits for the outcome of everything that was asked for. After [`RetentionWorkload::start_months`] it then
@@ -118,9 +151,10 @@ impl RetentionWorkload {
         while let Some(ended) = self.tasks.join_next().await {
             ended?;
         }
-        match &self.months {
-            Some(executor) => months::conclude(executor).await,
-            None => Ok(()),
+        match self.ending {
+            Ending::Nothing => Ok(()),
+            Ending::Months => months::conclude(&self.executor).await,
+            Ending::Archive => months::settle(&self.executor).await,
         }
     }
 }

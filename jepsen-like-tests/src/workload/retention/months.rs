@@ -37,11 +37,11 @@ const AGES_MS: [i64; 5] = [INACTIVE_MS, 3 * DAY_MS, 13 * DAY_MS, 25 * DAY_MS, 45
 const MINUTES: i64 = 6;
 const MINUTE_MS: i64 = 60_000;
 /// Series of a short-lived pod.
-const SERIES: u32 = 10;
+pub(super) const SERIES: u32 = 10;
 /// The limit of the limited tenant.
 const MAX_SERIES: u64 = 60;
 /// How long after their write the first samples expire.
-const EXPIRES_IN_MS: i64 = 4_000;
+pub(super) const EXPIRES_IN_MS: i64 = 4_000;
 /// How long a healed cluster may take for each step of the conclusion.
 const WAIT_LIMIT: Duration = Duration::from_secs(60);
 /// How long freed quota may take to reach the shard that needs it.
@@ -60,7 +60,7 @@ pub(super) const DUTIES: [Duty; 6] = [
 ];
 
 /// Writes history before any fault, so that it is certain what later deletions take away.
-pub(super) async fn prepare(executor: &Executor) -> Result<()> {
+pub(super) async fn prepare(executor: &Executor, expires_in_ms: i64) -> Result<()> {
     until_done(executor, Order::MaxSeries(MAX_SERIES)).await?;
     for pods in [ARCHIVE_PODS, CLEANED_PODS] {
         for age_ms in AGES_MS.into_iter().filter(|age_ms| *age_ms < FIRST_RETENTION_MS) {
@@ -69,7 +69,7 @@ pub(super) async fn prepare(executor: &Executor) -> Result<()> {
         }
     }
     let series = ARCHIVE_PODS.flat_map(|pod| series_of_pod(pod, 2));
-    let page = backfill_of(executor, series, now_ms() - FIRST_RETENTION_MS + EXPIRES_IN_MS);
+    let page = backfill_of(executor, series, now_ms() - FIRST_RETENTION_MS + expires_in_ms);
     executor.carry_out(Order::Write(page.clone())).await?;
     let mut memory = executor.memory.lock();
     // If these samples were sent again after a raise, they would be there by right.
@@ -83,7 +83,7 @@ pub(super) async fn prepare(executor: &Executor) -> Result<()> {
     Ok(())
 }
 
-fn minute_at(age_ms: i64, minute: i64) -> i64 {
+pub(super) fn minute_at(age_ms: i64, minute: i64) -> i64 {
     let hour_ms = 60 * MINUTE_MS;
     (now_ms() - age_ms) / hour_ms * hour_ms + minute * MINUTE_MS
 }
@@ -96,7 +96,7 @@ fn backfill_of(executor: &Executor, series: impl IntoIterator<Item = u32>, times
 }
 
 /// Sends one page until all of it is stored.
-async fn backfill_all(
+pub(super) async fn backfill_all(
     executor: &Executor,
     series: impl IntoIterator<Item = u32>,
     timestamp_ms: i64,
@@ -108,7 +108,7 @@ async fn backfill_all(
     .await
 }
 
-async fn until_done(executor: &Executor, order: Order) -> Result<()> {
+pub(super) async fn until_done(executor: &Executor, order: Order) -> Result<()> {
     wait::until_async("an order to be carried out", WAIT_LIMIT, async || {
         let refused = executor.carry_out(order.clone()).await?;
         ensure!(refused == 0, "{refused} samples were refused");
@@ -125,7 +125,7 @@ fn stored_page(executor: &Executor, rng: &mut StdRng) -> Option<Page> {
     Some(page)
 }
 
-fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
+pub(super) fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     let pod = rng.random_range(ARCHIVE_PODS.start..CLEANED_PODS.end);
     let page = match rng.random_range(0..10) {
         // The same samples again.
@@ -149,7 +149,7 @@ fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
 }
 
 /// Some series of a pod: whole, up to a time, from a time on, or for a few minutes.
-fn next_deletion(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
+pub(super) fn next_deletion(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     let page = stored_page(executor, rng)?;
     let count = rng.random_range(1..5);
     let at_ms = page.timestamp_ms;
@@ -167,7 +167,7 @@ fn next_deletion(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     }))
 }
 
-fn next_retention(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
+pub(super) fn next_retention(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     let mut memory = executor.memory.lock();
     if let Some(expiring) = memory.expiring.clone() {
         return Some(Order::Expire(expiring));
@@ -186,7 +186,7 @@ fn next_retention(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
 }
 
 /// Reads a pod, mostly one of which something was deleted lately.
-fn next_read(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
+pub(super) fn next_read(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     let memory = executor.memory.lock();
     let pods = memory
         .deleted
@@ -205,6 +205,11 @@ fn next_read(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
 /// Brings a healed cluster into the state in which it is read for the last time.
 pub(super) async fn conclude(executor: &Executor) -> Result<()> {
     refill(executor).await.context("using freed quota")?;
+    settle(executor).await
+}
+
+/// Undoes every shorter retention, once none can arrive any more.
+pub(super) async fn settle(executor: &Executor) -> Result<()> {
     let unsettled_until = executor.memory.lock().unsettled_until;
     if let Some(until) = unsettled_until {
         tokio::time::sleep_until(until).await;

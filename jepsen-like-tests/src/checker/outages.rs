@@ -1,0 +1,154 @@
+//! While the store is away, writes and queries of local time go on.
+//!
+//! A single request may time out on a busy machine. So a request is blamed only if its error names the store, and a
+//! service only if it acknowledges nothing for as long as any request may take.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use super::{REQUEST_TIMEOUT, Violation};
+use crate::history::{Action, FaultKind, Observation, Operation, RecordCall, Stage};
+use crate::retention::Order;
+use crate::store::URL;
+
+/// Checks each time in which only the store was away.
+pub fn check_outages(history: &[Operation]) -> Vec<Violation> {
+    let outages = outages(history);
+    let mut violations = Vec::new();
+    if outages.is_empty() {
+        return violations;
+    }
+    let mut served: BTreeMap<String, Vec<u64>> = BTreeMap::new();
+    for operation in history {
+        for service in services(operation) {
+            served.entry(service).or_default().push(operation.time_us);
+        }
+        let failure = failure(operation).filter(|(_, error)| error.contains(URL));
+        violations.extend(failure.map(|(request, error)| blame(format!("{request} has failed: {error}"))));
+    }
+    for outage_us in &outages {
+        for (service, times_us) in &served {
+            let within = times_us.iter().copied().filter(|at| outage_us.contains(at));
+            let marks_us = [outage_us.start].into_iter().chain(within).chain([outage_us.end]);
+            let marks_us = Vec::from_iter(marks_us);
+            let is_stall = |pair: &&[u64]| u128::from(pair[1] - pair[0]) > REQUEST_TIMEOUT.as_micros();
+            violations.extend(marks_us.windows(2).find(is_stall).map(|pair| {
+                let [from_s, to_s] = [pair[0], pair[1]].map(|us| us / 1_000_000);
+                blame(format!("{service} stood still from second {from_s} to {to_s}"))
+            }));
+        }
+    }
+    violations
+}
+
+fn blame(detail: String) -> Violation {
+    Violation::Unavailable {
+        rule: "waits_for_store",
+        detail,
+    }
+}
+
+fn outages(history: &[Operation]) -> Vec<Range<u64>> {
+    let (mut outages, mut current, mut began_us) = (Vec::new(), None, None);
+    for operation in history {
+        match &operation.action {
+            Action::Fault {
+                id,
+                kind: FaultKind::StoreAway,
+                ..
+            } => current = Some(*id),
+            Action::Availability {
+                observation: Observation::Impaired { fault, impairments },
+            } if current == Some(*fault) => {
+                outages.extend(began_us.map(|began_us| began_us..operation.time_us));
+                began_us = impairments.as_ref().map(|_| operation.time_us);
+            }
+            _ => {}
+        }
+    }
+    outages
+}
+
+/// The services that an operation shows to work.
+fn services(operation: &Operation) -> Vec<String> {
+    match &operation.action {
+        _ if operation.stage != Stage::Ok => Vec::new(),
+        Action::Write { receipts, .. } => {
+            let shards = receipts.iter().map(|receipt| receipt.shard);
+            shards.map(|shard| format!("writes to shard {shard}")).collect()
+        }
+        Action::Query { node, .. } => vec![format!("queries at node {node}")],
+        Action::Records(request) if matches!(request.call, RecordCall::Write(_)) => {
+            vec![format!("writes of {}s", request.signal)]
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// A failed request that needs no store, with its error.
+fn failure(operation: &Operation) -> Option<(&'static str, &str)> {
+    let (request, error) = match &operation.action {
+        Action::Write { error, .. } => ("a write", error),
+        Action::Query { error, .. } => ("a query of local time", error),
+        Action::Keep {
+            order: Order::Write(_),
+            error,
+            ..
+        } => ("an import", error),
+        Action::Records(request) if matches!(request.call, RecordCall::Write(_)) => {
+            ("a write of records", &request.error)
+        }
+        _ => return None,
+    };
+    Some((request, error.as_deref()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::checker::testing::Script;
+    use crate::history::{Level, Phase};
+
+    /// An outage of 20 s with a query in each second, which fails in some of them.
+    fn check(failing_s: Range<u64>, error: &str) -> Vec<Violation> {
+        let mut script = Script::default();
+        let impaired = |impairments| Action::Availability {
+            observation: Observation::Impaired {
+                fault: 1,
+                impairments,
+            },
+        };
+        script.fault(1, FaultKind::StoreAway, Phase::Begin, &[1]);
+        script.add(Stage::Info, impaired(Some(Vec::new())));
+        for second in 0..40 {
+            script.now_us += 1_000_000;
+            let error = failing_s.contains(&second).then(|| error.to_owned());
+            let stage = error.as_ref().map_or(Stage::Ok, |_| Stage::Info);
+            let query = Action::Query {
+                node: 2,
+                level: Level::Linearizable,
+                began_us: script.now_us,
+                newest: Vec::new(),
+                error,
+            };
+            script.add(stage, query);
+            if second == 19 {
+                script.add(Stage::Info, impaired(None));
+            }
+        }
+        check_outages(&script.operations)
+    }
+
+    #[test]
+    fn a_few_timeouts_and_a_stall_after_the_outage_are_accepted() {
+        assert_eq!(check(3..8, "timeout"), []);
+        assert_eq!(check(22..39, "timeout"), []);
+    }
+
+    #[test]
+    fn a_stall_and_an_error_that_names_the_store_are_rejected() {
+        let stall = "queries at node 2 stood still from second 8 to 20";
+        assert_eq!(check(8..30, "timeout"), [blame(stall.to_owned())]);
+        assert_eq!(check(3..4, &format!("can't read {URL}/objects")).len(), 1);
+    }
+}

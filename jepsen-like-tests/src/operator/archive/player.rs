@@ -1,0 +1,443 @@
+//! Takes the steps of a sequence, keeps a model of the data, and compares it with what the cluster returns.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use serde::Deserialize;
+
+use super::data::{Found, Kind};
+use super::site::{LIMIT, Site};
+use super::steps::{Obstacle, Request, Step};
+use crate::operator::ScenarioResult;
+use crate::store::Condition;
+use crate::wait;
+use crate::workload::now_ms;
+
+const FIRST_SHARDS: u32 = 2;
+/// A deletion leaves the other batches of a write in its items.
+const BATCHES_PER_WRITE: u64 = 3;
+/// How long a ready node may fail to read, as during an election.
+const READABLE: Duration = Duration::from_secs(20);
+const POLL: Duration = Duration::from_millis(250);
+/// A thinned backup is removed after a day, and its objects in the second pass of the collector after that.
+const COLLECTING_DAYS: u32 = 3;
+
+/// What a cluster or a backup holds.
+#[derive(Debug, Clone)]
+struct Content {
+    /// The batches of each [`Kind`].
+    batches: [BTreeSet<u64>; 3],
+    shards: u32,
+}
+
+/// A line of `quorate backup list`.
+#[derive(Debug, Deserialize)]
+struct Listed {
+    backup: String,
+    state: String,
+}
+
+pub(super) struct Player<'a> {
+    site: Site,
+    result: &'a mut ScenarioResult,
+    nodes: u64,
+    content: Content,
+    /// The content of each backup of any store.
+    backups: BTreeMap<String, Content>,
+    /// How many stores have been named.
+    stores: usize,
+    /// The lines of the key file.
+    keys: Vec<u32>,
+    last_batch: u64,
+    /// Whether a backup to `store.url` was finished. Until then, no data may leave the nodes.
+    has_backup: bool,
+}
+
+impl<'a> Player<'a> {
+    pub(super) fn start(mut site: Site, nodes: u64, result: &'a mut ScenarioResult) -> Result<Player<'a>> {
+        site.provide(0)?;
+        site.bootstrap(nodes, &[format!("--shards={FIRST_SHARDS}")])?;
+        Ok(Player {
+            site,
+            result,
+            nodes,
+            content: Content {
+                batches: Default::default(),
+                shards: FIRST_SHARDS,
+            },
+            backups: BTreeMap::new(),
+            stores: 1,
+            keys: vec![0],
+            last_batch: 0,
+            has_backup: false,
+        })
+    }
+
+    /// Takes a step and checks the data. Returns whether all rules still hold.
+    pub(super) fn play(&mut self, step: Step) -> Result<bool> {
+        self.site.note(format_args!("{step:?}"));
+        let is_done = self.take(step)?;
+        if let Err(error) = self.site.check_running() {
+            self.result.blame("crashed", format_args!("{error:#}"));
+        }
+        if self.result.violations.is_empty() {
+            // The other steps don't touch the store, or have restarted the node.
+            if !matches!(step, Step::Write | Step::SetLocal(_) | Step::Restore { .. }) {
+                self.site.restart_first()?;
+            }
+            self.check(&format!("after {step:?}"));
+        }
+        let name = String::from_iter(format!("{step:?}").chars().take_while(char::is_ascii_alphabetic));
+        let [done, refused] = self.result.steps.entry(name).or_default();
+        *if is_done { done } else { refused } += 1;
+        Ok(self.result.violations.is_empty())
+    }
+
+    /// Returns false if the step was refused.
+    fn take(&mut self, step: Step) -> Result<bool> {
+        Ok(match step {
+            Step::Write => self.write().map(|()| true)?,
+            Step::Delete { backs_up } => self.delete(backs_up)?,
+            Step::SetLocal(are_set) => self.set_local(are_set),
+            Step::BackUp(request) => self.back_up(request),
+            Step::Archive => self.archive().map(|()| true)?,
+            Step::ReadWithoutStore => self.read_without_store().map(|_| true)?,
+            Step::BackUpTo(number) => {
+                let to = self.other_store(number)?;
+                self.back_up_to(to)
+            }
+            Step::CopyTo(number) => {
+                let to = self.other_store(number)?;
+                self.copy(self.site.own, to)
+            }
+            Step::DeleteBackups => self.delete_backups()?,
+            Step::Thin => self.thin()?,
+            Step::PassDays(request) => self.pass_days(request)?,
+            Step::ChangeStore {
+                to,
+                copies_first,
+                takes_over,
+                goes_back,
+            } => self.change_store(to, copies_first, takes_over, goes_back)?,
+            Step::RotateKey => self.rotate_key()?,
+            Step::Restore {
+                from,
+                age,
+                doubles_shards,
+            } => self.restore(from, age, doubles_shards)?,
+            Step::Recover => self.recover()?,
+        })
+    }
+}
+
+/// The rules.
+impl Player<'_> {
+    fn check(&mut self, when: &str) {
+        let http = self.site.http();
+        for kind in Kind::ALL {
+            match wait::until_every(POLL, "a read", READABLE, || kind.read(&http)) {
+                Ok(found) => self.compare(kind, &found, when),
+                Err(error) => self
+                    .result
+                    .blame("locked_out", format_args!("{when}, {kind:?}: {error:#}")),
+            }
+        }
+    }
+
+    fn compare(&mut self, kind: Kind, found: &Found, when: &str) {
+        let batches = &self.content.batches[kind as usize];
+        let expected = Found::from_iter(batches.iter().map(|batch| (*batch, kind.batch_size())));
+        let rule = if found.keys().any(|batch| !batches.contains(batch)) {
+            "undeleted"
+        } else if found.values().any(|count| *count > kind.batch_size()) {
+            "repeated"
+        } else {
+            "lost"
+        };
+        if *found != expected {
+            let what = format_args!("{when}, the batches of {kind:?} are {found:?} instead of {expected:?}");
+            self.result.blame(rule, what);
+        }
+    }
+
+    /// Each read has to be whole, or to fail. Returns the kinds that can't be read.
+    fn read_whole_or_nothing(&mut self, reads: Vec<(Kind, Result<Found>)>, when: &str) -> Vec<Kind> {
+        let mut failed = Vec::new();
+        for (kind, read) in reads {
+            match read {
+                Ok(found) => self.compare(kind, &found, when),
+                Err(error) => {
+                    self.site.note(format_args!("  {when}, {kind:?}: {error:#}"));
+                    failed.push(kind);
+                }
+            }
+        }
+        failed
+    }
+
+    /// Starts a node and reads from it while the store is away. Returns the kinds that can't be read.
+    fn read_without_store(&mut self) -> Result<Vec<Kind>> {
+        let reads = self.site.without_store(|site| {
+            site.restart_first().context("while the store is away")?;
+            Ok(read_all(site))
+        })?;
+        let failed = self.read_whole_or_nothing(reads, "without the store");
+        if !self.has_backup && !failed.is_empty() {
+            let what = format_args!("{failed:?} need the store, though no backup was finished");
+            self.result.blame("dropped_early", what);
+        }
+        Ok(failed)
+    }
+}
+
+fn read_all(site: &Site) -> Vec<(Kind, Result<Found>)> {
+    Kind::ALL.map(|kind| (kind, kind.read(&site.http()))).into()
+}
+
+/// Changes of the data.
+impl Player<'_> {
+    fn write(&mut self) -> Result<()> {
+        let (http, at_ms) = (self.site.http(), now_ms() - 1_000);
+        for _ in 0..BATCHES_PER_WRITE {
+            self.last_batch += 1;
+            for kind in Kind::ALL {
+                wait::until_every(POLL, "a write", LIMIT, || {
+                    kind.write(&http, self.last_batch, at_ms)
+                })?;
+                self.content.batches[kind as usize].insert(self.last_batch);
+            }
+            self.result.acked += Kind::Samples.batch_size();
+        }
+        Ok(())
+    }
+
+    /// The backup before a deletion may be refused, and then the deletion is too.
+    fn delete(&mut self, backs_up: bool) -> Result<bool> {
+        let http = self.site.http();
+        for kind in Kind::ALL {
+            let Some(batch) = self.content.batches[kind as usize].first().copied() else {
+                continue;
+            };
+            let deleted = wait::until_every(POLL, "a deletion", LIMIT, || {
+                match kind.delete(&http, batch, backs_up) {
+                    Err(error) if error.to_string().contains("nothing was changed") => Ok(false),
+                    deleted => deleted.map(|()| true),
+                }
+            });
+            self.note_backups(self.site.own);
+            if !deleted? {
+                return Ok(false);
+            }
+            self.content.batches[kind as usize].remove(&batch);
+        }
+        Ok(true)
+    }
+
+    fn set_local(&self, are_set: [bool; 3]) -> bool {
+        let changes = Kind::ALL.map(|kind| {
+            let (limit, shortest) = kind.local_retention();
+            format!("{limit}={}", if are_set[kind as usize] { shortest } else { "0" })
+        });
+        let line = format!("cluster limits set {} --yes", changes.join(" "));
+        self.site.run(&line).is_ok()
+    }
+}
+
+/// Backups and stores.
+impl Player<'_> {
+    /// The backups of a store that can be restored, the oldest first. A place without a store has none.
+    fn list(&self, store: usize) -> Vec<Listed> {
+        let text = self.site.run_on(store, "backup list --json").unwrap_or_default();
+        serde_json::from_str(&text).unwrap_or_default()
+    }
+
+    /// The new backups of a store have the present content.
+    fn note_backups(&mut self, store: usize) {
+        for Listed { backup, .. } in self.list(store) {
+            self.backups.entry(backup).or_insert_with(|| self.content.clone());
+        }
+    }
+
+    /// One of the other stores, or an empty place.
+    fn other_store(&mut self, number: usize) -> Result<usize> {
+        let others = Vec::from_iter((0..=self.stores).filter(|store| *store != self.site.own));
+        let store = others[number % others.len()];
+        self.stores = self.stores.max(store + 1);
+        self.site.provide(store).map(|()| store)
+    }
+
+    /// A restored cluster makes no backups until it is resumed.
+    fn create(&mut self, store: usize, flags: &str) -> bool {
+        let resumed = self.site.run("cluster resume");
+        let made = resumed.and_then(|_| self.site.run(&format!("backup create{flags}")));
+        self.note_backups(store);
+        made.is_ok()
+    }
+
+    fn back_up(&mut self, request: Request) -> bool {
+        self.site.store.set(match request.obstacle {
+            Some(Obstacle::Objects) => Condition::Forbids("objects"),
+            Some(Obstacle::Manifest) => Condition::Forbids("backups"),
+            None => Condition::Working,
+        });
+        let is_made = self.create(
+            self.site.own,
+            if request.takes_over { " --take-over" } else { "" },
+        );
+        self.site.store.set(Condition::Working);
+        self.has_backup |= is_made;
+        is_made
+    }
+
+    fn back_up_to(&mut self, store: usize) -> bool {
+        self.create(store, &format!(" --take-over --to={}", self.site.url(store)))
+    }
+
+    fn copy(&self, from: usize, to: usize) -> bool {
+        let line = format!("backup copy --to={}", self.site.url(to));
+        self.site.run_on(from, &line).is_ok()
+    }
+
+    /// A sequence in which nothing was archived would prove nothing.
+    fn archive(&mut self) -> Result<()> {
+        let archived = wait::until("each signal to need the store", LIMIT, || {
+            ensure!(self.back_up(Request::default()), "the backup was refused");
+            match self.read_without_store() {
+                Ok(failed) if failed.len() < Kind::ALL.len() && self.result.violations.is_empty() => {
+                    anyhow::bail!("only {failed:?} do")
+                }
+                ended => Ok(ended),
+            }
+        });
+        archived?.map(drop)
+    }
+
+    fn delete_backups(&mut self) -> Result<bool> {
+        let own = self.site.own;
+        let mut names = Vec::from_iter(self.list(own).into_iter().map(|listed| listed.backup));
+        names.pop();
+        if names.is_empty() {
+            return Ok(false);
+        }
+        let names = names.join(",");
+        self.site.run_on(own, &format!("backup release {names}"))?;
+        Ok(self
+            .site
+            .run_on(own, &format!("backup delete {names} --yes"))
+            .is_ok())
+    }
+
+    fn thin(&mut self) -> Result<bool> {
+        if !self.back_up(Request::default()) {
+            return Ok(false);
+        }
+        self.site.restart_all(&["--backup-interval=1s".to_owned()])?;
+        let known = self.list(self.site.own);
+        wait::until_every(POLL, "a thinned backup", LIMIT, || {
+            let mut new = self.list(self.site.own);
+            new.retain(|listed| known.iter().all(|old| old.backup != listed.backup));
+            ensure!(new.iter().any(|listed| listed.state == "thinned"), "{new:?}");
+            Ok(())
+        })?;
+        self.site.restart_all(&[])?;
+        self.note_backups(self.site.own);
+        Ok(true)
+    }
+
+    /// The collector runs after a backup, also after one that has failed. The next one begins when it is done.
+    fn pass_days(&mut self, request: Request) -> Result<bool> {
+        let (url, mut is_made) = (self.site.url(self.site.own), false);
+        for _ in 0..=COLLECTING_DAYS {
+            self.site.runtime.block_on(self.site.store.pass_day(&url))?;
+            is_made = self.back_up(request);
+        }
+        Ok(is_made)
+    }
+
+    /// A store is the cluster's once a backup has accepted it. Otherwise the former one must still have everything.
+    fn change_store(
+        &mut self,
+        to: usize,
+        copies_first: bool,
+        takes_over: bool,
+        goes_back: bool,
+    ) -> Result<bool> {
+        let (former, stores) = (self.site.own, self.stores);
+        let new = self.other_store(to)?;
+        let request = Request {
+            takes_over,
+            obstacle: None,
+        };
+        // As the guide says, the copy follows a backup.
+        let is_current = (copies_first || !goes_back) && self.back_up(Request::default());
+        let is_copied = copies_first && self.copy(former, new);
+        self.site.own = new;
+        self.site.restart_all(&[])?;
+        self.read_whole_or_nothing(read_all(&self.site), "with another store.url");
+        // If they were archived in a store that lacks the older items, neither store would have everything.
+        self.write()?;
+        if self.back_up(request) || (!goes_back && self.copy(former, new) && self.back_up(request)) {
+            return Ok(true);
+        }
+        if is_current && new == stores && (is_copied || !goes_back) {
+            let what = "a backup and a copy into an empty place don't move the store; see steps.log";
+            self.result.blame("stuck", what);
+        }
+        self.site.own = former;
+        self.site.restart_all(&[]).map(|()| false)
+    }
+
+    /// The old key is removed only if each store has been written to with the new one.
+    fn rotate_key(&mut self) -> Result<bool> {
+        self.keys.insert(0, self.keys[0] + 1);
+        self.site.store.set_keys(&self.keys)?;
+        let mut is_rotated = self.back_up(Request::default());
+        let own = self.site.own;
+        for other in (0..self.stores).filter(|store| *store != own) {
+            is_rotated &= self.list(other).is_empty() || self.copy(own, other) || self.back_up_to(other);
+        }
+        if is_rotated {
+            self.keys.truncate(1);
+            self.site.store.set_keys(&self.keys)?;
+        }
+        Ok(is_rotated)
+    }
+
+    /// Every backup that a store lists has to be enough, without any other store.
+    fn restore(&mut self, from: Option<usize>, age: usize, doubles_shards: bool) -> Result<bool> {
+        let other = from.map(|number| number % self.stores);
+        let store = other.filter(|store| !self.list(*store).is_empty());
+        let store = store.unwrap_or(self.site.own);
+        let listed = self.list(store);
+        let chosen = listed.iter().rev().take(age + 1).next_back();
+        let name = &chosen.context("no backup is left")?.backup;
+        let content = self.backups.get(name).context("nobody has made that backup")?;
+        (self.content, self.site.own) = (content.clone(), store);
+        let mut flags = vec![
+            format!("--restore-from={}", self.site.url(store)),
+            format!("--at={name}"),
+        ];
+        if doubles_shards && self.content.shards <= 2 * FIRST_SHARDS {
+            self.content.shards *= 2;
+            flags.push(format!("--shards={}", self.content.shards));
+        }
+        if let Err(error) = self.site.bootstrap(self.nodes, &flags) {
+            let what = format_args!("the restore of {name} from store {store}: {error:#}");
+            self.result.blame("locked_out", what);
+        }
+        Ok(true)
+    }
+
+    /// The survivor has just been read, so it has all data.
+    fn recover(&mut self) -> Result<bool> {
+        if self.site.members() == 1 {
+            return Ok(false);
+        }
+        let lost = Vec::from_iter(self.site.lose_others().iter().map(u64::to_string));
+        let line = format!("cluster recover --lost={} --yes", lost.join(","));
+        // It is refused until the survivor misses the others.
+        wait::until_every(POLL, "a recovery", LIMIT, || self.site.run(&line))?;
+        self.site.await_ready().map(|()| true)
+    }
+}

@@ -1,0 +1,204 @@
+//! The nodes and the stores of a sequence. The nodes run on loopback, so it needs no testbed.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::Write as _;
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail};
+use quorate_test_support::Server;
+use tokio::runtime::Runtime;
+
+use crate::http::Http;
+use crate::operator::ScenarioOptions;
+use crate::process::{self, Process};
+use crate::store::{self, Condition, Store};
+use crate::testbed::flag;
+
+/// How long a start or a command may take.
+pub(super) const LIMIT: Duration = Duration::from_secs(120);
+/// The node that clients use. It survives every recovery.
+const FIRST: u64 = 1;
+
+pub(super) struct Site {
+    running: BTreeMap<u64, Process>,
+    /// The members of the cluster.
+    servers: Vec<Server>,
+    /// The flags with which they were bootstrapped.
+    flags: Vec<String>,
+    /// The number of the store in `store.url`.
+    pub(super) own: usize,
+    pub(super) store: Store,
+    pub(super) has_bucket: bool,
+    pub(super) runtime: Runtime,
+    options: ScenarioOptions,
+    steps: File,
+    starts: u32,
+}
+
+impl Site {
+    /// No node runs yet.
+    pub(super) fn new(options: &ScenarioOptions, has_bucket: bool) -> Result<Site> {
+        let runtime = Runtime::new()?;
+        Ok(Site {
+            running: BTreeMap::new(),
+            servers: Vec::new(),
+            flags: Vec::new(),
+            own: 0,
+            store: runtime.block_on(Store::start("127.0.0.1", options.seed))?,
+            has_bucket,
+            runtime,
+            options: options.clone(),
+            steps: File::create(options.out_dir.join("steps.log"))?,
+            starts: 0,
+        })
+    }
+
+    /// Adds a line to `steps.log`, with the time as the nodes' logs have it.
+    pub(super) fn note(&self, what: impl std::fmt::Display) {
+        // The steps only help to read a failure.
+        let _unwritten = writeln!(&self.steps, "{:.3} {what}", jiff::Timestamp::now());
+    }
+
+    fn directory(&self, store: usize) -> PathBuf {
+        self.store.directory().join(format!("store-{store}"))
+    }
+
+    pub(super) fn url(&self, store: usize) -> String {
+        if self.has_bucket {
+            format!("{}/store-{store}", store::URL)
+        } else {
+            self.directory(store).display().to_string()
+        }
+    }
+
+    /// Makes an empty place for a store, unless it has one.
+    pub(super) fn provide(&self, store: usize) -> Result<()> {
+        Ok(fs::create_dir_all(self.directory(store))?)
+    }
+
+    /// Does something while the cluster's store refuses every request, or isn't mounted.
+    pub(super) fn without_store<T>(&mut self, act: impl FnOnce(&mut Site) -> Result<T>) -> Result<T> {
+        let mounted = self.directory(self.own);
+        let aside = mounted.with_extension("aside");
+        fs::rename(&mounted, &aside)?;
+        self.store.set(Condition::Refuses(403));
+        let done = act(self);
+        self.store.set(Condition::Working);
+        fs::rename(&aside, &mounted)?;
+        done
+    }
+
+    pub(super) fn members(&self) -> usize {
+        self.servers.len()
+    }
+
+    /// Replaces the cluster by one on empty disks. Its nodes have `once` among their flags until they are restarted.
+    pub(super) fn bootstrap(&mut self, nodes: u64, once: &[String]) -> Result<()> {
+        self.running.clear();
+        let directory = self.store.directory().join(format!("cluster-{}", self.starts));
+        let servers = (FIRST..=nodes).map(|id| Server::new(&directory, id));
+        self.servers = servers.collect::<Result<_>>()?;
+        fs::create_dir(directory)?;
+        self.flags = vec![
+            Server::peers_flag(&self.servers),
+            format!("--replication-factor={nodes}"),
+        ];
+        self.restart_all(once)
+    }
+
+    /// Kills all nodes, and starts them with the present `store.url`.
+    pub(super) fn restart_all(&mut self, once: &[String]) -> Result<()> {
+        self.restart(self.servers.clone(), once)
+    }
+
+    /// Restarts the node that clients use, so that its cache is empty.
+    pub(super) fn restart_first(&mut self) -> Result<()> {
+        self.restart(self.servers[..1].to_vec(), &[])
+    }
+
+    fn restart(&mut self, mut servers: Vec<Server>, once: &[String]) -> Result<()> {
+        self.starts += 1;
+        self.note(format_args!(
+            "start {} of {} nodes {once:?}",
+            self.starts,
+            servers.len()
+        ));
+        self.running
+            .retain(|id, _| servers.iter().all(|server| server.id != *id));
+        for server in &mut servers {
+            let name = format!("start-{:02}-node-{}.log", self.starts, server.id);
+            server.log = self.options.out_dir.join(name);
+            let mut program = Command::new(&self.options.binary);
+            program.envs(self.options.environment.clone()).envs([
+                ("QUORATE_OWN_METRICS_INTERVAL", "0"),
+                ("QUORATE_ENABLE_ADMIN_API", "true"),
+                ("QUORATE_DISK_RESERVE_BYTES", "1MiB"),
+                ("QUORATE_BACKUP_INTERVAL", "0s"),
+                ("QUORATE_TRACES_GROUPS", "1"),
+                ("QUORATE_LOGS_GROUPS", "1"),
+            ]);
+            let mut flags = [&self.flags, &self.store_flags(self.own), once].concat();
+            flags.push(format!("--node-id={}", server.id));
+            self.running.insert(server.id, server.start(program, &flags)?);
+        }
+        self.await_ready()
+    }
+
+    pub(super) fn await_ready(&mut self) -> Result<()> {
+        for server in &self.servers {
+            let node = self.running.get_mut(&server.id).context("a member doesn't run")?;
+            node.await_ok(&server.http, "/-/ready", LIMIT)?;
+        }
+        Ok(())
+    }
+
+    /// Kills all nodes but the first for good, and returns their ids.
+    pub(super) fn lose_others(&mut self) -> Vec<u64> {
+        self.running.retain(|id, _| *id == FIRST);
+        self.servers.drain(1..).map(|server| server.id).collect()
+    }
+
+    /// An error if a node has ended.
+    pub(super) fn check_running(&mut self) -> Result<()> {
+        self.running.values_mut().try_for_each(Process::check_running)
+    }
+
+    pub(super) fn http(&self) -> Http {
+        Http::new(&self.servers[0].http, LIMIT)
+    }
+
+    fn store_flags(&self, store: usize) -> Vec<String> {
+        self.store.settings(&self.url(store)).iter().map(flag).collect()
+    }
+
+    /// Runs a command of `quorate` against the cluster. Its refusal is the error.
+    pub(super) fn run(&self, line: &str) -> Result<String> {
+        self.run_with(line, &[format!("--endpoint={}", self.servers[0].grpc)])
+    }
+
+    /// The same for a command that works on a store.
+    pub(super) fn run_on(&self, store: usize, line: &str) -> Result<String> {
+        let mut arguments = self.store_flags(store);
+        // Commands take `store.url` as an argument.
+        arguments[0] = self.url(store);
+        self.run_with(line, &arguments)
+    }
+
+    fn run_with(&self, line: &str, more: &[String]) -> Result<String> {
+        let [out, errors] = ["out", "errors"].map(|name| self.store.directory().join(name));
+        File::create(&errors)?;
+        let mut command = Command::new(&self.options.binary);
+        command.args(line.split(' ')).args(more);
+        command.env("XDG_STATE_HOME", self.store.directory());
+        let status = Process::spawn_with_output(line, command, File::create(&out)?, &errors)?.wait(LIMIT)?;
+        let said = process::tail(&errors);
+        self.note(format_args!("  quorate {line}: {status} {}", said.trim()));
+        if !status.success() {
+            bail!("quorate {line}: {said}");
+        }
+        Ok(fs::read_to_string(out)?)
+    }
+}

@@ -1,0 +1,176 @@
+//! What an operator does to a cluster with an archive, by seed.
+
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+
+use crate::operator::scenarios::Script;
+
+/// Why a backup fails. A directory has no such faults.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Obstacle {
+    /// The bucket takes no data.
+    Objects,
+    /// It takes all but the manifest.
+    Manifest,
+}
+
+/// How a backup to `store.url` is requested.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Request {
+    pub(super) takes_over: bool,
+    pub(super) obstacle: Option<Obstacle>,
+}
+
+/// Steps name stores by number, modulo those that exist and an empty one.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Step {
+    /// Imports samples into old days, and writes spans and lines.
+    Write,
+    /// Deletes the oldest batch of each signal.
+    Delete {
+        backs_up: bool,
+    },
+    /// Sets or unsets the local retentions of samples, spans and lines.
+    SetLocal([bool; 3]),
+    BackUp(Request),
+    /// Makes backups until each signal needs the store.
+    Archive,
+    /// Reads while the store is away.
+    ReadWithoutStore,
+    /// `quorate backup create --to`.
+    BackUpTo(usize),
+    /// `quorate backup copy`.
+    CopyTo(usize),
+    /// Deletes all backups that can be deleted, also the last ones of former histories.
+    DeleteBackups,
+    /// Lets the schedule make backups, which are thinned.
+    Thin,
+    /// Lets days pass with a backup in each, until the collector has deleted all that it may.
+    PassDays(Request),
+    /// Changes `store.url`. If the next backup is refused, the operator copies the store or goes back.
+    ChangeStore {
+        to: usize,
+        copies_first: bool,
+        takes_over: bool,
+        goes_back: bool,
+    },
+    RotateKey,
+    /// All disks are lost. A backup with up to `age` later ones is restored, from the cluster's store or another.
+    Restore {
+        from: Option<usize>,
+        age: usize,
+        doubles_shards: bool,
+    },
+    /// All nodes but the first are lost.
+    Recover,
+}
+
+#[derive(Debug)]
+pub(super) struct Sequence {
+    pub(super) nodes: u64,
+    /// Whether the stores are in a bucket, and not directories.
+    pub(super) has_bucket: bool,
+    pub(super) steps: Vec<Step>,
+}
+
+const SET_ALL: Step = Step::SetLocal([true; 3]);
+const TAKE_OVER: Request = Request {
+    takes_over: true,
+    obstacle: None,
+};
+
+fn restore(age: usize) -> Step {
+    Step::Restore {
+        from: None,
+        age,
+        doubles_shards: false,
+    }
+}
+
+impl Sequence {
+    pub(super) fn of(script: Script, seed: u64) -> Sequence {
+        let failing = |obstacle| Request {
+            obstacle: Some(obstacle),
+            ..TAKE_OVER
+        };
+        let steps = match script {
+            Script::Random => return Sequence::random(seed),
+            Script::ManifestRefused => vec![
+                Step::Write,
+                SET_ALL,
+                Step::BackUp(failing(Obstacle::Manifest)),
+                Step::ReadWithoutStore,
+                Step::Archive,
+            ],
+            // No backup names the days that the restored cluster lists, because the later ones have rewritten them.
+            Script::RestoredBackupDeleted => vec![
+                Step::Write,
+                SET_ALL,
+                Step::Archive,
+                Step::Delete { backs_up: false },
+                Step::BackUp(TAKE_OVER),
+                Step::BackUp(TAKE_OVER),
+                restore(2),
+                Step::DeleteBackups,
+                Step::PassDays(failing(Obstacle::Objects)),
+            ],
+        };
+        Sequence {
+            nodes: 1,
+            has_bucket: true,
+            steps,
+        }
+    }
+
+    /// It begins with an archive. In the end the collector runs, and the store alone has to be enough for a restore.
+    fn random(seed: u64) -> Sequence {
+        let mut rng = StdRng::seed_from_u64(seed);
+        let nodes = if rng.random_ratio(1, 3) { 3 } else { 1 };
+        let mut steps = vec![Step::Write, SET_ALL, Step::Archive];
+        for _ in 0..rng.random_range(8..=12) {
+            steps.push(step(&mut rng, nodes));
+        }
+        steps.extend([Step::DeleteBackups, Step::PassDays(TAKE_OVER), restore(0)]);
+        Sequence {
+            nodes,
+            has_bucket: rng.random_ratio(2, 3),
+            steps,
+        }
+    }
+}
+
+fn step(rng: &mut StdRng, nodes: u64) -> Step {
+    let store = rng.random_range(0..12);
+    let obstacles = [Obstacle::Objects, Obstacle::Manifest];
+    let request = Request {
+        takes_over: rng.random_ratio(2, 3),
+        obstacle: obstacles.get(rng.random_range(0..8)).copied(),
+    };
+    match rng.random_range(0..if nodes > 1 { 27 } else { 24 }) {
+        0..2 => Step::Write,
+        2..5 => Step::Delete {
+            backs_up: rng.random_ratio(1, 3),
+        },
+        5..7 => Step::SetLocal(rng.random()),
+        7..10 => Step::BackUp(request),
+        10 => Step::ReadWithoutStore,
+        11 => Step::BackUpTo(store),
+        12 => Step::CopyTo(store),
+        13 => Step::DeleteBackups,
+        14 => Step::Thin,
+        15..17 => Step::PassDays(request),
+        17..20 => Step::ChangeStore {
+            to: store,
+            copies_first: rng.random(),
+            takes_over: rng.random(),
+            goes_back: rng.random_ratio(1, 3),
+        },
+        20 => Step::RotateKey,
+        21..24 => Step::Restore {
+            from: rng.random_bool(0.5).then_some(store),
+            age: rng.random_range(0..3),
+            doubles_shards: rng.random_ratio(1, 3),
+        },
+        _ => Step::Recover,
+    }
+}

@@ -1,0 +1,198 @@
+//! The store of a cluster under test: a mock bucket that can be away, slow or lose its responses, with its key.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, anyhow};
+use parking_lot::Mutex;
+use quorate_backup_store::{BackupStore, GRACE_MS};
+use quorate_config::{BackupConfig, StoreConfig};
+use quorate_mocks::{Bucket, Incoming, Response};
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+use tempfile::TempDir;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use crate::workload::now_ms;
+
+/// The value of `store.url`.
+pub const URL: &str = Bucket::URL;
+
+/// How the bucket treats the requests of nodes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Condition {
+    /// It works.
+    Working,
+    /// It takes connections, and never responds.
+    Silent,
+    /// It closes each connection.
+    HangsUp,
+    /// It responds with this status.
+    Refuses(u16),
+    /// It forbids writes of objects whose names contain this text.
+    Forbids(&'static str),
+    /// Each request waits for up to this many milliseconds, before or after it takes effect.
+    Slow(u64),
+    /// One in this many requests takes effect, and gets no response.
+    LosesResponses(u32),
+}
+
+/// A bucket with its server, which ends when this is dropped.
+#[derive(Debug)]
+pub struct Store {
+    shared: Arc<Shared>,
+    files: TempDir,
+    endpoint: String,
+    /// Here the test itself reaches the bucket, whatever its condition.
+    own_endpoint: String,
+    _servers: JoinSet<()>,
+}
+
+#[derive(Debug)]
+struct Shared {
+    bucket: Bucket,
+    condition: watch::Sender<Condition>,
+    rng: Mutex<StdRng>,
+    disturbed: AtomicU64,
+}
+
+impl Store {
+    /// Starts an empty bucket that nodes reach at `host`.
+    pub async fn start(host: &str, seed: u64) -> Result<Store> {
+        let shared = Arc::new(Shared {
+            bucket: Bucket::default(),
+            condition: watch::Sender::new(Condition::Working),
+            rng: Mutex::new(StdRng::seed_from_u64(seed)),
+            disturbed: AtomicU64::new(0),
+        });
+        let (mut servers, mut endpoints) = (JoinSet::new(), [String::new(), String::new()]);
+        for ((host, is_own), endpoint) in [(host, false), ("127.0.0.1", true)]
+            .into_iter()
+            .zip(&mut endpoints)
+        {
+            let listener = TcpListener::bind((host, 0)).await;
+            let listener = listener.context("the bucket can't listen")?;
+            *endpoint = format!("http://{}", listener.local_addr()?);
+            let shared = shared.clone();
+            servers.spawn(quorate_mocks::serve(listener, move |incoming| {
+                shared.clone().respond(incoming, is_own)
+            }));
+        }
+        let [endpoint, own_endpoint] = endpoints;
+        let store = Store {
+            shared,
+            files: tempfile::tempdir()?,
+            endpoint,
+            own_endpoint,
+            _servers: servers,
+        };
+        std::fs::write(store.path("credentials"), Bucket::CREDENTIALS)?;
+        store.set_keys(&[0])?;
+        Ok(store)
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.directory().join(name)
+    }
+
+    /// A directory that is removed with it.
+    pub fn directory(&self) -> &Path {
+        self.files.path()
+    }
+
+    /// Gives the key file the keys with these numbers, the current one first.
+    pub fn set_keys(&self, keys: &[u32]) -> Result<()> {
+        let line = |key: &u32| format!("only for tests: 0123456789abcdefghij-{key}\n");
+        std::fs::write(self.path("draft"), String::from_iter(keys.iter().map(line)))?;
+        // No node may read half a file.
+        Ok(std::fs::rename(self.path("draft"), self.path("key"))?)
+    }
+
+    /// The configuration with which a node or a command uses the store at `url`. That is in the bucket, or a directory.
+    pub fn settings(&self, url: &str) -> Vec<(String, String)> {
+        let file = |name| self.path(name).display().to_string();
+        let mut settings = vec![("store.url", url.to_owned()), ("store.key_file", file("key"))];
+        if url.starts_with(URL) {
+            settings.push(("store.endpoint", self.endpoint.clone()));
+            settings.push(("store.credentials_file", file("credentials")));
+        }
+        let owned = |(key, value): (&str, String)| (key.to_owned(), value);
+        settings.into_iter().map(owned).collect()
+    }
+
+    /// Changes the condition. Requests that have met silence lose their connections.
+    pub fn set(&self, condition: Condition) {
+        self.shared.condition.send_replace(condition);
+    }
+
+    /// How many requests were not served as usual.
+    pub fn disturbed(&self) -> u64 {
+        self.shared.disturbed.load(Ordering::Relaxed)
+    }
+
+    /// Opens the store at `url` in the test's process.
+    pub async fn open(&self, url: &str) -> Result<BackupStore> {
+        let config = StoreConfig {
+            key_file: Some(self.path("key")),
+            endpoint: self.own_endpoint.clone(),
+            credentials_file: Some(self.path("credentials")),
+            ..StoreConfig::default()
+        };
+        let url = url.parse().map_err(|error| anyhow!("{url}: {error}"))?;
+        Ok(BackupStore::open(&config, &url).await?)
+    }
+
+    /// Adds a day to the elapsed time that the store at `url` counts. So thinned backups are removed, and the collector makes
+    /// a pass after the next backup. No wall clock can do that.
+    pub async fn pass_day(&self, url: &str) -> Result<()> {
+        let (store, day) = (self.open(url).await?, Duration::from_millis(GRACE_MS));
+        store.thin_out(&BackupConfig::default(), now_ms(), day).await?;
+        Ok(())
+    }
+}
+
+impl Shared {
+    async fn respond(self: Arc<Self>, incoming: Incoming, is_own: bool) -> Response {
+        let Some(request) = incoming.read().await else {
+            return Response::hang_up();
+        };
+        let mut conditions = self.condition.subscribe();
+        let condition = match *conditions.borrow_and_update() {
+            _ if is_own => Condition::Working,
+            Condition::LosesResponses(one_in) if !self.rng.lock().random_ratio(1, one_in) => {
+                Condition::Working
+            }
+            Condition::Forbids(text) if request.method() != "PUT" || !request.path().contains(text) => {
+                Condition::Working
+            }
+            condition => condition,
+        };
+        self.disturbed
+            .fetch_add(u64::from(condition != Condition::Working), Ordering::Relaxed);
+        match condition {
+            Condition::Working => self.bucket.respond(&request),
+            Condition::Silent => {
+                let _changed = conditions.changed().await;
+                Response::hang_up()
+            }
+            Condition::HangsUp => Response::hang_up(),
+            Condition::Refuses(status) => Response::new(status, "<Error><Code>Refused</Code></Error>"),
+            Condition::Forbids(_) => Response::new(403, "<Error><Code>AccessDenied</Code></Error>"),
+            Condition::Slow(max_ms) => {
+                let [before, after] = [(); 2].map(|()| self.rng.lock().random_range(0..=max_ms / 2));
+                tokio::time::sleep(Duration::from_millis(before)).await;
+                let response = self.bucket.respond(&request);
+                tokio::time::sleep(Duration::from_millis(after)).await;
+                response
+            }
+            Condition::LosesResponses(_) => {
+                drop(self.bucket.respond(&request));
+                Response::hang_up()
+            }
+        }
+    }
+}

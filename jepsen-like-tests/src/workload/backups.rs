@@ -1,0 +1,98 @@
+//! Requests one backup after another, so that the cluster archives, rewrites and collects all the time.
+//!
+//! Between two backups, all but the newest are deleted, and a day passes in the store. A schedule would do no more, and
+//! could not be stopped when the replicas are to be compared.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use quorate_client::{Client, StartBackupRequest};
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+
+use crate::cluster::{Node, client_of_all};
+use crate::store::{Store, URL};
+use crate::wait;
+
+const PAUSE: Duration = Duration::from_millis(500);
+const POLL: Duration = Duration::from_millis(200);
+/// How long the outcome of one backup is awaited.
+const FINISHED: Duration = Duration::from_secs(60);
+/// One in this many backups comes before a deletion. It archives nothing, but the collector runs after it.
+const BEFORE_DELETION: u64 = 5;
+/// The backups that are not deleted.
+const KEPT: usize = 2;
+
+/// The running requests.
+#[derive(Debug)]
+pub struct Backups {
+    client: Client,
+    stop: watch::Sender<bool>,
+    task: JoinHandle<()>,
+}
+
+impl Backups {
+    /// Makes a first backup, which must succeed, and goes on in the background.
+    pub async fn start(nodes: &[Node], store: Arc<Store>) -> Result<Backups> {
+        let client = client_of_all(nodes).timeout(FINISHED);
+        let client = client.attempt_timeout(Duration::from_secs(3)).connect()?;
+        back_up(&client).await.context("the first backup")?;
+        let (stop, stopped) = watch::channel(false);
+        // The compiler can't prove that these calls may move between threads.
+        let (runtime, own) = (tokio::runtime::Handle::current(), client.clone());
+        let task = tokio::task::spawn_blocking(move || runtime.block_on(repeat(own, store, stopped)));
+        Ok(Backups { client, stop, task })
+    }
+
+    /// Stops after a last backup, which must find every archived object. The cluster must be healed.
+    pub async fn stop(self) -> Result<()> {
+        self.stop.send_replace(true);
+        self.task.await?;
+        let last = async || back_up(&self.client).await;
+        let warnings = wait::until_async("a last backup", 3 * FINISHED, last).await?;
+        let has_loss = warnings.iter().any(|warning| warning.contains("missing"));
+        ensure!(!has_loss, "the last backup says: {warnings:?}");
+        Ok(())
+    }
+}
+
+async fn repeat(client: Client, store: Arc<Store>, stopped: watch::Receiver<bool>) {
+    // The channel closes if the run ends early.
+    for number in (1..).take_while(|_| stopped.has_changed().is_ok_and(|has_changed| !has_changed)) {
+        tokio::time::sleep(PAUSE).await;
+        // Each of these may fail while faults go on. A run in which they always do is void.
+        let _aged = age(&store).await;
+        if number % BEFORE_DELETION == 0 {
+            let nothing = [format!("{{unwritten=\"{number}\"}}")];
+            let _deleted = client.delete_series(&nothing, None, None).await;
+        } else {
+            let _made = back_up(&client).await;
+        }
+    }
+}
+
+async fn age(store: &Store) -> Result<()> {
+    let opened = store.open(URL).await?;
+    let mut backups = opened.backups().await?;
+    backups.truncate(backups.len().saturating_sub(KEPT));
+    opened.delete(&backups).await?;
+    store.pass_day(URL).await
+}
+
+/// Makes a backup, and returns its warnings.
+async fn back_up(client: &Client) -> Result<Vec<String>> {
+    let request = StartBackupRequest {
+        request: rand::random::<u64>().max(1),
+        ..StartBackupRequest::default()
+    };
+    client.start_backup(&request).await?;
+    let outcome = wait::until_async("the outcome of a backup", FINISHED, async || {
+        tokio::time::sleep(POLL).await;
+        let status = client.backup_status(request.request).await?;
+        status.requested.context("it is running")
+    });
+    let outcome = outcome.await?;
+    ensure!(outcome.error.is_empty(), "{}", outcome.error);
+    Ok(outcome.warnings)
+}
