@@ -44,8 +44,10 @@ const DISK_MIB: u64 = 1_024;
 /// Between two requests of a client of records. Together they send about 50 spans and 50 lines a second.
 const RECORD_PAUSE: Duration = Duration::from_millis(400);
 
-/// With an archive, clients are slower by this factor. The processors go to backups instead.
+/// With an archive, the light load is slower by this factor. The processors go to backups instead.
 const ARCHIVE_DIVISOR: u32 = 8;
+/// A lower rate slows the clients of the mix `archive` down, for machines on which they would starve the backups.
+const FULL_RATE: u64 = 20_000;
 
 /// What to run.
 #[derive(Debug, Clone)]
@@ -68,6 +70,12 @@ pub struct RunOptions {
     pub environment: Vec<(String, String)>,
     /// Where a failing run leaves history, logs and configurations, and any run its result.
     pub out_dir: PathBuf,
+}
+
+impl RunOptions {
+    fn slowdown(&self) -> u32 {
+        (FULL_RATE / self.rate.max(1)).clamp(1, 10) as u32
+    }
 }
 
 /// The variable that tells nodes which file names the place where to crash.
@@ -175,7 +183,12 @@ fn inject_and_check(
     let (workload, retention) = runtime.block_on(start_load(options, &nodes, shards, recorder))?;
     // The shards of `months` have no room for span metrics.
     let signals = Signal::ALL.into_iter().filter(|_| !options.mix.months);
-    let pause = RECORD_PAUSE * if options.mix.archive { 2 } else { 1 };
+    let pause = RECORD_PAUSE
+        * if options.mix.archive {
+            2 * options.slowdown()
+        } else {
+            1
+        };
     let start = |signal| runtime.block_on(Records::start(signal, &nodes, pause, options.seed, recorder));
     let records = signals.map(start).collect::<Result<Vec<_>>>()?;
     let backups = context.store.clone().map(|store| Backups::start(&nodes, store));
@@ -222,10 +235,11 @@ async fn start_load(
 ) -> Result<(Workload, RetentionWorkload)> {
     let seed = options.seed;
     if options.mix.archive {
-        let workload = workload::start_light(nodes, shards, ARCHIVE_DIVISOR, recorder).await?;
+        let slowdown = options.slowdown();
+        let workload = workload::start_light(nodes, shards, ARCHIVE_DIVISOR * slowdown, recorder).await?;
         return Ok((
             workload,
-            RetentionWorkload::start_archive(nodes, seed, recorder).await?,
+            RetentionWorkload::start_archive(nodes, slowdown, seed, recorder).await?,
         ));
     }
     if options.mix.months {

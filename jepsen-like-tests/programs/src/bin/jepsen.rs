@@ -43,6 +43,7 @@ struct Args {
     #[arg(long)]
     certificates: bool,
     /// Load in samples per second. The mixes `months`, `archive` and `operator` have a light load of their own.
+    /// A rate below the default slows that of `archive` down.
     #[arg(long, default_value_t = 20_000)]
     rate: u64,
     /// Minutes of one run; a mix has several runs if its share is longer.

@@ -102,16 +102,17 @@ impl RetentionWorkload {
     }
 
     /// As [`RetentionWorkload::start_months`], with local retentions and without the limited tenant. The nodes need a store and
-    /// [`ARCHIVE_SETTINGS`].
-    pub async fn start_archive(nodes: &[Node], seed: u64, recorder: &Recorder) -> Result<RetentionWorkload> {
+    /// [`ARCHIVE_SETTINGS`]. The times between requests are multiplied by `slowdown`.
+    pub async fn start_archive(
+        nodes: &[Node],
+        slowdown: u32,
+        seed: u64,
+        recorder: &Recorder,
+    ) -> Result<RetentionWorkload> {
         let executor = Arc::new(Executor::new(nodes, recorder)?.without_backups());
         archive::prepare(&executor).await.context("the first samples")?;
-        Ok(RetentionWorkload::run(
-            executor,
-            &archive::DUTIES,
-            Ending::Archive,
-            seed,
-        ))
+        let duties = archive::DUTIES.map(|(interval_ms, next)| (interval_ms * u64::from(slowdown), next));
+        Ok(RetentionWorkload::run(executor, &duties, Ending::Archive, seed))
     }
 
     fn run(executor: Arc<Executor>, duties: &[Duty], ending: Ending, seed: u64) -> RetentionWorkload {
