@@ -1,17 +1,21 @@
 //! A block: the records of consecutive entries in one immutable file. Only its summary stays in memory.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
+use quorate_archive::ItemRef;
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
-use quorate_span::Text;
+use quorate_span::{Text, Window};
 
+use crate::archived_file::Access;
 use crate::error::Result;
 use crate::extent::{Extent, Services};
-use crate::files::{OpenFile, Pinned};
+use crate::files::{FileId, OpenFile, Pinned};
 use crate::index::Index;
 use crate::page::{CHECKSUM_BYTES, HEADER_BYTES, list, unpack, whole};
 use crate::part::Part;
+use crate::signal::Signal;
 use crate::table::Table;
 use crate::values::small;
 
@@ -19,6 +23,12 @@ pub(crate) const BLOCK: &[u8; 4] = b"QRGN";
 /// The records of a block have arrived within this time.
 pub(crate) const MAX_ARRIVAL_MS: u64 = 24 * 60 * 60 * 1_000;
 const MINUTE_MS: i64 = 60_000;
+const MALFORMED_SUMMARY: &str = "its summary is malformed, or its checksum is wrong";
+/// Contains no time.
+pub(crate) const NO_GAP: Window = Window {
+    start_ns: 1,
+    end_ns: 0,
+};
 
 /// A row group, as the directory of its block describes it.
 #[derive(Clone)]
@@ -41,6 +51,25 @@ pub(crate) struct Holding {
     /// Of its row groups.
     pub(crate) bytes: u64,
     pub(crate) services: Services,
+    /// No record starts or lasts in these times. Only archived blocks know a gap: without it, one record from a clock that
+    /// is ahead would send all recent reads to the archive.
+    pub(crate) gap: Window,
+}
+
+impl Holding {
+    fn misses(&self, window: Window) -> bool {
+        self.gap.contains(window.start_ns) && self.gap.contains(window.end_ns)
+    }
+
+    /// False if no record starts in the window.
+    pub(crate) fn may_start_in(&self, window: Window) -> bool {
+        self.extent.start_ns.overlaps(window) && !self.misses(window)
+    }
+
+    /// False if all records lie wholly outside of the window.
+    pub(crate) fn may_touch(&self, window: Window) -> bool {
+        self.extent.distance_ns(window) == 0 && !self.misses(window)
+    }
 }
 
 /// Consecutive entries that arrived within one minute.
@@ -58,6 +87,14 @@ impl Interval {
             last_ms: part.arrival.time_ms,
             records: part.extent.records,
         }
+    }
+
+    pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Interval> {
+        Some(Interval {
+            last_index: reader.varint()?,
+            last_ms: reader.varint_i64()?,
+            records: reader.varint()?,
+        })
     }
 }
 
@@ -100,16 +137,36 @@ impl Summary {
             put_u64(&mut out, holding.bytes);
             holding.services.put(&mut out);
         }
-        put_u64(&mut out, self.intervals.len() as u64);
-        for interval in &self.intervals {
-            put_u64(&mut out, interval.last_index);
-            put_i64(&mut out, interval.last_ms);
-            put_u64(&mut out, interval.records);
-        }
-        self.index.put(&mut out);
-        put_u64(&mut out, self.directory_offset);
-        put_u64(&mut out, self.directory_bytes as u64);
+        self.put_after_tenants(&mut out);
         out
+    }
+
+    pub(crate) fn put_after_tenants(&self, out: &mut Vec<u8>) {
+        put_u64(out, self.intervals.len() as u64);
+        for interval in &self.intervals {
+            put_u64(out, interval.last_index);
+            put_i64(out, interval.last_ms);
+            put_u64(out, interval.records);
+        }
+        self.index.put(out);
+        put_u64(out, self.directory_offset);
+        put_u64(out, self.directory_bytes as u64);
+    }
+
+    /// Where the directory of row groups is in the file.
+    pub(crate) fn directory(&self) -> Range<u64> {
+        self.directory_offset..self.directory_offset.saturating_add(self.directory_bytes as u64)
+    }
+
+    /// Reads the end of a block's file.
+    pub(crate) fn load(file: &OpenFile) -> Result<Summary> {
+        let end = file.id.bytes.saturating_sub(4);
+        let length = Reader::new(&file.read(end, 4)?)
+            .array()
+            .map_or(0, u32::from_le_bytes);
+        let page = file.read(end.saturating_sub(length.into()), length as usize)?;
+        let summary = unpack(page).and_then(|bytes| whole(&bytes, Summary::read));
+        summary.ok_or_else(|| file.damaged(MALFORMED_SUMMARY))
     }
 
     fn read(reader: &mut Reader<'_>) -> Option<Summary> {
@@ -124,16 +181,11 @@ impl Summary {
                         extent,
                         bytes,
                         services,
+                        gap: NO_GAP,
                     },
                 ))
             })?,
-            intervals: list(reader, |reader| {
-                Some(Interval {
-                    last_index: reader.varint()?,
-                    last_ms: reader.varint_i64()?,
-                    records: reader.varint()?,
-                })
-            })?,
+            intervals: list(reader, Interval::read)?,
             index: Index::read(reader)?,
             directory_offset: reader.varint()?,
             directory_bytes: reader.varint_usize()?,
@@ -163,14 +215,31 @@ pub(crate) fn encode_directory(row_groups: &[RowGroup], tenants: &BTreeMap<Text,
     out
 }
 
+/// Where the file of a block is.
+pub(crate) enum Location {
+    Local(Arc<Pinned>),
+    Archived(ItemRef, FileId),
+}
+
 pub(crate) struct Block {
-    pub(crate) file: Arc<Pinned>,
+    pub(crate) location: Location,
     pub(crate) summary: Summary,
     /// Of all tenants.
     pub(crate) extent: Extent,
 }
 
 impl Block {
+    /// `None` if the summary has no tenant.
+    pub(crate) fn new(location: Location, summary: Summary) -> Option<Arc<Block>> {
+        let extents = summary.tenants.values().map(|holding| holding.extent);
+        let extent = extents.reduce(Extent::join)?;
+        Some(Arc::new(Block {
+            location,
+            summary,
+            extent,
+        }))
+    }
+
     /// Reads the summary of a file.
     pub(crate) fn load(file: Arc<Pinned>) -> Result<Arc<Block>> {
         let open = file.open()?;
@@ -179,42 +248,58 @@ impl Block {
             &open.read(0, HEADER_BYTES + CHECKSUM_BYTES)?,
             file.path.display(),
         )?;
-        let end = file.id.bytes.saturating_sub(4);
-        let length = Reader::new(&open.read(end, 4)?)
-            .array()
-            .map_or(0, u32::from_le_bytes);
-        let page = open.read(end.saturating_sub(length.into()), length as usize)?;
-        let summary = unpack(page).and_then(|bytes| whole(&bytes, Summary::read));
-        let block = summary.and_then(|summary| {
-            let extent = summary
-                .tenants
-                .values()
-                .map(|holding| holding.extent)
-                .reduce(Extent::join)?;
-            Some(Arc::new(Block {
-                file,
-                summary,
-                extent,
-            }))
-        });
-        block.ok_or_else(|| open.damaged("its summary is malformed, or its checksum is wrong"))
+        Block::new(Location::Local(file), Summary::load(&open)?)
+            .ok_or_else(|| open.damaged(MALFORMED_SUMMARY))
+    }
+
+    pub(crate) fn id(&self) -> FileId {
+        match &self.location {
+            Location::Local(file) => file.id,
+            Location::Archived(_, id) => *id,
+        }
     }
 
     pub(crate) fn bytes(&self) -> u64 {
-        self.file.id.bytes
+        self.id().bytes
     }
 
-    pub(crate) fn open(self: &Arc<Self>) -> Result<OpenBlock> {
-        Ok(OpenBlock {
+    pub(crate) fn local_file(&self) -> Option<&Arc<Pinned>> {
+        match &self.location {
+            Location::Local(file) => Some(file),
+            Location::Archived(..) => None,
+        }
+    }
+
+    pub(crate) fn open_file(&self, access: &Access) -> Result<OpenFile> {
+        match &self.location {
+            Location::Local(file) => file.open(),
+            Location::Archived(item, id) => {
+                let file = access.open(&[(*item, id.bytes)])?.pop();
+                Ok(OpenFile::archived(
+                    file.expect("the archive has a directory for each item"),
+                    *id,
+                ))
+            }
+        }
+    }
+
+    pub(crate) fn open(self: &Arc<Self>, signal: &'static Signal, access: &Access) -> Result<OpenBlock> {
+        Ok(self.with_file(signal, self.open_file(access)?))
+    }
+
+    pub(crate) fn with_file(self: &Arc<Self>, signal: &'static Signal, file: OpenFile) -> OpenBlock {
+        OpenBlock {
+            signal,
             block: self.clone(),
-            file: Arc::new(self.file.open()?),
+            file: Arc::new(file),
             row_groups: OnceLock::new(),
-        })
+        }
     }
 }
 
-/// A block with a file descriptor.
+/// A block whose file can be read.
 pub(crate) struct OpenBlock {
+    signal: &'static Signal,
     pub(crate) block: Arc<Block>,
     pub(crate) file: Arc<OpenFile>,
     row_groups: OnceLock<Vec<RowGroup>>,
@@ -254,7 +339,7 @@ impl OpenBlock {
 
     pub(crate) fn table(&self, row_group: &RowGroup) -> Result<Table> {
         Table::in_file(
-            self.block.file.signal(),
+            self.signal,
             self.file.clone(),
             row_group.offset,
             row_group.list_bytes,

@@ -11,10 +11,14 @@ use crate::extent::Extent;
 use crate::field::Filter;
 use crate::index::lookup_of;
 use crate::keys::Lookup;
+use crate::prefetch::MAX_BLOCKS_AT_ONCE;
 use crate::reader::Reader;
 use crate::scan::Source;
 use crate::select::{Selection, keep};
 use crate::table::Table;
+
+/// This many archived blocks are first opened together, and each further time four times as many.
+const FIRST_ARCHIVED_BLOCKS: usize = 8;
 
 enum Pending {
     Block(usize),
@@ -43,6 +47,7 @@ pub struct ByTime<'a> {
     /// The first start in the window that it meets, and the place in `pending`.
     order: BinaryHeap<(u64, u64)>,
     pending: Vec<Option<Pending>>,
+    archived_at_once: usize,
 }
 
 impl Reader {
@@ -68,9 +73,10 @@ impl Reader {
             flip: if is_forward { u64::MAX } else { 0 },
             order: BinaryHeap::new(),
             pending: Vec::new(),
+            archived_at_once: FIRST_ARCHIVED_BLOCKS,
         };
         for (number, holding) in self.scanner.holdings(&self.tenant) {
-            if walk.wants(&holding.extent) {
+            if walk.wants(&holding.extent) && holding.may_start_in(window) {
                 walk.push(Pending::Block(number), holding.extent);
             }
         }
@@ -104,6 +110,56 @@ impl ByTime<'_> {
         self.order.peek().map(|(first_ns, _)| first_ns ^ self.flip)
     }
 
+    /// The places in `pending` that `is_wanted` chooses, in the order of their turns.
+    fn upcoming(&self, is_wanted: impl Fn(&Pending) -> bool) -> Vec<usize> {
+        let place = |(_, place): &(u64, u64)| (place ^ self.flip) as usize;
+        let mut turns = Vec::from_iter(
+            self.order
+                .iter()
+                .filter(|turn| self.pending[place(turn)].as_ref().is_some_and(&is_wanted)),
+        );
+        turns.sort_unstable();
+        turns.into_iter().rev().map(place).collect()
+    }
+
+    /// Finds the row groups of a block. If it is archived, it does so for the next archived ones too.
+    fn open(&mut self, block: usize) -> Result<()> {
+        let (reader, mut blocks) = (self.reader, vec![block]);
+        let view = &reader.scanner.view;
+        if view.is_archived(block) {
+            let next =
+                self.upcoming(|pending| matches!(pending, Pending::Block(next) if view.is_archived(*next)));
+            for place in next.into_iter().take(self.archived_at_once - 1) {
+                if let Some(Pending::Block(next)) = self.pending[place].take() {
+                    blocks.push(next);
+                }
+            }
+            self.archived_at_once = (4 * self.archived_at_once).min(MAX_BLOCKS_AT_ONCE);
+        }
+        let sources = reader
+            .scanner
+            .sources_with(&blocks, &reader.tenant, &self.lookup, |extent| self.wants(extent))?;
+        for source in sources {
+            let extent = *source.extent();
+            self.push(Pending::Source(source), extent);
+        }
+        Ok(())
+    }
+
+    fn read_ahead(&self, first: &Source) -> Result<()> {
+        let scanner = &self.reader.scanner;
+        if !scanner.must_request(first) {
+            return Ok(());
+        }
+        let next =
+            self.upcoming(|pending| matches!(pending, Pending::Source(next) if scanner.must_request(next)));
+        let next = next.into_iter().filter_map(|place| match &self.pending[place] {
+            Some(Pending::Source(source)) => Some(source),
+            _ => None,
+        });
+        scanner.read_ahead([first].into_iter().chain(next))
+    }
+
     /// Opens one block, or reads one part or row group, and returns the rows if it has found any.
     pub fn step(&mut self) -> Result<Option<Found>> {
         let Some(number) = self.order.pop().map(|(_, place)| (place ^ self.flip) as usize) else {
@@ -113,6 +169,7 @@ impl ByTime<'_> {
         match self.pending[number].take() {
             Some(Pending::Source(Source::Part(part))) if !part.may_have(&self.lookup)? => Ok(None),
             Some(Pending::Source(source)) => {
+                self.read_ahead(&source)?;
                 let Some((table, mut selection)) = scanner.select(&source, &self.filter, self.window)? else {
                     return Ok(None);
                 };
@@ -128,15 +185,7 @@ impl ByTime<'_> {
                     number,
                 }))
             }
-            Some(Pending::Block(block)) => {
-                for source in scanner.row_groups(block, &self.reader.tenant, &self.filter, self.window)? {
-                    let extent = *source.extent();
-                    if self.wants(&extent) {
-                        self.push(Pending::Source(source), extent);
-                    }
-                }
-                Ok(None)
-            }
+            Some(Pending::Block(block)) => self.open(block).map(|()| None),
             None => Ok(None),
         }
     }

@@ -4,12 +4,14 @@ use quorate_span::{Column, Value, ValueRef, Window, find};
 
 use crate::dictionary::Dictionary;
 use crate::error::{Result, StoreError};
+use crate::extent::Extent;
 use crate::field::{
-    EVERY_RECORD, Field, Filter, Place, RESOURCE_ATTRIBUTE, SCOPE_ATTRIBUTE, SERVICE, duration_value,
-    with_digits,
+    Field, Filter, Place, RESOURCE_ATTRIBUTE, SCOPE_ATTRIBUTE, SERVICE, duration_value, with_digits,
 };
 use crate::index::lookup_of;
+use crate::keys::Lookup;
 use crate::page::whole;
+use crate::prefetch::MAX_BLOCKS_AT_ONCE;
 use crate::reader::Reader;
 use crate::scan::Source;
 use crate::select::{is_id, selected};
@@ -60,19 +62,25 @@ impl Reader {
     /// The parts and row groups with starts in the window, oldest first, and the places of those that may match.
     fn sources_in(&self, filter: &Filter, window: Window) -> Result<(Vec<Source>, Vec<usize>)> {
         let (scanner, mut sources, mut matching) = (&self.scanner, Vec::new(), Vec::new());
-        for (number, holding) in scanner.holdings(&self.tenant) {
-            if !holding.extent.start_ns.overlaps(window) {
-                continue;
-            }
+        let (tenant, lookup) = (&self.tenant, lookup_of(scanner.signal, filter));
+        let blocks = scanner
+            .holdings(tenant)
+            .filter(|(_, holding)| holding.may_start_in(window));
+        let blocks = Vec::from_iter(blocks.map(|(number, _)| number));
+        let (archived, local) =
+            blocks.split_at(blocks.partition_point(|number| scanner.view.is_archived(*number)));
+        for numbers in archived.chunks(MAX_BLOCKS_AT_ONCE).chain(local.chunks(1)) {
             StoreError::unless(&|| self.must_stop(size_of_val(&sources[..])))?;
-            let indexed = scanner.row_groups(number, &self.tenant, filter, window)?;
-            let mut indexed = indexed.iter().map(Source::offset).peekable();
-            for source in scanner.row_groups(number, &self.tenant, &EVERY_RECORD, window)? {
-                matching.extend(indexed.next_if_eq(&source.offset()).map(|_| sources.len()));
+            let indexed = scanner.sources_with(numbers, tenant, &lookup, |extent| {
+                extent.may_match(filter, window)
+            })?;
+            let mut indexed = indexed.iter().map(Source::place).peekable();
+            let is_in_window = |extent: &Extent| extent.start_ns.overlaps(window);
+            for source in scanner.sources_with(numbers, tenant, &Lookup::All(Vec::new()), is_in_window)? {
+                matching.extend(indexed.next_if_eq(&source.place()).map(|_| sources.len()));
                 sources.push(source);
             }
         }
-        let lookup = lookup_of(scanner.signal, filter);
         for part in scanner.parts(&self.tenant) {
             if part.extent.start_ns.overlaps(window) {
                 StoreError::unless(&|| self.must_stop(size_of_val(&sources[..])))?;
@@ -99,8 +107,9 @@ impl Scan<'_> {
         visit: &mut VisitMatches<'_>,
     ) -> Result<()> {
         let (scanner, mut held_bytes) = (&self.reader.scanner, size_of_val(&self.sources[..]));
-        for &place in &self.matching {
+        for (done, &place) in self.matching.iter().enumerate() {
             StoreError::unless(&|| self.reader.must_stop(held_bytes))?;
+            scanner.read_ahead(self.matching[done..].iter().map(|place| &self.sources[*place]))?;
             let Some((table, mut selection)) =
                 scanner.select(&self.sources[place], self.filter, self.window)?
             else {

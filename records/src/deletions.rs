@@ -4,12 +4,13 @@ use crate::error::Result;
 use crate::store::{State, Store};
 
 impl Store {
-    /// How many deletions may still hide records that are not erased. Flushes and compaction bring it to 0.
+    /// How many deletions may still hide records that are not erased. Flushes and compaction bring it to 0, and a
+    /// backup does so for archived records.
     pub fn pending_deletions(&self) -> usize {
         let view = self.view();
         let deletions = view.masks.deletions.iter();
         deletions
-            .filter(|deletion| view.manifest.awaits(deletion))
+            .filter(|deletion| view.manifest.awaits(deletion) || view.masks.archive_awaits(deletion))
             .count()
     }
 

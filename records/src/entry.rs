@@ -1,12 +1,14 @@
 //! The commands in the log.
 
 use bytes::Bytes;
+use quorate_archive::ItemRef;
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
 use quorate_series::{GoRegex, show_time_ms};
 use quorate_span::{Comparison, Test, Window};
 
+use crate::archive_entry::{ArchiveCommand, Change};
 use crate::field::Filter;
-use crate::page::{list, seal, whole};
+use crate::page::{list, option, put_option, seal, whole};
 use crate::signal::Signal;
 use crate::values::{put_value, value};
 
@@ -16,6 +18,10 @@ const WATERMARK: u8 = 2;
 const DELETE: u8 = 3;
 const CHECKPOINT: u8 = 4;
 const SET_BACK: u8 = 5;
+pub(crate) const OPEN: u8 = 6;
+pub(crate) const LIST: u8 = 7;
+pub(crate) const DISCARD: u8 = 8;
+const EVICT: u8 = 9;
 
 /// The flags of a checkpoint.
 const PENDING: u8 = 1;
@@ -109,6 +115,17 @@ pub enum Command {
     Checkpoint(Checkpoint),
     /// Sets the log's time back to that of the entry. Only from format level 7 on.
     SetBack,
+    /// Hides the records of earlier entries up to this one, unless they are in the archive. Only from format level 7 on.
+    Evict(u64),
+}
+
+/// An entry whose command has this tag and these fields.
+pub(crate) fn entry_of(signal: &Signal, now_ms: i64, tag: u8, fields: &[u8]) -> Bytes {
+    let mut out = signal.header(ENTRY);
+    put_i64(&mut out, now_ms);
+    out.push(tag);
+    out.extend_from_slice(fields);
+    seal(out).into()
 }
 
 /// Encodes a command, with the leader's time in milliseconds since the Unix epoch.
@@ -145,6 +162,10 @@ pub fn encode_entry(signal: &Signal, now_ms: i64, command: &Command) -> Bytes {
             put_checkpoint(&mut out, checkpoint);
         }
         Command::SetBack => out.push(SET_BACK),
+        Command::Evict(through_index) => {
+            out.push(EVICT);
+            put_u64(&mut out, *through_index);
+        }
     }
     seal(out).into()
 }
@@ -156,6 +177,7 @@ pub(crate) enum Decoded<'a> {
     Delete(&'a str, Filter, Window),
     Checkpoint(Checkpoint),
     SetBack,
+    Archive(ArchiveCommand),
 }
 
 pub(crate) fn decode_entry<'a>(signal: &Signal, bytes: &'a [u8]) -> Option<(i64, Decoded<'a>)> {
@@ -168,6 +190,10 @@ pub(crate) fn decode_entry<'a>(signal: &Signal, bytes: &'a [u8]) -> Option<(i64,
                 .map(|(tenant, filter, window)| Decoded::Delete(tenant, filter, window))?,
             CHECKPOINT => Decoded::Checkpoint(checkpoint(reader)?),
             SET_BACK => Decoded::SetBack,
+            OPEN => Decoded::Archive(ArchiveCommand::Open),
+            LIST => Decoded::Archive(ArchiveCommand::List(list(reader, Change::read)?)),
+            DISCARD => Decoded::Archive(ArchiveCommand::Discard(list(reader, ItemRef::decode)?)),
+            EVICT => Decoded::Archive(ArchiveCommand::Evict(reader.varint()?)),
             _ => return None,
         };
         Some((now_ms, command))
@@ -186,30 +212,25 @@ pub fn describe_entry(signal: &Signal, bytes: &[u8]) -> Option<String> {
             format!("metrics from {records} through entry {}", checkpoint.index)
         }
         Decoded::SetBack => "correction of the time".to_owned(),
+        Decoded::Archive(ArchiveCommand::Open) => format!("start of archiving {records}"),
+        Decoded::Archive(ArchiveCommand::List(changes)) => {
+            format!("end of archiving {records}, {} changes", changes.len())
+        }
+        Decoded::Archive(ArchiveCommand::Discard(lost)) => {
+            format!(
+                "removal of lost {records} from the archive, {} blocks",
+                lost.len()
+            )
+        }
+        Decoded::Archive(ArchiveCommand::Evict(through_index)) => {
+            format!("expiry of local {records} through entry {through_index}")
+        }
     };
     Some(format!(
         "{what} at {}, {} bytes",
         show_time_ms(now_ms),
         bytes.len()
     ))
-}
-
-pub(crate) fn put_option<T>(out: &mut Vec<u8>, option: Option<T>, put: impl FnOnce(&mut Vec<u8>, T)) {
-    out.push(option.is_some().into());
-    if let Some(value) = option {
-        put(out, value);
-    }
-}
-
-pub(crate) fn option<'a, T>(
-    reader: &mut Reader<'a>,
-    read: impl FnOnce(&mut Reader<'a>) -> Option<T>,
-) -> Option<Option<T>> {
-    match reader.u8()? {
-        0 => Some(None),
-        1 => read(reader).map(Some),
-        _ => None,
-    }
 }
 
 pub(crate) fn put_checkpoint(out: &mut Vec<u8>, checkpoint: &Checkpoint) {

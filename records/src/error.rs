@@ -3,6 +3,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use quorate_archive::ArchiveError;
+
 /// Why a call of the store failed.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
@@ -45,6 +47,9 @@ pub enum StoreError {
     /// A snapshot can't be taken or installed. The state of the replica is unharmed.
     #[error("the snapshot of records failed: {0}; try again")]
     Snapshot(String),
+    /// The archive can't be read. The replica is unharmed.
+    #[error("the archive can't be read: {0}")]
+    Archive(#[from] ArchiveError),
     /// The caller's `stop` returned true.
     #[error("the read of records was stopped before its end")]
     Stopped,

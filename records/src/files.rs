@@ -3,17 +3,22 @@
 use std::collections::{HashMap, HashSet};
 use std::fs::{self, File};
 use std::io::{self, BufWriter, ErrorKind, Write};
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use quorate_archive::ItemRef;
 use quorate_fault::mutant;
 use quorate_lanes::PacedFile;
+use quorate_series::varint::{Reader, put_u64};
 use xxhash_rust::xxh3::Xxh3;
 
+use crate::archived_file::ArchivedFile;
 use crate::error::{Result, StoreError};
+use crate::page::CHUNK_BYTES;
 use crate::signal::Signal;
 
 const MANIFEST: &str = "MANIFEST";
@@ -22,14 +27,24 @@ const ERASED: &str = "ERASED";
 const TEMPORARY: &str = ".tmp";
 /// What Linux and macOS report for a sector that can't be read.
 const EIO: i32 = 5;
-/// Files are verified and sent in pieces of this size.
-pub(crate) const CHUNK_BYTES: usize = 1 << 20;
 
 /// What identifies an immutable file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct FileId {
     pub(crate) hash: u128,
     pub(crate) bytes: u64,
+}
+
+impl FileId {
+    pub(crate) fn put(self, out: &mut Vec<u8>) {
+        out.extend(self.hash.to_le_bytes());
+        put_u64(out, self.bytes);
+    }
+
+    pub(crate) fn read(reader: &mut Reader<'_>) -> Option<FileId> {
+        let (hash, bytes) = (u128::from_le_bytes(reader.array()?), reader.varint()?);
+        Some(FileId { hash, bytes })
+    }
 }
 
 pub(crate) fn name_of(hash: u128) -> String {
@@ -349,26 +364,49 @@ impl Drop for Pinned {
     }
 }
 
+enum Content {
+    Local(File, PathBuf),
+    Archived(ArchivedFile),
+}
+
 pub(crate) struct OpenFile {
-    file: File,
+    content: Content,
     /// `None` if the file is no part of an open store.
     directory: Option<Arc<Directory>>,
-    pub(crate) path: PathBuf,
     pub(crate) id: FileId,
 }
 
 impl OpenFile {
     pub(crate) fn open(path: &Path, id: FileId) -> Result<OpenFile> {
+        let file = File::open(path).map_err(|error| unreadable(path, error))?;
         Ok(OpenFile {
-            file: File::open(path).map_err(|error| unreadable(path, error))?,
+            content: Content::Local(file, path.to_owned()),
             directory: None,
-            path: path.to_owned(),
             id,
         })
     }
 
+    pub(crate) fn archived(file: ArchivedFile, id: FileId) -> OpenFile {
+        OpenFile {
+            content: Content::Archived(file),
+            directory: None,
+            id,
+        }
+    }
+
+    /// The frames of the archive that hold some of its bytes. A local file has none.
+    pub(crate) fn frames_of(&self, bytes: Range<u64>) -> Vec<(ItemRef, usize)> {
+        match &self.content {
+            Content::Local(..) => Vec::new(),
+            Content::Archived(file) => file.frames_of(bytes).collect(),
+        }
+    }
+
     pub(crate) fn damaged(&self, problem: &'static str) -> StoreError {
-        self.noted(StoreError::damaged(self.path.display(), problem))
+        match &self.content {
+            Content::Local(_, path) => self.noted(StoreError::damaged(path.display(), problem)),
+            Content::Archived(file) => file.damaged(problem),
+        }
     }
 
     fn noted(&self, error: StoreError) -> StoreError {
@@ -382,10 +420,14 @@ impl OpenFile {
         if offset.saturating_add(length as u64) > self.id.bytes {
             return Err(self.damaged("a page is beyond its end"));
         }
+        let (file, path) = match &self.content {
+            Content::Local(file, path) => (file, path),
+            Content::Archived(file) => return file.read(offset, length),
+        };
         let mut bytes = vec![0; length];
-        match self.file.read_exact_at(&mut bytes, offset) {
+        match file.read_exact_at(&mut bytes, offset) {
             Ok(()) => Ok(bytes),
-            Err(error) => Err(self.noted(unreadable(&self.path, error))),
+            Err(error) => Err(self.noted(unreadable(path, error))),
         }
     }
 

@@ -116,7 +116,7 @@ impl Store {
             let table = part.table()?;
             let mut selection = vec![true; table.rows];
             masks
-                .of(tenant, &part.extent, 0)
+                .of(tenant, &part.extent, 0, masks.first_local())
                 .keep_visible(&table, &mut selection)?;
             tables.push((table, selection));
         }

@@ -4,6 +4,7 @@
 //! small reads, and nothing of the index stays in memory.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
 
 use quorate_packing::ints::{self, IntsEncoder};
@@ -24,6 +25,7 @@ use crate::values::walk_attribute;
 const BUCKET_PAIRS: u64 = 512;
 /// An offset, a length and a checksum.
 const POINTER_BYTES: usize = 8 + 4 + CHECKSUM_BYTES;
+const MALFORMED_PAGE: &str = "a page of its index is malformed, or its checksum is wrong";
 
 /// A hash, and the number of a row group that has a key with it.
 pub(crate) type Pair = (u32, u32);
@@ -115,12 +117,26 @@ impl Index {
         hash >> (HASH_BITS - self.bucket_bits)
     }
 
-    /// The pairs of a bucket, each as its hash times the number of row groups, plus its row group.
-    fn bucket(&self, file: &OpenFile, bucket: u32) -> Result<Vec<u64>> {
-        let damaged = || file.damaged("a page of its index is malformed, or its checksum is wrong");
-        let at = self
-            .pointers_offset
-            .saturating_add(u64::from(bucket) * POINTER_BYTES as u64);
+    fn pointer_offset(&self, bucket: u32) -> u64 {
+        self.pointers_offset
+            .saturating_add(u64::from(bucket) * POINTER_BYTES as u64)
+    }
+
+    /// Where the pointer to the bucket of a key is in the file.
+    pub(crate) fn pointer_of_key(&self, hash: u32) -> Range<u64> {
+        let offset = self.pointer_offset(self.bucket_of(hash));
+        offset..offset.saturating_add(POINTER_BYTES as u64)
+    }
+
+    /// Reads that pointer.
+    pub(crate) fn bucket_of_key(&self, file: &OpenFile, hash: u32) -> Result<Range<u64>> {
+        let (offset, length) = self.pointer(file, self.bucket_of(hash))?;
+        Ok(offset..offset.saturating_add(length.into()))
+    }
+
+    /// The offset and the length of a bucket.
+    fn pointer(&self, file: &OpenFile, bucket: u32) -> Result<(u64, u32)> {
+        let at = self.pointer_offset(bucket);
         let pointer = |reader: &mut Reader<'_>| {
             Some((
                 u64::from_le_bytes(reader.array()?),
@@ -128,7 +144,12 @@ impl Index {
             ))
         };
         let pointer = unseal(&file.read(at, POINTER_BYTES)?).and_then(|bytes| whole(bytes, pointer));
-        let (offset, length) = pointer.ok_or_else(damaged)?;
+        pointer.ok_or_else(|| file.damaged(MALFORMED_PAGE))
+    }
+
+    /// The pairs of a bucket, each as its hash times the number of row groups, plus its row group.
+    fn bucket(&self, file: &OpenFile, bucket: u32) -> Result<Vec<u64>> {
+        let (offset, length) = self.pointer(file, bucket)?;
         let pairs = |reader: &mut Reader<'_>| {
             let count = reader.varint().filter(|count| *count <= self.pairs)?;
             let mut pairs = Vec::new();
@@ -136,10 +157,10 @@ impl Index {
             Some(pairs)
         };
         let pairs = unseal(&file.read(offset, length as usize)?).and_then(|bytes| whole(bytes, pairs));
-        pairs.ok_or_else(damaged)
+        pairs.ok_or_else(|| file.damaged(MALFORMED_PAGE))
     }
 
-    fn row_groups_with(&self, file: &OpenFile, hash: u32) -> Result<Vec<u32>> {
+    pub(crate) fn row_groups_with(&self, file: &OpenFile, hash: u32) -> Result<Vec<u32>> {
         let (first, row_groups) = (
             u64::from(hash) * u64::from(self.row_groups),
             u64::from(self.row_groups),
@@ -196,7 +217,7 @@ impl Index {
     }
 }
 
-fn intersect(row_groups: &mut Vec<u32>, others: &[u32]) {
+pub(crate) fn intersect(row_groups: &mut Vec<u32>, others: &[u32]) {
     row_groups.retain(|row_group| others.binary_search(row_group).is_ok());
 }
 

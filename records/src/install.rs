@@ -13,7 +13,7 @@ use quorate_series::varint::Reader;
 use crate::entry::Position;
 use crate::error::{Result, StoreError};
 use crate::files::{FileId, NewFile, OpenFile, create_directory, hash_in, name_of, paths_in, remove};
-use crate::manifest::{self, Decoded};
+use crate::manifest::Decoded;
 use crate::page::rest;
 use crate::snapshot::{CHUNK, FILE, KEEP, MANIFEST, hashes_in};
 use crate::store::{State, Store};
@@ -133,7 +133,7 @@ impl Install {
     }
 
     fn write_file(&mut self, reader: &mut Reader<'_>) -> Result<()> {
-        let place = manifest::file(reader).zip(reader.varint());
+        let place = FileId::read(reader).zip(reader.varint());
         let (id, offset) = place.ok_or_else(|| refused("a chunk is malformed"))?;
         let mut file = match self.writing.take() {
             None if offset == 0 => self.store.directory.create()?,

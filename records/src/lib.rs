@@ -4,8 +4,14 @@
 //! A write is a list of *parts*. Apply keeps them in the *head*, in memory. A flush sorts the head into *runs* and writes a
 //! *block*: an immutable file of *row groups*, with an index that names the row groups in which a value may occur. Parts and
 //! row groups are both tables of columns. The *manifest* names the files that make up the durable state.
+//! Backups move the oldest blocks to the archive, where reads find them as *items*.
 //! `docs/reference/formats.md` specifies all formats.
 
+mod archivable;
+mod archive_apply;
+mod archive_entry;
+mod archived;
+mod archived_file;
 mod block;
 mod builder;
 mod by_time;
@@ -14,6 +20,7 @@ mod columns;
 mod compaction;
 mod deletions;
 mod dictionary;
+mod drafts;
 mod entry;
 mod error;
 mod extent;
@@ -32,9 +39,11 @@ mod manifest;
 mod masks;
 pub mod page;
 mod part;
+mod prefetch;
 mod reader;
 mod restore;
 mod retention;
+mod rewrite;
 mod rows;
 mod scan;
 mod scrub;
@@ -48,6 +57,7 @@ mod text;
 pub mod values;
 mod writer;
 
+pub use archived_file::Need;
 pub use block::RowGroup;
 pub use builder::TableBuilder;
 pub use by_time::{ByTime, Found};

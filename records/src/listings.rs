@@ -7,12 +7,14 @@ use std::collections::BTreeMap;
 
 use quorate_span::{Test, Text, Value, ValueRef, Window};
 
+use crate::block::Holding;
 use crate::by_time::Found;
 use crate::error::{Result, StoreError};
 use crate::extent::Services;
 use crate::field::{
     ATTRIBUTE, EVERY_RECORD, Field, FieldRef, Filter, Place, RESOURCE_ATTRIBUTE, SERVICE, STREAM,
 };
+use crate::prefetch::MAX_BLOCKS_AT_ONCE;
 use crate::reader::Reader;
 use crate::scan::Source;
 use crate::select::{distinct, selected, visit_values};
@@ -119,7 +121,7 @@ impl Reader {
         self.list(filter, window, limit, |table, selection, found| {
             let codes = |property| {
                 let column = table.property(property)?;
-                Ok(distinct(
+                Ok::<_, StoreError>(distinct(
                     selected(selection).map(|row| column.codes[row]),
                     column.distinct(),
                 ))
@@ -212,18 +214,32 @@ impl Reader {
                 Ok(vec![source.clone()])
             })?;
         }
+        let add = |number: usize, holding: &Holding, found: &mut Listing<Value>| {
+            let is_masked = !scanner.mask_in_block(number, tenant, &holding.extent).is_empty();
+            let row_groups = |filter: &Filter| scanner.row_groups(number, tenant, filter, window);
+            self.add_services(&holding.services, is_masked, window, found, row_groups)
+        };
         let holdings = scanner
             .holdings(tenant)
-            .filter(|(_, holding)| holding.extent.start_ns.overlaps(window));
+            .filter(|(_, holding)| holding.may_start_in(window));
+        let mut archived = Vec::new();
         for (number, holding) in holdings.collect::<Vec<_>>().into_iter().rev() {
-            let purged_before = scanner.view.manifest.blocks[number].purged_before;
-            let is_masked = !scanner
-                .view
-                .masks
-                .of(tenant, &holding.extent, purged_before)
-                .is_empty();
-            let row_groups = |filter: &Filter| scanner.row_groups(number, tenant, filter, window);
-            self.add_services(&holding.services, is_masked, window, &mut found, row_groups)?;
+            if scanner.view.is_archived(number) {
+                archived.push(number);
+            } else {
+                add(number, holding, &mut found)?;
+            }
+        }
+        // The services of archived blocks are not in memory.
+        for numbers in archived.chunks(MAX_BLOCKS_AT_ONCE) {
+            if self.has_ended(&mut found) {
+                break;
+            }
+            for (number, summary) in numbers.iter().zip(scanner.summaries(numbers)?) {
+                if let Some(holding) = summary?.tenants.get(tenant) {
+                    add(*number, holding, &mut found)?;
+                }
+            }
         }
         Ok(found.finish())
     }
@@ -237,9 +253,13 @@ impl Reader {
         sources: impl Fn(&Filter) -> Result<Vec<Source>>,
     ) -> Result<()> {
         let read = |filter: &Filter, found: &mut Listing<Value>, is_one: bool| {
-            for source in sources(filter)?.iter().rev() {
+            let sources = sources(filter)?;
+            for (place, source) in sources.iter().enumerate().rev() {
                 if self.has_ended(found) {
                     break;
+                }
+                if !is_one {
+                    self.scanner.read_ahead(sources[..=place].iter().rev())?;
                 }
                 if let Some((table, selection)) = self.scanner.select(source, filter, window)? {
                     visit_values(&table, &service(), &selection, |value| found.add_value(value))?;

@@ -8,13 +8,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
 
+use crate::archived::Archived;
 use crate::block::Block;
-use crate::entry::{self, Checkpoint, Position, option, put_checkpoint, put_deletion, put_option};
+use crate::entry::{self, Checkpoint, Position, put_checkpoint, put_deletion};
 use crate::error::{Result, StoreError};
 use crate::files::{FileId, Pinned};
 use crate::fingerprints::{Segment, Validity};
 use crate::masks::{Deletion, Masks};
-use crate::page::{list, seal, whole};
+use crate::page::{list, option, put_option, put_range, range, seal, whole};
 use crate::signal::Signal;
 
 const MANIFEST: &[u8; 4] = b"QRMF";
@@ -46,15 +47,12 @@ pub(crate) struct Listed {
 
 impl Listed {
     pub(crate) fn awaits(&self, deletion: &Deletion) -> bool {
-        let holding = self.block.summary.tenants.get(&*deletion.tenant);
-        holding
-            .is_some_and(|holding| deletion.may_hide(&deletion.tenant, &holding.extent, self.purged_before))
+        deletion.may_hide_in(&self.block, self.purged_before)
     }
 
-    /// Whether all of its records have expired.
+    /// Whether all of its records have expired, or are read from the archive.
     pub(crate) fn is_expired(&self, masks: &Masks) -> bool {
-        let mut tenants = self.block.summary.tenants.iter();
-        tenants.all(|(tenant, holding)| masks.expires_all(tenant, &holding.extent))
+        masks.hides_block(&self.block, masks.first_local())
     }
 }
 
@@ -70,7 +68,7 @@ pub(crate) struct Manifest {
 
 impl Manifest {
     pub(crate) fn files(&self) -> impl Iterator<Item = &Arc<Pinned>> {
-        let blocks = self.blocks.iter().map(|listed| &listed.block.file);
+        let blocks = self.blocks.iter().filter_map(|listed| listed.block.local_file());
         blocks.chain(self.segments.iter().map(|segment| &segment.file))
     }
 
@@ -88,13 +86,13 @@ impl Manifest {
             || self.blocks.iter().any(|listed| listed.awaits(deletion))
     }
 
-    /// `masks` without what hides nothing in the blocks, and can't hide anything of later entries. The deletions from the entry
+    /// `all` without what hides nothing in the blocks and in the archive, and can't hide anything of later entries. The deletions from the entry
     /// `kept_from` on stay.
-    pub(crate) fn still_needed(&self, masks: &Masks, kept_from: u64) -> Arc<Masks> {
-        let (mut masks, next_index) = (masks.clone(), self.progress.next_index());
-        masks
-            .deletions
-            .retain(|deletion| deletion.index >= kept_from || self.awaits(deletion));
+    pub(crate) fn still_needed(&self, all: &Masks, kept_from: u64) -> Arc<Masks> {
+        let (mut masks, next_index) = (all.clone(), self.progress.next_index());
+        masks.deletions.retain(|deletion| {
+            deletion.index >= kept_from || self.awaits(deletion) || all.archive_awaits(deletion)
+        });
         masks.first_index_of.retain(|tenant, first_index| {
             let holdings = self
                 .blocks
@@ -102,7 +100,9 @@ impl Manifest {
                 .map(|listed| listed.block.summary.tenants.get(&**tenant));
             let oldest = holdings.flatten().next();
             let oldest = oldest.filter(|_| !quorate_fault::mutant!("span_watermark_dropped_early"));
-            *first_index > next_index || oldest.is_some_and(|holding| holding.extent.index.min < *first_index)
+            *first_index > next_index
+                || oldest.is_some_and(|holding| holding.extent.index.min < *first_index)
+                || all.archive_needs_watermark(tenant, *first_index)
         });
         Arc::new(masks)
     }
@@ -130,13 +130,17 @@ impl Manifest {
         }
         put_u64(out, self.blocks.len() as u64);
         for listed in &self.blocks {
-            put_file(out, listed.block.file.id);
+            listed.block.id().put(out);
             put_u64(out, listed.purged_before);
         }
         put_u64(out, self.segments.len() as u64);
         for segment in &self.segments {
-            put_file(out, segment.file.id);
+            segment.file.id.put(out);
             put_range(out, &segment.numbers);
+        }
+        // Without an archive, the manifest is that of format level 6.
+        if self.masks.archived.is_used() {
+            self.masks.archived.put(out);
         }
         seal(bytes)
     }
@@ -154,7 +158,7 @@ pub(crate) struct Decoded {
 impl Decoded {
     pub(crate) fn new(signal: &Signal, bytes: &[u8], place: impl Display) -> Result<Decoded> {
         let decoded = whole(signal.content(MANIFEST, bytes, &place)?, |reader| {
-            Some(Decoded {
+            let mut decoded = Decoded {
                 progress: Progress {
                     position: option(reader, |reader| {
                         let (term, index) = (reader.varint()?, reader.varint()?);
@@ -169,9 +173,13 @@ impl Decoded {
                     numbers: range(reader)?,
                     cleared_before: list(reader, |reader| Some((reader.varint()?, reader.varint()?)))?,
                 },
-                blocks: list(reader, |reader| Some((file(reader)?, reader.varint()?)))?,
-                segments: list(reader, |reader| Some((file(reader)?, range(reader)?)))?,
-            })
+                blocks: list(reader, |reader| Some((FileId::read(reader)?, reader.varint()?)))?,
+                segments: list(reader, |reader| Some((FileId::read(reader)?, range(reader)?)))?,
+            };
+            if !reader.is_empty() {
+                decoded.masks.archived = Arc::new(Archived::read(reader)?);
+            }
+            Some(decoded)
         });
         decoded.ok_or_else(|| StoreError::damaged(place, "it is malformed"))
     }
@@ -201,26 +209,6 @@ impl Decoded {
             segments: segments.collect(),
         })
     }
-}
-
-pub(crate) fn put_file(out: &mut Vec<u8>, id: FileId) {
-    out.extend(id.hash.to_le_bytes());
-    put_u64(out, id.bytes);
-}
-
-pub(crate) fn file(reader: &mut Reader<'_>) -> Option<FileId> {
-    let (hash, bytes) = (u128::from_le_bytes(reader.array()?), reader.varint()?);
-    Some(FileId { hash, bytes })
-}
-
-fn put_range(out: &mut Vec<u8>, range: &Range<u64>) {
-    put_u64(out, range.start);
-    put_u64(out, range.end - range.start);
-}
-
-fn range(reader: &mut Reader<'_>) -> Option<Range<u64>> {
-    let start = reader.varint()?;
-    Some(start..start.checked_add(reader.varint()?)?)
 }
 
 fn put_masks(out: &mut Vec<u8>, masks: &Masks) {
@@ -261,5 +249,6 @@ fn masks(signal: &Signal, reader: &mut Reader<'_>) -> Option<Masks> {
                 window,
             }))
         })?,
+        archived: Arc::default(),
     })
 }

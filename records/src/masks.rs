@@ -1,10 +1,13 @@
-//! Retention watermarks and deletions, which hide records until compaction has erased them.
+//! Retention watermarks, deletions and the archive, which hide records until compaction has erased them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_fault::mutant;
 use quorate_span::Window;
 
+use crate::archived::{Archived, Item};
+use crate::block::Block;
 use crate::error::Result;
 use crate::extent::Extent;
 use crate::field::Filter;
@@ -27,6 +30,14 @@ impl Deletion {
             && self.tenant == tenant
             && extent.may_match(&self.filter, self.window)
     }
+
+    /// The same for a block.
+    pub(crate) fn may_hide_in(&self, block: &Block, purged_before: u64) -> bool {
+        let holding = block.summary.tenants.get(&*self.tenant);
+        holding.is_some_and(|holding| {
+            self.may_hide(&self.tenant, &holding.extent, purged_before) && holding.may_start_in(self.window)
+        })
+    }
 }
 
 #[derive(Clone, Default)]
@@ -36,6 +47,8 @@ pub(crate) struct Masks {
     /// The same for the tenants whose watermark is further.
     pub(crate) first_index_of: BTreeMap<String, u64>,
     pub(crate) deletions: Vec<Arc<Deletion>>,
+    /// It is replaced only when it changes.
+    pub(crate) archived: Arc<Archived>,
 }
 
 impl Masks {
@@ -60,16 +73,56 @@ impl Masks {
             .unwrap_or(self.first_index)
     }
 
-    /// Whether all of these records have expired.
-    pub(crate) fn expires_all(&self, tenant: &str, extent: &Extent) -> bool {
-        extent.index.max < self.first_visible(tenant)
+    /// The first entry whose records are read from the replica's own parts and blocks.
+    pub(crate) fn first_local(&self) -> u64 {
+        if mutant!("archived_records_shown_twice") {
+            return 0;
+        }
+        self.archived.first_local
     }
 
-    /// What may hide some of these records.
-    pub(crate) fn of(&self, tenant: &str, extent: &Extent, purged_before: u64) -> Mask<'_> {
+    /// Whether all of these records have expired, or are of entries before `first_index`.
+    pub(crate) fn hides_all(&self, tenant: &str, extent: &Extent, first_index: u64) -> bool {
+        extent.index.max < self.first_visible(tenant).max(first_index)
+    }
+
+    /// The same for a block.
+    pub(crate) fn hides_block(&self, block: &Block, first_index: u64) -> bool {
+        let mut tenants = block.summary.tenants.iter();
+        tenants.all(|(tenant, holding)| self.hides_all(tenant, &holding.extent, first_index))
+    }
+
+    /// Whether an item may have records that a deletion hides.
+    pub(crate) fn has_deletion_for(&self, item: &Item) -> bool {
+        let mut deletions = self.deletions.iter();
+        deletions.any(|deletion| deletion.may_hide_in(&item.block, item.purged_before))
+    }
+
+    /// TRC-9. Whether a deletion may hide records of an item, or of one that a backup is preparing.
+    pub(crate) fn archive_awaits(&self, deletion: &Deletion) -> bool {
+        let Archived { opening, items, .. } = &*self.archived;
+        let is_listed = |item: &Item| deletion.may_hide_in(&item.block, item.purged_before);
+        opening.is_some_and(|opening| {
+            deletion.index > opening.index && !mutant!("deletion_forgets_record_draft")
+        }) || items.iter().any(is_listed) && !mutant!("deletion_forgets_archived_records")
+    }
+
+    /// The same for the watermark of a tenant.
+    pub(crate) fn archive_needs_watermark(&self, tenant: &str, first_index: u64) -> bool {
+        let Archived { opening, items, .. } = &*self.archived;
+        let oldest = items
+            .iter()
+            .find_map(|item| item.block.summary.tenants.get(tenant));
+        (opening.is_some() || oldest.is_some_and(|holding| holding.extent.index.min < first_index))
+            && !mutant!("watermark_forgets_archived_records")
+    }
+
+    /// What may hide some of these records. Those of entries before `first_index` are hidden too.
+    pub(crate) fn of(&self, tenant: &str, extent: &Extent, purged_before: u64, first_index: u64) -> Mask<'_> {
         let deletions = self.deletions.iter().map(|deletion| &**deletion);
         Mask {
-            first_index: Some(self.first_visible(tenant)).filter(|first| *first > extent.index.min),
+            first_index: Some(self.first_visible(tenant).max(first_index))
+                .filter(|first| *first > extent.index.min),
             deletions: deletions
                 .filter(|deletion| deletion.may_hide(tenant, extent, purged_before))
                 .collect(),
@@ -86,6 +139,14 @@ pub struct Mask<'a> {
 impl Mask<'_> {
     pub(crate) fn is_empty(&self) -> bool {
         self.first_index.is_none() && self.deletions.is_empty()
+    }
+
+    /// Leaves out the watermark.
+    pub(crate) fn only_deletions(self) -> Self {
+        Mask {
+            first_index: None,
+            ..self
+        }
     }
 
     /// Leaves the rows selected that it doesn't hide.

@@ -1,6 +1,7 @@
 //! Checksums, compression and lists, which all formats share.
 
 use std::cell::RefCell;
+use std::ops::Range;
 
 use bytes::Bytes;
 use quorate_series::varint::{Reader, put_u64};
@@ -10,6 +11,8 @@ use zstd_safe::{CCtx, CParameter, DCtx, InBuffer, OutBuffer, ResetDirective, Saf
 pub(crate) const CHECKSUM_BYTES: usize = 4;
 /// Four letters, the version and the signal.
 pub(crate) const HEADER_BYTES: usize = 6;
+/// Files are verified and sent in pieces of this size.
+pub(crate) const CHUNK_BYTES: usize = 1 << 20;
 const PLAIN: u8 = 0;
 const ZSTD: u8 = 1;
 pub(crate) const ZSTD_LEVEL: i32 = 1;
@@ -138,4 +141,32 @@ pub fn list<'a, T, C: FromIterator<T>>(
 pub fn whole<'a, T>(bytes: &'a [u8], read: impl FnOnce(&mut Reader<'a>) -> Option<T>) -> Option<T> {
     let mut reader = Reader::new(bytes);
     read(&mut reader).filter(|_| reader.is_empty())
+}
+
+pub(crate) fn put_option<T>(out: &mut Vec<u8>, option: Option<T>, put: impl FnOnce(&mut Vec<u8>, T)) {
+    out.push(option.is_some().into());
+    if let Some(value) = option {
+        put(out, value);
+    }
+}
+
+pub(crate) fn option<'a, T>(
+    reader: &mut Reader<'a>,
+    read: impl FnOnce(&mut Reader<'a>) -> Option<T>,
+) -> Option<Option<T>> {
+    match reader.u8()? {
+        0 => Some(None),
+        1 => read(reader).map(Some),
+        _ => None,
+    }
+}
+
+pub(crate) fn put_range(out: &mut Vec<u8>, range: &Range<u64>) {
+    put_u64(out, range.start);
+    put_u64(out, range.end - range.start);
+}
+
+pub(crate) fn range(reader: &mut Reader<'_>) -> Option<Range<u64>> {
+    let start = reader.varint()?;
+    Some(start..start.checked_add(reader.varint()?)?)
 }

@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
 use hashbrown::HashSet;
 use quorate_span::Window;
 
+use crate::archived_file::Need;
 use crate::error::{Result, StoreError};
 use crate::index::lookup_of_run;
+use crate::keys::Lookup;
 use crate::part::short_key;
 use crate::scan::{Scanner, Source};
 
@@ -29,17 +31,24 @@ pub struct Reader {
     stop: Arc<dyn Fn() -> bool + Send + Sync>,
     reserve: Box<dyn Fn(u64) -> bool + Send + Sync>,
     callers_bytes: AtomicUsize,
+    has_skipped_archive: AtomicBool,
 }
 
 impl Reader {
-    pub(crate) fn new(scanner: Scanner, tenant: &str, stop: Arc<dyn Fn() -> bool + Send + Sync>) -> Reader {
+    pub(crate) fn new(
+        mut scanner: Scanner,
+        tenant: &str,
+        stop: Arc<dyn Fn() -> bool + Send + Sync>,
+    ) -> Reader {
         let tenant = tenant.to_owned();
+        scanner.access.stop = stop.clone();
         Reader {
             scanner,
             tenant,
             stop,
             reserve: Box::new(|_| true),
             callers_bytes: AtomicUsize::new(0),
+            has_skipped_archive: AtomicBool::new(false),
         }
     }
 
@@ -51,6 +60,25 @@ impl Reader {
             reserve: Box::new(reserve),
             ..self
         }
+    }
+
+    /// The same reader, which asks `admit` before it opens blocks of the archive.
+    #[must_use]
+    pub fn admitting(mut self, admit: impl Fn(Need) -> bool + Send + Sync + 'static) -> Reader {
+        self.scanner.access.admit = Arc::new(admit);
+        self
+    }
+
+    /// Asks for the archive, where the read can do without it.
+    pub fn may_read_archive(&self) -> bool {
+        let is_admitted = (self.scanner.access.admit)(Need::Wanted);
+        self.has_skipped_archive.fetch_or(!is_admitted, Relaxed);
+        is_admitted
+    }
+
+    /// Whether that was refused, so that the result may lack records.
+    pub fn has_skipped_archive(&self) -> bool {
+        self.has_skipped_archive.load(Relaxed)
     }
 
     /// Says whether the read has to end. Once it does, it stays so.
@@ -72,14 +100,69 @@ impl Reader {
     /// The parts and row groups that may have some of the runs, oldest first. Records that lie wholly outside of `around`
     /// may be missing.
     pub fn sources_of_runs(&self, keys: &[u128], around: Window) -> Result<Vec<Source>> {
+        let mut sources = self.archived_sources_of_runs(keys, around)?;
+        sources.extend(self.local_sources_of_runs(keys, around)?);
+        Ok(sources)
+    }
+
+    /// The archived blocks whose records may start or last in a window.
+    fn archived_blocks(&self, window: Window) -> impl Iterator<Item = usize> {
+        let blocks = self.scanner.holdings(&self.tenant);
+        let archived = blocks.take_while(|(number, _)| self.scanner.view.is_archived(*number));
+        archived.filter_map(move |(number, holding)| holding.may_touch(window).then_some(number))
+    }
+
+    /// False if no archived record starts or lasts in a window. It reads nothing.
+    pub fn archive_may_touch(&self, window: Window) -> bool {
+        self.archived_blocks(window).next().is_some()
+    }
+
+    /// The archived row groups that may have some of the runs, oldest first. Blocks outside of `around` are never
+    /// searched, so that a read of local times makes no request.
+    pub fn archived_sources_of_runs(&self, keys: &[u128], around: Window) -> Result<Vec<Source>> {
+        let (scanner, tenant) = (&self.scanner, &self.tenant);
+        let (indexed, others): (Vec<usize>, Vec<usize>) = self.archived_blocks(around).partition(|number| {
+            let row_groups = scanner.view.block(*number).block.summary.index.row_groups;
+            keys.len() <= row_groups as usize * LOOKUPS_PER_ROW_GROUP
+        });
+        if keys.is_empty() || indexed.is_empty() && others.is_empty() {
+            return Ok(Vec::new());
+        }
+        let lookup = Lookup::Any(keys.iter().map(|key| lookup_of_run(*key)).collect());
+        let mut sources = scanner.sources_with(&indexed, tenant, &lookup, |_| true)?;
+        sources.extend(
+            scanner.sources_with(&others, tenant, &Lookup::All(Vec::new()), |extent| {
+                extent.distance_ns(around) == 0
+            })?,
+        );
+        sources.sort_by_key(Source::place);
+        Ok(sources)
+    }
+
+    /// All parts and local row groups that may have a run, oldest first.
+    pub fn local_sources_of_run(&self, key: u128) -> Result<Vec<Source>> {
+        let (scanner, lookup, mut sources) = (&self.scanner, lookup_of_run(key), Vec::new());
+        for (number, _) in scanner.holdings(&self.tenant) {
+            if !scanner.view.is_archived(number) {
+                sources.extend(scanner.sources_with(&[number], &self.tenant, &lookup, |_| true)?);
+            }
+        }
+        let (short_key, parts) = (short_key(key), scanner.parts(&self.tenant));
+        let parts = parts.filter(|part| part.short_keys.binary_search(&short_key).is_ok());
+        sources.extend(parts.cloned().map(Source::Part));
+        Ok(sources)
+    }
+
+    fn local_sources_of_runs(&self, keys: &[u128], around: Window) -> Result<Vec<Source>> {
         let scanner = &self.scanner;
         let blocks = scanner.holdings(&self.tenant);
+        let blocks = blocks.filter(|(number, _)| !scanner.view.is_archived(*number));
         let mut blocks =
             Vec::from_iter(blocks.map(|(number, holding)| (holding.extent.distance_ns(around), number)));
         blocks.sort_unstable();
         let (mut found, mut spare) = (Vec::new(), MAX_FAR_LOOKUPS);
         for (distance_ns, number) in blocks {
-            let index = scanner.view.manifest.blocks[number].block.summary.index;
+            let index = scanner.view.block(number).block.summary.index;
             let cost = |row_groups: usize| keys.len().min(row_groups * LOOKUPS_PER_ROW_GROUP);
             let left = spare.checked_sub(cost(index.row_groups as usize) + LOOKUPS_PER_BLOCK);
             if distance_ns > 0 && left.is_none() {

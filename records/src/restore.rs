@@ -1,6 +1,12 @@
 //! What restoring one tenant needs of a store.
 
+use std::sync::Arc;
+
+use quorate_span::Window;
+
 use crate::error::Result;
+use crate::extent::Extent;
+use crate::part::decode_message;
 use crate::select::{keep, selected};
 use crate::store::Store;
 use crate::table::Table;
@@ -28,12 +34,9 @@ impl Store {
             hidden: extents.map(|(_, extent)| extent.records).sum(),
             too_old: 0,
         };
-        scanner.each_source(
-            |_| true,
+        scanner.each_source_by_tenant(
+            |other, _| other == tenant,
             |source| {
-                if **source.tenant() != *tenant {
-                    return Ok(());
-                }
                 let table = scanner.table(&source)?;
                 let mut selection = vec![true; table.rows];
                 scanner.mask(&source).keep_visible(&table, &mut selection)?;
@@ -50,6 +53,15 @@ impl Store {
             },
         )?;
         Ok(omitted)
+    }
+
+    /// False if the archive has no record of a tenant from the times of those in a [message](decode_message). It makes no request.
+    pub fn archive_may_have(&self, tenant: &str, message: &[u8]) -> Result<bool> {
+        let starts = Extent::of(&decode_message(self.signal(), message)?)?.start_ns;
+        let (start_ns, end_ns) = (starts.min, starts.max);
+        Ok(self
+            .reader(tenant, Arc::new(|| false))
+            .archive_may_touch(Window { start_ns, end_ns }))
     }
 
     /// The salt for a [part](crate::encode_part) of restored records. A watermark leaves the fingerprints, so without it records

@@ -1,10 +1,12 @@
 //! Finds the watermarks that keep a store within its retention and its disk space.
 
+use std::sync::Arc;
+
 use crate::store::Store;
 
 impl Store {
     /// An index through which all records arrived before a time of the log. Records of the last minute before that time may be
-    /// left. `None` if a watermark there would hide nothing new, of the tenant if one is given.
+    /// left, or of the last hour if they are archived. `None` if a watermark there would hide nothing new, of the tenant if one is given.
     pub fn watermark_for_age(&self, tenant: Option<&str>, before_ms: i64) -> Option<u64> {
         let (now_ms, view) = (self.now_ms(), self.view());
         let index = view
@@ -23,12 +25,13 @@ impl Store {
         hides.then_some(index)
     }
 
-    /// Whether a flush would let compaction drop a block, or erase deleted records.
+    /// Whether a flush would let compaction drop a block, or erase deleted or archived records.
     pub fn awaits_flush(&self) -> bool {
         let view = self.view();
         let (applied, durable) = (&view.masks, &view.manifest.masks);
         let flushed = view.manifest.progress.next_index();
         applied.deletions.iter().any(|deletion| deletion.index >= flushed)
+            || !Arc::ptr_eq(&applied.archived, &durable.archived)
             || view
                 .manifest
                 .blocks

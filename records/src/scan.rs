@@ -1,22 +1,28 @@
 //! Finds the parts and row groups that a read has to look at, and the rows in them that it may see.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
 
+use hashbrown::HashSet;
 use quorate_span::{Text, Window};
 
-use crate::block::{Holding, Interval, OpenBlock, RowGroup};
+use crate::archived::Item;
+use crate::archived_file::Access;
+use crate::block::{Block, Holding, Interval, OpenBlock, RowGroup};
 use crate::entry::Position;
-use crate::error::Result;
+use crate::error::{Result, StoreError};
 use crate::extent::Extent;
-use crate::field::Filter;
+use crate::field::{EVERY_RECORD, Filter};
 use crate::head::Head;
-use crate::index::{lookup_of, lookup_of_run};
+use crate::index::lookup_of;
+use crate::keys::Lookup;
 use crate::manifest::Manifest;
 use crate::masks::{Mask, Masks};
 use crate::part::{Part, short_key};
-use crate::select::{Selection, keep_matching, keep_window};
+use crate::rows::Rows;
+use crate::select::{Selection, keep_matching, keep_window, selected};
 use crate::signal::Signal;
 use crate::table::Table;
 
@@ -35,30 +41,97 @@ pub(crate) struct View {
     pub(crate) head: Head,
     pub(crate) manifest: Arc<Manifest>,
     pub(crate) masks: Arc<Masks>,
+    /// Archived records are then missing.
+    pub(crate) omits_archive: bool,
+}
+
+/// A block of a view.
+#[derive(Clone, Copy)]
+pub(crate) struct Viewed<'a> {
+    pub(crate) block: &'a Arc<Block>,
+    /// It has no record that the deletion of an earlier entry hides.
+    pub(crate) purged_before: u64,
+    /// Its records of earlier entries are hidden.
+    pub(crate) first_index: u64,
 }
 
 impl View {
-    /// The tenant and extent of each part, and of each tenant's records in each block.
+    /// The state that survives a restart.
+    pub(crate) fn durable(manifest: Arc<Manifest>) -> View {
+        View {
+            position: manifest.progress.position,
+            masks: manifest.masks.clone(),
+            manifest,
+            ..View::default()
+        }
+    }
+
+    pub(crate) fn without_archive(self) -> View {
+        View {
+            omits_archive: true,
+            ..self
+        }
+    }
+
+    pub(crate) fn items(&self) -> &[Item] {
+        if self.omits_archive {
+            &[]
+        } else {
+            &self.masks.archived.items
+        }
+    }
+
+    /// Blocks are numbered in the order of their entries, so the archived ones come first.
+    pub(crate) fn is_archived(&self, number: usize) -> bool {
+        number < self.items().len()
+    }
+
+    pub(crate) fn block(&self, number: usize) -> Viewed<'_> {
+        let Some(item) = self.items().get(number) else {
+            let listed = &self.manifest.blocks[number - self.items().len()];
+            return Viewed {
+                block: &listed.block,
+                purged_before: listed.purged_before,
+                first_index: self.masks.first_local(),
+            };
+        };
+        Viewed {
+            block: &item.block,
+            purged_before: item.purged_before,
+            first_index: item.entries.start,
+        }
+    }
+
+    pub(crate) fn blocks(&self) -> impl Iterator<Item = Viewed<'_>> {
+        (0..self.items().len() + self.manifest.blocks.len()).map(|number| self.block(number))
+    }
+
+    /// The parts that are not read from the archive.
+    fn parts(&self) -> impl Iterator<Item = &Arc<Part>> {
+        let first_local = self.masks.first_local();
+        self.head
+            .parts()
+            .filter(move |part| part.arrival.index >= first_local)
+    }
+
+    /// The tenant and extent of each part, and of each tenant's records in each block. Local copies of what is archived are
+    /// left out.
     pub(crate) fn extents(&self) -> impl Iterator<Item = (&str, &Extent)> {
-        let holdings = self
-            .manifest
-            .blocks
-            .iter()
-            .flat_map(|listed| &listed.block.summary.tenants);
+        let holdings = self.blocks().flat_map(|viewed| {
+            let tenants = viewed.block.summary.tenants.iter();
+            tenants.filter(move |(_, holding)| holding.extent.index.max >= viewed.first_index)
+        });
         let flushed = holdings.map(|(tenant, holding)| (&**tenant, &holding.extent));
-        flushed.chain(self.head.parts().map(|part| (&*part.tenant, &part.extent)))
+        flushed.chain(self.parts().map(|part| (&*part.tenant, &part.extent)))
     }
 
     /// The intervals of the blocks, and one for each part, in the order of their entries.
     pub(crate) fn intervals(&self) -> impl Iterator<Item = Interval> {
-        let flushed = self
-            .manifest
-            .blocks
-            .iter()
-            .flat_map(|listed| &listed.block.summary.intervals);
-        flushed
-            .copied()
-            .chain(self.head.parts().map(|part| Interval::of(part)))
+        let flushed = self.blocks().flat_map(|viewed| {
+            let intervals = viewed.block.summary.intervals.iter().copied();
+            intervals.filter(move |interval| interval.last_index >= viewed.first_index)
+        });
+        flushed.chain(self.parts().map(|part| Interval::of(part)))
     }
 }
 
@@ -80,11 +153,11 @@ impl Source {
         }
     }
 
-    /// Where a row group is in its block.
-    pub(crate) fn offset(&self) -> Option<u64> {
+    /// The block of a row group, and where it is in that.
+    pub(crate) fn place(&self) -> Option<(usize, u64)> {
         match self {
             Source::Part(_) => None,
-            Source::RowGroup(_, row_group) => Some(row_group.offset),
+            Source::RowGroup(number, row_group) => Some((*number, row_group.offset)),
         }
     }
 
@@ -98,7 +171,7 @@ impl Source {
 }
 
 /// Run keys, in a form that rules out parts without unpacking them.
-pub struct RunKeys(hashbrown::HashSet<u32>);
+pub struct RunKeys(HashSet<u32>);
 
 impl RunKeys {
     /// A set of these keys.
@@ -136,36 +209,46 @@ impl<K: PartialEq, V> Cache<K, V> {
 pub struct Scanner {
     pub(crate) signal: &'static Signal,
     pub(crate) view: View,
+    pub(crate) access: Access,
+    /// The block and offset of each row group that was requested from the archive.
+    pub(crate) requested: RefCell<HashSet<(usize, u64)>>,
+    /// How much the next such request may ask for.
+    pub(crate) ahead_bytes: Cell<usize>,
     blocks: Cache<usize, OpenBlock>,
     /// By block, offset and size without compression. A part has no block, and its address for an offset.
     tables: Cache<(Option<usize>, u64, usize), Table>,
 }
 
 impl Scanner {
-    pub(crate) fn new(signal: &'static Signal, view: View) -> Scanner {
+    pub(crate) fn new(signal: &'static Signal, view: View, access: Access) -> Scanner {
         Scanner {
             signal,
             view,
+            access,
+            requested: RefCell::default(),
+            ahead_bytes: Cell::default(),
             blocks: Cache(RefCell::default()),
             tables: Cache(RefCell::default()),
         }
     }
 
     pub(crate) fn block(&self, number: usize) -> Result<Arc<OpenBlock>> {
-        let open = || self.view.manifest.blocks[number].block.open();
+        let open = || self.view.block(number).block.open(self.signal, &self.access);
         self.blocks.get(number, CACHED_BLOCKS, open)
     }
 
     /// The blocks with records of a tenant that have not expired, oldest first.
     pub(crate) fn holdings(&self, tenant: &str) -> impl Iterator<Item = (usize, &Holding)> {
         self.view
-            .manifest
-            .blocks
-            .iter()
+            .blocks()
             .enumerate()
-            .filter_map(move |(number, listed)| {
-                let holding = listed.block.summary.tenants.get(tenant)?;
-                (!self.view.masks.expires_all(tenant, &holding.extent)).then_some((number, holding))
+            .filter_map(move |(number, viewed)| {
+                let holding = viewed.block.summary.tenants.get(tenant)?;
+                let is_hidden = self
+                    .view
+                    .masks
+                    .hides_all(tenant, &holding.extent, viewed.first_index);
+                (!is_hidden).then_some((number, holding))
             })
     }
 
@@ -173,7 +256,6 @@ impl Scanner {
     pub(crate) fn parts(&self, tenant: &str) -> impl Iterator<Item = &Arc<Part>> {
         let first_index = self.view.masks.first_visible(tenant);
         self.view
-            .head
             .parts()
             .filter(move |part| *part.tenant == *tenant && part.arrival.index >= first_index)
     }
@@ -182,26 +264,70 @@ impl Scanner {
     pub fn each_source(
         &self,
         wanted: impl Fn(&Extent) -> bool,
+        visit: impl FnMut(Source) -> Result<()>,
+    ) -> Result<()> {
+        self.each_source_by_tenant(|_, extent| wanted(extent), visit)
+    }
+
+    /// The same for a choice that depends on the tenant.
+    pub(crate) fn each_source_by_tenant(
+        &self,
+        wanted: impl Fn(&str, &Extent) -> bool,
         mut visit: impl FnMut(Source) -> Result<()>,
     ) -> Result<()> {
-        let is_wanted =
-            |tenant: &str, extent: &Extent| wanted(extent) && !self.view.masks.expires_all(tenant, extent);
-        for (number, listed) in self.view.manifest.blocks.iter().enumerate() {
-            if wanted(&listed.block.extent) {
-                let block = self.block(number)?;
-                let mut row_groups = block
-                    .row_groups()?
-                    .iter()
-                    .filter(|row_group| is_wanted(&row_group.tenant, &row_group.extent));
-                row_groups.try_for_each(|row_group| visit(Source::RowGroup(number, row_group.clone())))?;
+        let is_wanted = |tenant: &str, extent: &Extent, first_index| {
+            wanted(tenant, extent) && !self.view.masks.hides_all(tenant, extent, first_index)
+        };
+        for (
+            number,
+            Viewed {
+                block, first_index, ..
+            },
+        ) in self.view.blocks().enumerate()
+        {
+            let mut tenants = block.summary.tenants.iter();
+            if !tenants.any(|(tenant, holding)| is_wanted(tenant, &holding.extent, first_index)) {
+                continue;
+            }
+            let open = self.block(number)?;
+            self.access
+                .prefetch(open.file.frames_of(block.summary.directory()))?;
+            let row_groups = open.row_groups()?.iter();
+            let row_groups =
+                row_groups.filter(|row_group| is_wanted(&row_group.tenant, &row_group.extent, first_index));
+            let sources =
+                Vec::from_iter(row_groups.map(|row_group| Source::RowGroup(number, row_group.clone())));
+            for (place, source) in sources.iter().enumerate() {
+                self.read_ahead(&sources[place..])?;
+                visit(source.clone())?;
             }
         }
         let mut parts = self
             .view
-            .head
             .parts()
-            .filter(|part| is_wanted(&part.tenant, &part.extent));
+            .filter(|part| is_wanted(&part.tenant, &part.extent, 0));
         parts.try_for_each(|part| visit(Source::Part(part.clone())))
+    }
+
+    /// The sum of the hashes of the visible records of some entries, and their number.
+    pub(crate) fn sum_of(&self, entries: Range<u64>, stop: &dyn Fn() -> bool) -> Result<(u128, u64)> {
+        let (mut sum, mut records, mut scratch) = (0u128, 0, Vec::new());
+        let add = |source| {
+            StoreError::unless(stop)?;
+            if let Some((table, selection)) = self.select(&source, &EVERY_RECORD, Window::ALL)? {
+                let rows = Rows::of(&table)?;
+                for row in selected(&selection).filter(|row| entries.contains(&rows.arrivals[*row].index)) {
+                    sum = sum.wrapping_add(rows.hash(row, source.tenant(), &mut scratch)?);
+                    records += 1;
+                }
+            }
+            Ok(())
+        };
+        self.each_source(
+            |extent| extent.index.max >= entries.start && extent.index.min < entries.end,
+            add,
+        )?;
+        Ok((sum, records))
     }
 
     /// The row groups of a block that may have matching records, in their order.
@@ -212,12 +338,26 @@ impl Scanner {
         filter: &Filter,
         window: Window,
     ) -> Result<Vec<Source>> {
-        let open = self.block(number)?;
-        let index = open.block.summary.index;
-        let row_groups = index.row_groups_for(&open.file, &lookup_of(self.signal, filter))?;
-        self.sources(number, tenant, &row_groups, |extent| {
+        let lookup = lookup_of(self.signal, filter);
+        self.sources_with(&[number], tenant, &lookup, |extent| {
             extent.may_match(filter, window)
         })
+    }
+
+    /// The row groups of some blocks that have the keys of a lookup, and visible records of the tenant. The numbers of
+    /// archived blocks come first.
+    pub(crate) fn sources_with(
+        &self,
+        numbers: &[usize],
+        tenant: &str,
+        lookup: &Lookup,
+        wanted: impl Fn(&Extent) -> bool,
+    ) -> Result<Vec<Source>> {
+        let mut sources = Vec::new();
+        for (number, row_groups) in numbers.iter().zip(self.look_up(numbers, lookup)?) {
+            sources.extend(self.sources(*number, tenant, &row_groups, &wanted)?);
+        }
+        Ok(sources)
     }
 
     /// Those of some row groups of a block that have visible records of the tenant.
@@ -232,43 +372,18 @@ impl Scanner {
             return Ok(Vec::new());
         }
         let open = self.block(number)?;
-        let all = open.row_groups()?;
+        let (all, first_index) = (open.row_groups()?, self.view.block(number).first_index);
         let row_groups = row_groups
             .iter()
             .map(|row_group| &all[*row_group as usize])
             .filter(|row_group| {
                 *row_group.tenant == *tenant
                     && wanted(&row_group.extent)
-                    && !self.view.masks.expires_all(tenant, &row_group.extent)
+                    && !self.view.masks.hides_all(tenant, &row_group.extent, first_index)
             });
         Ok(row_groups
             .map(|row_group| Source::RowGroup(number, row_group.clone()))
             .collect())
-    }
-
-    /// Visits the parts and row groups that may have a run, oldest first.
-    pub fn each_source_of_run(
-        &self,
-        tenant: &str,
-        key: u128,
-        mut visit: impl FnMut(Source) -> Result<()>,
-    ) -> Result<()> {
-        for (number, _) in self.holdings(tenant) {
-            let open = self.block(number)?;
-            let row_groups = open
-                .block
-                .summary
-                .index
-                .row_groups_for(&open.file, &lookup_of_run(key))?;
-            self.sources(number, tenant, &row_groups, |_| true)?
-                .into_iter()
-                .try_for_each(&mut visit)?;
-        }
-        let short_key = short_key(key);
-        let mut parts = self
-            .parts(tenant)
-            .filter(|part| part.short_keys.binary_search(&short_key).is_ok());
-        parts.try_for_each(|part| visit(Source::Part(part.clone())))
     }
 
     /// The last entry whose effect it shows, or 0.
@@ -287,7 +402,10 @@ impl Scanner {
             Source::RowGroup(number, row_group) => self.tables.get(
                 (Some(*number), row_group.offset, row_group.plain_bytes),
                 CACHED_TABLES,
-                || self.block(*number)?.table(row_group),
+                || {
+                    self.read_ahead([source])?;
+                    self.block(*number)?.table(row_group)
+                },
             ),
         }
     }
@@ -303,13 +421,18 @@ impl Scanner {
 
     /// What hides rows of a source.
     pub fn mask(&self, source: &Source) -> Mask<'_> {
-        let purged_before = match source {
-            Source::Part(_) => 0,
-            Source::RowGroup(number, _) => self.view.manifest.blocks[*number].purged_before,
-        };
+        let (masks, tenant, extent) = (&self.view.masks, source.tenant(), source.extent());
+        match source {
+            Source::Part(_) => masks.of(tenant, extent, 0, masks.first_local()),
+            Source::RowGroup(number, _) => self.mask_in_block(*number, tenant, extent),
+        }
+    }
+
+    pub(crate) fn mask_in_block(&self, number: usize, tenant: &str, extent: &Extent) -> Mask<'_> {
+        let viewed = self.view.block(number);
         self.view
             .masks
-            .of(source.tenant(), source.extent(), purged_before)
+            .of(tenant, extent, viewed.purged_before, viewed.first_index)
     }
 
     /// The visible rows that are in the window and match. `None` if there is none.

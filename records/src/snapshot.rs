@@ -4,14 +4,15 @@ use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use quorate_archive::ItemRef;
 use quorate_series::varint::put_u64;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::entry::Position;
 use crate::error::{Result, StoreError};
-use crate::files::{CHUNK_BYTES, Chunks, Directory, Pinned};
-use crate::manifest::put_file;
-use crate::page::seal;
+use crate::files::{Chunks, Directory, Pinned};
+use crate::page::{CHUNK_BYTES, seal};
+use crate::signal::Signal;
 use crate::store::Store;
 
 pub(crate) const CHUNK: &[u8; 4] = b"QRSN";
@@ -32,12 +33,24 @@ pub(crate) fn hashes_in(description: &[u8]) -> HashSet<u128> {
         .collect()
 }
 
+/// The next chunk of a file. The archive holds blocks as these chunks, and `archived_file.rs` computes where their content is.
+pub(crate) fn file_chunk(signal: &Signal, chunks: &mut Chunks) -> Result<Vec<u8>> {
+    let mut out = signal.header(CHUNK);
+    out.push(FILE);
+    chunks.file.id.put(&mut out);
+    put_u64(&mut out, chunks.place.offset);
+    out.extend(chunks.next()?);
+    Ok(seal(out))
+}
+
 /// The durable state of a store. Its files stay until it is dropped.
 pub struct Snapshot {
     /// The last entry in it.
     pub position: Position,
     /// The membership at that entry; empty if there is none.
     pub membership: Bytes,
+    /// The items of the archive that it lists, as [`ItemRef::encode_all`] writes them. It has none of their bytes.
+    pub references: Vec<u8>,
     directory: Arc<Directory>,
     disk_bytes: u64,
     skipped_bytes: u64,
@@ -60,6 +73,7 @@ impl Store {
         Ok(Snapshot {
             position: position.ok_or_else(|| StoreError::Snapshot("nothing has been flushed yet".into()))?,
             membership: manifest.progress.membership.clone().unwrap_or_default(),
+            references: ItemRef::encode_all(manifest.masks.archived.references()),
             directory: self.directory.clone(),
             disk_bytes: manifest.disk_bytes(),
             skipped_bytes: 0,
@@ -137,14 +151,12 @@ impl Snapshot {
                 Some(chunks) => chunks,
                 none => none.insert(file.open()?.chunks()),
             };
-            out.push(FILE);
-            put_file(&mut out, file.id);
-            put_u64(&mut out, chunks.place.offset);
-            out.extend(chunks.next()?);
+            let chunk = file_chunk(self.directory.signal, chunks)?;
             if chunks.is_done() {
                 self.reading = None;
                 self.files.pop_front();
             }
+            return Ok(Some(chunk.into()));
         } else if !self.manifest.is_empty() {
             self.manifest_hash = None;
             out.push(MANIFEST);

@@ -7,13 +7,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use quorate_archive::{Archive, ItemRef, NoArchive};
 use quorate_fault::mutant;
-use quorate_span::Window;
+use xxhash_rust::xxh3::xxh3_128;
 
+use crate::archived_file::Access;
 use crate::columns::Arrival;
 use crate::entry::{self, Checkpoint, Position, decode_entry};
 use crate::error::{Result, StoreError};
-use crate::field::EVERY_RECORD;
 use crate::files::{self, Directory};
 use crate::fingerprints::Fingerprints;
 use crate::head::Head;
@@ -21,9 +22,7 @@ use crate::manifest::{Decoded, Manifest, Progress};
 use crate::masks::{Deletion, Masks};
 use crate::part::{Part, sections};
 use crate::reader::Reader;
-use crate::rows::Rows;
 use crate::scan::{Scanner, View};
-use crate::select::selected;
 use crate::signal::Signal;
 
 /// A leader proposes no deletion while [`Store::pending_deletions`] has reached this number, because every read evaluates
@@ -33,7 +32,7 @@ pub const MAX_PENDING_DELETIONS: usize = 100;
 /// The most memory in which a flush decodes and sorts parts, apart from the last one that it takes.
 pub const MAX_SORT_BYTES: u64 = 16 << 20;
 
-/// The sizes of a store.
+/// The sizes of a store, and its archive.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// The maximum number of records in a row group.
@@ -49,6 +48,10 @@ pub struct Options {
     /// Whether a deletion is remembered, also through restarts, until [`Store::release_deletions`] says that the log has none
     /// of its records.
     pub keeps_deletions: bool,
+    /// Smaller blocks are joined with their small neighbours in the archive, because a lookup makes requests for each block.
+    pub min_archived_bytes: u64,
+    /// Where archived blocks are read.
+    pub archive: Arc<dyn Archive>,
 }
 
 impl Default for Options {
@@ -60,6 +63,8 @@ impl Default for Options {
             min_compacted_blocks: 4,
             max_fingerprints: 1_000_000,
             keeps_deletions: false,
+            min_archived_bytes: 8 << 20,
+            archive: Arc::new(NoArchive),
         }
     }
 }
@@ -95,9 +100,9 @@ pub struct Stats {
 pub struct Checksum {
     /// The last entry that was applied.
     pub position: Option<Position>,
-    /// The sum of the hashes of the records.
+    /// The sum of the hashes of the local records, and of the references to archived ones.
     pub sum: u128,
-    /// Their number.
+    /// The number of local records.
     pub records: u64,
 }
 
@@ -222,14 +227,16 @@ impl Store {
     /// Applies an entry, and returns the outcome of each part. Other commands have none. An entry that can't be decoded
     /// changes only the position, and has the one outcome [`PartOutcome::Malformed`].
     pub fn apply(&self, position: Position, entry: &[u8]) -> Result<Vec<PartOutcome>, StoreError> {
-        let Some((time_ms, command)) = decode_entry(self.signal(), entry) else {
+        let Some((stamp_ms, command)) = decode_entry(self.signal(), entry) else {
             self.apply_blank(position);
             return Ok(vec![PartOutcome::Malformed]);
         };
         let index = position.index;
         let time_ms = match command {
-            entry::Decoded::SetBack if !quorate_fault::mutant!("span_time_stays_ahead") => time_ms,
-            _ => time_ms.max(self.now_ms()),
+            entry::Decoded::SetBack if !quorate_fault::mutant!("span_time_stays_ahead") => stamp_ms,
+            // A backup doesn't guard against a clock that is ahead, as writes do.
+            entry::Decoded::Archive(_) => self.now_ms(),
+            _ => stamp_ms.max(self.now_ms()),
         };
         let parts: Vec<Option<Part>> = match &command {
             entry::Decoded::Write(parts) => parts
@@ -245,7 +252,12 @@ impl Store {
         match command {
             entry::Decoded::Write(_) => {}
             entry::Decoded::Watermark(tenant, through_index) => {
-                Arc::make_mut(&mut state.masks).expire(tenant, through_index.saturating_add(1).min(index));
+                let masks = Arc::make_mut(&mut state.masks);
+                masks.expire(tenant, through_index.saturating_add(1).min(index));
+                masks.unlist_expired();
+            }
+            entry::Decoded::Archive(command) => {
+                Arc::make_mut(&mut state.masks).apply_to_archive(index, stamp_ms, command);
             }
             entry::Decoded::Delete(tenant, filter, window) => {
                 if self.signal().hides_copies {
@@ -264,6 +276,9 @@ impl Store {
                 state.progress.checkpoint = checkpoint
             }
             entry::Decoded::Checkpoint(_) | entry::Decoded::SetBack => {}
+        }
+        if state.masks.has_outdated_opening(index, time_ms) {
+            Arc::make_mut(&mut Arc::make_mut(&mut state.masks).archived).opening = None;
         }
         Ok(parts
             .into_iter()
@@ -337,7 +352,7 @@ impl Store {
         let view = self.view();
         let live = view
             .extents()
-            .filter(|(tenant, extent)| !view.masks.expires_all(tenant, extent));
+            .filter(|(tenant, extent)| !view.masks.hides_all(tenant, extent, 0));
         let tenants: BTreeSet<&str> = live.map(|(tenant, _)| tenant).collect();
         tenants.into_iter().map(str::to_owned).collect()
     }
@@ -349,12 +364,26 @@ impl Store {
             head: state.head.clone(),
             manifest: state.manifest.clone(),
             masks: state.masks.clone(),
+            omits_archive: false,
         }
+    }
+
+    pub(crate) fn access(&self) -> Access {
+        Access::new(self.options.archive.clone())
+    }
+
+    pub(crate) fn scanner_of(&self, view: View) -> Scanner {
+        Scanner::new(self.signal(), view, self.access())
+    }
+
+    /// Whether the disk limit has to use [`Command::Evict`](crate::Command::Evict), because a watermark may hide archived records.
+    pub fn uses_archive(&self) -> bool {
+        self.state.lock().masks.archived.is_used()
     }
 
     /// A scanner of the records of all tenants, as they are now.
     pub fn scanner(&self) -> Scanner {
-        Scanner::new(self.signal(), self.view())
+        self.scanner_of(self.view())
     }
 
     /// A reader of a tenant's records as they are now. Its long calls poll `stop`, and fail with [`StoreError::Stopped`].
@@ -362,27 +391,19 @@ impl Store {
         Reader::new(self.scanner(), tenant, stop)
     }
 
-    /// Reads all visible records.
+    /// Reads all visible local records.
     pub fn checksum(&self) -> Result<Checksum, StoreError> {
         self.checksum_unless(&|| false)
     }
 
     /// Like [`Self::checksum`], but it polls `stop`, and fails with [`StoreError::Stopped`].
     pub fn checksum_unless(&self, stop: &dyn Fn() -> bool) -> Result<Checksum, StoreError> {
-        let (scanner, mut scratch) = (self.scanner(), Vec::new());
-        let (position, mut sum, mut records) = (scanner.view.position, 0u128, 0);
-        let add = |source| {
-            StoreError::unless(stop)?;
-            if let Some((table, selection)) = scanner.select(&source, &EVERY_RECORD, Window::ALL)? {
-                let rows = Rows::of(&table)?;
-                for row in selected(&selection) {
-                    sum = sum.wrapping_add(rows.hash(row, source.tenant(), &mut scratch)?);
-                    records += 1;
-                }
-            }
-            Ok(())
-        };
-        scanner.each_source(|_| true, add)?;
+        let scanner = self.scanner_of(self.view().without_archive());
+        let (position, (mut sum, records)) = (scanner.view.position, scanner.sum_of(0..u64::MAX, stop)?);
+        let archived = &scanner.view.masks.archived;
+        if !archived.items.is_empty() {
+            sum = sum.wrapping_add(xxh3_128(&ItemRef::encode_all(archived.references())));
+        }
         Ok(Checksum {
             position,
             sum,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorate_span::Text;
 
-use crate::block::{BLOCK, Block, Holding, Interval, OpenBlock, RowGroup, Summary, encode_directory};
+use crate::block::{BLOCK, Block, Holding, Interval, NO_GAP, OpenBlock, RowGroup, Summary, encode_directory};
 use crate::builder::{GroupTexts, TableBuilder};
 use crate::dictionary::plane_starts;
 use crate::error::Result;
@@ -140,6 +140,7 @@ impl BlockWriter {
             extent: row_group.extent,
             bytes: bytes.len() as u64,
             services: Services::of(table)?,
+            gap: NO_GAP,
         };
         if let Some(before) = self.tenants.get(&row_group.tenant) {
             holding.extent = holding.extent.join(before.extent);

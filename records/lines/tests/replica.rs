@@ -53,12 +53,15 @@ pub(crate) struct Replica {
 
 impl Replica {
     pub(crate) fn new(row_group_records: usize) -> Replica {
-        let options = Options {
+        Replica::with(Options {
             row_group_records,
             min_compacted_blocks: 2,
             keeps_deletions: true,
             ..Options::default()
-        };
+        })
+    }
+
+    pub(crate) fn with(options: Options) -> Replica {
         // Syncs would take most of the time.
         let dir = TempDir::new_in("/dev/shm").or_else(|_| TempDir::new()).unwrap();
         let store = Store::open(&LINES, dir.path(), options.clone()).unwrap();

@@ -146,6 +146,10 @@ impl SnapshotReader for Outgoing {
     fn skip_section(&mut self) {
         self.snapshot.skip_section();
     }
+
+    fn references(&self) -> Vec<u8> {
+        self.snapshot.references.clone()
+    }
 }
 
 struct Incoming(Install, Arc<AtomicU64>);

@@ -89,6 +89,8 @@ impl<'a> Copies<'a> {
                 continue;
             }
             StoreError::unless(&|| self.reader.must_stop(self.memory_bytes()))?;
+            let unread = self.unread.iter().rev();
+            scanner.read_ahead([&place].into_iter().chain(unread).map(|place| &sources[*place]))?;
             let (table, mut own) = (scanner.table(&sources[place])?, Vec::new());
             for (number, run) in table.runs()?.iter().enumerate() {
                 // The rows of a part have no order, and most of its traces go on in other parts.

@@ -71,9 +71,11 @@ impl Reader {
         };
         let bytes =
             places.allocation_size() + size_of_val(&outlines.times[..]) + size_of_val(&outlines.counts[..]);
-        for source in self.sources_of(ids, around)? {
+        let sources = self.sources_of(ids, around)?;
+        for (done, source) in sources.iter().enumerate() {
             StoreError::unless(&|| self.must_stop(bytes))?;
-            if let Some(pieces) = self.pieces(&source, &places)? {
+            self.scanner.read_ahead(&sources[done..])?;
+            if let Some(pieces) = self.pieces(source, &places)? {
                 outlines.add(&pieces, &filters, counts_children)?;
             }
         }
@@ -91,9 +93,11 @@ impl Reader {
     ) -> Result<(), StoreError> {
         let places: Places = ids.iter().map(|id| id.0).zip(0..).collect();
         let (mut sources, mut unread_runs) = (Vec::new(), vec![0u32; ids.len()]);
-        for source in self.sources_of(ids, around)? {
+        let candidates = self.sources_of(ids, around)?;
+        for (done, source) in candidates.iter().enumerate() {
             StoreError::unless(&|| self.must_stop(places.allocation_size()))?;
-            if let Some(pieces) = self.pieces(&source, &places)? {
+            self.scanner.read_ahead(&candidates[done..])?;
+            if let Some(pieces) = self.pieces(source, &places)? {
                 pieces.runs.iter().for_each(|(place, _)| unread_runs[*place] += 1);
                 sources.push(source);
             }
@@ -101,7 +105,7 @@ impl Reader {
         let (mut partials, mut held_bytes) = (HashMap::<usize, Partial>::new(), 0);
         // The traces that didn't fit beside the others. They are read one by one afterwards.
         let mut deferred = BTreeSet::new();
-        for source in &sources {
+        for source in sources {
             let Some(pieces) = self.pieces(source, &places)? else {
                 continue;
             };

@@ -11,6 +11,7 @@ mod items;
 mod reader;
 mod restore;
 mod rows;
+mod sources;
 mod store;
 
 pub use arrivals::{VisitTrace, Wanted};

@@ -11,6 +11,7 @@ use quorate_span::{Filter, Kind, Span, SpanId, Status, Stream, TraceId, Window};
 
 use crate::fields::{SPAN_IDS, property, stored_filter};
 use crate::rows::SpanDecoder;
+use crate::sources::{MissingParent, each_source_of_trace, needs_archive, rows_of_trace};
 
 /// Beyond its limits, [`Reader::trace`] returns at most this many failed spans.
 pub const MAX_FURTHER_FAILED_SPANS: usize = 1_000;
@@ -113,16 +114,20 @@ impl Reader {
     /// Beyond `max_spans`, or `max_bytes` of memory with their streams, these are the first spans and up to
     /// [`MAX_FURTHER_FAILED_SPANS`] failed ones. The very first span is returned whatever its size. Each copy of an
     /// omitted span counts, because telling them apart would take unbounded memory.
+    ///
+    /// The archive is searched if no span is local, if it has spans within an hour of the local ones, or if these lack a
+    /// parent. Only in the last case can the read do [without it](quorate_records::Reader::has_skipped_archive).
     pub fn trace(
         &self,
         id: TraceId,
         max_spans: usize,
         max_bytes: usize,
     ) -> Result<(Vec<Span>, u64), StoreError> {
-        self.trace_with(id, max_spans, max_bytes, None)
+        self.read_trace(id, max_spans, max_bytes, None, MissingParent::Wanted)
     }
 
-    /// Like [`Reader::trace`]. With `only`, it reads as little as [`Spans::visit_arrivals`](crate::Spans::visit_arrivals) does.
+    /// Like [`Reader::trace`] for a search, which doesn't ask the archive for a missing parent. With `only`,
+    /// it reads as little as [`Spans::visit_arrivals`](crate::Spans::visit_arrivals) does.
     pub fn trace_with(
         &self,
         id: TraceId,
@@ -130,14 +135,45 @@ impl Reader {
         max_bytes: usize,
         only: Option<&[&str]>,
     ) -> Result<(Vec<Span>, u64), StoreError> {
+        self.read_trace(id, max_spans, max_bytes, only, MissingParent::Ignored)
+    }
+
+    /// Requests together what [`Reader::trace_with`] will read of the archive for each of these traces.
+    pub fn prefetch_traces(&self, ids: &[TraceId]) -> Result<(), StoreError> {
+        if !self.archive_may_touch(Window::ALL) {
+            return Ok(());
+        }
+        let mut keys = Vec::new();
+        for id in ids {
+            if needs_archive(
+                self,
+                *id,
+                &self.local_sources_of_run(id.0)?,
+                MissingParent::Ignored,
+            )? {
+                keys.push(id.0);
+            }
+        }
+        self.scanner
+            .read_ahead(&self.archived_sources_of_runs(&keys, Window::ALL)?)
+    }
+
+    fn read_trace(
+        &self,
+        id: TraceId,
+        max_spans: usize,
+        max_bytes: usize,
+        only: Option<&[&str]>,
+        missing: MissingParent,
+    ) -> Result<(Vec<Span>, u64), StoreError> {
         let mut first = FirstSpans::new(max_spans, max_bytes);
         let mut failed = FirstSpans::new(
             max_spans.saturating_add(MAX_FURTHER_FAILED_SPANS),
             max_bytes.saturating_add(MAX_FURTHER_FAILED_BYTES),
         );
         let mut stored = 0;
-        self.scanner.each_source_of_run(&self.tenant, id.0, |source| {
-            stored += self.offer_spans(&source, id, only, &mut first, &mut failed)?;
+        each_source_of_trace(self, id, missing, |source| {
+            stored += self.offer_spans(source, id, only, &mut first, &mut failed)?;
             StoreError::unless(&|| self.must_stop(first.bytes + failed.bytes))
         })?;
         let further = first
@@ -160,8 +196,8 @@ impl Reader {
     ) -> Result<(Vec<Span>, bool), StoreError> {
         let (mut page, mut failed) = (FirstSpans::new(max_spans, max_bytes), FirstSpans::new(0, 0));
         page.after = after.map(|(start_ns, id, kind)| (start_ns, id.0, Some(kind as u8)));
-        self.scanner.each_source_of_run(&self.tenant, id.0, |source| {
-            self.offer_spans(&source, id, None, &mut page, &mut failed)?;
+        each_source_of_trace(self, id, MissingParent::Required, |source| {
+            self.offer_spans(source, id, None, &mut page, &mut failed)?;
             StoreError::unless(&|| self.must_stop(page.bytes))
         })?;
         let spans = page.spans.into_values().map(|(span, _)| span);
@@ -178,11 +214,7 @@ impl Reader {
         failed: &mut FirstSpans,
     ) -> Result<u64> {
         let table = self.scanner.table(source)?;
-        let mut selection = vec![false; table.rows];
-        for run in table.runs()?.iter().filter(|run| run.key == id.0) {
-            selection[run.rows.clone()].fill(true);
-        }
-        self.scanner.mask(source).keep_visible(&table, &mut selection)?;
+        let selection = rows_of_trace(self, source, &table, id)?;
         if !selection.contains(&true) {
             return Ok(0);
         }

@@ -1,13 +1,16 @@
 //! The two ends of restoring a tenant's spans: reading them from a store, and finding those that another store lacks.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use hashbrown::HashMap;
 use quorate_records::select::selected;
-use quorate_records::{Omitted, StoreError, encode_part};
-use quorate_span::Span;
+use quorate_records::{Omitted, Source, StoreError, encode_part};
+use quorate_span::{Span, TraceId, Window};
 
 use crate::fields::{SPAN_IDS, property};
 use crate::rows::{SpanDecoder, table_of};
+use crate::sources::rows_of_trace;
 use crate::store::Spans;
 
 impl Spans<'_> {
@@ -39,7 +42,7 @@ impl Spans<'_> {
     /// they have the same id, kind and start, as for [`Reader::trace`](crate::Reader::trace). A copy is missing if it is longer
     /// than all others.
     pub fn missing<'a>(&self, tenant: &str, spans: &'a [Span]) -> Result<Vec<&'a Span>, StoreError> {
-        let scanner = self.store.scanner();
+        let reader = self.store.reader(tenant, Arc::new(|| false));
         let mut places = HashMap::with_capacity(spans.len());
         for (place, span) in spans.iter().enumerate() {
             let key = (
@@ -57,36 +60,47 @@ impl Spans<'_> {
         let mut traces: Vec<_> = spans.iter().map(|span| span.trace_id).collect();
         traces.sort_unstable_by_key(|id| id.0);
         traces.dedup();
-        for id in traces {
-            scanner.each_source_of_run(tenant, id.0, |source| {
-                let table = scanner.table(&source)?;
-                let mut selection = vec![false; table.rows];
-                for run in table.runs()?.iter().filter(|run| run.key == id.0) {
-                    selection[run.rows.clone()].fill(true);
-                }
-                scanner.mask(&source).keep_visible(&table, &mut selection)?;
-                let (starts, span_ids, kinds) = (
-                    table.starts()?,
-                    table.ids(SPAN_IDS)?,
-                    table.property(property::KIND)?,
+        let mut remove_stored = |source: &Source, id: TraceId| {
+            let table = reader.scanner.table(source)?;
+            let (starts, span_ids, kinds) = (
+                table.starts()?,
+                table.ids(SPAN_IDS)?,
+                table.property(property::KIND)?,
+            );
+            let durations = table.durations()?;
+            for row in selected(&rows_of_trace(&reader, source, &table, id)?) {
+                let key = (
+                    id.0,
+                    span_ids[row],
+                    starts[row],
+                    kinds.of_row(row).first().copied(),
                 );
-                let durations = table.durations()?;
-                for row in selected(&selection) {
-                    let key = (
-                        id.0,
-                        span_ids[row],
-                        starts[row],
-                        kinds.of_row(row).first().copied(),
-                    );
-                    if places
-                        .get(&key)
-                        .is_some_and(|place| spans[*place].duration_ns <= durations[row])
-                    {
-                        places.remove(&key);
-                    }
+                if places
+                    .get(&key)
+                    .is_some_and(|place| spans[*place].duration_ns <= durations[row])
+                {
+                    places.remove(&key);
                 }
-                Ok(())
-            })?;
+            }
+            Ok::<(), StoreError>(())
+        };
+        for id in &traces {
+            for source in reader.local_sources_of_run(id.0)? {
+                remove_stored(&source, *id)?;
+            }
+        }
+        // A copy has the same start, so spans of local times need no request.
+        let starts = || spans.iter().map(|span| span.start_ns);
+        let (start_ns, end_ns) = (starts().min().unwrap_or(0), starts().max().unwrap_or(0));
+        let keys = Vec::from_iter(traces.iter().map(|id| id.0));
+        let archived = reader.archived_sources_of_runs(&keys, Window { start_ns, end_ns })?;
+        for (done, source) in archived.iter().enumerate() {
+            reader.scanner.read_ahead(&archived[done..])?;
+            for run in reader.scanner.table(source)?.runs()? {
+                if keys.binary_search(&run.key).is_ok() {
+                    remove_stored(source, TraceId(run.key))?;
+                }
+            }
         }
         let mut places: Vec<usize> = places.into_values().collect();
         places.sort_unstable();

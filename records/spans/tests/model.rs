@@ -1,11 +1,15 @@
-//! Two replicas that flush, compact, restart and install at random must answer as a plain list of spans does.
+//! Two replicas that flush, compact, restart and install at random must answer as a plain list of spans does, also while
+//! backups move their spans to the archive.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
+use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
 use proptest::prelude::{ProptestConfig, any, proptest};
+use quorate_archive::{Archivable, Prepared};
+use quorate_memory_archive::MemoryArchive;
 use quorate_records::{Arrival, Checkpoint, Command, Extension, Options, PartOutcome, Store, encode_entry};
 use quorate_span::{Field, Filter, Scope, Span, Status, TraceId, Value, ValueRef, Window, find};
 use quorate_span_store::{SPANS, Spans, TraceLimits, Wanted, stored_filter};
@@ -33,9 +37,64 @@ struct Model {
     sent: Vec<(&'static str, Vec<Span>)>,
     /// The tenant, the part unless a deletion has cleared it, and the time.
     remembered: Vec<(&'static str, Option<Bytes>, i64)>,
+    has_archive: bool,
+    /// The time before which spans are due for the backup that has begun.
+    before_ms: Option<i64>,
+    /// What backups have prepared, the latest last.
+    prepared: Vec<Vec<Prepared>>,
 }
 
 impl Model {
+    fn commit(&mut self, entry: Bytes, replicas: &[Replica]) {
+        self.log.push((entry, Vec::new()));
+        replicas.iter().for_each(|replica| self.replay(&replica.store));
+    }
+
+    fn open(&mut self, before_ms: Option<i64>, replicas: &[Replica]) {
+        self.before_ms = before_ms;
+        if let Some(entry) = replicas[0].store.opening_entry(self.now_ms, before_ms) {
+            self.commit(entry, replicas);
+        }
+    }
+
+    fn prepare(&mut self, archive: &MemoryArchive, replicas: &[Replica]) {
+        replicas.iter().for_each(Replica::flush);
+        let prepared = archive.prepare_all(&*replicas[0].store, self.before_ms);
+        for Prepared { draft, .. } in prepared.iter().filter(|one| one.draft.digest.is_some()) {
+            assert_eq!(
+                Some(replicas[1].store.digest(draft, &|| false).unwrap()),
+                draft.digest
+            );
+        }
+        self.prepared.extend((!prepared.is_empty()).then_some(prepared));
+    }
+
+    fn list(&mut self, prepared: &[Prepared], replicas: &[Replica]) {
+        self.commit(
+            replicas[0].store.listing_entry(self.now_ms, prepared).unwrap(),
+            replicas,
+        );
+    }
+
+    /// Takes a step of a backup. Any step may be the last, and any entry may come late or lack a draft.
+    fn back_up(&mut self, step: u64, archive: &MemoryArchive, replicas: &[Replica], random: &mut Random) {
+        match step % 3 {
+            _ if random.below(8) == 0 => {}
+            0 => {
+                let before_ms = self.now_ms + random.pick(&[1, 1, 0, -30]) * MINUTE_MS;
+                self.open((random.below(6) > 0).then_some(before_ms), replicas);
+            }
+            1 => self.prepare(archive, replicas),
+            _ if self.prepared.is_empty() => {}
+            _ => {
+                let skipped = random.pick(&[0, 0, 0, 0, 1]).min(self.prepared.len() - 1);
+                let mut prepared = self.prepared[self.prepared.len() - 1 - skipped].clone();
+                prepared.retain(|_| random.below(8) > 0);
+                self.list(&prepared, replicas);
+            }
+        }
+    }
+
     fn append(&mut self, random: &mut Random) {
         let (index, tenant) = (self.log.len() as u64 + 1, random.pick(&TENANTS));
         let time_ms = self.now_ms + random.pick(&[-5, 0, 1, 1, 1, 20, 600]) * MINUTE_MS;
@@ -100,7 +159,7 @@ impl Model {
     }
 
     fn write(&mut self, random: &mut Random, index: u64, outcomes: &mut Vec<PartOutcome>) -> Bytes {
-        let (tenant, spans) = match random.below(4) {
+        let (tenant, mut spans): (_, Vec<Span>) = match random.below(4) {
             0 if !self.sent.is_empty() => random.pick(&self.sent[self.sent.len().saturating_sub(8)..]),
             1 if !self.sent.is_empty() => {
                 let (tenant, spans) = random.pick(&self.sent);
@@ -122,6 +181,10 @@ impl Model {
                 (0..=random.below(7)).map(|_| random.span()).collect(),
             ),
         };
+        if self.has_archive {
+            // A trace is looked up in the archive only near its local spans.
+            spans.iter_mut().for_each(|span| span.start_ns %= 12);
+        }
         let (bytes, time_ms) = (part(tenant, &spans), self.now_ms);
         if self.remembered.iter().any(|old| old.1.as_ref() == Some(&bytes)) {
             outcomes.push(PartOutcome::Repeated);
@@ -256,6 +319,8 @@ impl Model {
             random.window(),
             random.some(2, |random| random.filter(0)),
         );
+        // Archived blocks outside of the window are not searched.
+        let around = if self.has_archive { Window::ALL } else { around };
         let ids = Vec::from_iter((0..=TRACES).filter(|_| random.below(3) > 0).map(trace_id));
         let limits = TraceLimits {
             max_spans: random.pick(&[2, 1_000]),
@@ -377,6 +442,7 @@ impl Model {
             .unwrap();
         assert_eq!(visited, expected);
         let before_ms = self.now_ms - lookback_ms;
+        let late_ms = if self.has_archive { 61 } else { 1 } * MINUTE_MS;
         let watermark = store.watermark_for_age(None, before_ms).unwrap_or(0);
         assert!(
             self.spans
@@ -386,7 +452,7 @@ impl Model {
         assert!(
             self.spans
                 .iter()
-                .all(|stored| stored.index <= watermark || stored.time_ms >= before_ms - MINUTE_MS)
+                .all(|stored| stored.index <= watermark || stored.time_ms >= before_ms - late_ms)
         );
     }
 }
@@ -425,12 +491,19 @@ fn assert_lists<T: Debug>((found, is_partial): (Vec<T>, bool), expected: Vec<T>)
     assert_eq!((found, is_partial), (Vec::from_iter(expected), false));
 }
 
-fn run(seed: u64) {
-    let (mut random, mut model) = (Random::new(seed), Model::default());
+fn run(seed: u64, has_archive: bool) {
+    let (mut random, archive) = (Random::new(seed), MemoryArchive::new(1));
+    let mut model = Model {
+        has_archive,
+        ..Model::default()
+    };
+    let min_archived_bytes = random.pick(&[0, 6_000, 1 << 20]);
     let options = |row_group_records, max_block_bytes| Options {
         row_group_records,
         max_block_bytes,
         max_fingerprints: MAX_FINGERPRINTS,
+        min_archived_bytes,
+        archive: archive.clone(),
         ..small()
     };
     let mut replicas = vec![
@@ -438,9 +511,14 @@ fn run(seed: u64) {
         Replica::new(options(40, 12_000)),
     ];
     let mut checksums = BTreeMap::new();
-    for _ in 0..40 {
+    for step in 0..40 {
         model.append(&mut random);
         replicas.iter().for_each(|replica| model.replay(&replica.store));
+        if has_archive {
+            model.back_up(step, &archive, &replicas, &mut random);
+            assert_eq!(replicas[0].store.items(), replicas[1].store.items());
+        }
+        let reads = archive.reads.load(Relaxed);
         let mut replica = replicas.swap_remove(random.below(2) as usize);
         match random.below(12) {
             0..=4 => replica.flush(),
@@ -462,6 +540,11 @@ fn run(seed: u64) {
         let store = &*replica.store;
         model.replay(store);
         assert_eq!(
+            archive.reads.load(Relaxed),
+            reads,
+            "only reads and backups use the archive"
+        );
+        assert_eq!(
             (store.checkpoint(), store.now_ms()),
             (model.checkpoint, model.now_ms)
         );
@@ -475,9 +558,19 @@ fn run(seed: u64) {
         model.check_arrivals(store, &mut random);
         replicas.push(replica);
     }
+    if has_archive {
+        model.open(Some(i64::MAX), &replicas);
+        model.prepared.clear();
+        model.prepare(&archive, &replicas);
+        let prepared = model.prepared.concat();
+        model.list(&prepared, &replicas);
+    }
+    assert_eq!(archive.unannounced_frames.load(Relaxed), 0);
     for replica in replicas {
         replica.settle();
         scrub(&replica.store).unwrap();
+        model.check_scan(&replica.store, &mut random);
+        assert!(!has_archive || replica.store.stats().blocks == 0);
         assert_eq!(replica.store.pending_deletions(), 0);
         assert_eq!(replica.files("QRGN").len() as u64, replica.store.stats().blocks);
     }
@@ -488,6 +581,11 @@ proptest! {
 
     #[test]
     fn replicas_answer_as_a_list_of_spans_does(seed in any::<u64>()) {
-        run(seed);
+        run(seed, false);
+    }
+
+    #[test]
+    fn replicas_with_an_archive_answer_as_a_list_of_spans_does(seed in any::<u64>()) {
+        run(seed, true);
     }
 }

@@ -1,0 +1,89 @@
+//! Decides whether a trace is looked up in the archive. Its local spans decide, so that a recent trace doesn't wait for the store.
+
+use hashbrown::HashSet;
+use quorate_records::select::{Selection, selected};
+use quorate_records::{Reader, Result, Source, StoreError, Table};
+use quorate_search::TRACE_REACH_NS;
+use quorate_span::{TraceId, Window};
+
+use crate::fields::{PARENT_IDS, SPAN_IDS};
+
+/// What a read does about a parent that is not among the local spans, if no archived span is close to them in time. Mostly it
+/// hasn't ended yet, or wasn't sampled. But a consumer may also continue a trace days after its producer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum MissingParent {
+    /// It is not looked for, as a search follows a trace only for [`TRACE_REACH_NS`].
+    Ignored,
+    /// It is looked for, if the reader [may do so](Reader::may_read_archive).
+    Wanted,
+    /// It is looked for.
+    Required,
+}
+
+/// The rows of a source that are visible spans of a trace.
+pub(crate) fn rows_of_trace(
+    reader: &Reader,
+    source: &Source,
+    table: &Table,
+    id: TraceId,
+) -> Result<Selection> {
+    let mut selection = vec![false; table.rows];
+    for run in table.runs()?.iter().filter(|run| run.key == id.0) {
+        selection[run.rows.clone()].fill(true);
+    }
+    reader.scanner.mask(source).keep_visible(table, &mut selection)?;
+    Ok(selection)
+}
+
+/// Whether the archive is searched for a trace with these local sources.
+pub(crate) fn needs_archive(
+    reader: &Reader,
+    id: TraceId,
+    local: &[Source],
+    missing: MissingParent,
+) -> Result<bool> {
+    if !reader.archive_may_touch(Window::ALL) {
+        return Ok(false);
+    }
+    let (mut start_ns, mut end_ns) = (u64::MAX, 0);
+    let (mut ids, mut parents) = (HashSet::new(), HashSet::new());
+    for source in local {
+        StoreError::unless(&|| reader.must_stop(ids.allocation_size() + parents.allocation_size()))?;
+        let table = reader.scanner.table(source)?;
+        for row in selected(&rows_of_trace(reader, source, &table, id)?) {
+            start_ns = start_ns.min(table.starts()?[row]);
+            end_ns = end_ns.max(table.starts()?[row].saturating_add(table.durations()?[row]));
+            if missing != MissingParent::Ignored {
+                ids.insert(table.ids(SPAN_IDS)?[row]);
+                parents.insert(table.ids(PARENT_IDS)?[row]);
+            }
+        }
+    }
+    let around = Window {
+        start_ns: start_ns.saturating_sub(TRACE_REACH_NS),
+        end_ns: end_ns.saturating_add(TRACE_REACH_NS),
+    };
+    if start_ns > end_ns || reader.archive_may_touch(around) {
+        return Ok(true);
+    }
+    let lacks_parent = parents.iter().any(|parent| *parent != 0 && !ids.contains(parent));
+    Ok(lacks_parent && (missing == MissingParent::Required || reader.may_read_archive()))
+}
+
+/// Visits the parts and row groups that may have spans of a trace, oldest first.
+pub(crate) fn each_source_of_trace(
+    reader: &Reader,
+    id: TraceId,
+    missing: MissingParent,
+    mut visit: impl FnMut(&Source) -> Result<()>,
+) -> Result<()> {
+    let mut sources = reader.local_sources_of_run(id.0)?;
+    if needs_archive(reader, id, &sources, missing)? {
+        sources.splice(0..0, reader.archived_sources_of_runs(&[id.0], Window::ALL)?);
+    }
+    for (place, source) in sources.iter().enumerate() {
+        reader.scanner.read_ahead(&sources[place..])?;
+        visit(source)?;
+    }
+    Ok(())
+}

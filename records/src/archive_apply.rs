@@ -1,0 +1,116 @@
+//! Applies the entries that concern the archive. It never reads the store, and doesn't look at the replica's own blocks.
+
+use std::sync::Arc;
+
+use quorate_fault::mutant;
+
+use crate::archive_entry::{ArchiveCommand, Change, Description, Work};
+use crate::archived::{Archived, Item, Opening};
+use crate::block::{Block, Location};
+use crate::masks::Masks;
+
+/// A backup that hasn't listed its items after this time no longer keeps deletions from being forgotten.
+const MAX_OPEN_MS: i64 = 24 * 60 * 60 * 1_000;
+
+impl Masks {
+    /// `time_ms` is that of the entry.
+    pub(crate) fn apply_to_archive(&mut self, index: u64, time_ms: i64, command: ArchiveCommand) {
+        let archived = Arc::make_mut(&mut self.archived);
+        match command {
+            ArchiveCommand::Open => {
+                archived.opening = Some(Opening {
+                    index,
+                    time_ms,
+                    has_listed: false,
+                })
+            }
+            ArchiveCommand::List(changes) if changes.is_empty() => archived.opening = None,
+            ArchiveCommand::List(changes) => {
+                // TRC-8. The masks are sure to have only the deletions and watermarks since the opening entry.
+                let is_current = |change: &Change| {
+                    let since_opening = |opening: Opening| (opening.index..index).contains(&change.as_of);
+                    archived.opening.is_some_and(since_opening) || mutant!("stale_record_draft_listed")
+                };
+                if changes.iter().all(is_current) {
+                    changes.into_iter().for_each(|change| archived.take(change));
+                    archived
+                        .opening
+                        .iter_mut()
+                        .for_each(|opening| opening.has_listed = true);
+                }
+            }
+            ArchiveCommand::Discard(lost) => archived.items.retain(|item| !lost.contains(&item.reference)),
+            ArchiveCommand::Evict(through_index) => {
+                let first_local = through_index.saturating_add(1).min(index);
+                archived.first_local = archived.first_local.max(first_local);
+                if mutant!("disk_limit_expires_archive") {
+                    self.expire(None, first_local);
+                }
+            }
+        }
+        self.unlist_expired();
+    }
+
+    /// Every replica keeps the watermarks that hide records of an item, so all unlist the same.
+    pub(crate) fn unlist_expired(&mut self) {
+        let is_live = |item: &&Item| !self.hides_block(&item.block, item.entries.start);
+        if !self.archived.items.iter().all(|item| is_live(&item)) {
+            let items = self.archived.items.iter().filter(is_live).cloned().collect();
+            Arc::make_mut(&mut self.archived).items = items;
+        }
+    }
+
+    /// Whether a deletion would wait in vain for the drafts of the latest backup, at this entry and time of the log.
+    pub(crate) fn has_outdated_opening(&self, index: u64, now_ms: i64) -> bool {
+        let (Some(opening), Some(deletion)) = (self.archived.opening, self.deletions.last()) else {
+            return false;
+        };
+        opening.has_listed && deletion.index == index
+            || deletion.index > opening.index && now_ms.saturating_sub(opening.time_ms) > MAX_OPEN_MS
+    }
+}
+
+impl Archived {
+    /// Ignores a change that doesn't fit the items as they are.
+    fn take(&mut self, change: Change) {
+        let (Description { work, block }, purged_before) =
+            (change.description, change.as_of.saturating_add(1));
+        let new = |entries| {
+            let (reference, (file, summary)) = change.item.zip(block)?;
+            Some(Item {
+                reference,
+                block: Block::new(Location::Archived(reference, file), summary)?,
+                entries,
+                purged_before,
+            })
+        };
+        match work {
+            // If an earlier draft was left out, this one would hide the records before it.
+            Work::Add(entries) if entries.start > self.first_local && !mutant!("archive_skips_entries") => {}
+            Work::Add(entries) if entries.end <= self.first_local || entries.end > purged_before => {}
+            Work::Add(entries) => {
+                // The disk limit may have deleted its first records meanwhile.
+                self.items.extend(new(self.first_local..entries.end));
+                self.first_local = entries.end;
+            }
+            Work::Replace(old) => {
+                let first = self.references().position(|item| Some(item) == old.first());
+                let is_listed = |first: &usize| self.references().skip(*first).take(old.len()).eq(&old);
+                if let Some(first) = first.filter(is_listed) {
+                    let last = first + old.len() - 1;
+                    let entries = self.items[first].entries.start..self.items[last].entries.end;
+                    self.items.splice(first..=last, new(entries));
+                }
+            }
+            Work::Clean(clean) => {
+                for item in self
+                    .items
+                    .iter_mut()
+                    .filter(|item| clean.contains(&item.reference))
+                {
+                    item.purged_before = item.purged_before.max(purged_before);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! The commands of the log that concern the archive, from format level 7 on.
+
+use std::ops::Range;
+
+use quorate_archive::ItemRef;
+use quorate_series::varint::{Reader, put_u64};
+
+use crate::archived::{outline, put_outline};
+use crate::block::Summary;
+use crate::files::FileId;
+use crate::page::{list, option, put_option, put_range, range};
+
+const ADD: u8 = 0;
+const REPLACE: u8 = 1;
+const CLEAN: u8 = 2;
+
+/// What a backup has prepared.
+pub(crate) enum Work {
+    /// It has the visible records of these entries, which were local.
+    Add(Range<u64>),
+    /// It has the visible records of these consecutive items.
+    Replace(Vec<ItemRef>),
+    /// It has found no deleted record in these items.
+    Clean(Vec<ItemRef>),
+}
+
+/// The description of a draft.
+pub(crate) struct Description {
+    pub(crate) work: Work,
+    /// `None` if it has written no record.
+    pub(crate) block: Option<(FileId, Summary)>,
+}
+
+pub(crate) fn put_references(out: &mut Vec<u8>, items: &[ItemRef]) {
+    put_u64(out, items.len() as u64);
+    items.iter().for_each(|item| item.encode(out));
+}
+
+impl Description {
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut out = Vec::new();
+        match &self.work {
+            Work::Add(entries) => {
+                out.push(ADD);
+                put_range(&mut out, entries);
+            }
+            Work::Replace(items) => {
+                out.push(REPLACE);
+                put_references(&mut out, items);
+            }
+            Work::Clean(items) => {
+                out.push(CLEAN);
+                put_references(&mut out, items);
+            }
+        }
+        put_option(&mut out, self.block.as_ref(), |out, (file, summary)| {
+            put_outline(out, *file, summary)
+        });
+        out
+    }
+
+    pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Description> {
+        let work = match reader.u8()? {
+            ADD => Work::Add(range(reader)?),
+            REPLACE => Work::Replace(list(reader, ItemRef::decode)?),
+            CLEAN => Work::Clean(list(reader, ItemRef::decode)?),
+            _ => return None,
+        };
+        let block = option(reader, outline)?;
+        Some(Description { work, block })
+    }
+}
+
+/// A draft in the entry that lists it.
+pub(crate) struct Change {
+    pub(crate) as_of: u64,
+    pub(crate) description: Description,
+    /// It is there if the description has a block.
+    pub(crate) item: Option<ItemRef>,
+}
+
+impl Change {
+    pub(crate) fn put(out: &mut Vec<u8>, as_of: u64, description: &[u8], item: Option<ItemRef>) {
+        put_u64(out, as_of);
+        out.extend_from_slice(description);
+        put_option(out, item, |out, item| item.encode(out));
+    }
+
+    pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Change> {
+        let change = Change {
+            as_of: reader.varint()?,
+            description: Description::read(reader)?,
+            item: option(reader, ItemRef::decode)?,
+        };
+        (change.item.is_some() == change.description.block.is_some()).then_some(change)
+    }
+}
+
+pub(crate) enum ArchiveCommand {
+    /// A backup begins to prepare items.
+    Open,
+    /// It has finished these drafts. With none, it has no further one.
+    List(Vec<Change>),
+    /// These items are lost.
+    Discard(Vec<ItemRef>),
+    /// The disk limit deletes the local records through this entry.
+    Evict(u64),
+}

@@ -1,0 +1,161 @@
+//! Reads a block from the archive. Its item holds the chunks as which a snapshot sends the file, so that it shares the
+//! objects of a backup.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use quorate_archive::{Archive, ArchiveError, Directory, Frame, ItemRef};
+use quorate_series::varint::put_u64;
+
+use crate::error::{Result, StoreError};
+use crate::page::{CHECKSUM_BYTES, CHUNK_BYTES, HEADER_BYTES};
+
+/// Before the size and the offset, a chunk has its header, its kind and the hash of its file.
+const FIXED_PREFIX_BYTES: u64 = HEADER_BYTES as u64 + 1 + 16;
+
+/// Why a read asks for the archive.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Need {
+    /// It fails without it.
+    Required,
+    /// Without it, it says that its result may lack records.
+    Wanted,
+}
+
+/// How one read gets at the archive.
+#[derive(Clone)]
+pub(crate) struct Access {
+    pub(crate) archive: Arc<dyn Archive>,
+    /// Is asked before blocks of the archive are opened.
+    pub(crate) admit: Arc<dyn Fn(Need) -> bool + Send + Sync>,
+    pub(crate) stop: Arc<dyn Fn() -> bool + Send + Sync>,
+}
+
+impl Access {
+    pub(crate) fn new(archive: Arc<dyn Archive>) -> Access {
+        Access {
+            archive,
+            admit: Arc::new(|_| true),
+            stop: Arc::new(|| false),
+        }
+    }
+
+    /// Opens items together. Each comes with the size of its file.
+    pub(crate) fn open(&self, files: &[(ItemRef, u64)]) -> Result<Vec<ArchivedFile>> {
+        if files.is_empty() {
+            return Ok(Vec::new());
+        }
+        if !(self.admit)(Need::Required) {
+            return Err(ArchiveError::Unavailable("the read has no permit for the archive".into()).into());
+        }
+        let items = Vec::from_iter(files.iter().map(|(item, _)| *item));
+        let directories = self.archive.directories(&items)?;
+        let open = |(&(item, bytes), directory)| ArchivedFile {
+            archive: self.archive.clone(),
+            item,
+            directory,
+            chunk_starts: chunk_starts(bytes),
+            last: Mutex::new(None),
+        };
+        Ok(files.iter().zip(directories).map(open).collect())
+    }
+
+    /// Requests frames together, and returns whether the cache has taken them all.
+    pub(crate) fn prefetch(&self, mut frames: Vec<(ItemRef, usize)>) -> Result<bool> {
+        if frames.is_empty() {
+            return Ok(true);
+        }
+        StoreError::unless(&*self.stop)?;
+        frames.sort_unstable();
+        frames.dedup();
+        Ok(self.archive.prefetch(&frames)?)
+    }
+}
+
+/// Where the content of each chunk of a file begins among the values of its item.
+fn chunk_starts(file_bytes: u64) -> Vec<u64> {
+    let (mut end, mut numbers) = (0, Vec::new());
+    let start = |offset| {
+        numbers.clear();
+        put_u64(&mut numbers, file_bytes);
+        put_u64(&mut numbers, offset);
+        let start = end + FIXED_PREFIX_BYTES + numbers.len() as u64;
+        end = start + (CHUNK_BYTES + CHECKSUM_BYTES) as u64;
+        start
+    };
+    (0..file_bytes).step_by(CHUNK_BYTES).map(start).collect()
+}
+
+/// The file of a block in the archive.
+pub(crate) struct ArchivedFile {
+    archive: Arc<dyn Archive>,
+    item: ItemRef,
+    directory: Arc<Directory>,
+    chunk_starts: Vec<u64>,
+    /// Pages are small, so the next one is often in the same frame.
+    last: Mutex<Option<(usize, Frame)>>,
+}
+
+impl ArchivedFile {
+    /// It is no damage of the replica, and another replica would read the same.
+    pub(crate) fn damaged(&self, problem: &str) -> StoreError {
+        let (group, name) = (self.item.group, u128::from_be_bytes(self.item.name));
+        ArchiveError::Lost(format!(
+            "the archived block {name:032x} of group {group} is damaged: {problem}"
+        ))
+        .into()
+    }
+
+    /// The ranges of the item's values that hold a range of the file. What is beyond its last chunk is left out.
+    fn values_of(&self, bytes: Range<u64>) -> impl Iterator<Item = Range<u64>> {
+        let chunks = (0..).step_by(CHUNK_BYTES).zip(&self.chunk_starts);
+        let from_first = chunks.skip((bytes.start / CHUNK_BYTES as u64) as usize);
+        from_first.map_while(move |(offset, start): (u64, &u64)| {
+            let (from, to) = (
+                bytes.start.max(offset),
+                bytes.end.min(offset + CHUNK_BYTES as u64),
+            );
+            (from < to).then(|| start + (from - offset)..start + (to - offset))
+        })
+    }
+
+    fn frames_with(&self, values: &Range<u64>) -> Range<usize> {
+        let last = self.directory.frame_of_offset(values.end - 1);
+        self.directory.frame_of_offset(values.start)..(last + 1).min(self.directory.frames())
+    }
+
+    /// The frames that hold a range of the file.
+    pub(crate) fn frames_of(&self, bytes: Range<u64>) -> impl Iterator<Item = (ItemRef, usize)> {
+        let frames = self.values_of(bytes).flat_map(|values| self.frames_with(&values));
+        frames.map(|frame| (self.item, frame))
+    }
+
+    fn frame(&self, number: usize) -> Result<Frame> {
+        if let Some((_, frame)) = self.last.lock().as_ref().filter(|(last, _)| *last == number) {
+            return Ok(frame.clone());
+        }
+        let frame = self.archive.frame(&self.item, number)?;
+        *self.last.lock() = Some((number, frame.clone()));
+        Ok(frame)
+    }
+
+    pub(crate) fn read(&self, offset: u64, length: usize) -> Result<Vec<u8>> {
+        let mut bytes = Vec::with_capacity(length);
+        for values in self.values_of(offset..offset + length as u64) {
+            for number in self.frames_with(&values) {
+                let (frame, mut start) = (self.frame(number)?, self.directory.value_offset(number));
+                for (_, value) in frame.rows() {
+                    let within = |at: u64| at.saturating_sub(start).min(value.len() as u64) as usize;
+                    bytes.extend_from_slice(&value[within(values.start)..within(values.end)]);
+                    start += value.len() as u64;
+                }
+            }
+        }
+        if bytes.len() == length {
+            Ok(bytes)
+        } else {
+            Err(self.damaged("it is too short"))
+        }
+    }
+}

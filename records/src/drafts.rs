@@ -1,0 +1,403 @@
+//! Chooses and makes what a backup puts into the archive next: first the items that need a rewrite, and then the oldest
+//! local blocks. A new item has no hidden record, so it needs no deletion or watermark that another replica has forgotten.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use quorate_archive::{ArchiveError, Digest, ItemRef};
+use quorate_series::varint::put_u64;
+use quorate_span::{Text, Window};
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::archive_entry::{Description, Work};
+use crate::archived::{Item, name_of_arrivals};
+use crate::block::{Block, Holding, Interval, NO_GAP, Summary};
+use crate::compaction::joinable;
+use crate::error::{Result, StoreError};
+use crate::extent::Services;
+use crate::index::lookup_of;
+use crate::keys::Lookup;
+use crate::manifest::{Listed, Manifest};
+use crate::masks::Masks;
+use crate::page::CHUNK_BYTES;
+use crate::rewrite::Rewriter;
+use crate::scan::{Scanner, Source, View};
+use crate::store::Store;
+
+/// Small blocks are joined up to this many times [`Options::min_archived_bytes`](crate::Options::min_archived_bytes).
+const JOINED_PER_MIN_BYTE: u64 = 8;
+/// An item keeps this many intervals in memory, so retention is exact to an hour in a block of a day.
+const MAX_INTERVALS: i128 = 24;
+/// A record that starts this long after the last arrival of its block comes from a clock that is ahead.
+const AHEAD_MS: i64 = 60 * 60 * 1_000;
+/// One draft looks for deleted records in at most this many items, with about this many bytes.
+const MAX_CHECKED: (usize, u64) = (64, 1 << 30);
+/// An item is downloaded in steps of this size.
+const DOWNLOAD_BYTES: u64 = 16 * CHUNK_BYTES as u64;
+
+/// A draft whose rows are still to be written.
+pub(crate) struct Drafted {
+    pub(crate) work: Work,
+    /// A local file.
+    pub(crate) block: Option<Arc<Block>>,
+    /// The first entry after those that it concerns.
+    pub(crate) next_index: u64,
+    pub(crate) name: String,
+}
+
+fn name_of<'a>(blocks: impl Iterator<Item = &'a Arc<Block>>) -> String {
+    let times = blocks.map(|block| block.extent.arrival_ms);
+    let (first_ms, last_ms) = times.fold((i64::MAX, i64::MIN), |(first_ms, last_ms), times| {
+        (first_ms.min(times.min), last_ms.max(times.max))
+    });
+    name_of_arrivals(first_ms, last_ms)
+}
+
+/// The local blocks with visible records from an entry on that are due, oldest first.
+pub(crate) fn due_blocks<'a>(
+    manifest: &'a Manifest,
+    masks: &Masks,
+    from: u64,
+    before_ms: i64,
+) -> Vec<&'a Listed> {
+    let last_ms = |listed: &Listed| listed.block.extent.arrival_ms.max;
+    let live = manifest
+        .blocks
+        .iter()
+        .filter(|listed| !masks.hides_block(&listed.block, from));
+    // A block that a wrong clock has stamped ahead is older than those after it, and must not keep them.
+    let old =
+        live.take_while(|listed| last_ms(listed) < before_ms || last_ms(listed) > manifest.progress.now_ms);
+    let mut due = Vec::from_iter(old);
+    while due.pop_if(|listed| last_ms(listed) >= before_ms).is_some() {}
+    due
+}
+
+/// Whether a tenant's records in an item have all expired, by a shorter retention than that of the others. Once the common
+/// watermark has reached an item, it is soon unlisted anyway.
+fn has_expired_tenant(masks: &Masks, item: &Item) -> bool {
+    let mut tenants = item.block.summary.tenants.iter();
+    masks.first_index <= item.block.extent.index.min
+        && tenants.any(|(tenant, holding)| masks.hides_all(tenant, &holding.extent, 0))
+}
+
+impl Store {
+    /// [`joinable`] for the archive, where only small blocks are joined. Others keep the objects that a backup has uploaded.
+    fn joinable_in_archive<'a>(&self, blocks: impl Iterator<Item = &'a Block>) -> (usize, usize) {
+        let min_bytes = self.options.min_archived_bytes;
+        let small = blocks.take_while(|block| block.bytes() < min_bytes);
+        joinable(self, small, min_bytes.saturating_mul(JOINED_PER_MIN_BYTE))
+    }
+
+    /// How many items from the first on are rewritten as one, whatever deletions there are.
+    fn items_to_rewrite(&self, masks: &Masks, items: &[Item]) -> usize {
+        match self.joinable_in_archive(items.iter().map(|item| &*item.block)) {
+            // No later item can be added to these.
+            (fitting @ 2.., _) if fitting < items.len() => fitting,
+            (_, 0) => items
+                .first()
+                .is_some_and(|item| has_expired_tenant(masks, item))
+                .into(),
+            (_, worth) => worth,
+        }
+    }
+
+    /// Whether a backup has something to do with the listed items.
+    pub(crate) fn has_items_due(&self, masks: &Masks) -> bool {
+        let items = &masks.archived.items;
+        (0..items.len())
+            .any(|at| masks.has_deletion_for(&items[at]) || self.items_to_rewrite(masks, &items[at..]) > 0)
+    }
+}
+
+pub(crate) struct Drafter<'a> {
+    pub(crate) store: &'a Store,
+    pub(crate) manifest: &'a Arc<Manifest>,
+    pub(crate) stop: &'a dyn Fn() -> bool,
+}
+
+impl Drafter<'_> {
+    fn rewriter(&self) -> Rewriter<'_> {
+        Rewriter {
+            store: self.store,
+            masks: &self.manifest.masks,
+            stop: self.stop,
+        }
+    }
+
+    /// The first draft that concerns entries from `from` on.
+    pub(crate) fn next(&self, from: u64, before_ms: Option<i64>) -> Result<Option<Drafted>> {
+        let archived = &self.manifest.masks.archived;
+        for number in archived.items.partition_point(|item| item.entries.end <= from)..archived.items.len() {
+            match self.of_items(number) {
+                // The backup reports it. Until it is back or given up, it must not hold up the others.
+                Ok(None) | Err(StoreError::Archive(ArchiveError::Lost(_))) => {}
+                drafted => return drafted,
+            }
+        }
+        before_ms.map_or(Ok(None), |before_ms| {
+            self.of_blocks(from.max(archived.first_local), before_ms)
+        })
+    }
+
+    fn of_blocks(&self, from: u64, before_ms: i64) -> Result<Option<Drafted>> {
+        let mut due = due_blocks(self.manifest, &self.manifest.masks, from, before_ms);
+        let (fitting, _) = self
+            .store
+            .joinable_in_archive(due.iter().map(|listed| &*listed.block));
+        due.truncate(fitting.max(1));
+        let Some(last) = due.last() else {
+            return Ok(None);
+        };
+        let (rewriter, next_index) = (self.rewriter(), last.block.extent.index.max + 1);
+        let inputs = due
+            .iter()
+            .map(|listed| rewriter.open(&listed.block, listed.purged_before, from));
+        let block = match &inputs.collect::<Result<Vec<_>>>()?[..] {
+            [only] if !only.has_hidden_records() => Some(last.block.clone()),
+            inputs => rewriter.write(inputs)?,
+        };
+        Ok(Some(Drafted {
+            work: Work::Add(from..next_index),
+            block,
+            next_index,
+            name: name_of(due.iter().map(|listed| &listed.block)),
+        }))
+    }
+
+    /// A draft that begins with this item, if it needs one.
+    fn of_items(&self, first: usize) -> Result<Option<Drafted>> {
+        let masks = &*self.manifest.masks;
+        let items = &masks.archived.items[first..];
+        let mut count = self.store.items_to_rewrite(masks, items);
+        if count == 0 && masks.has_deletion_for(&items[0]) {
+            let clean = match self.clean_items(first, MAX_CHECKED.0) {
+                Err(StoreError::Archive(ArchiveError::Lost(_))) => self.clean_items(first, 1),
+                clean => clean,
+            }?;
+            if clean > 0 {
+                return Ok(Some(drafted(&items[..clean], Work::Clean, None)));
+            }
+            count = 1;
+        }
+        if count == 0 {
+            return Ok(None);
+        }
+        let rewriter = self.rewriter();
+        let open = |item: &Item| rewriter.open(&self.download(item)?, item.purged_before, item.entries.start);
+        let inputs = items[..count].iter().map(open).collect::<Result<Vec<_>>>()?;
+        Ok(Some(drafted(
+            &items[..count],
+            Work::Replace,
+            rewriter.write(&inputs)?,
+        )))
+    }
+
+    /// How many items from this one on await a deletion, and have no record that it hides.
+    fn clean_items(&self, first: usize, max_items: usize) -> Result<usize> {
+        let (masks, mut bytes) = (&*self.manifest.masks, 0);
+        let items = &masks.archived.items;
+        let checked = (first..items.len()).take(max_items).take_while(|number| {
+            let fits = bytes < MAX_CHECKED.1;
+            bytes += items[*number].block.bytes();
+            fits && masks.has_deletion_for(&items[*number])
+                && self.store.items_to_rewrite(masks, &items[*number..]) == 0
+        });
+        let numbers = Vec::from_iter(checked);
+        let deletions = masks.deletions.iter().filter(|deletion| {
+            let mut checked = numbers.iter().map(|number| &items[*number]);
+            checked.any(|item| deletion.may_hide_in(&item.block, item.purged_before))
+        });
+        let lookup = Lookup::Any(
+            deletions
+                .map(|deletion| lookup_of(self.store.signal(), &deletion.filter))
+                .collect(),
+        );
+        let scanner = self.store.scanner_of(View::durable(self.manifest.clone()));
+        for (number, row_groups) in numbers.iter().zip(scanner.look_up(&numbers, &lookup)?) {
+            if self.has_deleted(&scanner, *number, &row_groups)? {
+                return Ok(number - first);
+            }
+        }
+        Ok(numbers.len())
+    }
+
+    /// An expired record counts too, because a deletion is to erase it.
+    fn has_deleted(&self, scanner: &Scanner, number: usize, row_groups: &[u32]) -> Result<bool> {
+        if row_groups.is_empty() {
+            return Ok(false);
+        }
+        let open = scanner.block(number)?;
+        let all = open.row_groups()?;
+        let sources = row_groups
+            .iter()
+            .map(|row_group| Source::RowGroup(number, all[*row_group as usize].clone()));
+        let sources = Vec::from_iter(sources.filter(|source| !scanner.mask(source).deletions.is_empty()));
+        for (place, source) in sources.iter().enumerate() {
+            StoreError::unless(self.stop)?;
+            scanner.read_ahead(&sources[place..])?;
+            let table = scanner.table(source)?;
+            let mut selection = vec![true; table.rows];
+            scanner
+                .mask(source)
+                .only_deletions()
+                .keep_visible(&table, &mut selection)?;
+            if selection.contains(&false) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// A local copy of an item's file, which goes when it is dropped.
+    fn download(&self, item: &Item) -> Result<Arc<Block>> {
+        let (access, directory) = (self.store.access(), &self.store.directory);
+        let (mut chunks, mut copy) = (item.block.open_file(&access)?.chunks(), directory.create()?);
+        while !chunks.is_done() {
+            StoreError::unless(self.stop)?;
+            let offset = chunks.place.offset;
+            if offset.is_multiple_of(DOWNLOAD_BYTES) {
+                let end = item.block.bytes().min(offset + DOWNLOAD_BYTES);
+                access.prefetch(chunks.file.frames_of(offset..end))?;
+            }
+            copy.write(&chunks.next()?)?;
+        }
+        Block::load(directory.finish(copy)?)
+    }
+
+    /// Reads the new block for what describes it, and for its digest if it replaces local records.
+    pub(crate) fn describe(
+        &self,
+        work: Work,
+        block: Option<&Arc<Block>>,
+    ) -> Result<(Description, Option<Digest>)> {
+        let listed = block.map(|block| Listed {
+            block: block.clone(),
+            purged_before: 0,
+        });
+        let scanner = self.store.scanner_of(View::durable(Arc::new(Manifest {
+            blocks: Vec::from_iter(listed),
+            ..Manifest::default()
+        })));
+        let outline = block.map(|block| Ok::<_, StoreError>((block.id(), self.outline(&scanner, block)?)));
+        let description = Description {
+            work,
+            block: outline.transpose()?,
+        };
+        let digest = match &description.work {
+            Work::Add(entries) => Some(self.digest_of(&scanner, entries, &description)?),
+            Work::Replace(_) | Work::Clean(_) => None,
+        };
+        Ok((description, digest))
+    }
+
+    /// What stays in memory of the scanner's only block.
+    fn outline(&self, scanner: &Scanner, block: &Block) -> Result<Summary> {
+        let last_ms = block.extent.arrival_ms.max.saturating_add(AHEAD_MS);
+        let ahead_ns = u64::try_from(last_ms).unwrap_or(0).saturating_mul(1_000_000);
+        // For each tenant, the first time after its usual records, and the last one before those from ahead.
+        let mut gaps: BTreeMap<Text, (u128, u64)> = BTreeMap::new();
+        let add = |source: Source| {
+            StoreError::unless(self.stop)?;
+            let table = scanner.table(&source)?;
+            let (first_ns, last_ns) = gaps.entry(source.tenant().clone()).or_insert((0, u64::MAX));
+            for (start_ns, duration_ns) in table.starts()?.iter().zip(table.durations()?) {
+                if *start_ns > ahead_ns {
+                    *last_ns = (*last_ns).min(start_ns - 1);
+                } else {
+                    *first_ns = (*first_ns).max(u128::from(*start_ns) + u128::from(*duration_ns) + 1);
+                }
+            }
+            Ok(())
+        };
+        scanner.each_source(|_| true, add)?;
+        let tenants = block.summary.tenants.iter().map(|(tenant, holding)| {
+            let gap = gaps.get(tenant).and_then(|&(first_ns, end_ns)| {
+                let start_ns = u64::try_from(first_ns).ok()?;
+                Some(Window { start_ns, end_ns })
+            });
+            let holding = Holding {
+                services: Services(None),
+                gap: gap.unwrap_or(NO_GAP),
+                ..*holding
+            };
+            (tenant.clone(), holding)
+        });
+        Ok(Summary {
+            tenants: tenants.collect(),
+            intervals: few_intervals(block),
+            ..block.summary
+        })
+    }
+
+    /// The digest of this replica's own records of the entries of a draft.
+    pub(crate) fn digest(&self, entries: &Range<u64>, description: &Description) -> Result<Digest> {
+        let view = View::durable(self.manifest.clone()).without_archive();
+        self.digest_of(&self.store.scanner_of(view), entries, description)
+    }
+
+    fn digest_of(
+        &self,
+        scanner: &Scanner,
+        entries: &Range<u64>,
+        description: &Description,
+    ) -> Result<Digest> {
+        let (sum, records) = scanner.sum_of(entries.clone(), self.stop)?;
+        Ok(Digest {
+            basis: basis(&self.manifest.masks, entries, description),
+            sum: ((sum >> 64) as u64 ^ sum as u64).wrapping_add(records),
+        })
+    }
+}
+
+fn drafted(items: &[Item], work: impl FnOnce(Vec<ItemRef>) -> Work, block: Option<Arc<Block>>) -> Drafted {
+    Drafted {
+        work: work(items.iter().map(|item| item.reference).collect()),
+        block,
+        next_index: items.last().map_or(0, |last| last.entries.end),
+        name: name_of(items.iter().map(|item| &item.block)),
+    }
+}
+
+/// A hash of what may have hidden records of a draft since the opening entry. All replicas keep that, whatever they have erased.
+fn basis(masks: &Masks, entries: &Range<u64>, description: &Description) -> u64 {
+    let opened_at = masks.archived.opening.map_or(u64::MAX, |opening| opening.index);
+    let mut numbers = vec![
+        opened_at,
+        masks.archived.first_local.clamp(entries.start, entries.end),
+    ];
+    for (tenant, Holding { extent, .. }) in description.block.iter().flat_map(|(_, summary)| &summary.tenants)
+    {
+        let first_visible = masks.first_visible(tenant);
+        numbers.push(first_visible.clamp(extent.index.min, extent.index.max.saturating_add(1)));
+        let deletions = masks
+            .deletions
+            .iter()
+            .filter(|deletion| deletion.may_hide(tenant, extent, opened_at));
+        numbers.extend(deletions.map(|deletion| deletion.index));
+    }
+    let mut bytes = Vec::new();
+    numbers.into_iter().for_each(|number| put_u64(&mut bytes, number));
+    xxh3_64(&bytes)
+}
+
+/// Joins the intervals of a block into at most [`MAX_INTERVALS`] of about equal length.
+fn few_intervals(block: &Block) -> Vec<Interval> {
+    let (times, mut few) = (block.extent.arrival_ms, Vec::<(i128, Interval)>::new());
+    let length_ms = (i128::from(times.max) - i128::from(times.min)).max(0) + 1;
+    for interval in &block.summary.intervals {
+        let step = (i128::from(interval.last_ms) - i128::from(times.min)) * MAX_INTERVALS / length_ms;
+        let step = step.clamp(0, MAX_INTERVALS - 1);
+        // Erased records may have been later than all that are left.
+        let last_index = interval.last_index.min(block.extent.index.max);
+        let mut next = Interval {
+            last_index,
+            ..*interval
+        };
+        let joined = few.pop_if(|(last, _)| *last >= step);
+        next.records += joined.map_or(0, |(_, last)| last.records);
+        few.push((joined.map_or(step, |(last, _)| last), next));
+    }
+    few.into_iter().map(|(_, interval)| interval).collect()
+}

@@ -1,0 +1,219 @@
+//! Reads of archived blocks. A request to the store takes long, so each step is taken for many blocks together: their
+//! directories of frames, the pointers of the index, its buckets, the directories of row groups, and the row groups.
+
+use std::ops::Range;
+
+use hashbrown::HashMap;
+use quorate_archive::ItemRef;
+use quorate_fault::mutant;
+
+use crate::block::{Location, OpenBlock, Summary};
+use crate::error::Result;
+use crate::files::OpenFile;
+use crate::index::intersect;
+use crate::keys::Lookup;
+use crate::scan::{Scanner, Source};
+
+/// At most this many blocks are open for one step.
+pub(crate) const MAX_BLOCKS_AT_ONCE: usize = 256;
+/// A read first requests this much of row groups ahead, and twice as much each further time, up to the second number.
+/// So one that ends early has requested little.
+const AHEAD_BYTES: (usize, usize) = (1 << 20, 32 << 20);
+
+/// The row groups that have each key that was looked up in a block.
+type Known = HashMap<u32, Vec<u32>>;
+
+/// What the known keys say about a lookup.
+enum Outcome {
+    Undecided,
+    Every,
+    Only(Vec<u32>),
+}
+
+/// Adds the keys that should be looked up next to `wanted`.
+fn evaluate(lookup: &Lookup, known: &Known, wanted: &mut Vec<u32>) -> Outcome {
+    let (wanted_before, mut undecided) = (wanted.len(), 0);
+    let decided = match lookup {
+        Lookup::Key(key) => {
+            wanted.extend((!known.contains_key(key)).then_some(*key));
+            return known.get(key).cloned().map_or(Outcome::Undecided, Outcome::Only);
+        }
+        Lookup::All(lookups) => {
+            let (mut all, mut passed): (Option<Vec<u32>>, usize) = (None, 0);
+            for lookup in lookups {
+                let before = wanted.len();
+                match evaluate(lookup, known, wanted) {
+                    Outcome::Every => {}
+                    // The first key often rules a block out, and each costs a frame. The more have passed, the more follow.
+                    Outcome::Undecided if undecided >= (2 * passed).max(1) => wanted.truncate(before),
+                    Outcome::Undecided => undecided += 1,
+                    Outcome::Only(row_groups) => {
+                        passed += 1;
+                        match &mut all {
+                            Some(all) => intersect(all, &row_groups),
+                            None => all = Some(row_groups),
+                        }
+                    }
+                }
+                if all.as_ref().is_some_and(Vec::is_empty) {
+                    undecided = 0;
+                    break;
+                }
+            }
+            all.map_or(Outcome::Every, Outcome::Only)
+        }
+        Lookup::Any(lookups) if lookups.iter().any(Lookup::is_always_true) => Outcome::Every,
+        Lookup::Any(lookups) => {
+            let mut any = Vec::new();
+            for lookup in lookups {
+                match evaluate(lookup, known, wanted) {
+                    Outcome::Only(row_groups) => any.extend(row_groups),
+                    // Only a lookup that is always true rules out nothing.
+                    Outcome::Undecided | Outcome::Every => undecided += 1,
+                }
+            }
+            any.sort_unstable();
+            any.dedup();
+            Outcome::Only(any)
+        }
+    };
+    if undecided > 0 {
+        return Outcome::Undecided;
+    }
+    wanted.truncate(wanted_before);
+    decided
+}
+
+impl Scanner {
+    fn open_archived(&self, numbers: &[usize]) -> Result<Vec<OpenBlock>> {
+        let blocks = Vec::from_iter(numbers.iter().map(|number| self.view.block(*number).block));
+        let files = blocks.iter().filter_map(|block| match block.location {
+            Location::Archived(item, file) => Some((item, file.bytes)),
+            Location::Local(_) => None,
+        });
+        let files = self.access.open(&Vec::from_iter(files))?;
+        let open = blocks.into_iter().zip(files);
+        Ok(Vec::from_iter(open.map(|(block, file)| {
+            block.with_file(self.signal, OpenFile::archived(file, block.id()))
+        })))
+    }
+
+    fn prefetch<'a>(&self, ranges: impl Iterator<Item = (&'a OpenBlock, Range<u64>)>) -> Result<()> {
+        let frames = ranges.flat_map(|(open, bytes)| open.file.frames_of(bytes));
+        self.access.prefetch(frames.collect()).map(drop)
+    }
+
+    /// For each of some blocks, the row groups that have the keys of a lookup. The numbers of archived blocks come first. If
+    /// they have such row groups, their directories are then in the cache.
+    pub(crate) fn look_up(&self, numbers: &[usize], lookup: &Lookup) -> Result<Vec<Vec<u32>>> {
+        let (archived, local) =
+            numbers.split_at(numbers.partition_point(|number| self.view.is_archived(*number)));
+        let mut found = Vec::with_capacity(numbers.len());
+        for numbers in archived.chunks(MAX_BLOCKS_AT_ONCE) {
+            match self.look_up_archived(numbers, lookup) {
+                Err(_) if mutant!("archived_block_skipped_on_error") => {
+                    found.extend(numbers.iter().map(|_| Vec::new()))
+                }
+                row_groups => found.extend(row_groups?),
+            }
+        }
+        for number in local {
+            let open = self.block(*number)?;
+            found.push(open.block.summary.index.row_groups_for(&open.file, lookup)?);
+        }
+        Ok(found)
+    }
+
+    fn look_up_archived(&self, numbers: &[usize], lookup: &Lookup) -> Result<Vec<Vec<u32>>> {
+        let blocks = self.open_archived(numbers)?;
+        let (mut known, mut found) = (vec![Known::new(); blocks.len()], vec![None; blocks.len()]);
+        loop {
+            let mut wanted: Vec<(usize, u32)> = Vec::new();
+            for (place, row_groups) in found.iter_mut().enumerate().filter(|(_, found)| found.is_none()) {
+                let mut keys = Vec::new();
+                *row_groups = match evaluate(lookup, &known[place], &mut keys) {
+                    Outcome::Undecided => None,
+                    Outcome::Every => Some(Vec::from_iter(0..blocks[place].block.summary.index.row_groups)),
+                    Outcome::Only(row_groups) => Some(row_groups),
+                };
+                // In this order, neighbours share their frames.
+                keys.sort_unstable();
+                keys.dedup();
+                wanted.extend(keys.into_iter().map(|key| (place, key)));
+            }
+            if wanted.is_empty() {
+                break;
+            }
+            let keys = || {
+                let wanted = wanted.iter().map(|(place, key)| (&blocks[*place], *key));
+                wanted.map(|(open, key)| (open, open.block.summary.index, key))
+            };
+            self.prefetch(keys().map(|(open, index, key)| (open, index.pointer_of_key(key))))?;
+            let buckets = keys().map(|(open, index, key)| Ok((open, index.bucket_of_key(&open.file, key)?)));
+            self.prefetch(buckets.collect::<Result<Vec<_>>>()?.into_iter())?;
+            for ((open, index, key), (place, _)) in keys().zip(&wanted) {
+                known[*place].insert(key, index.row_groups_with(&open.file, key)?);
+            }
+        }
+        let found = Vec::from_iter(found.into_iter().map(Option::unwrap_or_default));
+        let matching = blocks.iter().zip(&found).filter(|(_, found)| !found.is_empty());
+        self.prefetch(matching.map(|(open, _)| (open, open.block.summary.directory())))?;
+        Ok(found)
+    }
+
+    /// The whole summaries of at most [`MAX_BLOCKS_AT_ONCE`] archived blocks. Each is decoded when its turn comes.
+    pub(crate) fn summaries(
+        &self,
+        numbers: &[usize],
+    ) -> Result<impl Iterator<Item = Result<Summary>> + use<>> {
+        let blocks = self.open_archived(numbers)?;
+        let end = |open: &OpenBlock| open.block.summary.directory().end..open.block.bytes();
+        self.prefetch(blocks.iter().map(|open| (open, end(open))))?;
+        Ok(blocks.into_iter().map(|open| Summary::load(&open.file)))
+    }
+
+    /// The block and the bytes of a row group in the archive that was not requested yet.
+    fn unrequested(&self, source: &Source) -> Option<(usize, Range<u64>)> {
+        let Source::RowGroup(number, row_group) = source else {
+            return None;
+        };
+        let is_new = || !self.requested.borrow().contains(&(*number, row_group.offset));
+        let bytes = row_group.offset..row_group.offset.saturating_add(row_group.bytes as u64);
+        (self.view.is_archived(*number) && is_new()).then_some((*number, bytes))
+    }
+
+    /// Whether [`Scanner::read_ahead`] would make a request for it.
+    pub(crate) fn must_request(&self, source: &Source) -> bool {
+        self.unrequested(source).is_some()
+    }
+
+    /// Takes the sources that will be read next, in their order. If the first is in the archive, it is requested together with
+    /// some of the others.
+    pub fn read_ahead<'a>(&self, upcoming: impl IntoIterator<Item = &'a Source>) -> Result<()> {
+        let mut upcoming = upcoming.into_iter();
+        let Some(first) = upcoming.next().and_then(|first| self.unrequested(first)) else {
+            return Ok(());
+        };
+        let max_bytes = self.ahead_bytes.get().clamp(AHEAD_BYTES.0, AHEAD_BYTES.1);
+        let (mut frames, mut bytes): (Vec<(ItemRef, usize)>, usize) = (Vec::new(), 0);
+        let mut requested = Vec::new();
+        let others = upcoming.filter_map(|source| self.unrequested(source));
+        for (number, range) in [first].into_iter().chain(others) {
+            requested.push((number, range.start));
+            bytes = bytes.saturating_add((range.end - range.start) as usize);
+            frames.extend(self.block(number)?.file.frames_of(range));
+            if bytes >= max_bytes {
+                break;
+            }
+        }
+        if self.access.prefetch(frames)? {
+            self.ahead_bytes.set(2 * max_bytes);
+        } else {
+            // The cache is too small, so the others are requested again, in smaller steps.
+            self.ahead_bytes.set(max_bytes / 4);
+            requested.truncate(1);
+        }
+        self.requested.borrow_mut().extend(requested);
+        Ok(())
+    }
+}
