@@ -86,7 +86,7 @@ impl Writer {
         self.admit(&caller.tenant, S::rate_units(records))?;
         let placement = self.placement(caller.deadline).await?;
         let parts = off_worker_at_low_priority(memory_bytes >= LONG_REQUEST_BYTES, || {
-            let parts = split::<S>(placement, &caller.tenant, records).into_iter();
+            let parts = split::<S>(&placement, &caller.tenant, records).into_iter();
             let encoded = parts.zip(0..).map(|((group, records), place)| {
                 (
                     group,
@@ -107,34 +107,36 @@ impl Writer {
         let (rate, name) = (self.node.spec.rate, self.node.spec.rate.name);
         let per_second = self.node.services.view.known()?.limit(rate, tenant);
         let taken = self.rates.take(tenant, units, per_second, Instant::now());
-        taken.map_err(|wait| {
+        taken.map_err(|wait_ms| {
             let what = format!(
                 "tenant {tenant} sends more than {name}={per_second} to this node; \
                  to raise the limit: quorate cluster limits set {name}=N --tenant {tenant}"
             );
-            ApiError::new(ErrorCode::RateLimited, what).retry_after(retry_after_ms(wait))
+            ApiError::new(ErrorCode::RateLimited, what).retry_after(wait_ms)
         })
     }
 
-    /// The placement of the signal. The first write of the cluster stores it.
+    /// The groups of the signal that take writes. The first write of the cluster stores it.
     pub(crate) async fn placement(&self, deadline: Instant) -> Result<Placement, ApiError> {
         let services = &self.node.services;
-        let view = services.view.known()?;
-        if view.level < self.node.spec.level {
+        if services.view.known()?.level < self.node.spec.level {
             let what = format!(
                 "{} need a newer format level; upgrade all nodes, then run `quorate cluster finalize`",
                 self.node.records()
             );
             return Err(ApiError::new(ErrorCode::OutdatedNode, what));
         }
+        self.node.hold_lease(deadline).await?;
+        let view = services.view.known()?;
         let placement = match Placement::read(self.node.spec, &view.documents)? {
             Some(placement) => placement,
             None => {
-                let (spec, count) = (self.node.spec, self.node.config().groups);
+                let spec = self.node.spec;
+                let count = Placement::set_count(spec, &view).unwrap_or(self.node.config().groups);
                 // Another node may have been first, so the outcome doesn't matter.
                 services
                     .documents
-                    .compare_and_set(Placement { spec, count }.first(), None)
+                    .compare_and_set(Placement::new(spec, count).change(0), None)
                     .await?;
                 let stored = tokio::time::timeout_at(deadline.into(), self.node.placement()).await;
                 stored.map_err(|_| {
@@ -142,8 +144,8 @@ impl Writer {
                 })?
             }
         };
-        self.node.bootstrapped(placement, deadline).await?;
-        Ok(placement)
+        self.node.bootstrapped(&placement, deadline).await?;
+        self.node.lease.open(placement, &services.gate)
     }
 
     /// Has the leader of a group commit a change. It may be committed more than once.
@@ -255,11 +257,6 @@ impl Writer {
     }
 }
 
-/// A large request at a low rate may have to wait for hours. Its sender asks again sooner, because the limit may be raised.
-fn retry_after_ms(wait: std::time::Duration) -> u64 {
-    wait.as_millis().clamp(1, 10_000) as u64
-}
-
 /// Whether a head takes no more records of a tenant.
 fn is_head_full(flush_bytes: u64, head_bytes: u64, tenant_bytes: impl FnOnce() -> u64) -> bool {
     let max_bytes = flush_bytes + MAX_EXTRA_BYTES.min(MAX_EXTRA_HEADS * flush_bytes);
@@ -291,15 +288,9 @@ impl Proposer for WriteEntries {
 
 #[cfg(test)]
 mod tests {
-    use super::{is_head_full, retry_after_ms};
+    use super::is_head_full;
 
     const MIB: u64 = 1 << 20;
-
-    #[test]
-    fn a_sender_learns_soon_that_its_limit_was_raised() {
-        let waits = [0, 250, 3_600_000].map(std::time::Duration::from_millis);
-        assert_eq!(waits.map(retry_after_ms), [1, 250, 10_000]);
-    }
 
     #[test]
     fn a_full_head_refuses_its_large_tenants_first() {
