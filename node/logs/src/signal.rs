@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_api::ApiError;
-use quorate_api::limits::{LINE_RETENTION, MAX_LINE_BYTES_PER_SECOND};
+use quorate_api::limits::{LINE_LOCAL_RETENTION, LINE_RETENTION, MAX_LINE_BYTES_PER_SECOND};
 use quorate_cluster::level;
 use quorate_config::Config;
 use quorate_line::Line;
@@ -31,6 +31,7 @@ pub static LINE_GROUPS: SignalSpec = SignalSpec {
     groups: 0x2_0040..=0x2_007f,
     level: level::LINES,
     retention: &LINE_RETENTION,
+    local_retention: Some(&LINE_LOCAL_RETENTION),
     rate: &MAX_LINE_BYTES_PER_SECOND,
     disk_key: "logs.max_disk_bytes",
     config,
@@ -46,6 +47,12 @@ fn config(config: &Config) -> SignalConfig {
             max_running: Bound::set_by("logs.max_concurrent_reads", permits),
             max_running_per_tenant: Bound::set_by("half of logs.max_concurrent_reads", permits.div_ceil(2)),
             ..QueueOptions::new("line_reads", "reads of lines")
+        },
+        // They mostly wait.
+        archive_reads: QueueOptions {
+            max_running: Bound::set_by("twice logs.max_concurrent_reads", 2 * permits),
+            max_running_per_tenant: Bound::set_by("logs.max_concurrent_reads", permits),
+            ..QueueOptions::new("archive_line_reads", "reads of archived lines")
         },
     }
 }

@@ -1,4 +1,4 @@
-//! Erases deleted records from a node's logs. Compaction erases them from the blocks.
+//! Erases deleted records from a node's logs. Compaction erases them from the blocks, and backups from the archive.
 
 use std::collections::{BTreeMap, HashMap};
 use std::io;
@@ -84,7 +84,8 @@ async fn is_purged(replica: &Replica, last: u64) -> bool {
     group.status().purged.is_some_and(|purged| purged.index >= last)
 }
 
-/// How many deletions of a tenant this node's replica of a group has not erased. It first applies what is committed.
+/// How many deletions of a tenant this node's replica of a group has not erased, also from the archive. It first
+/// applies what is committed.
 pub(crate) async fn pending_here(node: &Node, group: GroupId, tenant: &str) -> Result<u64, ApiError> {
     let mut stores: Vec<(Arc<Replica>, Arc<Store>)> = node.stores();
     stores.retain(|(replica, _)| replica.id() == group);

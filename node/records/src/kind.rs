@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use quorate_archive::{Archivable, Archive, NoArchive};
 use quorate_cluster::View;
 use quorate_cluster::groups::{
     Checksum, GroupKind, InUse, KindSpec, Loaded, Replica, ReplicaState, Scrub, Usage, evict, flush_blocking,
@@ -26,8 +27,8 @@ use crate::spec::SignalSpec;
 impl SignalSpec {
     /// The kind of its groups. `database_dir` is that of the node's database, so that whatever guards or copies it covers the
     /// records too.
-    pub fn group_kind(&'static self, database_dir: &Path) -> Arc<dyn GroupKind> {
-        Arc::new(RecordKind::new(self, database_dir))
+    pub fn group_kind(&'static self, database_dir: &Path, archive: Arc<dyn Archive>) -> Arc<dyn GroupKind> {
+        Arc::new(RecordKind::new(self, database_dir, archive))
     }
 
     /// Reads the files of the replicas of a node that doesn't run: those of `group`, or of all its groups. It changes nothing.
@@ -38,7 +39,7 @@ impl SignalSpec {
         purged: &BTreeMap<LogKey, LogPosition>,
         group: Option<GroupId>,
     ) -> io::Result<Vec<(LogKey, Verified)>> {
-        let kind = RecordKind::new(self, database_dir);
+        let kind = RecordKind::new(self, database_dir, Arc::new(NoArchive));
         let mut stored = BTreeSet::from_iter(kind.stored_replicas()?);
         stored.extend(purged.keys().filter(|key| self.groups.contains(&key.group)));
         stored.retain(|key| group.is_none_or(|group| group == key.group));
@@ -53,8 +54,16 @@ impl SignalSpec {
     }
 
     /// Opens a store that belongs to no node, with the state machine that installs a snapshot in it.
-    pub fn open_detached(&self, dir: &Path) -> io::Result<(Arc<Store>, impl StateMachine + use<>)> {
-        let store = Store::open(self.signal, dir, Options::default()).map_err(failed)?;
+    pub fn open_detached(
+        &self,
+        dir: &Path,
+        archive: Arc<dyn Archive>,
+    ) -> io::Result<(Arc<Store>, impl StateMachine + use<>)> {
+        let options = Options {
+            archive,
+            ..Options::default()
+        };
+        let store = Store::open(self.signal, dir, options).map_err(failed)?;
         Ok((store.clone(), Machine::new(store)))
     }
 
@@ -73,10 +82,11 @@ struct RecordKind {
     spec: KindSpec,
     /// All signals share it.
     dir: PathBuf,
+    archive: Arc<dyn Archive>,
 }
 
 impl RecordKind {
-    fn new(of_signal: &'static SignalSpec, database_dir: &Path) -> RecordKind {
+    fn new(of_signal: &'static SignalSpec, database_dir: &Path, archive: Arc<dyn Archive>) -> RecordKind {
         let ids = of_signal.groups.clone();
         assert!(
             ids.clone().all(is_record_group),
@@ -88,12 +98,14 @@ impl RecordKind {
             has_spares: true,
             schedules_flushes: true,
             is_dispensable: true,
+            local_retention: of_signal.local_retention,
             ..KindSpec::new(of_signal.group_name, ids)
         };
         RecordKind {
             of_signal,
             spec,
             dir: database_dir.join("records"),
+            archive,
         }
     }
 
@@ -120,6 +132,7 @@ impl GroupKind for RecordKind {
     fn open(&self, replica: LogKey) -> io::Result<Loaded> {
         let options = Options {
             keeps_deletions: true,
+            archive: self.archive.clone(),
             ..Options::default()
         };
         let store = Store::open(self.of_signal.signal, &self.dir_of(replica), options).map_err(failed)?;
@@ -187,6 +200,10 @@ impl ReplicaState for OpenReplica {
             received_bytes: self.0.received_bytes.load(Ordering::Relaxed),
             ..Usage::default()
         }
+    }
+
+    fn archivable(&self) -> Option<Arc<dyn Archivable>> {
+        Some(self.0.store.clone())
     }
 
     fn damage(&self) -> Option<String> {

@@ -4,6 +4,7 @@
 //! The first write of a signal bootstraps its groups. A hash of the tenant and a key places a record among the groups of its
 //! time, and a read runs at one replica of each group that it concerns.
 
+mod admission;
 mod erasure;
 mod growth;
 mod kind;

@@ -208,14 +208,16 @@ async fn cut_by_bytes(
     let Some(through_index) = store.watermark_for_bytes(max_bytes) else {
         return Ok(());
     };
-    node.propose(
-        replica,
-        &Command::Watermark {
+    // Archived records are older, but deleting them would free no disk space.
+    let cut = if store.uses_archive() {
+        Command::Evict(through_index)
+    } else {
+        Command::Watermark {
             tenant: None,
             through_index,
-        },
-    )
-    .await?;
+        }
+    };
+    node.propose(replica, &cut).await?;
     if node.metrics.disk_limit_cuts.inc() == 0 {
         let SignalSpec {
             record,
@@ -224,7 +226,7 @@ async fn cut_by_bytes(
             ..
         } = node.spec;
         tracing::warn!(
-            "{} have reached {disk_key}, so the oldest ones are deleted before {} ends; \
+            "{} have reached {disk_key}, so the oldest ones on the nodes' disks are deleted before {} ends; \
              quorate_{record}_disk_limit_deletions_total counts this from now on",
             node.records(),
             retention.name

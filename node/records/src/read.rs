@@ -1,21 +1,24 @@
 //! Reads: one replica of each group responds, and the node that was asked merges the responses.
 
 use std::future::ready;
+use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
 use quorate_api::{ApiError, Caller, ReadLevel, ReadOptions};
+use quorate_archive::ArchiveError;
 use quorate_fault::mutant;
 use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::{GroupId, Lane, run_in_lane};
 use quorate_read::{GroupRead, Holders, Target, TenantLimits};
-use quorate_records::{Signal, StoreError};
+use quorate_records::{Need, Signal, Store, StoreError};
 use quorate_runtime::{Clock as _, FairQueue, QueueOptions, SystemClock};
 use quorate_span::Window;
 use tokio_util::sync::CancellationToken;
 
+use crate::admission::Admission;
 use crate::kind::store_of;
 use crate::message::{Call, Read, Request};
 use crate::node::{Node, stopping};
@@ -26,6 +29,24 @@ use crate::signal::GroupSignal;
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 /// A search gets this share of the time that is left, so that what it has found can still be sent.
 const SEARCH_SHARE: f64 = 0.8;
+/// A read that still waits for the archive after this share fails, so that the client gets the reason and not a timeout.
+const ARCHIVE_SHARE: f64 = 0.9;
+/// A read that can do without the archive waits at most this long for it.
+const WANTED_ARCHIVE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A read of a store of this node.
+struct Attempt<Q> {
+    store: Arc<Store>,
+    read: Arc<Read<Q>>,
+    began: Instant,
+    timeout: Duration,
+}
+
+impl<Q> Attempt<Q> {
+    fn after(&self, share: f64) -> Instant {
+        self.began + self.timeout.mul_f64(share)
+    }
+}
 
 pub(crate) struct Reads {
     node: Arc<Node>,
@@ -33,22 +54,26 @@ pub(crate) struct Reads {
     requests: FairQueue,
     /// The reads of this node's replicas. They have permits of their own, so that searches don't delay PromQL.
     replica_reads: FairQueue,
+    /// Those that reach the archive. They keep their permits for as long as the store hangs.
+    archive_reads: FairQueue,
 }
 
 impl Reads {
     pub(crate) fn new(node: Arc<Node>, metrics: &Metrics) -> Reads {
         let config = node.config();
-        let [requests, replica_reads] = [config.requests, config.replica_reads].map(|options| {
+        let queues = [config.requests, config.replica_reads, config.archive_reads].map(|options| {
             FairQueue::new(QueueOptions {
                 max_waiting_per_tenant: node.services.max_waiting_per_tenant,
                 ..options
             })
         });
-        metrics.observe_queues([&requests, &replica_reads]);
+        metrics.observe_queues(&queues);
+        let [requests, replica_reads, archive_reads] = queues;
         Reads {
             node,
             requests,
             replica_reads,
+            archive_reads,
         }
     }
 
@@ -202,15 +227,58 @@ impl Reads {
                 .map_err(named)?;
         }
         drop(replica);
-        let stop_at = began + timeout.mul_f64(SEARCH_SHARE);
-        let mut permit = None;
-        if !S::is_for_rule(&read.query) {
-            permit = Some(
-                self.replica_reads
-                    .acquire(&read.tenant, Some(stop_at.into()))
-                    .await?,
-            );
+        let read = Arc::new(read);
+        let attempt = Attempt {
+            store,
+            read,
+            began,
+            timeout,
+        };
+        let (tenant, stop_at) = (&attempt.read.tenant, attempt.after(SEARCH_SHARE));
+        let admission = Arc::new(if S::is_for_rule(&attempt.read.query) {
+            Admission::unrestricted(None)
+        } else {
+            let permit = self.replica_reads.acquire(tenant, Some(stop_at.into())).await?;
+            Admission::local(permit, &self.archive_reads, tenant)
+        });
+        let answered = self.execute::<S>(&attempt, admission.clone()).await;
+        match admission.refused() {
+            None => answered,
+            Some(Need::Required) => self.execute_in_archive::<S>(&attempt).await,
+            // The first response says that it may lack records.
+            Some(Need::Wanted) => {
+                let began = Instant::now();
+                let timeout = WANTED_ARCHIVE_TIMEOUT.min(stop_at.saturating_duration_since(began));
+                let attempt = Attempt {
+                    began,
+                    timeout,
+                    ..attempt
+                };
+                self.execute_in_archive::<S>(&attempt).await.or(answered)
+            }
         }
+    }
+
+    async fn execute_in_archive<S: GroupSignal>(
+        &self,
+        attempt: &Attempt<S::Query>,
+    ) -> Result<S::Response, ApiError> {
+        let stop_at = attempt.after(SEARCH_SHARE);
+        let permit = self
+            .archive_reads
+            .acquire(&attempt.read.tenant, Some(stop_at.into()))
+            .await?;
+        self.execute::<S>(attempt, Arc::new(Admission::unrestricted(Some(permit))))
+            .await
+    }
+
+    async fn execute<S: GroupSignal>(
+        &self,
+        attempt: &Attempt<S::Query>,
+        admission: Arc<Admission>,
+    ) -> Result<S::Response, ApiError> {
+        let (services, stop_at) = (&self.node.services, attempt.after(SEARCH_SHARE));
+        let (store, read) = (attempt.store.clone(), attempt.read.clone());
         services.memory.check()?;
         let canceled = CancellationToken::new();
         let _cancels_when_dropped = canceled.clone().drop_guard();
@@ -225,18 +293,30 @@ impl Reads {
             .config
             .read
             .memory_bytes_per_query(services.memory.bytes());
-        let answered = run_in_lane(Lane::Low, move || {
-            let _permit = permit;
+        let (admitting, ending) = (admission.clone(), admission.clone());
+        let mut running = pin!(run_in_lane(Lane::Low, move || {
+            let reader = store.reader(&read.tenant, stop).reserving(reserve);
             let answered = S::execute(
-                store.reader(&read.tenant, stop).reserving(reserve),
+                reader.admitting(move |need| admitting.admit(need)),
                 &read.query,
                 query_bytes,
             );
+            ending.end();
             // A search takes the refusal for the end of its time.
             refusal.get().cloned().map_or(answered, Err)
-        })
-        .await
-        .map_err(stopping)?;
+        }));
+        let ended = match tokio::time::timeout_at(attempt.after(ARCHIVE_SHARE).into(), &mut running).await {
+            Ok(ended) => ended,
+            Err(_) if admission.has_read_archive() => {
+                let what = format!(
+                    "archived {} were not read within read.timeout; the store in store.url may hang",
+                    self.node.records()
+                );
+                return Err(ApiError::new(ErrorCode::ArchiveUnavailable, what));
+            }
+            Err(_) => running.await,
+        };
+        let answered = ended.map_err(stopping)?;
         if answered
             .as_ref()
             .is_err_and(|error| error.code == ErrorCode::Internal)
@@ -277,12 +357,17 @@ pub fn past_ms(window: Window) -> i64 {
 /// The error of a request whose read of a store has failed.
 pub fn read_error(signal: &Signal, error: &StoreError) -> ApiError {
     let records = signal.records;
-    if matches!(error, StoreError::Stopped) {
-        return ApiError::new(
-            ErrorCode::Timeout,
-            format!("the {records} were not read within read.timeout"),
-        );
-    }
-    tracing::error!(%error, "{records} can't be read");
-    ApiError::new(ErrorCode::Internal, error.to_string())
+    let code = match error {
+        StoreError::Stopped => {
+            let what = format!("the {records} were not read within read.timeout");
+            return ApiError::new(ErrorCode::Timeout, what);
+        }
+        StoreError::Archive(ArchiveError::Unavailable(_)) => ErrorCode::ArchiveUnavailable,
+        StoreError::Archive(ArchiveError::Lost(_)) => ErrorCode::ArchiveLost,
+        _ => {
+            tracing::error!(%error, "{records} can't be read");
+            ErrorCode::Internal
+        }
+    };
+    ApiError::new(code, error.to_string())
 }

@@ -22,6 +22,7 @@ use crate::maintenance::max_group_bytes;
 use crate::message::{Call, Purpose, Request, Restore};
 use crate::node::{blocking, stopping};
 use crate::placement::Placement;
+use crate::read::read_error;
 use crate::signal::GroupSignal;
 use crate::write::{LONG_REQUEST_BYTES, PARTS_IN_FLIGHT, Writer};
 
@@ -111,6 +112,17 @@ impl Restorer {
         restore: Restore,
     ) -> Result<u64, ApiError> {
         let (node, purpose) = (&writer.node, restore.purpose);
+        if let Some(store) = store_of(&replica).filter(|store| store.uses_archive()) {
+            // This fills the cache. With the lock, a store that hangs would hold up the tenant's recent records too.
+            let Restore { tenant, records, .. } = restore.clone();
+            let read = blocking(move || {
+                if store.archive_may_have(&tenant, &records.0)? {
+                    S::missing(&store, &tenant, &records.0)?;
+                }
+                Ok(())
+            });
+            read.await?.map_err(|error| read_error(S::SPEC.signal, &error))?;
+        }
         let _turn = self.lock_of(replica.id(), &restore.tenant).lock_owned().await;
         writer.submitted.ended(replica.id()).await;
         // The previous leader may have stored the same records.
@@ -131,7 +143,7 @@ impl Restorer {
         } else {
             run_in_lane(Lane::Low, search).await.map_err(stopping)?
         };
-        let (added, part) = found.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
+        let (added, part) = found.map_err(|error| read_error(S::SPEC.signal, &error))?;
         if added > 0 && purpose.stores() {
             let max_bytes = max_group_bytes(node);
             if !purpose.is_live()

@@ -22,6 +22,8 @@ pub struct SignalSpec {
     pub level: u32,
     /// For how long a tenant's records are kept.
     pub retention: &'static Limit,
+    /// When its records move to the archive. With `None`, they never do.
+    pub local_retention: Option<&'static Limit>,
     /// How many [units](crate::GroupSignal::rate_units) a node accepts from a tenant in a second.
     pub rate: &'static Limit,
     /// The key of [`SignalConfig::max_disk_bytes`], for messages.
@@ -40,4 +42,6 @@ pub struct SignalConfig {
     pub requests: QueueOptions,
     /// The queue of the reads of the node's replicas.
     pub replica_reads: QueueOptions,
+    /// The queue of those that reach the archive.
+    pub archive_reads: QueueOptions,
 }

@@ -208,7 +208,8 @@ impl Writer {
                 let (filter, window) = S::condition(&deletion, self.node.services.view.known()?.level)?;
                 if store_of(replica).is_some_and(|store| store.pending_deletions() >= MAX_PENDING_DELETIONS) {
                     let what = format!(
-                        "{MAX_PENDING_DELETIONS} deletions of {} wait for compaction already; retry later",
+                        "{MAX_PENDING_DELETIONS} deletions of {} are not erased yet; retry later, or if they \
+                         wait for the archive, run `quorate backup create` first",
                         self.node.records()
                     );
                     return Err(ApiError::new(ErrorCode::Overloaded, what));

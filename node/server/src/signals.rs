@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use quorate_archive::Archive;
 use quorate_cluster::groups::GroupKind;
 use quorate_record_groups::SignalSpec;
 
@@ -14,6 +15,11 @@ pub fn signal_of(group: u32) -> Option<&'static SignalSpec> {
     SIGNALS.iter().copied().find(|spec| spec.groups.contains(&group))
 }
 
-pub(crate) fn group_kinds(database_dir: &Path) -> impl Iterator<Item = Arc<dyn GroupKind>> {
-    SIGNALS.iter().map(|spec| spec.group_kind(database_dir))
+pub(crate) fn group_kinds(
+    database_dir: &Path,
+    archive: Arc<dyn Archive>,
+) -> impl Iterator<Item = Arc<dyn GroupKind>> {
+    SIGNALS
+        .iter()
+        .map(move |spec| spec.group_kind(database_dir, archive.clone()))
 }

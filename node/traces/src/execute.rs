@@ -58,9 +58,9 @@ pub(crate) fn execute(
     let answered = match query {
         ReadQuery::Trace(id) => reader
             .trace(*id, MAX_SPANS_OF_TRACE, trace_bytes)
-            .map(|(spans, omitted)| Response::Trace {
-                spans: encode(&spans),
-                omitted,
+            .map(|(spans, omitted)| match encode(&spans) {
+                spans if reader.has_skipped_archive() => Response::LocalTrace { spans, omitted },
+                spans => Response::Trace { spans, omitted },
             }),
         ReadQuery::TracePage(id, after) => reader
             .trace_page(*id, *after, MAX_SPANS_OF_TRACE, trace_bytes.min(MAX_PAGE_BYTES))
@@ -127,9 +127,10 @@ fn small_traces(
     ids: &[TraceId],
     mut left_bytes: usize,
 ) -> Result<Vec<(TraceId, Blob)>, StoreError> {
+    reader.prefetch_traces(ids)?;
     let mut traces = Vec::new();
     for id in ids {
-        let (spans, omitted) = reader.trace(*id, MAX_SPANS_OF_TRACE, left_bytes)?;
+        let (spans, omitted) = reader.trace_with(*id, MAX_SPANS_OF_TRACE, left_bytes, None)?;
         let bytes = spans
             .iter()
             .map(|span| span.memory_bytes() + span.stream.memory_bytes());
@@ -166,7 +167,8 @@ impl Source for Searched<'_> {
     }
 
     fn trace(&self, id: TraceId) -> Result<(Vec<Span>, u64), StoreError> {
-        self.reader.trace(id, MAX_SEARCHED_SPANS, self.trace_bytes)
+        self.reader
+            .trace_with(id, MAX_SEARCHED_SPANS, self.trace_bytes, None)
     }
 
     fn is_timeout(&self, error: &StoreError) -> bool {

@@ -42,4 +42,9 @@ pub(crate) enum Response {
     TracePage(Blob, bool),
     /// A result and its [`SearchResult::outside_reach_ns`].
     SearchWithReach(SearchResult, Option<u64>),
+    /// Like `Trace`, if the spans lack a parent and the archive could not be asked for it. From format level 7 on.
+    LocalTrace {
+        spans: Blob,
+        omitted: u64,
+    },
 }

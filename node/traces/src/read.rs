@@ -24,7 +24,11 @@ pub(crate) const SMALL_TRACES_BYTES: usize = 16 << 20;
 pub(crate) fn decode_trace(spans: &[u8], omitted: u64) -> Result<Trace, ApiError> {
     let spans = off_worker(spans.len() >= LARGE_BODY_BYTES, || decode_spans(spans));
     let spans = spans.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
-    Ok(Trace { spans, omitted })
+    Ok(Trace {
+        spans,
+        omitted,
+        lacks_archive: false,
+    })
 }
 
 impl Node {
@@ -40,6 +44,13 @@ impl Node {
                 spans: Blob(spans),
                 omitted,
             } => decode_trace(&spans, omitted),
+            Response::LocalTrace {
+                spans: Blob(spans),
+                omitted,
+            } => Ok(Trace {
+                lacks_archive: true,
+                ..decode_trace(&spans, omitted)?
+            }),
             _ => Err(mismatch()),
         };
         let responses = self.read_groups(caller, ReadQuery::Trace(id), read).await?;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_api::ApiError;
-use quorate_api::limits::{MAX_SPANS_PER_SECOND, SPAN_RETENTION};
+use quorate_api::limits::{MAX_SPANS_PER_SECOND, SPAN_LOCAL_RETENTION, SPAN_RETENTION};
 use quorate_cluster::level;
 use quorate_config::Config;
 use quorate_fault::mutant;
@@ -28,6 +28,7 @@ pub static SPAN_GROUPS: SignalSpec = SignalSpec {
     groups: 0x2_0000..=0x2_003f,
     level: level::SPANS,
     retention: &SPAN_RETENTION,
+    local_retention: Some(&SPAN_LOCAL_RETENTION),
     rate: &MAX_SPANS_PER_SECOND,
     disk_key: "traces.max_disk_bytes",
     config,
@@ -43,6 +44,12 @@ fn config(config: &Config) -> SignalConfig {
             max_running: Bound::set_by("traces.max_concurrent_reads", permits),
             max_running_per_tenant: Bound::set_by("half of traces.max_concurrent_reads", permits.div_ceil(2)),
             ..QueueOptions::new("span_reads", "reads of spans")
+        },
+        // They mostly wait.
+        archive_reads: QueueOptions {
+            max_running: Bound::set_by("twice traces.max_concurrent_reads", 2 * permits),
+            max_running_per_tenant: Bound::set_by("traces.max_concurrent_reads", permits),
+            ..QueueOptions::new("archive_span_reads", "reads of archived spans")
         },
     }
 }

@@ -39,6 +39,7 @@ pub(crate) fn join(mut parts: Vec<Trace>) -> Trace {
         return parts.pop().unwrap_or_default();
     }
     let omitted: u64 = parts.iter().map(|part| part.omitted).sum();
+    let lacks_archive = parts.iter().any(|part| part.lacks_archive);
     let mut spans = ordered(parts.into_iter().flat_map(|part| part.spans).collect());
     let count = spans.len();
     let further = spans.split_off(count.min(MAX_SPANS_OF_TRACE)).into_iter();
@@ -47,6 +48,7 @@ pub(crate) fn join(mut parts: Vec<Trace>) -> Trace {
     Trace {
         omitted: omitted + (count - spans.len()) as u64,
         spans,
+        lacks_archive,
     }
 }
 
@@ -284,7 +286,11 @@ mod tests {
         let (early, mut late) = (spans(0..most), spans(most - 1..most + 5));
         (late[0].duration_ns, late[3].status) = (7, Status::Error);
         let expected = [&early[..early.len() - 1], &late[..1], &late[3..4]].concat();
-        let parts = [(late, 2), (early, 0)].map(|(spans, omitted)| Trace { spans, omitted });
+        let parts = [(late, 2), (early, 0)].map(|(spans, omitted)| Trace {
+            spans,
+            omitted,
+            ..Trace::default()
+        });
         let joined = join(parts.into());
         assert!(joined.spans == expected);
         assert_eq!(joined.omitted, 6);

@@ -32,7 +32,7 @@ pub(crate) fn narrowed(
     }
     let mut matching = Vec::new();
     for (_, id) in candidates {
-        let (spans, omitted) = reader.trace(id, MAX_SPANS_OF_TRACE, trace_bytes)?;
+        let (spans, omitted) = reader.trace_with(id, MAX_SPANS_OF_TRACE, trace_bytes, None)?;
         if omitted > 0 || traces.matches(&spans) {
             matching.push(Filter::equal(Field::TraceId, id.to_string().as_str()));
         }

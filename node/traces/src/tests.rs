@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use quorate_api::{Caller, Change, ReadOptions};
+use quorate_archive::NoArchive;
 use quorate_cluster::memory::MemoryBudget;
 use quorate_cluster::meta::{Command, Reply};
 use quorate_cluster::{Audit, CurrentView, DocumentStore, Gate};
@@ -29,7 +30,7 @@ const MEMORY_BYTES: u64 = 1 << 40;
 
 async fn start(config: Config) -> (Testbed, [Arc<Traces>; 3]) {
     let (testbed, config) = (
-        Testbed::start(|db| SPAN_GROUPS.group_kind(db.path())).await,
+        Testbed::start(|db| SPAN_GROUPS.group_kind(db.path(), Arc::new(NoArchive))).await,
         Arc::new(config),
     );
     let gate = open_gate(Arc::new(SystemClock));

@@ -188,7 +188,13 @@ impl TraceApi for FakeTraces {
             _ => Vec::new(),
         };
         let omitted = if self.is_incomplete { 7 } else { 0 };
-        Box::pin(async move { Ok(Trace { spans, omitted }) })
+        Box::pin(async move {
+            Ok(Trace {
+                spans,
+                omitted,
+                lacks_archive: false,
+            })
+        })
     }
 
     /// It finds one trace, or none if the limit is 1.

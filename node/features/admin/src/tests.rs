@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use quorate_access::{JoinToken, Remote, Tls};
 use quorate_api::{AccessApi as _, ApiError, Change, Grant, NewToken, NewUser, RETENTION, Scope};
+use quorate_archive::NoArchive;
 use quorate_cluster::meta::{Command, META_GROUP, Reply};
 use quorate_cluster::{Audit, Identity, level};
 use quorate_proto::ErrorCode::{self, BadData, NotFound, Unauthenticated};
@@ -15,7 +16,7 @@ use crate::{Credentials, Invitations, limits};
 
 /// A testbed needs a kind of group. No test stores a span, so no group of it is created.
 async fn start() -> Testbed {
-    Testbed::start(|db| quorate_traces::SPAN_GROUPS.group_kind(db.path())).await
+    Testbed::start(|db| quorate_traces::SPAN_GROUPS.group_kind(db.path(), Arc::new(NoArchive))).await
 }
 
 fn audit(node: &Node) -> Audit {

@@ -42,6 +42,7 @@ pub(crate) static NOTE_GROUPS: SignalSpec = SignalSpec {
     groups: 0x2_ff00..=0x2_ff0f,
     level: level::HIGHEST,
     retention: &SPAN_RETENTION,
+    local_retention: None,
     rate: &MAX_SPANS_PER_SECOND,
     disk_key: "notes.max_disk_bytes",
     config: |_| SignalConfig {
@@ -49,6 +50,7 @@ pub(crate) static NOTE_GROUPS: SignalSpec = SignalSpec {
         max_disk_bytes: 0,
         requests: QueueOptions::new("note_requests", "requests for notes"),
         replica_reads: QueueOptions::new("note_reads", "reads of notes"),
+        archive_reads: QueueOptions::new("archive_note_reads", "reads of archived notes"),
     },
 };
 

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
 use quorate_api::{BackupApi as _, Caller, Change, ReadOptions};
+use quorate_archive::NoArchive;
 use quorate_backup::Backups;
 use quorate_backup::restore::Download;
 use quorate_backup_store::{BackupStore, Choice};
@@ -219,7 +220,13 @@ async fn backed_up(url: &str) -> Vec<Note> {
                 progress: &|_| {},
             };
             download
-                .install(&**NOTE_GROUPS.group_kind(dir.path()).open(key).unwrap().machine())
+                .install(
+                    &**NOTE_GROUPS
+                        .group_kind(dir.path(), Arc::new(NoArchive))
+                        .open(key)
+                        .unwrap()
+                        .machine(),
+                )
                 .unwrap();
             let verified = NOTE_GROUPS
                 .verify_replicas(dir.path(), &[].into(), Some(key.group))
@@ -229,7 +236,7 @@ async fn backed_up(url: &str) -> Vec<Note> {
                 "{verified:?}"
             );
             let (detached, machine) = NOTE_GROUPS
-                .open_detached(&dir.path().join(key.group.to_string()))
+                .open_detached(&dir.path().join(key.group.to_string()), Arc::new(NoArchive))
                 .unwrap();
             download.install(&machine).unwrap();
             found.extend(notes::stored(&detached, TENANT).unwrap());
@@ -243,7 +250,7 @@ async fn backed_up(url: &str) -> Vec<Note> {
 async fn it_is_written_scanned_moved_scrubbed_backed_up_and_restored() {
     /// More entries than a flush leaves in the log, so that a move needs a snapshot.
     const CHECKPOINTS: usize = 600;
-    let testbed = Testbed::start(|db| NOTE_GROUPS.group_kind(db.path())).await;
+    let testbed = Testbed::start(|db| NOTE_GROUPS.group_kind(db.path(), Arc::new(NoArchive))).await;
     let gate = Arc::new(Gate::new(Arc::new(SystemClock)));
     gate.assume_clocks_agree();
     let mut tasks = JoinSet::new();

@@ -202,6 +202,7 @@ fn encoded(trace: Trace, max_bytes: usize) -> v1::GetTraceResponse {
     v1::GetTraceResponse {
         otlp,
         omitted_spans: trace.omitted.saturating_add((trace.spans.len() - kept) as u64),
+        lacks_archive: trace.lacks_archive,
     }
 }
 
@@ -351,6 +352,7 @@ mod tests {
         let trace = Trace {
             spans: vec![span; 8],
             omitted: 1,
+            lacks_archive: false,
         };
         let whole = encoded(trace.clone(), usize::MAX);
         assert_eq!(encoded(trace.clone(), whole.otlp.len()), whole);

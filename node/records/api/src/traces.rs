@@ -22,6 +22,8 @@ pub struct Trace {
     pub spans: Vec<Span>,
     /// How many further spans it has, which were too many to return.
     pub omitted: u64,
+    /// Whether it lacks the parent of a span, and the archive could not be searched for that.
+    pub lacks_archive: bool,
 }
 
 /// The start, id and kind of a span, by which the spans of a trace are ordered.

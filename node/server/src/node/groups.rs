@@ -105,7 +105,9 @@ impl Groups {
             readiness.clone(),
             stop,
         );
-        let kinds = kinds.into_iter().chain(signals::group_kinds(db.path()));
+        let kinds = kinds
+            .into_iter()
+            .chain(signals::group_kinds(db.path(), archive.clone()));
         let replicas = Arc::new(Replicas::new(kinds.map(|kind| seeder.wrap(kind)).collect()));
         gate.follow_kinds(&replicas);
         let leaders = Arc::new(Leaders::new(

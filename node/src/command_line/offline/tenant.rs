@@ -104,7 +104,8 @@ fn each_store(
             continue;
         };
         let dir = scratch_dir(&selection.scratch_dir)?;
-        let (store, machine) = spec.open_detached(&dir.path().join(signal.records))?;
+        let archive = quorate_backup::archive_of(&selection.store, dir.path());
+        let (store, machine) = spec.open_detached(&dir.path().join(signal.records), archive)?;
         let failed = || {
             format!(
                 "can't read group {} of backup {}",

@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use quorate_api::settings::SPAN_GROUP_COUNT;
+use quorate_archive::NoArchive;
 use quorate_cluster::meta::{MemberCommand, SettingChange};
 use quorate_record_groups::{Placement, store_of};
 use quorate_search::SearchResult;
@@ -32,7 +33,7 @@ struct Cluster {
 
 impl Cluster {
     async fn start() -> Cluster {
-        let testbed = Testbed::start(|db| SPAN_GROUPS.group_kind(db.path())).await;
+        let testbed = Testbed::start(|db| SPAN_GROUPS.group_kind(db.path(), Arc::new(NoArchive))).await;
         let (mut config, clock) = (Config::default(), Arc::<ShiftedClock>::default());
         config.traces.groups = 2;
         let (config, gate) = (Arc::new(config), open_gate(clock.clone()));

@@ -237,8 +237,14 @@ pub(super) fn not_found(id: TraceId) -> ApiError {
 pub(super) fn trace_warning(trace: &Trace) -> Option<String> {
     let (id, returned) = (trace.spans.first()?.trace_id, trace.spans.len() as u64);
     let all = returned.saturating_add(trace.omitted);
-    (trace.omitted > 0)
-        .then(|| format!("trace {id} is too large: only {returned} of its {all} spans are returned"))
+    if trace.omitted > 0 {
+        return Some(format!(
+            "trace {id} is too large: only {returned} of its {all} spans are returned"
+        ));
+    }
+    trace.lacks_archive.then(|| {
+        format!("trace {id} may lack older spans: a parent is missing, and the archive can't be read")
+    })
 }
 
 /// Says what a search has left out.

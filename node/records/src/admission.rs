@@ -1,0 +1,101 @@
+//! The permit of a read of a replica. Only the read itself finds out whether it reaches the archive, since a search for the
+//! newest records mostly ends before. It then changes queues, so that a store that hangs holds up no recent read.
+
+use futures_util::FutureExt as _;
+use parking_lot::Mutex;
+use quorate_records::Need;
+use quorate_runtime::{FairQueue, Permit};
+
+#[derive(Default)]
+struct State {
+    permit: Option<Permit>,
+    /// The queue and the tenant, while it still needs a permit for the archive.
+    gate: Option<(FairQueue, String)>,
+    has_read_archive: bool,
+    refused: Option<Need>,
+}
+
+pub(crate) struct Admission(Mutex<State>);
+
+impl Admission {
+    /// That of a read with a permit for local records.
+    pub(crate) fn local(permit: Permit, archive_reads: &FairQueue, tenant: &str) -> Admission {
+        Admission(Mutex::new(State {
+            permit: Some(permit),
+            gate: Some((archive_reads.clone(), tenant.to_owned())),
+            ..State::default()
+        }))
+    }
+
+    /// That of a read with a permit for the archive, or of a rule, which needs none.
+    pub(crate) fn unrestricted(permit: Option<Permit>) -> Admission {
+        Admission(Mutex::new(State {
+            permit,
+            ..State::default()
+        }))
+    }
+
+    /// Whether the read may go on into the archive. It never waits, because the read has a thread, memory and its permit.
+    /// A read that can do without the archive first ends without it, so that there is a response if the store hangs.
+    pub(crate) fn admit(&self, need: Need) -> bool {
+        let mut state = self.0.lock();
+        if let Some((queue, tenant)) = &state.gate {
+            let free = (need == Need::Required).then(|| queue.acquire(tenant, None).now_or_never());
+            let Some(Ok(permit)) = free.flatten() else {
+                state.refused = Some(need);
+                return false;
+            };
+            (state.permit, state.gate) = (Some(permit), None);
+        }
+        state.has_read_archive = true;
+        true
+    }
+
+    pub(crate) fn has_read_archive(&self) -> bool {
+        self.0.lock().has_read_archive
+    }
+
+    /// Frees the permit.
+    pub(crate) fn end(&self) {
+        self.0.lock().permit = None;
+    }
+
+    /// Why the read has to run again, with a permit for the archive.
+    pub(crate) fn refused(&self) -> Option<Need> {
+        self.0.lock().refused
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_runtime::{Bound, QueueOptions};
+
+    use super::*;
+
+    fn free_permit(queue: &FairQueue) -> Option<Permit> {
+        queue.acquire("t", None).now_or_never()?.ok()
+    }
+
+    #[test]
+    fn a_read_of_the_archive_holds_no_permit_for_local_records() {
+        let [local, archive] = ["local", "archive"].map(|name| {
+            FairQueue::new(QueueOptions {
+                max_running: Bound::fixed(1),
+                ..QueueOptions::new(name, name)
+            })
+        });
+        let begin = || Admission::local(free_permit(&local).unwrap(), &archive, "t");
+        let optional = begin();
+        assert!(!optional.admit(Need::Wanted) && free_permit(&local).is_none());
+        assert_eq!(optional.refused(), Some(Need::Wanted));
+        optional.end();
+
+        let hanging = begin();
+        assert!(hanging.admit(Need::Required) && hanging.admit(Need::Wanted) && hanging.has_read_archive());
+        let next = begin();
+        assert!(!next.admit(Need::Required) && !next.has_read_archive());
+        assert_eq!((hanging.refused(), next.refused()), (None, Some(Need::Required)));
+        hanging.end();
+        assert!(free_permit(&archive).is_some());
+    }
+}
