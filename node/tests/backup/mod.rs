@@ -1,6 +1,7 @@
 //! Backups, restores and recoveries, with real processes.
 
 mod added_groups;
+mod archive;
 mod bucket_faults;
 mod buckets;
 mod faults;
