@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_api::ApiError;
-use quorate_api::limits::{LINE_RETENTION, MAX_LINE_BYTES_PER_SECOND};
+use quorate_api::limits::{LINE_LOCAL_RETENTION, LINE_RETENTION, MAX_LINE_BYTES_PER_SECOND};
 use quorate_cluster::level;
 use quorate_config::Config;
 use quorate_line::Line;
@@ -31,6 +31,7 @@ pub static LINE_GROUPS: SignalSpec = SignalSpec {
     groups: 0x2_0040..=0x2_007f,
     level: level::LINES,
     retention: &LINE_RETENTION,
+    local_retention: Some(&LINE_LOCAL_RETENTION),
     rate: &MAX_LINE_BYTES_PER_SECOND,
     disk_key: "logs.max_disk_bytes",
     config,
@@ -46,6 +47,12 @@ fn config(config: &Config) -> SignalConfig {
             max_running: Bound::set_by("logs.max_concurrent_reads", permits),
             max_running_per_tenant: Bound::set_by("half of logs.max_concurrent_reads", permits.div_ceil(2)),
             ..QueueOptions::new("line_reads", "reads of lines")
+        },
+        // They mostly wait.
+        archive_reads: QueueOptions {
+            max_running: Bound::set_by("twice logs.max_concurrent_reads", 2 * permits),
+            max_running_per_tenant: Bound::set_by("logs.max_concurrent_reads", permits),
+            ..QueueOptions::new("archive_line_reads", "reads of archived lines")
         },
     }
 }
@@ -63,6 +70,10 @@ impl GroupSignal for LineSignal {
     /// A stream moves to another group each minute, so that a large one doesn't fill one group.
     fn placement_key(line: &Line) -> u128 {
         u128::from(line.stream.key()) << 64 | u128::from(line.time_ns / MINUTE_NS)
+    }
+
+    fn time_ns(line: &Line) -> u64 {
+        line.time_ns
     }
 
     fn memory_bytes(line: &Line, previous: Option<&Line>) -> usize {
@@ -107,7 +118,7 @@ impl GroupSignal for LineSignal {
     }
 
     /// The leader counts equal lines, so it has to see them together.
-    fn split_restored<'a>(placement: Placement, tenant: &str, lines: &'a [Line]) -> Parts<'a, Line> {
+    fn split_restored<'a>(placement: &Placement, tenant: &str, lines: &'a [Line]) -> Parts<'a, Line> {
         let (mut parts, mut part_of) = (Parts::new(), HashMap::with_capacity(lines.len()));
         for (number, (group, part)) in split::<LineSignal>(placement, tenant, lines)
             .into_iter()
@@ -143,11 +154,8 @@ mod tests {
             text: letter.repeat(600 << 10),
             metadata: Vec::new(),
         });
-        let placement = Placement {
-            spec: &LINE_GROUPS,
-            count: 3,
-        };
-        let parts = LineSignal::split_restored(placement, "a", &lines).into_iter();
+        let placement = Placement::new(&LINE_GROUPS, 3);
+        let parts = LineSignal::split_restored(&placement, "a", &lines).into_iter();
         let letters = parts.map(|(_, part)| String::from_iter(part.iter().map(|line| &line.text[..1])));
         assert_eq!(Vec::from_iter(letters), ["aba", "cc", "d"]);
     }
