@@ -67,6 +67,19 @@ pub enum RingError {
         current: u64,
     },
 
+    /// A split needs a multiple of the number of shards.
+    #[error("{from} shards can't be split into {to}: use a multiple of {from}, up to {max}", max = MAX_SHARDS)]
+    NoMultiple {
+        /// The shards that there are.
+        from: u32,
+        /// The shards asked for.
+        to: u32,
+    },
+
+    /// Only a ring like the first one of a cluster can be split.
+    #[error("the shards aren't numbered from 1 with equal shares, so they can't be split: keep their number")]
+    Uneven,
+
     /// The number of replicas is zero or larger than [`MAX_REPLICAS`].
     #[error("{replicas} replicas asked for: use 1 to {max}", max = MAX_REPLICAS)]
     ReplicasOutOfRange {

@@ -4,7 +4,8 @@
 //!
 //! * **[`Ring`]**: series → [`shard_key`] → [`slot_of`] → shard. There are [`SLOTS`] slots, for ever; only
 //!   the owner of a slot changes, and only from one epoch to the next. [`Ring::build`] makes the first
-//!   table, [`Ring::rebuild`] the following ones with as few moved slots as balance allows.
+//!   table, [`Ring::rebuild`] the following ones with as few moved slots as balance allows, and
+//!   [`Ring::split`] one in which each shard has become several.
 //! * **[`Placement`]**: shard → the nodes that hold its replicas, preferred leader first, made by [`place`]
 //!   at bootstrap. The [`planner`] says which replicas have to move when nodes come and go.
 //!
@@ -27,6 +28,7 @@ mod placement;
 pub mod planner;
 mod preference;
 mod quota;
+mod split;
 mod table;
 mod table_codec;
 mod weight;
@@ -34,6 +36,7 @@ mod weight;
 pub use error::RingError;
 pub use key::{shard_key, slot_of, target_key, target_keys};
 pub use placement::{NodeSpec, Placement, ReplicaChange, place};
+pub use split::{check_split, parent_of};
 pub use table::{Move, Ring, ShardWeight};
 
 /// Number of slots in every ring. Part of the durable format: it never changes.
