@@ -53,6 +53,7 @@ pub use snapshot::ShardSnapshot;
 pub use snapshot::install::SnapshotInstall;
 pub use snapshot::sections::{SampleSummary, Section};
 pub use snapshot::seed::{Needed, Seed};
+pub use snapshot::split::{Child, Split};
 pub use snapshot::staging::StagedRows;
 pub use stats::cardinality::{Cardinality, SeriesMemory};
 pub use stats::checksum::LogicalChecksum;

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use proptest::prelude::*;
-use quorate_storage::{LogPosition, Needed, Seed};
+use quorate_storage::{Child, LogPosition, Needed, Seed, Split};
 
 use crate::resuming::{assert_copy, delete, noise, three_days, write};
 use crate::support::{Node, Replica};
@@ -13,7 +13,11 @@ const ROWS_PER_PIECE: usize = 3;
 
 type Row = (Vec<u8>, Vec<u8>);
 
-struct Backup {
+fn borrowed(rows: &[Row]) -> impl Iterator<Item = (&[u8], &[u8])> {
+    rows.iter().map(|(key, value)| (&key[..], &value[..]))
+}
+
+pub(crate) struct Backup {
     position: LogPosition,
     meta_row: Vec<u8>,
     /// With their prefixes and fingerprints.
@@ -21,7 +25,7 @@ struct Backup {
 }
 
 impl Backup {
-    fn of(node: &Node) -> Backup {
+    pub(crate) fn of(node: &Node) -> Backup {
         node.flush();
         let snapshot = node.shard.snapshot().unwrap();
         let sections = snapshot.sections().into_iter().map(|section| {
@@ -48,17 +52,36 @@ impl Backup {
 
     /// Installs at most this many frames, and the seed if that is all of it.
     fn restore(&self, node: &Node, max_frames: usize) {
+        self.restore_part(node, None, max_frames);
+    }
+
+    /// The same with only what belongs to a child, if there is one.
+    pub(crate) fn restore_part(&self, node: &Node, child: Option<&dyn Child>, max_frames: usize) {
         let staged = node.shard.staged_rows().unwrap().description;
         let mut seed = Seed::new(1, &self.meta_row, self.position, &staged).unwrap();
+        if let Some(child) = child {
+            let mut split = seed.begin_split(child);
+            for (prefix, _, rows) in self.sections.iter().filter(|section| Split::reads(&section.0)) {
+                split.add(prefix, borrowed(rows)).unwrap();
+            }
+            seed.finish_split(split).unwrap();
+        }
         let mut frames = vec![seed.first_frame()];
         for (prefix, _, rows) in &self.sections {
             let mut rows = &rows[..];
-            if let Needed::After { rows: staged, frame } = seed.begin_section(prefix) {
-                frames.push(frame);
-                rows = &rows[staged as usize..];
+            match seed.begin_section(prefix) {
+                Needed::After { rows: staged, frame } => {
+                    frames.push(frame);
+                    rows = &rows[staged as usize..];
+                }
+                Needed::Replaced(others) => {
+                    frames.push(others);
+                    rows = &[];
+                }
+                Needed::All | Needed::Nothing => {}
             }
             for piece in rows.chunks(ROWS_PER_PIECE) {
-                frames.push(seed.rows_frame(prefix, piece.iter().map(|(key, value)| (&key[..], &value[..]))));
+                frames.push(seed.rows_frame(prefix, borrowed(piece)));
             }
         }
         frames.push(seed.last_frame());

@@ -19,6 +19,7 @@ mod resuming;
 mod retirement;
 mod rewriting;
 mod scrub;
+mod split;
 mod start_timestamps;
 mod support;
 mod tenant_retention;

@@ -366,6 +366,21 @@ pub const TESTED: &[Tested] = &[
         "samples_that_are_deleted_and_not_yet_compacted_stay_deleted",
     ),
     (
+        "ended_series_in_both_children",
+        "storage/tests/split.rs",
+        "an_ended_series_is_in_one_child_and_leaves_the_disks_of_the_others",
+    ),
+    (
+        "companion_in_other_child",
+        "storage/tests/split.rs",
+        "hidden_series_go_with_theirs_so_a_resent_delta_is_not_added_again",
+    ),
+    (
+        "quota_copied_to_children",
+        "storage/tests/split.rs",
+        "children_cannot_each_fill_the_quota_of_their_parent",
+    ),
+    (
         "offsets_read_last",
         "node/tests/backup/restore.rs",
         "no_group_of_a_backup_is_ahead_of_its_samples",

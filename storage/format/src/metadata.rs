@@ -79,6 +79,14 @@ impl MetadataTable {
         families.map(|(family, metadata)| (&**family, metadata))
     }
 
+    /// Keeps the families that `keep` accepts by tenant and name.
+    pub fn retain(&mut self, keep: impl Fn(&str, &str) -> bool) {
+        self.tenants.retain(|tenant, families| {
+            families.retain(|family, _| keep(tenant, family));
+            !families.is_empty()
+        });
+    }
+
     /// How many families there are, of all tenants.
     pub fn count(&self) -> u64 {
         self.tenants.values().map(|families| families.len() as u64).sum()

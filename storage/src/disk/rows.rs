@@ -242,7 +242,7 @@ pub(crate) fn trailing_span(key: &[u8]) -> Option<i64> {
 }
 
 /// Maps `i64` to `u64` keeping the order.
-fn ordered(value: i64) -> u64 {
+pub(crate) fn ordered(value: i64) -> u64 {
     value as u64 ^ (1 << 63)
 }
 

@@ -12,6 +12,7 @@ pub(crate) mod install;
 mod numbering;
 pub(crate) mod sections;
 pub(crate) mod seed;
+pub(crate) mod split;
 pub(crate) mod staging;
 
 use std::ops::ControlFlow;

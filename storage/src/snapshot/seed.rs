@@ -4,6 +4,7 @@ use bytes::Bytes;
 use quorate_fault::mutant;
 use quorate_series::varint::{put_bytes, put_u64};
 
+use super::split::{Child, ChildRows, Split};
 use super::{FAMILY_CHUNKS, KIND_END, KIND_META, KIND_ROWS, KIND_SKIPPED, VERSION_RESUMABLE, frame};
 use crate::disk::meta_row::ShardMeta;
 use crate::disk::staged::{Staged, fingerprint};
@@ -14,9 +15,12 @@ use crate::shard::LogPosition;
 /// The snapshot with which a new replica begins. Install its [first frame](Self::first_frame), the frames of all
 /// sections in their order, and its [last frame](Self::last_frame).
 pub struct Seed {
+    shard: u32,
     meta: ShardMeta,
     staged: Staged,
     rows: u64,
+    /// Where the rows of a child differ from those of its parent. Empty without a split.
+    child: ChildRows,
 }
 
 /// Which rows of a section a seed needs.
@@ -31,6 +35,8 @@ pub enum Needed {
         /// The frame that stands for them.
         frame: Bytes,
     },
+    /// None, because a [split](Seed::finish_split) has made other rows of them. These are their frames.
+    Replaced(Bytes),
     /// None, because the section is [left out](Seed::keep_only).
     Nothing,
 }
@@ -51,9 +57,11 @@ impl Seed {
             meta.tombstones = Tombstones::default();
         }
         Ok(Seed {
+            shard,
             meta,
             staged: Staged::decode(staged).unwrap_or_default(),
             rows: 0,
+            child: ChildRows::default(),
         })
     }
 
@@ -73,6 +81,17 @@ impl Seed {
         blocks.retain(|block| block.min_ms <= end_ms && block.max_ms >= start_ms);
     }
 
+    /// Begins to make it the seed of a child, which takes a part of the shard's series.
+    pub fn begin_split<'a>(&self, child: &'a dyn Child) -> Split<'a> {
+        Split::new(self.shard, self.meta.clone(), child)
+    }
+
+    /// Takes a split that has read all its sections. Call it before the first frame.
+    pub fn finish_split(&mut self, split: Split<'_>) -> Result<(), StorageError> {
+        self.child = split.finish(&mut self.meta)?;
+        Ok(())
+    }
+
     /// The frame with the meta row.
     pub fn first_frame(&self) -> Bytes {
         let mut payload = vec![VERSION_RESUMABLE];
@@ -83,6 +102,13 @@ impl Seed {
 
     /// Begins the section with this prefix.
     pub fn begin_section(&mut self, prefix: &[u8]) -> Needed {
+        if let Some(rows) = self.child.take_replacement(prefix) {
+            let mut frames = Vec::new();
+            for (key, value) in rows {
+                frames.extend(self.rows_frame(prefix, [(&key[..], &value[..])].into_iter()));
+            }
+            return Needed::Replaced(frames.into());
+        }
         let number = prefix
             .strip_prefix(&[FAMILY_CHUNKS])
             .and_then(|key| key.try_into().ok());
@@ -113,6 +139,7 @@ impl Seed {
         prefix: &[u8],
         rows: impl Iterator<Item = (&'a [u8], &'a [u8])>,
     ) -> Bytes {
+        let rows = rows.filter(|(key, _)| self.child.keeps(prefix, key));
         let (family, prefix) = prefix.split_at(prefix.len().min(1));
         let mut payload = family.to_vec();
         for (key, value) in rows {

@@ -15,5 +15,5 @@ mod writer;
 
 pub(crate) use list::{EndedState, IndexBlock, IndexBlocks};
 pub(crate) use reader::{ALL_TIME, DiskIndex, IndexBlockReader, Selection};
-pub(crate) use rows::{EndedSeries, check_row};
+pub(crate) use rows::{EndedSeries, check_row, each_series_of};
 pub(crate) use writer::write_block;

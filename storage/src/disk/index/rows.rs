@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use quorate_series::Labels;
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
 use roaring::RoaringBitmap;
 use xxhash_rust::xxh3::xxh3_64;
@@ -259,6 +260,23 @@ pub(super) fn decode_series(row: &[u8]) -> Result<(Vec<EndedSeries>, RowLabels<'
         lists: Vec::new(),
     };
     Ok((series, labels))
+}
+
+/// Calls `visit` with the id and the labels of each series in a row, if its key within the block is that of a series row.
+pub(crate) fn each_series_of(
+    key: &[u8],
+    row: &[u8],
+    mut visit: impl FnMut(u32, &Labels),
+) -> Result<(), &'static str> {
+    if key.first() != Some(&KIND_SERIES) {
+        return Ok(());
+    }
+    let ((series, mut labels), mut buffer) = (decode_series(row)?, Vec::new());
+    for (at, one) in series.iter().enumerate() {
+        labels.write(at, &mut buffer).ok_or(MALFORMED)?;
+        visit(one.id, &Labels::from_canonical(&buffer).map_err(|_| MALFORMED)?);
+    }
+    Ok(())
 }
 
 fn next_series(reader: &mut Reader<'_>, before: &EndedSeries) -> Option<EndedSeries> {
