@@ -9,6 +9,7 @@ mod mock_bucket;
 mod restore;
 mod runbooks;
 mod spans;
+mod split;
 mod tenant;
 
 use std::path::{Path, PathBuf};

@@ -9,11 +9,14 @@ use crate::support::nodes::Nodes;
 use crate::support::{assert_contains, now_ms, remote_write, series, wait_for, wait_until};
 
 /// The `quorate` commands in the code blocks of one section, without the program's name.
-struct Runbook(VecDeque<String>);
+pub(super) struct Runbook(VecDeque<String>);
 
 impl Runbook {
     fn read(heading: &str, store: &Store) -> Runbook {
-        let page = include_str!("../../../docs/operate/recover.md");
+        Runbook::of_page(include_str!("../../../docs/operate/recover.md"), heading, store)
+    }
+
+    pub(super) fn of_page(page: &str, heading: &str, store: &Store) -> Runbook {
         let (_, rest) = page.split_once(&format!("\n## {heading}\n")).unwrap();
         let blocks = rest
             .split("\n## ")
@@ -33,11 +36,11 @@ impl Runbook {
         Runbook(lines.map(local).collect())
     }
 
-    fn next(&mut self) -> String {
+    pub(super) fn next(&mut self) -> String {
         self.0.pop_front().unwrap()
     }
 
-    fn run_rest(self, nodes: &Nodes) {
+    pub(super) fn run_rest(self, nodes: &Nodes) {
         assert!(!self.0.is_empty());
         self.0.iter().for_each(|line| drop(nodes.run(line)));
     }

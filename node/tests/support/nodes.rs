@@ -84,10 +84,17 @@ impl Nodes {
             let mut flags = vec![
                 format!("--node-id={id}"),
                 peers.clone(),
-                format!("--shards={SHARDS}"),
                 format!("--replication-factor={factor}"),
             ];
             flags.extend(own(id));
+            if !self
+                .settings
+                .iter()
+                .chain(&flags)
+                .any(|flag| flag.starts_with("--shards"))
+            {
+                flags.push(format!("--shards={SHARDS}"));
+            }
             self.start(id, &flags);
         }
     }

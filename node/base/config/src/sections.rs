@@ -84,7 +84,8 @@ section! {
         /// With `restore_from`, the name of a backup, or a time in RFC 3339 to take the last backup that was
         /// finished by then.
         pub restore_at: String = String::new(),
-        /// The number of shards. It is fixed when the cluster is formed.
+        /// The number of shards. It is fixed when the cluster is formed. With `restore_from`, the default is the
+        /// backup's number, and a multiple of that splits its shards.
         pub shards: u32 = 8,
         /// The number of replicas of each shard. A write is acknowledged once a majority of them has it on
         /// disk.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use quorate_api::Readiness;
 use quorate_backup::recovery;
-use quorate_backup::restore::{Restore, Seeder};
+use quorate_backup::restore::Seeder;
 use quorate_cluster as cluster;
 use quorate_cluster::groups::{GroupHost, GroupKind, Replicas};
 use quorate_cluster::memory::MemoryBudget;
@@ -56,7 +56,7 @@ impl Groups {
     pub(super) async fn open(
         config: &Arc<Config>,
         identity: &Identity,
-        restore: Option<Restore>,
+        prepared: super::restore::Prepared,
         cells: &grpc::Cells,
         readiness: &Arc<Readiness>,
         tasks: &Tasks,
@@ -121,13 +121,21 @@ impl Groups {
             view: view.clone(),
             config: settings::group_config(config),
         };
-        if let Some(chosen) = restore.as_ref().filter(|_| !config.restore_at.is_empty()) {
+        if let Some(chosen) = prepared
+            .restore
+            .as_ref()
+            .filter(|_| !config.restore_at.is_empty())
+        {
             let checked = super::restore::check_restored_backup(chosen, meta_states.clone());
             tasks.spawn("restore", Kind::Passing, async move |stop| {
                 stop.run_until_cancelled(checked).await.unwrap_or(Ok(()))
             });
         }
-        super::restore::seed_meta((config, identity), &host, restore).await?;
+        let checked = super::restore::check_shards(prepared.shards, meta_states.clone());
+        tasks.spawn("restored shards", Kind::Passing, async move |stop| {
+            stop.run_until_cancelled(checked).await.unwrap_or(Ok(()))
+        });
+        super::restore::seed_meta((config, identity), &host, prepared).await?;
         let meta = meta_replica(&host, identity).await?;
         super::restore::check_backup(config, &meta)?;
         let begun = begin_journal(journal.clone(), meta.clone(), meta_states.clone());

@@ -30,7 +30,7 @@ use crate::server::{Core, Kind, Start, until};
 pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
     let (config, metrics, tasks, readiness) = (&start.config, &start.metrics, &start.tasks, &start.readiness);
     let tls = start.grpc.tls().clone();
-    let restore = restore::prepare(config, readiness).await?;
+    let restore = restore::prepare(config, &start.origins, readiness).await?;
     let (cells, identity) =
         membership::join(start.grpc, start.access, config, metrics, readiness, tasks).await?;
     let (groups, meta_states) = Groups::open(config, &identity, restore, &cells, readiness, tasks).await?;

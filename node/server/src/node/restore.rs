@@ -1,24 +1,49 @@
 //! What the start of a node does for `restore_from`.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use quorate_api::Readiness;
-use quorate_backup::restore::{Restore, restored_backup};
+use quorate_backup::restore::{AskedShards, Restore, restored_backup, unresumed_shards};
 use quorate_cluster::groups::GroupHost;
 use quorate_cluster::meta::{FIRST_RESTORED_REPLICA, META_GROUP, MetaState};
 use quorate_cluster::{Identity, MetaReplica, instance_name};
-use quorate_config::Config;
+use quorate_config::{Config, Origin};
 use quorate_raft_log::LogKey;
-use quorate_ring::Ring;
 use quorate_runtime::{Clock as _, SystemClock};
 use tokio::sync::watch;
 
 use crate::{bootstrap, settings};
 
-/// Finds and checks the backup, if this node is empty and is to restore one. So a wrong key or a missing object stops it
-/// before it is bound to a cluster.
-pub(super) async fn prepare(config: &Config, readiness: &Readiness) -> anyhow::Result<Option<Restore>> {
+/// What a node knows of its restore before it opens its database.
+pub(super) struct Prepared {
+    /// `None` unless the node is empty and is to restore a backup.
+    pub(super) restore: Option<Restore>,
+    pub(super) shards: AskedShards,
+}
+
+/// Finds and checks the backup, if this node is empty and is to restore one. So a wrong key, a missing object or a wrong
+/// number of shards stops it before it is bound to a cluster.
+pub(super) async fn prepare(
+    config: &Config,
+    origins: &BTreeMap<String, Origin>,
+    readiness: &Readiness,
+) -> anyhow::Result<Prepared> {
+    let shards = match origins.get("shards").filter(|_| config.restore_from.is_some()) {
+        None => AskedShards::None,
+        Some(Origin::Flag(_)) => AskedShards::Flag(config.shards),
+        Some(_) => AskedShards::Configured(config.shards),
+    };
+    let restore = find_if_empty(config, shards, readiness).await?;
+    Ok(Prepared { restore, shards })
+}
+
+async fn find_if_empty(
+    config: &Config,
+    shards: AskedShards,
+    readiness: &Readiness,
+) -> anyhow::Result<Option<Restore>> {
     if config.restore_from.is_none() {
         return Ok(None);
     }
@@ -39,13 +64,13 @@ pub(super) async fn prepare(config: &Config, readiness: &Readiness) -> anyhow::R
         return Ok(None);
     }
     readiness.wait_for("restore", "the store to show the backup");
-    let restore = find(config).await?;
-    check_space(config, restore.manifest().bytes())?;
+    let restore = find(config, shards).await?;
+    check_space(config, &restore)?;
     readiness.done("restore");
     Ok(Some(restore))
 }
 
-async fn find(config: &Config) -> anyhow::Result<Restore> {
+async fn find(config: &Config, shards: AskedShards) -> anyhow::Result<Restore> {
     let url = config.restore_from.clone();
     let url =
         url.context("this node has begun a restore; start it with restore_from until that is finished")?;
@@ -53,18 +78,22 @@ async fn find(config: &Config) -> anyhow::Result<Restore> {
         .restore_at
         .parse()
         .map_err(|expected| anyhow!("restore_at: {expected}"))?;
-    let restore = Restore::prepare(config.store.clone(), url, choice)
+    let restore = Restore::prepare(config.store.clone(), url, choice, shards)
         .await
         .context("restore_from")?;
     let manifest = restore.manifest();
     tracing::info!(backup = %manifest.id, bytes = manifest.bytes(), "found the backup to restore");
+    let (from, to) = (restore.backup_shards(), restore.ring().shards().len());
+    if to != from as usize {
+        tracing::info!("its {from} shards are split into {to}");
+    }
     Ok(restore)
 }
 
-fn check_space(config: &Config, backup_bytes: u64) -> anyhow::Result<()> {
+fn check_space(config: &Config, restore: &Restore) -> anyhow::Result<()> {
     let weights: f64 = settings::nodes(config).iter().map(|node| node.weight).sum();
     let share = (f64::from(config.replication_factor) * config.weight() / weights).min(1.0);
-    let needed_bytes = (backup_bytes as f64 * share) as u64;
+    let needed_bytes = (restore.bytes() as f64 * share) as u64;
     let dir = std::path::absolute(&config.data_dir)?;
     let Some(disk) = dir.ancestors().find_map(|dir| rustix::fs::statvfs(dir).ok()) else {
         return Ok(());
@@ -73,10 +102,18 @@ fn check_space(config: &Config, backup_bytes: u64) -> anyhow::Result<()> {
         .f_bavail
         .saturating_mul(disk.f_frsize)
         .saturating_sub(config.disk_reserve_bytes.0);
+    let shards = restore.backup_shards();
+    let of_split = if restore.ring().shards().len() == shards as usize {
+        String::new()
+    } else {
+        format!(
+            ", or set shards to {shards}, because each part of a split shard first takes the space of the whole"
+        )
+    };
     ensure!(
         needed_bytes <= free_bytes,
         "this node's share of the backup takes about {needed_bytes} bytes, and {} has {free_bytes} free beyond \
-         disk_reserve_bytes; use a larger disk or more nodes",
+         disk_reserve_bytes; use a larger disk or more nodes{of_split}",
         dir.display()
     );
     Ok(())
@@ -118,11 +155,28 @@ pub(super) fn check_restored_backup(
     }
 }
 
+/// Waits for the state of the cluster, and fails if its restore has made another number of shards than this node asks for.
+/// Once the cluster is resumed, `shards` has no effect, as in any running cluster.
+pub(super) async fn check_shards(
+    asked: AskedShards,
+    mut states: watch::Receiver<Arc<MetaState>>,
+) -> anyhow::Result<()> {
+    let state = states.wait_for(|state| state.cluster.is_some()).await?;
+    let restored = state.cluster.as_ref().and_then(unresumed_shards);
+    match restored.map(|restored| (restored, asked.instead_of(restored))) {
+        Some((restored, Some(asked))) => bail!(
+            "shards is {asked} on this node, and the cluster was restored with {restored}. To keep it, set shards to \
+             {restored}; otherwise stop all nodes, empty their data directories, and give all of them the same shards"
+        ),
+        _ => Ok(()),
+    }
+}
+
 /// If this node bootstraps a restored cluster, gives its meta replica the restored state, unless that has one.
 pub(super) async fn seed_meta(
     (config, identity): (&Config, &Identity),
     host: &GroupHost,
-    prepared: Option<Restore>,
+    prepared: Prepared,
 ) -> anyhow::Result<()> {
     let kind = host.replicas.kind(META_GROUP).map(Arc::clone);
     let Some(kind) = kind.filter(|_| identity.meta_replica == Some(FIRST_RESTORED_REPLICA)) else {
@@ -133,11 +187,11 @@ pub(super) async fn seed_meta(
     if machine.durable()?.position.is_some() {
         return Ok(());
     }
-    let restore = match prepared {
+    let restore = match prepared.restore {
         Some(restore) => restore,
-        None => find(config).await?,
+        None => find(config, prepared.shards).await?,
     };
-    let new = bootstrap::describe(config, identity, &Ring::decode(restore.ring())?)?;
+    let new = bootstrap::describe(config, identity, restore.ring())?;
     let instance = instance_name(&identity.cluster_id, &identity.origin);
     let seeding = tokio::task::spawn_blocking(move || {
         restore.seed_meta(new, instance, SystemClock.now_ms(), &*machine)

@@ -65,10 +65,10 @@ impl Checker<'_> {
         self.require(&["restore_from", "join"], !restores || config.join.0.is_empty(), || {
             "expected restore_from or join, found both: a restore forms a new cluster of the nodes in peers".into()
         });
-        for key in ["shards", "spread"] {
-            self.advise(&[key], !restores || !self.origins.contains_key(key), || {
-                "it has no effect with restore_from, because the backup has its value".into()
-            });
-        }
+        self.advise(
+            &["spread"],
+            !restores || !self.origins.contains_key("spread"),
+            || "it has no effect with restore_from, because the backup has its value".into(),
+        );
     }
 }

@@ -15,7 +15,7 @@ use quorate_ring::{NodeSpec, place};
 use super::plan::Plan;
 use super::survey::{Placement, ReplicaSurvey, Survey};
 use crate::documents::{Document as _, Seeds};
-use crate::restore::HOLD_MS;
+use crate::restore::{HOLD_MS, source_of};
 
 /// The lost nodes may know of replica ids that the survivors don't, but of fewer than this many.
 const SKIPPED_REPLICA_IDS: ReplicaId = 1_000_000;
@@ -183,7 +183,7 @@ impl<'a> Assessment<'a> {
     /// What becomes of each group without a majority. Their names are left empty.
     pub(super) fn describe(&self, backup: Option<&Manifest>) -> Vec<RecoveredGroup> {
         let describe = |(&group, best): (&GroupId, &Option<Held>)| {
-            let backup = backup.filter(|backup| best.is_none() && backup.group(group).is_some());
+            let backup = backup.filter(|backup| best.is_none() && source_of(backup, group).is_some());
             RecoveredGroup {
                 group,
                 name: String::new(),
@@ -234,7 +234,7 @@ impl<'a> Assessment<'a> {
         let (groups, next_replica) = self.revivals(&survivors)?;
         let source = |group| {
             backup
-                .filter(|backup| backup.group(group).is_some())
+                .filter(|backup| source_of(backup, group).is_some())
                 .map(|backup| backup.id)
         };
         let seeds = Seeds {

@@ -1,14 +1,16 @@
 //! What the store can contribute to a recovery.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
-use quorate_backup_store::{BackupId, BackupStore, Choice, Manifest, StoreError};
+use quorate_backup_store::{BackupId, BackupStore, Choice, Manifest, ObjectRef, StoreError};
 use quorate_config::StoreConfig;
 use quorate_raft_log::GroupId;
 
 use super::assessment::Assessment;
 use crate::background;
+use crate::restore::source_of;
 
 /// The store may be lost with the nodes, and a recovery that doesn't need it must not wait for it.
 const STORE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -63,11 +65,11 @@ pub(super) async fn verified(
     };
     let lost: Vec<GroupId> = assessment.lost_groups();
     background::run(async move {
-        for group in lost {
-            let Some(entry) = manifest.group(group) else {
-                continue;
-            };
-            let objects = store.index(&entry.index).await?.objects().copied().collect();
+        // Lost shards may be children of the same one.
+        let entries = lost.into_iter().filter_map(|group| source_of(&manifest, group));
+        let indexes: BTreeSet<ObjectRef> = entries.map(|entry| entry.index).collect();
+        for index in indexes {
+            let objects = store.index(&index).await?.objects().copied().collect();
             let mut reads = std::pin::pin!(store.read_all(objects));
             while reads.try_next().await?.is_some() {}
         }

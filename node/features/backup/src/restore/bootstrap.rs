@@ -10,10 +10,11 @@ use quorate_cluster::meta::{
 };
 use quorate_config::{StoreConfig, StoreUrl};
 use quorate_raft_log::{StateMachine, seed_of};
-use quorate_ring::{NodeSpec, place};
+use quorate_ring::{NodeSpec, Ring, place};
 use quorate_series::show_time_ms;
 use tokio_util::sync::CancellationToken;
 
+use super::split::{AskedShards, shards_of};
 use super::{Download, HOLD_MS, RestoreError};
 use crate::background;
 use crate::documents::{Document as _, Held, Progress, Queue, Quiet, Seeds};
@@ -25,6 +26,8 @@ const UNREMARKABLE_MS: i64 = 2 * 3_600_000;
 pub struct Restore {
     manifest: Manifest,
     state: Cluster,
+    /// That of the new cluster.
+    ring: Ring,
 }
 
 fn unusable(manifest: &Manifest, why: String) -> RestoreError {
@@ -40,6 +43,7 @@ impl Restore {
         config: StoreConfig,
         url: StoreUrl,
         choice: Choice,
+        shards: AskedShards,
     ) -> Result<Restore, RestoreError> {
         background::run(async move {
             let store = BackupStore::open(&config, &url).await?;
@@ -63,7 +67,13 @@ impl Restore {
             }
             let read = tokio::task::spawn_blocking(move || {
                 let state = read_state(&store, &manifest)?;
-                Ok(Restore { manifest, state })
+                let ring = Ring::decode(&state.ring).map_err(|why| unusable(&manifest, why.to_string()))?;
+                let ring = shards.ring_after(ring, manifest.id)?;
+                Ok(Restore {
+                    manifest,
+                    state,
+                    ring,
+                })
             });
             read.await.map_err(StoreError::from)?
         })
@@ -75,9 +85,22 @@ impl Restore {
         &self.manifest
     }
 
-    /// The encoded ring, which the new cluster must have too.
-    pub fn ring(&self) -> &[u8] {
-        &self.state.ring
+    /// The ring that the new cluster must have.
+    pub fn ring(&self) -> &Ring {
+        &self.ring
+    }
+
+    /// The number of shards in the backup.
+    pub fn backup_shards(&self) -> u32 {
+        shards_of(&self.manifest)
+    }
+
+    /// The size of one copy of all groups before their first compaction. Until then, a child has all samples of its parent.
+    pub fn bytes(&self) -> u64 {
+        let children = self.ring.shards().len() as u64 / u64::from(self.backup_shards().max(1));
+        let shards = self.manifest.groups.iter().filter(|entry| is_shard(entry.group));
+        let shard_bytes: u64 = shards.map(|entry| entry.bytes).sum();
+        self.manifest.bytes() + shard_bytes * children.saturating_sub(1)
     }
 
     /// Installs the first state of the meta group in this node's empty replica. `new` has the nodes, the meta group and
@@ -105,7 +128,11 @@ impl Restore {
     }
 
     fn restored(self, new: Cluster, founding: String, now_ms: i64) -> Option<Cluster> {
-        let Restore { manifest, state } = self;
+        let Restore {
+            manifest,
+            state,
+            ring,
+        } = self;
         let (_, first_shard) = new.groups.iter().find(|(group, _)| is_shard(**group))?;
         let nodes: Vec<u64> = first_shard.replicas.iter().map(|voter| voter.node).collect();
         let specs = new.nodes.values().map(|node| NodeSpec {
@@ -148,11 +175,15 @@ impl Restore {
             .iter()
             .map(|entry| entry.group)
             .filter(|group| *group != META_GROUP);
+        let shards = ring.shards().iter().map(|shard| shard.shard);
         let seeds = Seeds {
             founding,
             is_in_own_store: false,
             held_until_ms: now_ms + HOLD_MS,
-            groups: groups.clone().map(|group| (group, Some(manifest.id))).collect(),
+            groups: shards
+                .chain(groups.clone())
+                .map(|group| (group, Some(manifest.id)))
+                .collect(),
         };
         let mut restored = MetaState {
             cluster: Some(new.restored_from(state)),

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::StreamExt as _;
 use quorate_backup_store::{BackupStore, GroupEntry, GroupIndex, ObjectRef, Rows, StoreError};
 use quorate_raft_log::{LogPosition, ReplicaId, SnapshotWriter, StateMachine, seed_of};
-use quorate_storage::{Needed, Seed};
+use quorate_storage::{Child, Needed, Seed, Split};
 use tokio_util::sync::CancellationToken;
 
 use super::RestoreError;
@@ -34,7 +34,7 @@ pub struct Download<'a> {
 /// What a seed needs of one section.
 struct SectionDownload<'a> {
     prefix: &'a [u8],
-    /// Stands for the rows that are staged.
+    /// Stands for the rows that are staged or replaced.
     skip_frame: Option<Bytes>,
     /// The objects with the other rows, and how many rows of the first are staged.
     objects: &'a [ObjectRef],
@@ -44,10 +44,19 @@ struct SectionDownload<'a> {
 impl Download<'_> {
     /// Installs the state, durably. It blocks. A shard keeps what has arrived, and another call goes on from there.
     pub fn install(&self, machine: &dyn StateMachine) -> Result<(), RestoreError> {
+        self.install_part(machine, None)
+    }
+
+    /// The same, but of a shard that is split, only what belongs to `child`.
+    pub(super) fn install_part(
+        &self,
+        machine: &dyn StateMachine,
+        child: Option<&dyn Child>,
+    ) -> Result<(), RestoreError> {
         let (position, membership) = seed_of(self.entry.log_index, self.voters).map_err(io::Error::other)?;
         let (staged, mut writer) = (machine.staged()?.description, machine.begin_install()?);
         match self.entry.samples {
-            Some(_) => self.write_shard(position, &staged, &mut *writer)?,
+            Some(_) => self.write_shard(position, &staged, child, &mut *writer)?,
             None => self.read_chunks(|chunk| Ok(writer.write(chunk)?))?,
         }
         Ok(writer.finish(position, membership)?)
@@ -97,6 +106,7 @@ impl Download<'_> {
         &self,
         position: LogPosition,
         staged: &[u8],
+        child: Option<&dyn Child>,
         writer: &mut dyn SnapshotWriter,
     ) -> Result<(), RestoreError> {
         let LogPosition { term, index } = position;
@@ -104,6 +114,11 @@ impl Download<'_> {
         let mut seed = Seed::new(self.entry.group, &index.head, position, staged)?;
         seed.hold_retention(self.held_until_ms);
         seed.keep_only(self.window_ms.0, self.window_ms.1);
+        if let Some(child) = child {
+            let mut split = seed.begin_split(child);
+            self.read_series(&index, &mut split)?;
+            seed.finish_split(split)?;
+        }
         writer.write(seed.first_frame())?;
         let parts = needed_parts(&mut seed, &index);
         let mut next_rows = self.reader(parts.iter().flat_map(|part| part.objects).copied().collect());
@@ -119,6 +134,23 @@ impl Download<'_> {
         }
         Ok(writer.write(seed.last_frame())?)
     }
+
+    /// A pass of its own over the rows of series, because the first frame already says which are the child's.
+    fn read_series(&self, index: &GroupIndex, split: &mut Split<'_>) -> Result<(), RestoreError> {
+        (self.progress)(0.0);
+        let download = Download {
+            progress: &|_| {},
+            ..*self
+        };
+        let sections = index.sections.iter();
+        for section in sections.filter(|section| Split::reads(&section.prefix)) {
+            let mut next_rows = download.reader(section.objects.clone());
+            for _ in &section.objects {
+                split.add(&section.prefix, next_rows()?.iter())?;
+            }
+        }
+        Ok(())
+    }
 }
 
 fn needed_parts<'a>(seed: &mut Seed, index: &'a GroupIndex) -> Vec<SectionDownload<'a>> {
@@ -127,6 +159,7 @@ fn needed_parts<'a>(seed: &mut Seed, index: &'a GroupIndex) -> Vec<SectionDownlo
         let (skip_frame, mut staged_rows) = match seed.begin_section(&section.prefix) {
             Needed::All => (None, 0),
             Needed::After { rows, frame } => (Some(frame), rows),
+            Needed::Replaced(frames) => (Some(frames), u64::MAX),
             Needed::Nothing => continue,
         };
         let mut objects = &section.objects[..];

@@ -2,10 +2,12 @@
 //!
 //! The bootstrapping node makes the new cluster's meta state from the backup's, and installs it in its replica of the meta group.
 //! Then the initial members of every other group download the same state, their *seed*, before they take part in the group.
+//! If the new cluster has more shards than the backup, each takes its part of one of the backup's.
 
 mod bootstrap;
 mod download;
 mod seeded;
+mod split;
 
 use quorate_backup_store::{BackupId, StoreError};
 use quorate_cluster::meta::Documents;
@@ -16,6 +18,8 @@ use crate::documents::{Document as _, Seeds};
 pub use bootstrap::Restore;
 pub use download::Download;
 pub use seeded::Seeder;
+pub(crate) use split::source_of;
+pub use split::{AskedShards, unresumed_shards};
 
 /// How long samples of a backup that are older than the retention are only hidden.
 pub(crate) const HOLD_MS: i64 = 24 * 3_600_000;
@@ -43,6 +47,16 @@ pub enum RestoreError {
     /// The state can't be installed on this node.
     #[error(transparent)]
     Install(#[from] std::io::Error),
+    /// The backup's shards can't be split into as many as were asked for.
+    #[error("backup {backup}: {why}. To restore it as it is, set shards to {shards}")]
+    Shards {
+        /// Its name.
+        backup: BackupId,
+        /// The number of its shards.
+        shards: u32,
+        /// The reason.
+        why: quorate_ring::RingError,
+    },
     /// The backup is incomplete, or not for this version.
     #[error("backup {backup} can't be restored: {why}")]
     Unusable {

@@ -12,8 +12,11 @@ use quorate_cluster::groups::{GroupKind, KindSpec, Loaded};
 use quorate_cluster::{CurrentView, View, is_recovered_from};
 use quorate_config::Config;
 use quorate_raft_log::{GroupId, LogKey, ReplicaId, StateMachine};
+use quorate_ring::Ring;
+use quorate_storage::Child;
 use tokio_util::sync::CancellationToken;
 
+use super::split::{ChildShard, source_of};
 use super::{Download, RestoreError};
 use crate::background;
 use crate::documents::{Document as _, Seeds};
@@ -83,7 +86,12 @@ impl Seeder {
         let Some(&Some(backup)) = seeds.groups.get(&replica.group) else {
             return Ok(());
         };
-        let downloaded = self.download((&seeds, backup), (replica.group, name), &founders, machine);
+        let downloaded = self.download(
+            (&seeds, backup),
+            (replica.group, name),
+            (&view.ring, &founders),
+            machine,
+        );
         self.show(name, None);
         downloaded.map_err(|error| {
             io::Error::other(format!(
@@ -99,7 +107,7 @@ impl Seeder {
         &self,
         (seeds, backup): (&Seeds, BackupId),
         (group, name): (GroupId, &str),
-        voters: &[ReplicaId],
+        (ring, voters): (&Ring, &[ReplicaId]),
         machine: &dyn StateMachine,
     ) -> Result<(), RestoreError> {
         let (key, url) = if seeds.is_in_own_store {
@@ -120,8 +128,7 @@ impl Seeder {
         let (store, manifest) = opened.ok_or(StoreError::Interrupted)??;
         let download = Download {
             store: &store,
-            entry: manifest
-                .group(group)
+            entry: source_of(&manifest, group)
                 .ok_or_else(|| StoreError::Missing(format!("{name} of that backup")))?,
             voters,
             held_until_ms: seeds.held_until_ms,
@@ -129,7 +136,8 @@ impl Seeder {
             stop: &self.stop,
             progress: &|share| self.show(name, Some((share * 100.0) as u32 / PERCENT_STEP * PERCENT_STEP)),
         };
-        download.install(machine)
+        let child = ChildShard::of(&manifest, ring, group);
+        download.install_part(machine, child.as_ref().map(|child| child as &dyn Child))
     }
 
     fn show(&self, name: &str, percent: Option<u32>) {
