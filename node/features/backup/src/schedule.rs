@@ -270,8 +270,7 @@ async fn remove_old(
         for backup in thinned.removed {
             tracing::info!(%backup, "removed an old backup");
         }
-        // Somebody may have removed manifests, and the backup after that has failed. Archived data is then named by none (ARC-6).
-        if store.backups().await?.pop() < archive_named_by && !mutant!("collector_trusts_old_backup") {
+        if !names_archive(&store, &own, archive_named_by).await? && !mutant!("collector_trusts_old_backup") {
             tracing::warn!("no objects are deleted until a backup names all archived data again");
             return Ok(thinned.ends_of_histories);
         }
@@ -286,6 +285,22 @@ async fn remove_old(
         Ok(thinned.ends_of_histories)
     })
     .await
+}
+
+/// Whether the store's newest backup names all archived data (ARC-6). After a failed backup it may not: somebody may have
+/// removed manifests, or the newest is of the cluster from whose older backup this one was restored.
+async fn names_archive(
+    store: &BackupStore,
+    own: &str,
+    named_by: Option<BackupId>,
+) -> Result<bool, StoreError> {
+    let Some(named_by) = named_by else {
+        return Ok(true);
+    };
+    match store.backups().await?.pop() {
+        Some(newest) if newest >= named_by => Ok(store.manifest(newest).await?.cluster == own),
+        _ => Ok(false),
+    }
 }
 
 #[cfg(test)]
