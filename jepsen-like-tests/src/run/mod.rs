@@ -180,6 +180,8 @@ fn inject_and_check(
         .lasting_every
         .map(|_| Services::start(testbed, brokers, recorder));
     let services = services.map(|start| runtime.block_on(start)).transpose()?;
+    let backups = context.store.clone().map(|store| Backups::start(&nodes, store));
+    let backups = backups.map(|start| runtime.block_on(start)).transpose()?;
     let (workload, retention) = runtime.block_on(start_load(options, &nodes, shards, recorder))?;
     // The shards of `months` have no room for span metrics.
     let signals = Signal::ALL.into_iter().filter(|_| !options.mix.months);
@@ -191,8 +193,6 @@ fn inject_and_check(
         };
     let start = |signal| runtime.block_on(Records::start(signal, &nodes, pause, options.seed, recorder));
     let records = signals.map(start).collect::<Result<Vec<_>>>()?;
-    let backups = context.store.clone().map(|store| Backups::start(&nodes, store));
-    let backups = backups.map(|start| runtime.block_on(start)).transpose()?;
     let (over, injected, mut troubles) = run_faults(options, &context);
     let mut result = RunResult::new(options, &injected);
     // Whatever went wrong, the cluster has to come together now.

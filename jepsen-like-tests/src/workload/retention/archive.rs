@@ -17,7 +17,7 @@ pub const ARCHIVE_SETTINGS: [(&str, &str); 4] = [
     ("backup.interval", "0s"),
 ];
 /// The first samples that expire have been archived by then.
-const EXPIRES_IN_MS: i64 = 25_000;
+const EXPIRES_IN_MS: i64 = 15_000;
 /// No sample of this age is imported after the start, so only deletions have its day rewritten.
 const QUIET_AGE_MS: i64 = 8 * DAY_MS;
 /// Each local retention with the values that it gets, beginning with the first. With 0, nothing more is archived.
@@ -44,15 +44,14 @@ pub(super) const DUTIES: [Duty; 9] = [
     }),
 ];
 
-/// Imports history, and sets the local retentions.
+/// Sets the local retentions, and imports history. Backups have to run meanwhile.
 pub(super) async fn prepare(executor: &Executor) -> Result<()> {
-    let series = ARCHIVE_PODS.flat_map(|pod| series_of_pod(pod, months::SERIES));
-    months::backfill_all(executor, series, months::minute_at(QUIET_AGE_MS, 0)).await?;
-    months::prepare(executor, EXPIRES_IN_MS).await?;
     for (limit, values_ms) in LOCAL_RETENTIONS_MS {
         months::until_done(executor, local_retention(limit, values_ms[0])).await?;
     }
-    Ok(())
+    let series = ARCHIVE_PODS.flat_map(|pod| series_of_pod(pod, months::SERIES));
+    months::backfill_all(executor, series, months::minute_at(QUIET_AGE_MS, 0)).await?;
+    months::prepare(executor, EXPIRES_IN_MS).await
 }
 
 fn local_retention(limit: &str, ms: i64) -> Order {
