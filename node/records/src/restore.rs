@@ -20,7 +20,7 @@ use quorate_runtime::off_worker_at_low_priority;
 use crate::kind::store_of;
 use crate::maintenance::max_group_bytes;
 use crate::message::{Call, Purpose, Request, Restore};
-use crate::node::stopping;
+use crate::node::{blocking, stopping};
 use crate::placement::Placement;
 use crate::read::read_error;
 use crate::signal::GroupSignal;
