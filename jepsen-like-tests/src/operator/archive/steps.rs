@@ -107,6 +107,8 @@ impl Sequence {
                 Step::Write,
                 SET_ALL,
                 Step::Archive,
+                // The backup that archives a day still has it as local data. This one is restored.
+                Step::BackUp(TAKE_OVER),
                 Step::Delete { backs_up: false },
                 Step::BackUp(TAKE_OVER),
                 Step::BackUp(TAKE_OVER),
