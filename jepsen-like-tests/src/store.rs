@@ -17,8 +17,6 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::workload::now_ms;
-
 /// The value of `store.url`.
 pub const URL: &str = Bucket::URL;
 
@@ -150,7 +148,8 @@ impl Store {
     /// a pass after the next backup. No wall clock can do that.
     pub async fn pass_day(&self, url: &str) -> Result<()> {
         let (store, day) = (self.open(url).await?, Duration::from_millis(GRACE_MS));
-        store.thin_out(&BackupConfig::default(), now_ms(), day).await?;
+        let now_ms = jiff::Timestamp::now().as_millisecond();
+        store.thin_out(&BackupConfig::default(), now_ms, day).await?;
         Ok(())
     }
 }

@@ -59,11 +59,11 @@ impl Backups {
 
 async fn repeat(client: Client, store: Arc<Store>, stopped: watch::Receiver<bool>) {
     // The channel closes if the run ends early.
-    for number in (1..).take_while(|_| stopped.has_changed().is_ok_and(|has_changed| !has_changed)) {
+    for number in (1_u64..).take_while(|_| stopped.has_changed().is_ok_and(|has_changed| !has_changed)) {
         tokio::time::sleep(PAUSE).await;
         // Each of these may fail while faults go on. A run in which they always do is void.
         let _aged = age(&store).await;
-        if number % BEFORE_DELETION == 0 {
+        if number.is_multiple_of(BEFORE_DELETION) {
             let nothing = [format!("{{unwritten=\"{number}\"}}")];
             let _deleted = client.delete_series(&nothing, None, None).await;
         } else {
