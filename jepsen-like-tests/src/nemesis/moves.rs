@@ -62,7 +62,6 @@ impl Fault for Drain {
             let mut groups = status.groups.iter();
             groups.all(|group| group.voters.len() == self.ids.len())
         })?;
-        context.await_ready(self.victim)?;
         context.await_complete(&self.ids)
     }
 }
