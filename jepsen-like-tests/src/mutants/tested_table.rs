@@ -366,6 +366,21 @@ pub const TESTED: &[Tested] = &[
         "samples_that_are_deleted_and_not_yet_compacted_stay_deleted",
     ),
     (
+        "ended_series_in_both_children",
+        "storage/tests/split.rs",
+        "an_ended_series_is_in_one_child_and_leaves_the_disks_of_the_others",
+    ),
+    (
+        "companion_in_other_child",
+        "storage/tests/split.rs",
+        "hidden_series_go_with_theirs_so_a_resent_delta_is_not_added_again",
+    ),
+    (
+        "quota_copied_to_children",
+        "storage/tests/split.rs",
+        "children_cannot_each_fill_the_quota_of_their_parent",
+    ),
+    (
         "offsets_read_last",
         "node/tests/backup/restore.rs",
         "no_group_of_a_backup_is_ahead_of_its_samples",
@@ -504,6 +519,31 @@ pub const TESTED: &[Tested] = &[
         "two_scrapers_of_one_slot",
         "node/sources/scrape/src/tests/scrape_loop.rs",
         "two_owners_store_each_cycle_once",
+    ),
+    (
+        "archived_day_skipped_on_error",
+        "storage/tests/archive.rs",
+        "a_failed_read_of_the_archive_fails_the_selection",
+    ),
+    (
+        "backfill_passes_close",
+        "storage/tests/archive.rs",
+        "a_day_that_got_backfill_since_it_was_prepared_is_not_listed",
+    ),
+    (
+        "delta_reads_closed_day",
+        "storage/tests/archive.rs",
+        "apply_finds_the_same_whether_or_not_a_replica_has_flushed_a_listed_day",
+    ),
+    (
+        "deletion_lost_during_rewrite",
+        "storage/tests/archive.rs",
+        "a_deletion_during_a_rewrite_still_hides_its_samples",
+    ),
+    (
+        "old_tombstone_masks_archive",
+        "storage/tests/archive.rs",
+        "an_earlier_deletion_does_not_hide_what_is_imported_and_archived_later",
     ),
     (
         "any_caller",

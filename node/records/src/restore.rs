@@ -20,8 +20,9 @@ use quorate_runtime::off_worker_at_low_priority;
 use crate::kind::store_of;
 use crate::maintenance::max_group_bytes;
 use crate::message::{Call, Purpose, Request, Restore};
-use crate::node::stopping;
+use crate::node::{blocking, stopping};
 use crate::placement::Placement;
+use crate::read::read_error;
 use crate::signal::GroupSignal;
 use crate::write::{LONG_REQUEST_BYTES, PARTS_IN_FLIGHT, Writer};
 
@@ -111,6 +112,17 @@ impl Restorer {
         restore: Restore,
     ) -> Result<u64, ApiError> {
         let (node, purpose) = (&writer.node, restore.purpose);
+        if let Some(store) = store_of(&replica).filter(|store| store.uses_archive()) {
+            // This fills the cache. With the lock, a store that hangs would hold up the tenant's recent records too.
+            let Restore { tenant, records, .. } = restore.clone();
+            let read = blocking(move || {
+                if store.archive_may_have(&tenant, &records.0)? {
+                    S::missing(&store, &tenant, &records.0)?;
+                }
+                Ok(())
+            });
+            read.await?.map_err(|error| read_error(S::SPEC.signal, &error))?;
+        }
         let _turn = self.lock_of(replica.id(), &restore.tenant).lock_owned().await;
         writer.submitted.ended(replica.id()).await;
         // The previous leader may have stored the same records.
@@ -126,7 +138,7 @@ impl Restorer {
         let stats = store.stats();
         let search = move || S::missing(&store, &restore.tenant, &restore.records.0);
         let found = run_search(purpose, search).await?;
-        let (added, part) = found.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
+        let (added, part) = found.map_err(|error| read_error(S::SPEC.signal, &error))?;
         if added > 0 && purpose.stores() {
             let max_bytes = max_group_bytes(node);
             if !purpose.is_live()
