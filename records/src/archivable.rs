@@ -56,7 +56,9 @@ impl Store {
         };
         let (description, digest) = drafter.describe(drafted.work, drafted.block.as_ref())?;
         if let Some(block) = &drafted.block {
-            let mut chunks = block.open_file(&self.access())?.chunks();
+            let mut chunks = block
+                .open_file(&self.access())?
+                .chunks_with(block.chunking().small_from);
             while !chunks.is_done() {
                 let chunk = file_chunk(self.signal(), &mut chunks)?;
                 if pieces(&chunk).any(|row| writer.borrow_mut().push(row).is_break()) {

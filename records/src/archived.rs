@@ -112,6 +112,7 @@ pub(crate) fn put_outline(out: &mut Vec<u8>, file: FileId, summary: &Summary) {
         }
     }
     summary.put_after_tenants(out);
+    put_u64(out, summary.longest_id as u64);
 }
 
 /// No block is this large. The bound keeps a malformed size from taking memory.
@@ -135,6 +136,7 @@ pub(crate) fn outline(reader: &mut Reader<'_>) -> Option<(FileId, Summary)> {
         index: Index::read(reader)?,
         directory_offset: reader.varint()?,
         directory_bytes: reader.varint_usize()?,
+        longest_id: reader.varint_usize()?,
     };
     (!summary.tenants.is_empty()).then_some((file, summary))
 }

@@ -9,7 +9,7 @@ use quorate_archive::{Archive, ArchiveError, Directory, Frame, ItemRef};
 use quorate_series::varint::put_u64;
 
 use crate::error::{Result, StoreError};
-use crate::page::{CHECKSUM_BYTES, CHUNK_BYTES, HEADER_BYTES};
+use crate::page::{CHECKSUM_BYTES, Chunking, HEADER_BYTES};
 
 /// Before the size and the offset, a chunk has its header, its kind and the hash of its file.
 const FIXED_PREFIX_BYTES: u64 = HEADER_BYTES as u64 + 1 + 16;
@@ -41,8 +41,8 @@ impl Access {
         }
     }
 
-    /// Opens items together. Each comes with the size of its file.
-    pub(crate) fn open(&self, files: &[(ItemRef, u64)]) -> Result<Vec<ArchivedFile>> {
+    /// Opens items together.
+    pub(crate) fn open(&self, files: &[(ItemRef, Chunking)]) -> Result<Vec<ArchivedFile>> {
         if files.is_empty() {
             return Ok(Vec::new());
         }
@@ -51,11 +51,11 @@ impl Access {
         }
         let items = Vec::from_iter(files.iter().map(|(item, _)| *item));
         let directories = self.archive.directories(&items)?;
-        let open = |(&(item, bytes), directory)| ArchivedFile {
+        let open = |(&(item, chunking), directory)| ArchivedFile {
             archive: self.archive.clone(),
             item,
             directory,
-            chunk_starts: chunk_starts(bytes),
+            chunks: chunks_of(chunking),
             last: Mutex::new(None),
         };
         Ok(files.iter().zip(directories).map(open).collect())
@@ -73,18 +73,21 @@ impl Access {
     }
 }
 
-/// Where the content of each chunk of a file begins among the values of its item.
-fn chunk_starts(file_bytes: u64) -> Vec<u64> {
-    let (mut end, mut numbers) = (0, Vec::new());
-    let start = |offset| {
+/// What each chunk has of a file, and where that begins among the values of its item.
+fn chunks_of(chunking: Chunking) -> Vec<(Range<u64>, u64)> {
+    let (mut chunks, mut offset, mut end, mut numbers) = (Vec::new(), 0, 0, Vec::new());
+    while offset < chunking.bytes {
         numbers.clear();
-        put_u64(&mut numbers, file_bytes);
+        put_u64(&mut numbers, chunking.bytes);
         put_u64(&mut numbers, offset);
-        let start = end + FIXED_PREFIX_BYTES + numbers.len() as u64;
-        end = start + (CHUNK_BYTES + CHECKSUM_BYTES) as u64;
-        start
-    };
-    (0..file_bytes).step_by(CHUNK_BYTES).map(start).collect()
+        let (start, next) = (
+            end + FIXED_PREFIX_BYTES + numbers.len() as u64,
+            chunking.end_of(offset),
+        );
+        chunks.push((offset..next, start));
+        (offset, end) = (next, start + (next - offset) + CHECKSUM_BYTES as u64);
+    }
+    chunks
 }
 
 /// The file of a block in the archive.
@@ -92,7 +95,7 @@ pub(crate) struct ArchivedFile {
     archive: Arc<dyn Archive>,
     item: ItemRef,
     directory: Arc<Directory>,
-    chunk_starts: Vec<u64>,
+    chunks: Vec<(Range<u64>, u64)>,
     /// Pages are small, so the next one is often in the same frame.
     last: Mutex<Option<(usize, Frame)>>,
 }
@@ -109,14 +112,10 @@ impl ArchivedFile {
 
     /// The ranges of the item's values that hold a range of the file. What is beyond its last chunk is left out.
     fn values_of(&self, bytes: Range<u64>) -> impl Iterator<Item = Range<u64>> {
-        let chunks = (0..).step_by(CHUNK_BYTES).zip(&self.chunk_starts);
-        let from_first = chunks.skip((bytes.start / CHUNK_BYTES as u64) as usize);
-        from_first.map_while(move |(offset, start): (u64, &u64)| {
-            let (from, to) = (
-                bytes.start.max(offset),
-                bytes.end.min(offset + CHUNK_BYTES as u64),
-            );
-            (from < to).then(|| start + (from - offset)..start + (to - offset))
+        let first = self.chunks.partition_point(|(chunk, _)| chunk.end <= bytes.start);
+        self.chunks[first..].iter().map_while(move |(chunk, start)| {
+            let (from, to) = (bytes.start.max(chunk.start), bytes.end.min(chunk.end));
+            (from < to).then(|| start + (from - chunk.start)..start + (to - chunk.start))
         })
     }
 

@@ -13,7 +13,7 @@ use crate::error::Result;
 use crate::extent::{Extent, Services};
 use crate::files::{FileId, OpenFile, Pinned};
 use crate::index::Index;
-use crate::page::{CHECKSUM_BYTES, HEADER_BYTES, list, unpack, whole};
+use crate::page::{CHECKSUM_BYTES, Chunking, HEADER_BYTES, list, unpack, whole};
 use crate::part::Part;
 use crate::signal::Signal;
 use crate::table::Table;
@@ -23,6 +23,8 @@ pub(crate) const BLOCK: &[u8; 4] = b"QRGN";
 /// The records of a block have arrived within this time.
 pub(crate) const MAX_ARRIVAL_MS: u64 = 24 * 60 * 60 * 1_000;
 const MINUTE_MS: i64 = 60_000;
+/// The index of a block of such a size is sent in small chunks. In a larger one, two usual frames are less than a hundredth.
+const SMALL_BLOCK_BYTES: Range<u64> = 64 << 10..16 << 20;
 const MALFORMED_SUMMARY: &str = "its summary is malformed, or its checksum is wrong";
 /// Contains no time.
 pub(crate) const NO_GAP: Window = Window {
@@ -125,6 +127,8 @@ pub(crate) struct Summary {
     pub(crate) index: Index,
     pub(crate) directory_offset: u64,
     pub(crate) directory_bytes: usize,
+    /// No id in its texts is longer. Only archived blocks know less than the maximum, which spares a search the keys of longer ids.
+    pub(crate) longest_id: usize,
 }
 
 impl Summary {
@@ -189,6 +193,7 @@ impl Summary {
             index: Index::read(reader)?,
             directory_offset: reader.varint()?,
             directory_bytes: reader.varint_usize()?,
+            longest_id: usize::MAX,
         })
     }
 }
@@ -263,6 +268,19 @@ impl Block {
         self.id().bytes
     }
 
+    /// How snapshots and the archive cut its file.
+    pub(crate) fn chunking(&self) -> Chunking {
+        let row_groups = self.summary.tenants.values().map(|holding| holding.bytes);
+        let index_offset = row_groups.fold((HEADER_BYTES + CHECKSUM_BYTES) as u64, u64::saturating_add);
+        let bytes = self.bytes();
+        let small_from = if SMALL_BLOCK_BYTES.contains(&bytes) {
+            index_offset
+        } else {
+            u64::MAX
+        };
+        Chunking { bytes, small_from }
+    }
+
     pub(crate) fn local_file(&self) -> Option<&Arc<Pinned>> {
         match &self.location {
             Location::Local(file) => Some(file),
@@ -274,7 +292,7 @@ impl Block {
         match &self.location {
             Location::Local(file) => file.open(),
             Location::Archived(item, id) => {
-                let file = access.open(&[(*item, id.bytes)])?.pop();
+                let file = access.open(&[(*item, self.chunking())])?.pop();
                 Ok(OpenFile::archived(
                     file.expect("the archive has a directory for each item"),
                     *id,

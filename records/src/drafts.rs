@@ -24,6 +24,7 @@ use crate::page::CHUNK_BYTES;
 use crate::rewrite::Rewriter;
 use crate::scan::{Scanner, Source, View};
 use crate::store::Store;
+use crate::text;
 
 /// Small blocks are joined up to this many times [`Options::min_archived_bytes`](crate::Options::min_archived_bytes).
 const JOINED_PER_MIN_BYTE: u64 = 8;
@@ -298,9 +299,13 @@ impl Drafter<'_> {
         let ahead_ns = u64::try_from(last_ms).unwrap_or(0).saturating_mul(1_000_000);
         // For each tenant, the first time after its usual records, and the last one before those from ahead.
         let mut gaps: BTreeMap<Text, (u128, u64)> = BTreeMap::new();
+        let mut longest_id = 0;
         let add = |source: Source| {
             StoreError::unless(self.stop)?;
             let table = scanner.table(&source)?;
+            if table.signal.has_text {
+                longest_id = longest_id.max(text::longest_id(table.texts()?));
+            }
             let (first_ns, last_ns) = gaps.entry(source.tenant().clone()).or_insert((0, u64::MAX));
             for (start_ns, duration_ns) in table.starts()?.iter().zip(table.durations()?) {
                 if *start_ns > ahead_ns {
@@ -327,6 +332,7 @@ impl Drafter<'_> {
         Ok(Summary {
             tenants: tenants.collect(),
             intervals: few_intervals(block),
+            longest_id,
             ..block.summary
         })
     }

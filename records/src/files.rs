@@ -18,7 +18,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::archived_file::ArchivedFile;
 use crate::error::{Result, StoreError};
-use crate::page::CHUNK_BYTES;
+use crate::page::{CHUNK_BYTES, Chunking};
 use crate::signal::Signal;
 
 const MANIFEST: &str = "MANIFEST";
@@ -432,7 +432,16 @@ impl OpenFile {
     }
 
     pub(crate) fn chunks(self) -> Chunks {
+        self.chunks_with(u64::MAX)
+    }
+
+    /// With small chunks from an offset on.
+    pub(crate) fn chunks_with(self, small_from: u64) -> Chunks {
         Chunks {
+            chunking: Chunking {
+                bytes: self.id.bytes,
+                small_from,
+            },
             file: self,
             place: ReadProgress::default(),
         }
@@ -452,6 +461,7 @@ impl OpenFile {
 pub(crate) struct Chunks {
     pub(crate) file: OpenFile,
     pub(crate) place: ReadProgress,
+    chunking: Chunking,
 }
 
 /// How much of a file was read, and the hash of that.
@@ -468,9 +478,10 @@ impl Chunks {
 
     pub(crate) fn next(&mut self) -> Result<Vec<u8>> {
         let left = self.file.id.bytes - self.place.offset;
-        let chunk = self
-            .file
-            .read(self.place.offset, left.min(CHUNK_BYTES as u64) as usize)?;
+        let chunk = self.file.read(
+            self.place.offset,
+            (self.chunking.end_of(self.place.offset) - self.place.offset) as usize,
+        )?;
         self.place.hasher.update(&chunk);
         if chunk.len() as u64 == left && self.place.hasher.digest128() != self.file.id.hash {
             return Err(self.file.damaged("its content doesn't have the hash in its name"));

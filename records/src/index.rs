@@ -187,6 +187,7 @@ impl Index {
     fn narrowed(&self, file: &OpenFile, lookup: &Lookup) -> Result<Option<Vec<u32>>> {
         match lookup {
             Lookup::Key(key) => self.row_groups_with(file, *key).map(Some),
+            Lookup::Id(_, lookup) => self.narrowed(file, lookup),
             Lookup::All(lookups) => {
                 let mut all: Option<Vec<u32>> = None;
                 for lookup in lookups {

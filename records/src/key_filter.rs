@@ -33,6 +33,7 @@ impl KeyFilter {
                 self.0[word] & bits == bits
             }
             Lookup::All(lookups) => lookups.iter().all(|lookup| self.may_have(lookup)),
+            Lookup::Id(_, lookup) => self.may_have(lookup),
             Lookup::Any(lookups) => lookups.iter().any(|lookup| self.may_have(lookup)),
         }
     }

@@ -16,6 +16,8 @@ pub enum Lookup {
     All(Vec<Lookup>),
     /// One of these holds.
     Any(Vec<Lookup>),
+    /// This holds, and a text has an id of at least this many bytes. Only archived blocks know their longest id.
+    Id(usize, Box<Lookup>),
 }
 
 fn short(hash: u64) -> u32 {
@@ -89,6 +91,16 @@ impl Lookup {
             Lookup::Key(_) => false,
             Lookup::All(lookups) => lookups.iter().all(Lookup::is_always_true),
             Lookup::Any(lookups) => lookups.iter().any(Lookup::is_always_true),
+            Lookup::Id(_, lookup) => lookup.is_always_true(),
+        }
+    }
+
+    /// Whether it looks for an id, which few blocks have.
+    pub(crate) fn has_id(&self) -> bool {
+        match self {
+            Lookup::Key(_) => false,
+            Lookup::All(lookups) | Lookup::Any(lookups) => lookups.iter().any(Lookup::has_id),
+            Lookup::Id(..) => true,
         }
     }
 }

@@ -13,6 +13,8 @@ pub(crate) const CHECKSUM_BYTES: usize = 4;
 pub(crate) const HEADER_BYTES: usize = 6;
 /// Files are verified and sent in pieces of this size.
 pub(crate) const CHUNK_BYTES: usize = 1 << 20;
+/// The same for the index of a small block. Each such chunk is a frame in the store, of which a lookup reads two.
+const SMALL_CHUNK_BYTES: u64 = 8 << 10;
 const PLAIN: u8 = 0;
 const ZSTD: u8 = 1;
 pub(crate) const ZSTD_LEVEL: i32 = 1;
@@ -169,4 +171,24 @@ pub(crate) fn put_range(out: &mut Vec<u8>, range: &Range<u64>) {
 pub(crate) fn range(reader: &mut Reader<'_>) -> Option<Range<u64>> {
     let start = reader.varint()?;
     Some(start..start.checked_add(reader.varint()?)?)
+}
+
+/// How a file is cut into chunks.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Chunking {
+    pub(crate) bytes: u64,
+    /// The chunks from this offset on are small.
+    pub(crate) small_from: u64,
+}
+
+impl Chunking {
+    /// Where the chunk that begins at an offset ends.
+    pub(crate) fn end_of(self, offset: u64) -> u64 {
+        let end = if offset < self.small_from {
+            self.small_from.min(offset + CHUNK_BYTES as u64)
+        } else {
+            offset + SMALL_CHUNK_BYTES
+        };
+        end.min(self.bytes)
+    }
 }

@@ -20,8 +20,12 @@ pub(crate) const MAX_BLOCKS_AT_ONCE: usize = 256;
 /// So one that ends early has requested little.
 const AHEAD_BYTES: (usize, usize) = (1 << 20, 32 << 20);
 
-/// The row groups that have each key that was looked up in a block.
-type Known = HashMap<u32, Vec<u32>>;
+/// What is known of the keys of a block.
+struct Known {
+    /// For each key that was looked up.
+    row_groups: HashMap<u32, Vec<u32>>,
+    longest_id: usize,
+}
 
 /// What the known keys say about a lookup.
 enum Outcome {
@@ -35,12 +39,21 @@ fn evaluate(lookup: &Lookup, known: &Known, wanted: &mut Vec<u32>) -> Outcome {
     let (wanted_before, mut undecided) = (wanted.len(), 0);
     let decided = match lookup {
         Lookup::Key(key) => {
-            wanted.extend((!known.contains_key(key)).then_some(*key));
-            return known.get(key).cloned().map_or(Outcome::Undecided, Outcome::Only);
+            wanted.extend((!known.row_groups.contains_key(key)).then_some(*key));
+            return known
+                .row_groups
+                .get(key)
+                .cloned()
+                .map_or(Outcome::Undecided, Outcome::Only);
         }
+        Lookup::Id(bytes, lookup) if *bytes > known.longest_id && !lookup.is_always_true() => {
+            Outcome::Only(Vec::new())
+        }
+        Lookup::Id(_, lookup) => return evaluate(lookup, known, wanted),
         Lookup::All(lookups) => {
             let (mut all, mut passed): (Option<Vec<u32>>, usize) = (None, 0);
-            for lookup in lookups {
+            let (ids, others): (Vec<_>, Vec<_>) = lookups.iter().partition(|lookup| lookup.has_id());
+            for lookup in ids.into_iter().chain(others) {
                 let before = wanted.len();
                 match evaluate(lookup, known, wanted) {
                     Outcome::Every => {}
@@ -88,7 +101,7 @@ impl Scanner {
     fn open_archived(&self, numbers: &[usize]) -> Result<Vec<OpenBlock>> {
         let blocks = Vec::from_iter(numbers.iter().map(|number| self.view.block(*number).block));
         let files = blocks.iter().filter_map(|block| match block.location {
-            Location::Archived(item, file) => Some((item, file.bytes)),
+            Location::Archived(item, _) => Some((item, block.chunking())),
             Location::Local(_) => None,
         });
         let files = self.access.open(&Vec::from_iter(files))?;
@@ -126,7 +139,11 @@ impl Scanner {
 
     fn look_up_archived(&self, numbers: &[usize], lookup: &Lookup) -> Result<Vec<Vec<u32>>> {
         let blocks = self.open_archived(numbers)?;
-        let (mut known, mut found) = (vec![Known::new(); blocks.len()], vec![None; blocks.len()]);
+        let mut known = Vec::from_iter(blocks.iter().map(|open| Known {
+            row_groups: HashMap::new(),
+            longest_id: open.block.summary.longest_id,
+        }));
+        let mut found = vec![None; blocks.len()];
         loop {
             let mut wanted: Vec<(usize, u32)> = Vec::new();
             for (place, row_groups) in found.iter_mut().enumerate().filter(|(_, found)| found.is_none()) {
@@ -152,7 +169,9 @@ impl Scanner {
             let buckets = keys().map(|(open, index, key)| Ok((open, index.bucket_of_key(&open.file, key)?)));
             self.prefetch(buckets.collect::<Result<Vec<_>>>()?.into_iter())?;
             for ((open, index, key), (place, _)) in keys().zip(&wanted) {
-                known[*place].insert(key, index.row_groups_with(&open.file, key)?);
+                known[*place]
+                    .row_groups
+                    .insert(key, index.row_groups_with(&open.file, key)?);
             }
         }
         let found = Vec::from_iter(found.into_iter().map(Option::unwrap_or_default));

@@ -1,6 +1,6 @@
 //! Sends the durable state: each immutable file and then the manifest, each as a *section* of chunks.
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::entry::Position;
 use crate::error::{Result, StoreError};
-use crate::files::{Chunks, Directory, Pinned};
+use crate::files::{Chunks, Directory, FileId, Pinned};
 use crate::page::{CHUNK_BYTES, seal};
 use crate::signal::Signal;
 use crate::store::Store;
@@ -57,6 +57,8 @@ pub struct Snapshot {
     kept: Vec<u8>,
     /// The files that are not sent in full.
     files: VecDeque<Arc<Pinned>>,
+    /// Where the small chunks of each block begin.
+    small_from: HashMap<FileId, u64>,
     /// Reads the first of them.
     reading: Option<Chunks>,
     /// What is not sent of it.
@@ -70,6 +72,7 @@ impl Store {
     pub fn snapshot(&self) -> Result<Snapshot, StoreError> {
         let manifest = self.state.lock().manifest.clone();
         let (position, encoded) = (manifest.progress.position, manifest.encode(self.signal()));
+        let blocks = manifest.blocks.iter().map(|listed| &listed.block);
         Ok(Snapshot {
             position: position.ok_or_else(|| StoreError::Snapshot("nothing has been flushed yet".into()))?,
             membership: manifest.progress.membership.clone().unwrap_or_default(),
@@ -79,6 +82,9 @@ impl Store {
             skipped_bytes: 0,
             kept: Vec::new(),
             files: manifest.files().cloned().collect(),
+            small_from: blocks
+                .map(|block| (block.id(), block.chunking().small_from))
+                .collect(),
             reading: None,
             manifest_hash: Some(xxh3_64(&encoded)),
             manifest: encoded.into(),
@@ -149,7 +155,10 @@ impl Snapshot {
         } else if let Some(file) = self.files.front() {
             let chunks = match &mut self.reading {
                 Some(chunks) => chunks,
-                none => none.insert(file.open()?.chunks()),
+                none => {
+                    let small_from = self.small_from.get(&file.id).copied().unwrap_or(u64::MAX);
+                    none.insert(file.open()?.chunks_with(small_from))
+                }
             };
             let chunk = file_chunk(self.directory.signal, chunks)?;
             if chunks.is_done() {

@@ -184,6 +184,7 @@ impl BlockWriter {
             index,
             directory_offset: self.out.bytes,
             directory_bytes: directory.len(),
+            longest_id: usize::MAX,
         };
         let summary = self.packer.pack(&summary.encode());
         self.out.write(&directory)?;

@@ -556,6 +556,46 @@ pub const TESTED: &[Tested] = &[
         "a_deletion_survives_a_restart_and_is_then_erased",
     ),
     (
+        "archived_records_shown_twice",
+        "records/spans/tests/archive.rs",
+        "a_replica_that_has_flushed_otherwise_shows_each_span_once_and_drops_its_copy",
+    ),
+    (
+        "archive_skips_entries",
+        "records/spans/tests/archive.rs",
+        "drafts_after_one_that_was_left_out_hide_nothing",
+    ),
+    (
+        "stale_record_draft_listed",
+        "records/spans/tests/archive.rs",
+        "a_draft_from_before_the_last_opening_entry_is_ignored",
+    ),
+    (
+        "deletion_forgets_record_draft",
+        "records/spans/tests/archive.rs",
+        "a_deletion_while_an_item_is_prepared_hides_its_spans",
+    ),
+    (
+        "deletion_forgets_archived_records",
+        "records/spans/tests/archive.rs",
+        "a_deletion_is_pending_until_a_backup_has_rewritten_only_the_items_with_its_spans",
+    ),
+    (
+        "watermark_forgets_archived_records",
+        "records/spans/tests/archive.rs",
+        "a_tenants_expired_spans_stay_hidden_and_leave_by_a_rewrite_and_an_expired_item_is_unlisted",
+    ),
+    (
+        "disk_limit_expires_archive",
+        "records/spans/tests/archive.rs",
+        "the_disk_limit_deletes_local_spans_and_no_archived_one",
+    ),
+    (
+        "archived_block_skipped_on_error",
+        "records/spans/tests/archive.rs",
+        "a_failed_read_of_the_archive_gives_its_reason_and_is_no_damage",
+    ),
+    (
         "span_flush_drops_last_entry",
         "records/spans/tests/behaviour.rs",
         "a_flush_makes_every_applied_entry_durable",

@@ -2,6 +2,7 @@
 
 mod added_groups;
 mod archive;
+mod archived_records;
 mod bucket_faults;
 mod buckets;
 mod faults;

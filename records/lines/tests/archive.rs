@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use quorate_archive::Archivable;
-use quorate_line::{Direction, Entry, Line};
+use quorate_line::{Direction, Entry, Line, LineField, LineFilter};
 use quorate_line_store::{line_table, missing_part, unchanged, visit_tenant};
 use quorate_memory_archive::MemoryArchive;
 use quorate_records::{Options, Position, encode_message};
@@ -122,14 +122,38 @@ fn pages_followers_and_restores_get_the_same_lines_from_the_archive() {
     assert_eq!(missing_part(&replica.store, TENANT, &message).unwrap().0, 0);
 }
 
-/// The bytes that a search for an id reads with a cold cache, and those of the archive.
+#[test]
+fn any_part_of_an_id_is_found_whatever_the_longest_id_of_its_block_is() {
+    let (replica, archive) = replica(16);
+    let ids = [8, 15, 16, 17, 27, 32].map(|length| format!("a{}", &id(length as u64)[1..length]));
+    for id in &ids {
+        replica.write(&[&[line("shop", 1, &format!("order {id} is paid"))]]);
+        replica.flush();
+    }
+    back_up(&replica, &archive);
+    for id in &ids {
+        for (start, end) in (0..id.len()).flat_map(|start| [(start, id.len()), (0, id.len() - start)]) {
+            let found = texts(replica.find(&contains(&id[start..end])));
+            assert!(
+                found.iter().any(|text| text.contains(id)),
+                "{start}..{end} of {id}"
+            );
+        }
+    }
+}
+
+/// The bytes that a search for an id among 30 days reads with a cold cache, and those of the archive.
 fn cost_of_an_id(lines_per_day: u64) -> (u64, u64) {
     let (replica, archive) = replica(Options::default().row_group_records);
     write_days(&replica, lines_per_day);
     back_up(&replica, &archive);
     let wanted = id(12 * lines_per_day + 5);
+    let filter = LineFilter::All(vec![
+        LineFilter::equal(LineField::Label("app".into()), "shop"),
+        contains(&wanted),
+    ]);
     assert_eq!(
-        texts(replica.find(&contains(&wanted))),
+        texts(replica.find(&filter)),
         [format!("served order {wanted} of user 5")]
     );
     assert_eq!(archive.unannounced_frames.load(Relaxed), 0);
@@ -140,7 +164,9 @@ fn cost_of_an_id(lines_per_day: u64) -> (u64, u64) {
 }
 
 #[test]
-fn a_search_for_an_id_announces_what_it_reads() {
-    let (fetched_bytes, archived_bytes) = cost_of_an_id(200);
-    assert!(fetched_bytes <= archived_bytes);
+#[ignore = "long: make test-long"]
+fn an_id_among_thirty_archived_days_of_a_megabyte_reads_a_fiftieth_of_them() {
+    let (fetched_bytes, archived_bytes) = cost_of_an_id(50_000);
+    println!("{fetched_bytes} of {archived_bytes} bytes");
+    assert!(50 * fetched_bytes <= archived_bytes);
 }

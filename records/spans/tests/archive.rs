@@ -60,7 +60,7 @@ impl Group {
     }
 
     fn with(options: Options) -> Group {
-        let archive = MemoryArchive::new(1);
+        let archive = MemoryArchive::new(64 << 10);
         let rounds = Arc::new(Rounds(archive.clone(), AtomicU64::new(0)));
         let options = Options {
             archive: rounds.clone(),
@@ -184,7 +184,9 @@ fn an_item_has_the_rows_of_a_backup_and_snapshots_carry_only_its_reference() {
     let (group, spans) = (Group::new(), noise(1..41, 1, 64 << 10));
     group.write_at(1_000, &spans);
     let (mut of_backup, mut of_item) = (Vec::new(), Vec::new());
-    for chunk in &chunks(&mut group.store().snapshot().unwrap())[..3] {
+    let chunks = chunks(&mut group.store().snapshot().unwrap());
+    // The last two have the fingerprints and the manifest.
+    for chunk in &chunks[..chunks.len() - 2] {
         pieces(chunk).for_each(|row| push_row(&mut of_backup, row));
     }
     group.back_up(LATER);
@@ -506,13 +508,12 @@ fn a_trace_that_lacks_a_parent_is_whole_or_says_that_it_may_not_be() {
 
 #[test]
 fn reads_of_thirty_archived_days_request_all_blocks_together() {
-    const FRAME_BYTES: u64 = 33 << 10;
     let group = Group::new();
     for day in 0..30 {
         let first = 1 + 100 * day as u128;
         group.write_at(
             day * DAY_MS,
-            &noise(first..first + 64, 24 * HOUR_NS * day as u64, 4 << 10),
+            &noise(first..first + 64, 24 * HOUR_NS * day as u64, 16 << 10),
         );
     }
     group.back_up(LATER);
@@ -520,19 +521,19 @@ fn reads_of_thirty_archived_days_request_all_blocks_together() {
     let (rounds, bytes) = group.cost(|reader| {
         assert_eq!(reader.trace(TraceId(1_203), 9, usize::MAX).unwrap().0.len(), 1);
     });
-    // A block costs the frames of a pointer and of a bucket, however large it is.
+    let archived_bytes = group.store().usage(None).archived_bytes;
     assert!(
-        rounds <= 6 && bytes <= (30 * 2 + 3) * FRAME_BYTES,
+        rounds <= 6 && 50 * bytes <= archived_bytes,
         "{rounds} rounds, {bytes} bytes"
     );
     let (rounds, _) = group.cost(|reader| assert_eq!(scanned(reader, Window::ALL), 30 * 64));
-    assert!(rounds <= 6, "{rounds} rounds of a scan");
+    assert!(rounds <= 7, "{rounds} rounds of a scan");
     let (rounds, _) = group.cost(|reader| {
         let filter = Filter::EVERY_SPAN;
         let found = reader.candidates(&filter, Window::ALL);
         assert_eq!(found.map(Result::unwrap).count(), 30 * 64);
     });
-    assert!(rounds <= 8, "{rounds} rounds of a search");
+    assert!(rounds <= 9, "{rounds} rounds of a search");
     let (rounds, _) = group.cost(|reader| {
         let services = reader.values(&[Field::Service], &Filter::EVERY_SPAN, Window::ALL, 9);
         assert_eq!(services.unwrap().0, ["shop".into()]);

@@ -142,6 +142,13 @@ pub(crate) fn put_keys(texts: Texts<'_>, keys: &mut Vec<u32>) {
     }
 }
 
+/// The length of the longest id in some texts, or 0.
+pub(crate) fn longest_id(texts: Texts<'_>) -> usize {
+    let mut longest = 0;
+    each_id_of_table(texts, |id| longest = longest.max(id.len()));
+    longest
+}
+
 /// What a table has of the keys of [`put_keys`] if one of its texts passes a test.
 pub(crate) fn lookup(test: &Test) -> Lookup {
     let (Test::Contains(part) | Test::ContainsIgnoringCase(part)) = test else {
@@ -149,8 +156,12 @@ pub(crate) fn lookup(test: &Test) -> Lookup {
     };
     let ([max_grams, max_pieces, max_ids], mut all, mut grams) = (MAX_LOOKED_UP, Vec::new(), Vec::new());
     each_id(part.as_bytes(), |start, id| {
-        let from =
-            |offset: usize| Lookup::All(pieces(&id[offset..]).take(max_pieces).map(Lookup::Key).collect());
+        let from = |offset: usize| {
+            let keys = pieces(&id[offset..]).take(max_pieces).map(Lookup::Key);
+            // A piece begins at this offset only in an id that has this many bytes before the part.
+            let before = (PIECE_DISTANCE - offset) % PIECE_DISTANCE;
+            Lookup::Id(before + id.len(), Box::new(Lookup::All(keys.collect())))
+        };
         if all.len() == max_ids {
             return;
         }
@@ -164,7 +175,8 @@ pub(crate) fn lookup(test: &Test) -> Lookup {
             } else {
                 Kind::Longer
             };
-            Lookup::Any(vec![from(0), Lookup::Key(key(longer, id.len() as u64))])
+            let longer = Box::new(Lookup::Key(key(longer, id.len() as u64)));
+            Lookup::Any(vec![from(0), Lookup::Id(id.len() + 1, longer)])
         });
     });
     each_window(part.as_bytes(), |window, is_gram| {

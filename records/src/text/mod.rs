@@ -10,7 +10,7 @@ mod split;
 mod templates;
 mod variables;
 
-pub(crate) use keys::{lookup, put_keys};
+pub(crate) use keys::{longest_id, lookup, put_keys};
 pub(crate) use search::keep_passing;
 pub(crate) use split::split;
 pub(crate) use templates::Templates;

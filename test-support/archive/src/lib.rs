@@ -9,7 +9,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use parking_lot::Mutex;
 use quorate_archive::{
-    Archivable, Archive, ArchiveError, Directory, Frame, ItemRef, ItemWriter, Prepared, Row, push_row,
+    Archivable, Archive, ArchiveError, Directory, Frame, ItemRef, ItemWriter, LAST_PIECE, Prepared, Row,
+    push_row,
 };
 
 type Item = Arc<(Arc<Directory>, Vec<Frame>)>;
@@ -38,11 +39,13 @@ struct Frames {
 
 impl ItemWriter for Frames {
     fn push(&mut self, row: Row<'_>) -> ControlFlow<()> {
-        if self
-            .frames
-            .last()
-            .is_none_or(|last| last.len() >= self.frame_bytes)
-        {
+        // As in the store, a small chunk of a snapshot is a frame of its own.
+        let frame_bytes = if row.0 == LAST_PIECE {
+            self.frame_bytes.min(4 << 10)
+        } else {
+            self.frame_bytes
+        };
+        if self.frames.last().is_none_or(|last| last.len() >= frame_bytes) {
             self.frames.push(Vec::new());
         }
         push_row(self.frames.last_mut().unwrap(), row);

@@ -2,7 +2,7 @@
 //!
 //! The directory of an archived item has the layout of its objects, so that a reader can fetch single frames by their range.
 
-use quorate_archive::{push_row, take_row};
+use quorate_archive::{LAST_PIECE, push_row, take_row};
 use serde::{Deserialize, Serialize};
 
 use crate::error::StoreError;
@@ -12,6 +12,9 @@ const MAGIC: &[u8; 4] = b"QBO\x01";
 pub(crate) const FIRST_FRAME_AT: usize = MAGIC.len() + size_of::<Salt>();
 /// A query of the archive reads whole frames.
 const FRAME_BYTES: usize = 64 << 10;
+/// The last row of a snapshot's chunk begins a new frame after this much. So a small chunk, in which a store of records sends
+/// its index, is read alone.
+const MIN_FRAME_BYTES: usize = 4 << 10;
 /// An object is written with one request, so that it can be conditional and leaves no parts behind. On a disk that the
 /// store shares with the node, syncs of the log wait for it, so it is small.
 const FULL_BYTES: usize = 4 << 20;
@@ -73,10 +76,15 @@ pub(crate) fn open_frame(
 impl Rows {
     /// Adds a row.
     pub fn push(&mut self, key: &[u8], value: &[u8]) {
+        let frame_bytes = if key == LAST_PIECE {
+            MIN_FRAME_BYTES
+        } else {
+            FRAME_BYTES
+        };
         if self
             .frame_starts
             .last()
-            .is_none_or(|start| self.bytes.len() - start >= FRAME_BYTES)
+            .is_none_or(|start| self.bytes.len() - start >= frame_bytes)
         {
             self.frame_starts.push(self.bytes.len());
         }

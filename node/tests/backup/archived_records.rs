@@ -1,0 +1,104 @@
+//! Old spans and lines move to the store, and stay readable through deletions and restores.
+
+use serde_json::{Value, json};
+
+use super::{Store, metric};
+use crate::logs::{self, ALL, exported, push};
+use crate::support::nodes::Nodes;
+use crate::support::{assert_contains, get, now_ms, wait_until};
+use crate::traces::{self, search, send};
+
+const FLAGS: [&str; 5] = [
+    "--limits-span-local-retention=1s",
+    "--limits-line-local-retention=1s",
+    "--backup-interval=1h",
+    "--traces-groups=1",
+    "--logs-groups=1",
+];
+const HOUR_MS: i64 = 3_600_000;
+
+/// A trace of one span.
+fn one_span(trace: u64, start_ms: i64, parent: &str) -> String {
+    let span = json!({
+        "traceId": format!("{trace:032x}"),
+        "spanId": "0000000000000002",
+        "parentSpanId": parent,
+        "name": "consume",
+        "startTimeUnixNano": (start_ms * 1_000_000).to_string(),
+        "endTimeUnixNano": (start_ms * 1_000_000 + 1).to_string(),
+    });
+    json!({"resourceSpans": [{"scopeSpans": [{"spans": [span]}]}]}).to_string()
+}
+
+fn trace(nodes: &Nodes, trace: u64) -> (u16, String) {
+    get(nodes.http(1), &format!("/jaeger/api/traces/{trace:x}"), &[])
+}
+
+#[test]
+fn archived_spans_and_lines_are_read_deleted_and_restored() {
+    let store = Store::directory();
+    let nodes = store.nodes(&FLAGS).bootstrapped(3, 3);
+    let stored = |node| ["span", "line"].map(|one| metric(&nodes, node, &format!("quorate_stored_{one}s")));
+    send(&nodes, 1, &traces::body(1..51, 100));
+    push(&nodes, 1, &logs::body(now_ms() - 3 * HOUR_MS, 0..500));
+    let lines = exported(&nodes, "default");
+    wait_until("the counts of records", || {
+        (1..=3).all(|node| stored(node) == [150.0, 500.0])
+    });
+    wait_until("all replicas have dropped their copies", || {
+        nodes.run("backup create");
+        (1..=3).all(|node| stored(node) == [0.0; 2])
+    });
+
+    // Nothing is cached yet. A recent trace is one that is more than an hour later than the archived ones.
+    std::fs::rename(&store.url, store.path("away")).unwrap();
+    let (status, text) = trace(&nodes, 7);
+    assert!(
+        status == 503 && text.contains("the archive can't be read"),
+        "{status} {text}"
+    );
+    nodes.assert_refused(
+        &format!("logs search {ALL} --since 1d"),
+        "the archive can't be read",
+    );
+    push(&nodes, 2, &logs::body(now_ms() - 60_000, 500..501));
+    assert_eq!(
+        nodes
+            .run(&format!("logs search {ALL} --since 1h"))
+            .lines()
+            .count(),
+        1
+    );
+    for (id, parent) in [(51, ""), (52, "0000000000000001")] {
+        send(&nodes, 2, &one_span(id, now_ms() + 2 * HOUR_MS, parent));
+        let (status, text) = trace(&nodes, id);
+        assert_eq!(
+            (status, text.contains("may lack older spans")),
+            (200, id == 52),
+            "{text}"
+        );
+    }
+    std::fs::rename(store.path("away"), &store.url).unwrap();
+    let whole: Value = serde_json::from_str(&trace(&nodes, 7).1).unwrap();
+    assert_eq!(whole["data"][0]["spans"].as_array().map(Vec::len), Some(3));
+    assert!(!trace(&nodes, 52).1.contains("may lack"));
+    let all = exported(&nodes, "default");
+    assert!(all.len() == 501 && lines.iter().all(|line| all.contains(line)));
+
+    nodes.run("traces delete 7 --yes --no-backup");
+    nodes.run(&format!(r#"logs delete {ALL}|="order=0000" --yes --no-backup"#));
+    let kept = exported(&nodes, "default");
+    assert_eq!((trace(&nodes, 7).0, kept.len()), (404, 491));
+    nodes.run("backup create");
+    nodes.run("logs deletions --wait 30s");
+    // The backup that has rewritten the items still has the former ones, with the deletions that hide their records.
+    let restore = format!("backup restore {} --kind lines --to-tenant copy", store.flag());
+    assert_contains!(nodes.run(&restore), "491 added");
+    let backup = store.newest(&nodes);
+    drop(nodes);
+
+    let restored = store.restore(&backup, 1);
+    assert!(exported(&restored, "default") == kept);
+    let found = search(&restored, 1, r#"{name="call"}"#);
+    assert_eq!(found, Vec::from_iter((1..51).filter(|trace| *trace != 7)));
+}
