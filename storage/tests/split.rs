@@ -14,8 +14,9 @@ use quorate_storage::{
 };
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::archive::{Content, Group};
 use crate::backup::Backup;
-use crate::support::{BASE_MS, Replica, labels};
+use crate::support::{BASE_MS, Disk, Replica, labels};
 
 const HOUR_MS: i64 = 3_600_000;
 const TENANTS: [&str; 2] = ["acme", "other"];
@@ -341,6 +342,45 @@ fn children_cannot_each_fill_the_quota_of_their_parent() {
     family.run([Op::Write(0, 0..200, 0)]);
     assert_eq!(family.parent.node.shard.stats().active_series, quota.series);
     assert_eq!(family.sum(|shard| shard.stats().active_series), before);
+}
+
+#[test]
+fn children_share_archived_days_and_the_deletions_that_mask_them() {
+    let mut parent = Group::new(1);
+    for series in 0..12 {
+        parent.import(series, 0..120, 1.0);
+    }
+    assert_eq!(parent.back_up(), 3);
+    (0..6).for_each(|series| parent.delete(series, 30..40));
+    let (backup, items) = (
+        Backup::of(&parent.replicas[0].node),
+        parent.shard(0).archivable().items(),
+    );
+    let mut children = [0, 1, 2].map(|number| {
+        let mut child = Replica::on(Disk::beside(&parent.archive));
+        backup.restore_part(&child.node, Some(&Part { number, count: 3 }), usize::MAX);
+        child.log = parent.replicas[0].log.clone();
+        compact_unasked(&child);
+        assert_eq!(child.node.shard.archivable().items(), items);
+        Group {
+            archive: parent.archive.clone(),
+            replicas: vec![child],
+            now_ms: parent.now_ms,
+        }
+    });
+    let together = |children: &[Group]| {
+        let mut all: Content = children.iter().flat_map(Group::read).collect();
+        all.sort();
+        all
+    };
+    let mut expected = parent.read();
+    expected.sort();
+    assert_eq!(together(&children), expected);
+    // Only the day with deleted samples is rewritten.
+    for child in &mut children {
+        assert_eq!(child.back_up(), 1);
+    }
+    assert_eq!(together(&children), expected);
 }
 
 /// Which samples of the past are taken depends on when series have ended, and so on the other series of the shard.

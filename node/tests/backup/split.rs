@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::archive::{LIMITS, import, total};
 use super::runbooks::Runbook;
 use super::{Store, delete, metric, samples, value, write};
 use crate::support::nodes::Nodes;
@@ -108,9 +109,11 @@ fn a_cluster_moves_to_twice_as_many_shards() {
 
 #[test]
 #[ignore = "long: make test-long"]
-fn split_shards_are_recovered_from_the_backup_with_fewer() {
+fn split_shards_share_their_archive_and_are_recovered_from_the_backup_with_fewer() {
     let store = Store::directory();
-    let old = store.nodes(&[]).bootstrapped(1, 1);
+    let old = store.nodes(&LIMITS).bootstrapped(1, 1);
+    import(&old, "archived");
+    old.run("backup create");
     write(&old, 1, "api", 10);
     write_families(&old);
     let time = (now_ms() / 1_000 + 1).to_string();
@@ -120,6 +123,7 @@ fn split_shards_are_recovered_from_the_backup_with_fewer() {
 
     let restore = format!("--restore-from={}", store.url);
     let mut new = store.nodes(&[&restore, "--shards=8"]).bootstrapped(3, 1);
+    assert_eq!(total(&new), 120.0);
     new.kill(2);
     new.kill(3);
     wait_until("a plan", || {
@@ -134,7 +138,7 @@ fn split_shards_are_recovered_from_the_backup_with_fewer() {
     new.run("backup create --take-over");
     drop(new);
     let again = store.nodes(&[&restore, "--shards=16"]).bootstrapped(1, 1);
-    assert_eq!(answers(&again, &time), before);
+    assert_eq!((answers(&again, &time), total(&again)), (before, 120.0));
 }
 
 #[test]

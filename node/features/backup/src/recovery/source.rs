@@ -69,7 +69,13 @@ pub(super) async fn verified(
         let entries = lost.into_iter().filter_map(|group| source_of(&manifest, group));
         let indexes: BTreeSet<ObjectRef> = entries.map(|entry| entry.index).collect();
         for index in indexes {
-            let objects = store.index(&index).await?.objects().copied().collect();
+            let objects = store
+                .index(&index)
+                .await?
+                .without_items()
+                .objects()
+                .copied()
+                .collect();
             let mut reads = std::pin::pin!(store.read_all(objects));
             while reads.try_next().await?.is_some() {}
         }

@@ -28,6 +28,30 @@ pub struct Restore {
     state: Cluster,
     /// That of the new cluster.
     ring: Ring,
+    local_bytes: LocalBytes,
+}
+
+/// The size of the objects of a backup that a restore downloads.
+#[derive(Default)]
+struct LocalBytes {
+    of_shards: u64,
+    of_others: u64,
+}
+
+impl LocalBytes {
+    async fn of(store: &BackupStore, manifest: &Manifest) -> Result<LocalBytes, StoreError> {
+        let mut all = LocalBytes::default();
+        for entry in &manifest.groups {
+            let index = store.index(&entry.index).await?.without_items();
+            let bytes: u64 = index.objects().map(|object| object.bytes).sum();
+            if is_shard(entry.group) {
+                all.of_shards += bytes;
+            } else {
+                all.of_others += bytes;
+            }
+        }
+        Ok(all)
+    }
 }
 
 fn unusable(manifest: &Manifest, why: String) -> RestoreError {
@@ -76,6 +100,7 @@ impl Restore {
                 );
                 return Err(unusable(&manifest, why));
             }
+            let local_bytes = LocalBytes::of(&store, &manifest).await?;
             let read = tokio::task::spawn_blocking(move || {
                 let state = read_state(&store, &manifest)?;
                 let ring = Ring::decode(&state.ring).map_err(|why| unusable(&manifest, why.to_string()))?;
@@ -84,6 +109,7 @@ impl Restore {
                     manifest,
                     state,
                     ring,
+                    local_bytes,
                 })
             });
             read.await.map_err(StoreError::from)?
@@ -107,11 +133,10 @@ impl Restore {
     }
 
     /// The size of one copy of all groups before their first compaction. Until then, a child has all samples of its parent.
+    /// Archived data doesn't count, because it stays in the store.
     pub fn bytes(&self) -> u64 {
         let children = self.ring.shards().len() as u64 / u64::from(self.backup_shards().max(1));
-        let shards = self.manifest.groups.iter().filter(|entry| is_shard(entry.group));
-        let shard_bytes: u64 = shards.map(|entry| entry.bytes).sum();
-        self.manifest.bytes() + shard_bytes * children.saturating_sub(1)
+        self.local_bytes.of_shards * children + self.local_bytes.of_others
     }
 
     /// Installs the first state of the meta group in this node's empty replica. `new` has the nodes, the meta group and
@@ -143,6 +168,7 @@ impl Restore {
             manifest,
             state,
             ring,
+            ..
         } = self;
         let (_, first_shard) = new.groups.iter().find(|(group, _)| is_shard(**group))?;
         let nodes: Vec<u64> = first_shard.replicas.iter().map(|voter| voter.node).collect();

@@ -154,7 +154,7 @@ impl Download<'_> {
         };
         let sections = index.sections.iter();
         for section in sections.filter(|section| Split::reads(&section.prefix)) {
-            let mut next_rows = download.reader(section.objects.clone());
+            let mut next_rows = download.reader(index, section.objects.clone());
             for _ in &section.objects {
                 split.add(&section.prefix, next_rows()?.iter())?;
             }

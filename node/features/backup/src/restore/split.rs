@@ -18,8 +18,8 @@ use crate::documents::{Document as _, Quiet};
 pub enum AskedShards {
     /// It has only the default, and takes the number that there is.
     None,
-    /// From a file or the environment. These are written for new clusters too, and the Helm chart always has a number. So one
-    /// that doesn't fit must not keep a lost cluster from being restored.
+    /// From a file or the environment. These are written for new clusters too, so a number that doesn't fit
+    /// must not keep a lost cluster from being restored.
     Configured(u32),
     /// From `--shards`. It is used or refused.
     Flag(u32),
