@@ -124,20 +124,7 @@ impl Groups {
             view: view.clone(),
             config: settings::group_config(config),
         };
-        if let Some(chosen) = prepared
-            .restore
-            .as_ref()
-            .filter(|_| !config.restore_at.is_empty())
-        {
-            let checked = super::restore::check_restored_backup(chosen, meta_states.clone());
-            tasks.spawn("restore", Kind::Passing, async move |stop| {
-                stop.run_until_cancelled(checked).await.unwrap_or(Ok(()))
-            });
-        }
-        let checked = super::restore::check_shards(prepared.shards, meta_states.clone());
-        tasks.spawn("restored shards", Kind::Passing, async move |stop| {
-            stop.run_until_cancelled(checked).await.unwrap_or(Ok(()))
-        });
+        super::restore::spawn_checks(config, &prepared, &meta_states, tasks);
         super::restore::seed_meta((config, identity), &host, prepared).await?;
         let meta = meta_replica(&host, identity).await?;
         super::restore::check_backup(config, &meta)?;

@@ -14,13 +14,14 @@ use quorate_raft_log::LogKey;
 use quorate_runtime::{Clock as _, SystemClock};
 use tokio::sync::watch;
 
+use crate::server::{Kind, Tasks};
 use crate::{bootstrap, settings};
 
 /// What a node knows of its restore before it opens its database.
 pub(super) struct Prepared {
     /// `None` unless the node is empty and is to restore a backup.
-    pub(super) restore: Option<Restore>,
-    pub(super) shards: AskedShards,
+    restore: Option<Restore>,
+    shards: AskedShards,
 }
 
 /// Finds and checks the backup, if this node is empty and is to restore one. So a wrong key, a missing object or a wrong
@@ -133,8 +134,31 @@ pub(super) fn check_backup(config: &Config, meta: &MetaReplica) -> anyhow::Resul
     }
 }
 
+/// Stops this node if the one that has bootstrapped the cluster has restored something else than it asks for.
+pub(super) fn spawn_checks(
+    config: &Config,
+    prepared: &Prepared,
+    states: &watch::Receiver<Arc<MetaState>>,
+    tasks: &Tasks,
+) {
+    if let Some(chosen) = prepared
+        .restore
+        .as_ref()
+        .filter(|_| !config.restore_at.is_empty())
+    {
+        let checked = check_restored_backup(chosen, states.clone());
+        tasks.spawn("restore", Kind::Passing, async move |stop| {
+            stop.run_until_cancelled(checked).await.unwrap_or(Ok(()))
+        });
+    }
+    let checked = check_shards(prepared.shards, states.clone());
+    tasks.spawn("restored shards", Kind::Passing, async move |stop| {
+        stop.run_until_cancelled(checked).await.unwrap_or(Ok(()))
+    });
+}
+
 /// Waits for the state of the new cluster, and fails if its bootstrapping node has taken another backup than `chosen`.
-pub(super) fn check_restored_backup(
+fn check_restored_backup(
     chosen: &Restore,
     mut states: watch::Receiver<Arc<MetaState>>,
 ) -> impl Future<Output = anyhow::Result<()>> + use<> {
@@ -157,10 +181,7 @@ pub(super) fn check_restored_backup(
 
 /// Waits for the state of the cluster, and fails if its restore has made another number of shards than this node asks for.
 /// Once the cluster is resumed, `shards` has no effect, as in any running cluster.
-pub(super) async fn check_shards(
-    asked: AskedShards,
-    mut states: watch::Receiver<Arc<MetaState>>,
-) -> anyhow::Result<()> {
+async fn check_shards(asked: AskedShards, mut states: watch::Receiver<Arc<MetaState>>) -> anyhow::Result<()> {
     let state = states.wait_for(|state| state.cluster.is_some()).await?;
     let restored = state.cluster.as_ref().and_then(unresumed_shards);
     match restored.map(|restored| (restored, asked.instead_of(restored))) {
