@@ -21,6 +21,10 @@ const JSON_MESSAGES: &[(&str, &str)] = &[
     ("ClusterHealth", "ClusterHealth"),
     ("Problem", "Problem"),
     ("ImpairedLink", "ImpairedLink"),
+    ("ArchiveStatus", "ArchiveStatus"),
+    ("ArchivedSignal", "ArchivedSignal"),
+    ("LostItem", "LostItem"),
+    ("ArchiveReads", "ArchiveReads"),
 ];
 
 /// The fields whose JSON form is not their value under their name in camel case.
@@ -30,6 +34,7 @@ const JSON_FIELDS: &[(&str, &str)] = &[
         "MembershipStatus.settings",
         r#"#[serde(serialize_with = "crate::json::or_default")] #[schemars(with = "MembershipSettings")]"#,
     ),
+    ("ArchiveStatus.lost_hash", "#[serde(skip)]"),
     ("ClusterHealth.node", "#[serde(skip)]"),
     ("ClusterHealth.up_nodes", "#[serde(skip)]"),
     ("ClusterHealth.leaders", "#[serde(skip)]"),

@@ -11,7 +11,7 @@ use super::membership::{self, MembershipCommand, MembershipSection};
 use super::recover::{self, RecoverArgs};
 use super::table;
 use crate::time::now_ms;
-use crate::{backup, checksums, health, print};
+use crate::{archive, backup, checksums, health, print};
 
 const LEGEND: &str = "Numbered groups are shards; meta keeps the cluster's settings. Last, committed, applied and flushed\n\
                       are Raft log indexes. Committed entries are durable on a majority, even before they are flushed.";
@@ -129,7 +129,11 @@ async fn status(connect: &ConnectArgs, check: bool, json: bool) -> anyhow::Resul
     print::text(describe(&status, &health) + &members.text(&health.up_nodes))?;
     match client.backup_status(0).await {
         Err(error) if error.is_unknown_method() => Ok(()),
-        backups => print::line(backup::summary(&backups?).join("\n")),
+        backups => {
+            let backups = backups?;
+            print::line(backup::summary(&backups).join("\n"))?;
+            archive::print_summary(&client, &backups).await
+        }
     }
 }
 

@@ -62,6 +62,11 @@ pub enum Command {
     /// To restore a whole backup, start empty nodes with `quorate server --restore-from STORE`.
     #[command(subcommand)]
     Backup(crate::backup::BackupCommand),
+    /// Show how much data is in the archive, or give up what is lost there.
+    ///
+    /// Backups move data that is older than its local retention to the archive, which is in their store.
+    #[command(subcommand)]
+    Archive(crate::archive::ArchiveCommand),
     /// Manage scrape configurations, and list targets.
     Scrape(crate::scrape::ScrapeArgs),
     /// Relabel, deduplicate and aggregate pushed samples.
@@ -128,6 +133,7 @@ impl Command {
                 Command::Import(args) => crate::import::run(args).await,
                 Command::Export(args) => crate::export::run(args).await,
                 Command::Backup(command) => crate::backup::run(command, read_shard, read_tenant).await,
+                Command::Archive(command) => crate::archive::run(command).await,
                 Command::Scrape(args) => crate::scrape::run(args).await,
                 Command::Cleaning(args) => crate::cleaning::run(args).await,
                 Command::Agent(args) => crate::agent::run(args).await,

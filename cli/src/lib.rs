@@ -18,6 +18,7 @@ pub mod access;
 pub mod agent;
 pub mod alerts;
 pub mod analysis;
+mod archive;
 pub mod audit;
 pub mod backup;
 mod batches;

@@ -5,7 +5,7 @@ use quorate_proto::v1;
 use crate::call::{Attempt, AttemptLimit, Client};
 use crate::error::ClientError;
 
-/// All but the status require the role `admin@*`.
+/// All changes require the role `admin@*`.
 impl Client {
     /// Asks for a backup that begins after this call. [`backup_status`](Self::backup_status) shows its outcome.
     pub async fn start_backup(&self, params: &v1::StartBackupRequest) -> Result<(), ClientError> {
@@ -42,6 +42,27 @@ impl Client {
             .unary(AttemptLimit::Attempt, v1::ResumeClusterRequest {}, send)
             .await?
             .was_quiet)
+    }
+
+    /// How much data is local and how much is archived, and what the nodes read from the archive.
+    pub async fn archive_status(&self) -> Result<v1::ArchiveStatus, ClientError> {
+        let send = async |at: Attempt, request| at.backups().get_archive_status(request).await;
+        self.unary(AttemptLimit::WholeCall, v1::GetArchiveStatusRequest {}, send)
+            .await
+    }
+
+    /// Whether the cluster has archived data. It needs no role.
+    pub async fn has_archive(&self) -> Result<bool, ClientError> {
+        let send = async |at: Attempt, request| at.backups().has_archive(request).await;
+        let response = self.unary(AttemptLimit::Attempt, v1::HasArchiveRequest {}, send);
+        Ok(response.await?.has_archive)
+    }
+
+    /// Gives up the lost items of the [status](Self::archive_status) that had this `lost_hash`. Returns their number.
+    pub async fn discard_lost_items(&self, lost_hash: u64) -> Result<u64, ClientError> {
+        let send = async |at: Attempt, request| at.backups().discard_lost_items(request).await;
+        let request = v1::DiscardLostItemsRequest { lost_hash };
+        Ok(self.unary(AttemptLimit::WholeCall, request, send).await?.items)
     }
 
     /// What the responding node has of the cluster, for [`plan_recovery`](Self::plan_recovery).

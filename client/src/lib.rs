@@ -53,8 +53,8 @@ pub use quorate_proto::v1::{
     StatusResponse, Token, ToldAlert, User, histogram,
 };
 pub use quorate_proto::v1::{
-    BackupOutcome, BackupProgress, BackupStatus, PlanRecoveryRequest, QuietCluster, RecoveredGroup,
-    RecoveryPlan, StartBackupRequest, SurveyResponse,
+    ArchiveReads, ArchiveStatus, ArchivedSignal, BackupOutcome, BackupProgress, BackupStatus, LostItem,
+    PlanRecoveryRequest, QuietCluster, RecoveredGroup, RecoveryPlan, StartBackupRequest, SurveyResponse,
 };
 pub use quorate_proto::v1::{
     BlockedMove, GroupPlacement, Healing, LeaderMove, Member, MembershipSettings, MembershipStatus,

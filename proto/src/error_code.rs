@@ -94,6 +94,10 @@ error_codes! {
     DiskReserve, "disk_reserve", Unavailable, 503, "unavailable", true;
     /// The disk does not answer.
     DiskStalled, "disk_stalled", Unavailable, 503, "unavailable", true;
+    /// The store with the archive doesn't respond, or refuses a read.
+    ArchiveUnavailable, "archive_unavailable", Unavailable, 503, "unavailable", true;
+    /// An archived object is missing or damaged.
+    ArchiveLost, "archive_lost", DataLoss, 503, "internal", false;
     /// The sender's ring is of another epoch.
     StaleRing, "stale_ring", Unavailable, 503, "unavailable", true;
     /// The node is starting or its cluster is still forming.
@@ -168,6 +172,7 @@ mod tests {
             ClockSkew => (Storable, "clocks get corrected"),
             DiskReserve => (Storable, "space gets freed, and other nodes may have some"),
             DiskStalled => (Storable, "the leadership moves to a node whose disk works"),
+            ArchiveUnavailable | ArchiveLost => (NoWrite, "of queries"),
             StaleRing => (Storable, "the node learns of the new ring"),
             Starting => (Storable, "the node is up soon"),
             ShuttingDown => (Storable, "another node takes it, or this one after its restart"),

@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 use super::list::end_of_history;
 use crate::connect::{NodesArgs, needs_newer_node};
 use crate::membership::show_bytes;
-use crate::print;
 use crate::time::show_second;
+use crate::{archive, print};
 
 const POLL: Duration = Duration::from_millis(200);
 /// How long nodes may lag behind the one that has taken the request.
@@ -208,6 +208,7 @@ pub(super) async fn status(client: &Client, json: bool) -> anyhow::Result<()> {
         print::line(as_json(&status))?;
     } else {
         print::line(summary(&status).join("\n"))?;
+        archive::print_summary(client, &status).await?;
     }
     ensure!(status.failed.is_none(), "the last backup has failed");
     ensure!(status.stopped.is_empty(), "backups have stopped");

@@ -27,7 +27,7 @@ pub enum BackupCommand {
     /// Confirm that backups have stopped on purpose.
     ///
     /// A cluster that has made backups reports their end until you run this. First remove store.url on all nodes, or set
-    /// backup.interval to 0. The store isn't touched.
+    /// backup.interval to 0. The store isn't touched. A cluster with archived data refuses this.
     Disable(NodesArgs),
     /// List the backups in a store.
     List(list::ListArgs),

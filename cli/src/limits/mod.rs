@@ -1,5 +1,6 @@
 //! `quorate cluster limits`: shows and changes the limits of tenants at runtime.
 
+mod archiving;
 mod shorter;
 
 use anyhow::{Context as _, bail};
@@ -7,6 +8,7 @@ use clap::Subcommand;
 use quorate_api::{LIMITS, RETENTION};
 use quorate_client::{LimitValue, LimitsResponse};
 use quorate_config::duration;
+use quorate_config::local_retention::LocalRetention;
 use serde_json::{Value, json};
 
 use super::connect::{NodesArgs, after_backup};
@@ -28,8 +30,8 @@ pub(super) enum LimitsCommand {
         #[command(flatten)]
         nodes: NodesArgs,
     },
-    /// Change limits for the whole cluster, effective immediately. In a terminal, shortening a retention asks for
-    /// confirmation.
+    /// Change limits for the whole cluster, effective immediately. In a terminal, shortening a retention or turning
+    /// on a local retention asks for confirmation.
     Set {
         /// The limits to set, such as max_series=500000 or retention=30d. NAME=default removes a tenant's override.
         /// max_series and max_series_per_shard count active series. For max_series and max_samples_per_second, 0 or none
@@ -39,7 +41,7 @@ pub(super) enum LimitsCommand {
         /// The tenant. Without it, change the defaults for all tenants.
         #[arg(long, alias = "for", value_name = "TENANT")]
         tenant: Option<String>,
-        /// Don't ask for confirmation before shortening a retention.
+        /// Don't ask for confirmation before shortening a retention or turning on a local retention.
         #[arg(long, short)]
         yes: bool,
         /// Shorten a retention without making a backup first.
@@ -87,6 +89,9 @@ pub(super) async fn run(command: LimitsCommand) -> anyhow::Result<()> {
             {
                 shorter::confirm(&client, tenant.as_deref(), before, wanted_ms, yes).await?;
             }
+            if tenant.is_none() {
+                archiving::confirm(&client, &changes, yes).await?;
+            }
             let client = if no_backup {
                 client.without_backup()
             } else {
@@ -104,6 +109,9 @@ pub(super) async fn run(command: LimitsCommand) -> anyhow::Result<()> {
             let limits = limits.map_err(|error| after_backup(error, retention_ms.is_some() && !no_backup))?;
             if let (Some(tenant), Some(wanted_ms)) = (&tenant, retention_ms) {
                 print::warnings(capped(tenant, wanted_ms, &limits).as_slice());
+            }
+            if tenant.is_none() {
+                print::warnings(&archiving::warnings(&changes, &limits));
             }
             print::text(describe(&limits))
         }
@@ -138,6 +146,7 @@ fn parse(change: &str) -> anyhow::Result<(String, Option<u64>)> {
         // `show` prints 0 like this.
         ("none", false) => Some(0),
         ("none", true) if is_off_at_zero(name) => Some(0),
+        ("off", true) if LocalRetention::named(name).is_some() => Some(0),
         (text, true) => {
             let time = duration::parse(text).with_context(|| {
                 format!("expected a duration such as 30m or 15d for {name}, found {text:?}")
@@ -160,6 +169,8 @@ fn is_off_at_zero(name: &str) -> bool {
 fn show(limit: &LimitValue) -> String {
     match (limit.time, limit.value) {
         (true, 0) if is_off_at_zero(&limit.name) => "none".to_owned(),
+        // With "none", it would seem that nothing is local.
+        (true, 0) if LocalRetention::named(&limit.name).is_some() => "off".to_owned(),
         (true, ms) => duration::format_ms(ms),
         (false, 0) => "none".to_owned(),
         (false, value) => value.to_string(),
@@ -204,7 +215,9 @@ mod tests {
         );
         assert_eq!(parse("max_labels=default").unwrap(), ("max_labels".into(), None));
         assert_eq!(parse("max_series=none").unwrap(), ("max_series".into(), Some(0)));
+        assert_eq!(parse("local_retention=off").unwrap().1, Some(0));
         for bad in [
+            "retention=off",
             "max_series",
             "max_series=-1",
             "max_series=1d",

@@ -11,7 +11,7 @@ use super::pages::request;
 use crate::connect::{ConnectArgs, after_backup, needs_newer_node, parse_duration};
 use crate::time::now_ms;
 use crate::time_range::{RangeArgs, show_bounds_ns};
-use crate::{print, prompt};
+use crate::{archive, print, prompt};
 
 /// Delete lines.
 #[derive(Debug, Args)]
@@ -68,6 +68,7 @@ pub(super) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
     deleted.map_err(|error| after_backup(error, !args.no_backup))?;
     print::line(format_args!("Deleted {what}."))?;
     print::line("They are hidden now. Backups that were made before still hold them.")?;
+    archive::note_deletion(&client).await;
     match args.wait {
         Some(limit) => deletions::report(&client, Some(limit), false).await,
         None => print::line("`quorate logs deletions` says when the nodes have erased them."),

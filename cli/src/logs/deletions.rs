@@ -8,7 +8,7 @@ use quorate_client::{Client, PendingErasure};
 use serde_json::{Value, json};
 
 use crate::connect::{ConnectArgs, needs_newer_node, parse_duration};
-use crate::{poll, print};
+use crate::{archive, poll, print};
 
 /// Show pending erasures.
 #[derive(Debug, Args)]
@@ -24,7 +24,10 @@ pub struct DeletionsArgs {
 }
 
 pub(super) async fn run(args: DeletionsArgs) -> anyhow::Result<()> {
-    report(&args.connect.client().await?, args.wait, args.json).await
+    let client = args.connect.client().await?;
+    report(&client, args.wait, args.json).await?;
+    archive::note_deletion(&client).await;
+    Ok(())
 }
 
 /// Prints the nodes that have yet to erase lines. With `wait`, it fails if there are any after that time.

@@ -7,7 +7,7 @@ use quorate_span::TraceId;
 use crate::connect::{ConnectArgs, after_backup};
 use crate::time::now_ms;
 use crate::time_range::{RangeArgs, show_bounds_ns};
-use crate::{print, prompt};
+use crate::{archive, print, prompt};
 
 /// Delete traces or spans.
 #[derive(Debug, Args)]
@@ -57,7 +57,9 @@ pub(super) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
     };
     let deleted = client.delete_spans(&request).await;
     deleted.map_err(|error| after_backup(error, !args.no_backup))?;
-    print::line(format_args!("Deleted {what}."))
+    print::line(format_args!("Deleted {what}."))?;
+    archive::note_deletion(&client).await;
+    Ok(())
 }
 
 fn in_words(request: &DeleteSpansRequest) -> String {

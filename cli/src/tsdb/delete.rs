@@ -10,7 +10,7 @@ use quorate_series::Matcher;
 use crate::connect::{ConnectArgs, after_backup, parse_duration};
 use crate::listing::parse_selectors;
 use crate::time::{describe_range, now_ms, parse_time, show_time, start_of};
-use crate::{print, prompt};
+use crate::{archive, print, prompt};
 
 /// Series are counted only up to this number, so that the prompt appears quickly.
 const MAX_COUNTED: usize = 10_000;
@@ -93,7 +93,9 @@ pub(super) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
             "No series matched. Only samples that the retention hides may have been deleted.",
         );
     }
-    print::line(format_args!("Deleted {what}."))
+    print::line(format_args!("Deleted {what}."))?;
+    archive::note_deletion(&client).await;
+    Ok(())
 }
 
 fn in_words(

@@ -11,7 +11,7 @@ const RECENT: &str = "sum(count_over_time(old[1d]))";
 const LIMITS: [&str; 2] = ["--limits-local-retention=2d", "--backup-interval=1h"];
 
 /// Gives each series of a job a sample for every hour of the last five days.
-fn import(nodes: &Nodes, job: &str) {
+pub(super) fn import(nodes: &Nodes, job: &str) {
     let (mut text, now) = (String::new(), now_ms() / 1_000 - 1_800);
     for instance in 0..SERIES {
         for hour in (0..120).rev() {

@@ -1,6 +1,7 @@
 //! Backups, restores and recoveries, with real processes.
 
 mod archive;
+mod archive_status;
 mod bucket_faults;
 mod buckets;
 mod faults;

@@ -27,7 +27,7 @@ const INTRODUCTION: &str = "\
 Each node serves its metrics at `/metrics` on its HTTP port. Unless `own_metrics_interval` is 0, it also stores them in
 the tenant `default`, with the labels `job=\"quorate\"` and `instance`.
 
-A metric with labels appears after its first use, and the metrics of Kafka, the operator's objects, sockets and OpenID Connect appear only if
+A metric with labels appears after its first use, and the metrics of the archive, Kafka, the operator's objects, sockets and OpenID Connect appear only if
 that feature is configured. The label `group` is the id of a Raft group: 0 is the meta group, 65536 is the rules group,
 those from 131072 on hold spans, those from 131136 on hold lines, and the others are shards. The labels `from` and `to` are node ids. A histogram has the series `_bucket`, `_sum` and `_count`.
 ";
@@ -111,6 +111,7 @@ const SECTIONS: &[(&str, &[&str])] = &[
         ],
     ),
     ("Backups", &["backup_", "cluster_quiet"]),
+    ("Archive", &["archive_"]),
     ("Log and disk", &["log_", "disk_"]),
     (
         "Storage",
@@ -149,15 +150,21 @@ fn add_names_in_code(folder: &Path, names: &mut BTreeSet<String>) {
     }
 }
 
-/// A node with certificates, an identity provider, a socket, rules, a receiver, an Alertmanager and a limited tenant.
+/// A node with certificates, an identity provider, a socket, rules, a receiver, an Alertmanager, an archive and a
+/// limited tenant.
 fn node_with_all_features(dir: &Path) -> Node {
     let (server, graphite) = (MockServer::start(|_| Response::ok()).address(), free_address());
     certificates(dir);
+    let store = dir.join("store");
+    std::fs::create_dir(&store).unwrap();
     let settings = [
         "--insecure".to_owned(),
         format!("--oidc-issuer=http://{server}"),
         "--oidc-audience=quorate".to_owned(),
         format!("--sockets-graphite-listen={graphite}"),
+        format!("--store-url={}", store.display()),
+        "--store-encrypt=false".to_owned(),
+        "--limits-local-retention=10d".to_owned(),
     ];
     let node = Node::start(dir, &settings);
     let rules = "groups: [{name: g, interval: 1s, rules: [{alert: Always, expr: vector(1)}]}]".to_owned();

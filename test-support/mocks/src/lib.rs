@@ -2,6 +2,7 @@
 //!
 //! It speaks only valid HTTP/1.1. A test that needs a malformed response writes to a socket.
 
+mod bucket;
 mod request;
 mod response;
 #[cfg(test)]
@@ -16,6 +17,7 @@ use parking_lot::Mutex;
 use tokio::net::{TcpListener, UnixListener};
 use tokio::runtime::{Builder, Runtime};
 
+pub use self::bucket::{Bucket, BucketRequest, Refusal};
 pub use self::request::{Incoming, Request};
 pub use self::response::Response;
 

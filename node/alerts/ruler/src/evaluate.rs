@@ -79,6 +79,15 @@ impl Version {
             .ok_or(RuleError::TooSlow(self.timeout()))
     }
 
+    /// Whether a PromQL rule may read archived samples at a tick. `None` until the group is planned.
+    pub(crate) fn reads_archive(&self, queries: &dyn RuleQueries, tick_ms: i64) -> Option<bool> {
+        let reads = |planned: &Planned| match &planned.query {
+            Ok(Expression::PromQl(query)) => queries.reads_archive(query, tick_ms - self.offset_ms),
+            _ => false,
+        };
+        Some(self.plan.get()?.iter().any(reads))
+    }
+
     fn query(&self, query: Arc<ParsedQuery>, time_ms: i64) -> RuleQuery {
         let timeout = self.timeout();
         RuleQuery {
@@ -100,6 +109,8 @@ pub(crate) struct Job {
     pub(crate) may_be_repeat: bool,
     /// Whether the tick before took long, or there was none.
     pub(crate) may_be_slow: bool,
+    /// Whether a rule may wait for the store of the archive. `None` until the group is planned.
+    pub(crate) reads_archive: Option<bool>,
     /// What each rule made at the tick before; after the evaluation, at this one.
     pub(crate) rules: Vec<RuleOutcome>,
 }

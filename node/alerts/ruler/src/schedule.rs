@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use quorate_alerting::rules::{ActiveAlert, Language, RuleGroup, next_tick, offset_ms};
+use quorate_api::RuleQueries;
 use quorate_fault::mutant;
 
 use crate::Ruler;
@@ -65,7 +66,7 @@ impl Scheduled {
         ((self.next_tick_ms - before_ms) / interval_ms).unsigned_abs()
     }
 
-    fn job(&self, tenant: &Tenant) -> Job {
+    fn job(&self, tenant: &Tenant, queries: &dyn RuleQueries) -> Job {
         let name = &self.version.name;
         let mut before: Vec<Arc<[ActiveAlert]>> = vec![Arc::default(); self.written.len()];
         for ((_, at), alerts) in tenant.active.range((name.clone(), 0)..(name.clone(), u32::MAX)) {
@@ -95,6 +96,7 @@ impl Scheduled {
             last_tick_ms: progress.map(|progress| progress.last_tick_ms),
             may_be_repeat: !self.has_counted || self.retry_at_ms.is_some(),
             may_be_slow,
+            reads_archive: self.version.reads_archive(queries, self.next_tick_ms),
             rules: rules.collect(),
         }
     }
@@ -173,7 +175,12 @@ impl Schedule {
     }
 
     /// The groups that are due, in bundles. Each is busy until it is [`Schedule::done`] or postponed.
-    pub(crate) fn take_due(&mut self, ruler: &Ruler, tenant: &Tenant) -> Vec<Vec<Job>> {
+    pub(crate) fn take_due(
+        &mut self,
+        ruler: &Ruler,
+        tenant: &Tenant,
+        queries: &dyn RuleQueries,
+    ) -> Vec<Vec<Job>> {
         let now_ms = ruler.clock.now_ms();
         let (mut bundles, mut open, mut open_us) = (Vec::new(), Vec::new(), 0);
         for (name, group) in &mut self.0 {
@@ -186,7 +193,7 @@ impl Schedule {
             let oldest_ms = now_ms - behind_ms.max(group.version.interval_ms);
             ruler.metrics.missed_ticks.inc_by(group.skip_to(oldest_ms));
             (group.is_busy, group.began_ms) = (true, now_ms);
-            let job = group.job(tenant);
+            let job = group.job(tenant, queries);
             let last = tenant
                 .progress
                 .get(name)
@@ -194,11 +201,12 @@ impl Schedule {
                 .flat_map(|progress| &progress.rules);
             let took_us: u64 = last.map(|(_, took_us)| took_us).sum();
             // A new group may be slow, and one that failed may need a shard that the others don't. A scan of lines is
-            // slow whenever many of them arrive.
+            // slow whenever many of them arrive, and a read of the archive whenever the store hangs.
             if job.last_tick_ms.is_none()
                 || group.retry_at_ms.is_some()
                 || took_us > BUNDLE_US
                 || group.may_fit
+                || job.reads_archive.unwrap_or_else(|| queries.has_archive())
                 || group.version.group.language == Language::LogQl
             {
                 bundles.push(vec![job]);

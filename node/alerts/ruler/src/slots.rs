@@ -15,6 +15,8 @@ pub(crate) struct Slots {
     logql: FairQueue,
     /// A slow or new LogQL group needs one of these too, so that such groups leave half of the slots to the quick ones.
     slow_logql: FairQueue,
+    /// For PromQL groups that read the archive, which keep their slots for as long as the store hangs.
+    archive: FairQueue,
 }
 
 impl Slots {
@@ -39,14 +41,18 @@ impl Slots {
                 "slow_logql_rule_evaluations",
                 Bound::set_by("half of alerting.max_concurrent_logql", max_logql / 2),
             ),
+            archive: queue(
+                "archive_rule_evaluations",
+                Bound::set_by("alerting.max_concurrent", max_promql),
+            ),
         }
     }
 
-    pub(crate) fn queues(&self) -> [&FairQueue; 3] {
-        [&self.promql, &self.logql, &self.slow_logql]
+    pub(crate) fn queues(&self) -> [&FairQueue; 4] {
+        [&self.promql, &self.logql, &self.slow_logql, &self.archive]
     }
 
-    /// Waits for the slot of a bundle. A LogQL group is alone in its bundle.
+    /// Waits for the slot of a bundle. A group with LogQL, or one that reads the archive, is alone in its bundle.
     pub(crate) async fn acquire(&self, tenant: &str, jobs: &[Job]) -> Result<Vec<Permit>, QueueError> {
         let queues = match jobs {
             _ if mutant!("logql_rules_share_slots") => vec![&self.promql],
@@ -54,6 +60,7 @@ impl Slots {
                 vec![&self.slow_logql, &self.logql]
             }
             [job] if job.version.group.language == Language::LogQl => vec![&self.logql],
+            [job] if job.reads_archive == Some(true) => vec![&self.archive],
             _ => vec![&self.promql],
         };
         let mut permits = Vec::new();

@@ -3,7 +3,8 @@
 use futures_util::future::BoxFuture;
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::{
-    BackupStatus, PlanRecoveryRequest, RecoveryPlan, StartBackupRequest, SurveyResponse,
+    ArchiveReads, ArchiveStatus, BackupStatus, PlanRecoveryRequest, RecoveryPlan, StartBackupRequest,
+    SurveyResponse,
 };
 
 use crate::{ApiError, Change};
@@ -25,6 +26,18 @@ pub trait BackupApi: Send + Sync {
 
     /// Ends the quiet state of a restored cluster. Returns whether it was quiet.
     fn resume(&self, record: Change) -> BoxFuture<'_, Result<bool, ApiError>>;
+
+    /// Whether the cluster has archived data.
+    fn has_archive(&self) -> Result<bool, ApiError>;
+
+    /// The status of the archive without `reads`. It asks one replica of each group.
+    fn archive_status(&self) -> BoxFuture<'_, Result<ArchiveStatus, ApiError>>;
+
+    /// What this node has read from the archive. `None` if the cluster doesn't use it.
+    fn archive_reads(&self) -> Option<ArchiveReads>;
+
+    /// Gives up the lost items of the status that had this `lost_hash`, and returns their number.
+    fn discard_lost(&self, lost_hash: u64, record: Change) -> BoxFuture<'_, Result<u64, ApiError>>;
 }
 
 /// The steps of `quorate cluster recover`. None of them needs a quorum.
@@ -70,6 +83,22 @@ impl BackupApi for NoBackups {
 
     fn resume(&self, _: Change) -> BoxFuture<'_, Result<bool, ApiError>> {
         Box::pin(async { Ok(false) })
+    }
+
+    fn has_archive(&self) -> Result<bool, ApiError> {
+        Ok(false)
+    }
+
+    fn archive_status(&self) -> BoxFuture<'_, Result<ArchiveStatus, ApiError>> {
+        Box::pin(async { Ok(ArchiveStatus::default()) })
+    }
+
+    fn archive_reads(&self) -> Option<ArchiveReads> {
+        None
+    }
+
+    fn discard_lost(&self, _: u64, _: Change) -> BoxFuture<'_, Result<u64, ApiError>> {
+        Box::pin(async { Ok(0) })
     }
 }
 

@@ -1,5 +1,6 @@
 //! What each node adds to the overview of the cluster.
 
+use quorate_proto::v1::ArchiveReads;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -37,6 +38,9 @@ pub struct NodeReport {
     /// Its replicas of all groups. Older versions report only those of the meta group and the shards.
     #[serde(skip)]
     pub replicas: Vec<ReplicaReport>,
+    /// What it has read from the archive. `None` if the cluster doesn't use it.
+    #[serde(skip)]
+    pub archive_reads: Option<ArchiveReads>,
 }
 
 /// A node's report of one of its replicas.

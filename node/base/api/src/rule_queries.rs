@@ -54,6 +54,16 @@ pub trait RuleQueries: Send + Sync {
     /// The experimental parts of PromQL that are on.
     fn features(&self) -> Features;
 
+    /// Whether any samples may be in the archive.
+    fn has_archive(&self) -> bool {
+        false
+    }
+
+    /// Whether a query at this time may read archived samples, and so wait for the store.
+    fn reads_archive(&self, _query: &ParsedQuery, _time_ms: i64) -> bool {
+        false
+    }
+
     /// Answers each query, in order. All see every write that was acknowledged before the call. An error means that
     /// the cluster can't answer at the moment.
     fn evaluate_all(

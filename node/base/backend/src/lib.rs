@@ -14,6 +14,7 @@ use quorate_api::{
     PushgatewayApi, QueryApi, RecoveryApi, ScrapeApi, WriteApi,
 };
 use quorate_dashboards_api::DashboardApi;
+use quorate_proto::v1::ArchiveStatus;
 use quorate_records_api::{Deletion, LineApi, LineSelection, TraceApi, parse_query};
 use quorate_ruler_api::RulerApi;
 
@@ -89,6 +90,17 @@ impl Apis {
             self.back_up_before(&what, &mut caller).await?;
         }
         self.lines.delete(&caller, selection, grant.asks(what)).await
+    }
+
+    /// The status of the archive, with the reads of all nodes that respond.
+    pub async fn archive_status(&self) -> Result<ArchiveStatus, ApiError> {
+        let mut status = self.backups.archive_status().await?;
+        if status.is_used {
+            let overview = self.cluster.overview().await?;
+            let reports = overview.reports.values().flatten();
+            status.reads = reports.filter_map(|report| report.archive_reads).collect();
+        }
+        Ok(status)
     }
 
     /// The backup has a limit of its own, so its time doesn't count against the caller's deadline.

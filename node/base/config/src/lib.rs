@@ -14,6 +14,7 @@ mod kafka;
 mod kafka_lines;
 mod limits;
 mod load;
+pub mod local_retention;
 mod logs;
 mod operator;
 pub mod patterns;

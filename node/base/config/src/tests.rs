@@ -378,6 +378,11 @@ fn each_contradiction_is_named_with_its_line() {
         ),
         (
             ONE,
+            "limits:\n  line_local_retention: 1h\n",
+            "q.yaml:4:3: limits.line_local_retention: it needs store.url",
+        ),
+        (
+            ONE,
             "limits:\n  colour: red\n",
             "q.yaml:4:3: limits.colour: unknown key, expected one of limits.ooo_window, limits.retention",
         ),

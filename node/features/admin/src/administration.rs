@@ -305,14 +305,18 @@ impl ClusterApi for Administration {
         changes: LimitChanges,
         record: Change,
     ) -> BoxFuture<'_, Result<LimitsInForce, ApiError>> {
-        limits::set(
-            &self.view,
-            &self.audit,
-            &self.commands,
-            self.timeout,
-            changes,
-            record,
-        )
+        async move {
+            limits::check_local_retentions(&changes, &*self.backups)?;
+            limits::set(
+                &self.view,
+                &self.audit,
+                &self.commands,
+                self.timeout,
+                changes,
+                record,
+            )
+            .await
+        }
         .boxed()
     }
 

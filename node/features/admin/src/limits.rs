@@ -5,11 +5,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use quorate_api::{
-    ApiError, Change, LIMITS, Limit, LimitChanges, LimitValue, LimitsInForce, RETENTION, Readiness,
-    check_tenant,
+    ApiError, BackupApi, Change, LIMITS, Limit, LimitChanges, LimitValue, LimitsInForce, RETENTION,
+    Readiness, check_tenant,
 };
 use quorate_cluster::meta::{Command, Reply};
 use quorate_cluster::{Audit, CurrentView, View};
+use quorate_config::local_retention::{self, LocalRetention};
 use quorate_config::{LimitsConfig, Origin, duration, show_limit};
 use quorate_proto::ErrorCode;
 use quorate_runtime::next_tick;
@@ -36,6 +37,21 @@ pub(super) fn in_force(view: &View, tenant: Option<&str>) -> LimitsInForce {
     }
 }
 
+/// Refuses a local retention that can't work. The meta group can't decide that, because it depends on the configuration.
+pub(super) fn check_local_retentions(wanted: &LimitChanges, backups: &dyn BackupApi) -> Result<(), ApiError> {
+    // The meta group refuses these limits for a tenant.
+    for (name, value) in wanted.changes.iter().filter(|_| wanted.tenant.is_none()) {
+        let (Some(local), Some(value_ms)) = (LocalRetention::named(name), *value) else {
+            continue;
+        };
+        let status = backups.status(0)?;
+        if let Some(why) = local.refusal(value_ms, !status.store.is_empty(), status.interval_ms > 0) {
+            return Err(ApiError::new(ErrorCode::BadData, format!("{name}: {why}")));
+        }
+    }
+    Ok(())
+}
+
 /// Changes limits, and has every shard apply them.
 pub(super) async fn set(
     view: &CurrentView,
@@ -60,6 +76,7 @@ pub(super) async fn set(
     view.learn(LEARNED_WITHIN, |view| has(view, &wanted)).await;
     let tenant = wanted.tenant.as_deref();
     warn_of_retention(&*view.known()?, &wanted, before_ms);
+    warn_of_local_retentions(&*view.known()?, &wanted);
     let shards: Vec<u32> = view.get().map(|v| v.shards().collect()).unwrap_or_default();
     let deadline = Instant::now() + timeout;
     let spread = commands.spread_limits(shards.into_iter(), tenant, deadline);
@@ -94,6 +111,17 @@ fn warn_of_retention(view: &View, wanted: &LimitChanges, before_ms: u64) {
             tenant,
             "a tenant's retention is longer than that of all, so it keeps samples for {in_force}"
         );
+    }
+}
+
+/// Logs what the command line says of the local retentions that a change concerns, for callers that use gRPC.
+fn warn_of_local_retentions(view: &View, wanted: &LimitChanges) {
+    for local in local_retention::ALL {
+        if wanted.tenant.is_none() && wanted.changes.iter().any(|(name, _)| local.depends_on(name)) {
+            for warning in local.warnings(|limit| view.tenants.limit(limit, None, &view.limits)) {
+                tracing::warn!("{}: {warning}", local.limit.name);
+            }
+        }
     }
 }
 

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use quorate_api::{NoReport, NodeReport, ReplicaReport};
+use quorate_api::{BackupApi, NoReport, NodeReport, ReplicaReport};
 use quorate_cluster::groups::Replicas;
 use quorate_cluster::memory::MemoryBudget;
 use quorate_cluster::{CurrentView, Gate, Peers, Purpose};
 use quorate_proto::internal::{self, ReportRequest, ReportResponse};
+use quorate_proto::v1::ArchiveReads;
 use quorate_replica::{Group, Shards};
 use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::Mutex;
@@ -44,6 +45,8 @@ pub struct Reports {
     pub disk_reserve_bytes: u64,
     /// What this node waits for before it is ready.
     pub pending: Arc<dyn Fn() -> Vec<String> + Send + Sync>,
+    /// The source of the reads of the archive.
+    pub backups: Arc<dyn BackupApi>,
     /// The cached reports, and when they arrived.
     pub last: Mutex<Option<(Instant, ByNode)>>,
 }
@@ -74,6 +77,7 @@ impl Reports {
                 .iter()
                 .map(|replica| self.replica(replica.group()))
                 .collect(),
+            archive_reads: self.backups.archive_reads(),
         }
     }
 
@@ -176,6 +180,16 @@ pub fn report_to_proto(report: NodeReport) -> ReportResponse {
         disk_reserve_bytes: report.disk_reserve_bytes,
         clock_skew_ms: report.clock_skew_ms,
         replicas: replicas.collect(),
+        archive_reads: report.archive_reads.map(|r| internal::ArchiveReadsReport {
+            node: r.node,
+            requests: r.requests,
+            failed_requests: r.failed_requests,
+            read_bytes: r.read_bytes,
+            cache_hits: r.cache_hits,
+            cache_misses: r.cache_misses,
+            cache_bytes: r.cache_bytes,
+            lost_reads: r.lost_reads, cache_capacity_bytes: r.cache_capacity_bytes,
+        }),
     }
 }
 
@@ -203,6 +217,16 @@ fn report_from_proto(report: ReportResponse) -> NodeReport {
         disk_reserve_bytes: report.disk_reserve_bytes,
         clock_skew_ms: report.clock_skew_ms,
         replicas: replicas.collect(),
+        archive_reads: report.archive_reads.map(|r| ArchiveReads {
+            node: r.node,
+            requests: r.requests,
+            failed_requests: r.failed_requests,
+            read_bytes: r.read_bytes,
+            cache_hits: r.cache_hits,
+            cache_misses: r.cache_misses,
+            cache_bytes: r.cache_bytes,
+            lost_reads: r.lost_reads, cache_capacity_bytes: r.cache_capacity_bytes,
+        }),
     }
 }
 
@@ -234,6 +258,16 @@ mod tests {
                 flushed_index: 13,
                 series: 14,
             }],
+            archive_reads: Some(ArchiveReads {
+                node: 15,
+                requests: 16,
+                failed_requests: 17,
+                read_bytes: 18,
+                cache_hits: 19,
+                cache_misses: 20,
+                cache_bytes: 21,
+                lost_reads: 22, cache_capacity_bytes: 23,
+            }),
         };
         assert_eq!(report_from_proto(report_to_proto(report.clone())), report);
     }

@@ -5,6 +5,8 @@
 //! it writes the manifest. Shards are stored by block, and any other kind of group as its snapshot.
 
 mod archive;
+mod archive_metrics;
+mod archive_status;
 mod background;
 mod coordinator;
 mod documents;

@@ -5,22 +5,26 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use quorate_api::{ApiError, BackupApi, Change};
-use quorate_backup_store::{ArchiveReads, Reason};
+use quorate_backup_store::Reason;
 use quorate_cluster::groups::GroupHandler;
 use quorate_cluster::level;
 use quorate_cluster::meta::{DocumentKind, Documents};
 use quorate_config::StoreUrl;
 use quorate_context::Context;
 use quorate_proto::ErrorCode;
-use quorate_proto::v1::{BackupOutcome, BackupProgress, BackupStatus, QuietCluster, StartBackupRequest};
+use quorate_proto::v1::{
+    ArchiveReads, ArchiveStatus, BackupOutcome, BackupProgress, BackupStatus, QuietCluster,
+    StartBackupRequest,
+};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::archive::{self, ArchiveState, Lost, SignalUsage};
+use crate::archive::{self, ArchiveState, Lost};
+use crate::archive_metrics::ArchiveMetrics;
 use crate::documents::{Document as _, Held, Outcome, Progress, Queue, Quiet, Request, Schedule, shortened};
 use crate::metrics::BackupMetrics;
 use crate::node::{Node, NodeServices};
 use crate::uploads::Uploads;
-use crate::{schedule, stopped};
+use crate::{archive_status, schedule, stopped};
 
 /// The name under which nodes compare their configuration of backups.
 pub const STORE_SETUP: &str = "store.url or the keys of backup";
@@ -44,6 +48,10 @@ pub fn start(context: &Context, services: NodeServices) -> Arc<Backups> {
         context: context.clone(),
         services,
     });
+    let collector = Box::new(ArchiveMetrics(Arc::downgrade(&node)));
+    context
+        .metrics
+        .register(|registry| registry.register_collector(collector));
     let uploads = Uploads::new(node.clone());
     let backups = Arc::new(Backups { node, uploads });
     let running = backups.clone();
@@ -60,36 +68,11 @@ impl Backups {
         Arc::new(self.uploads.clone())
     }
 
-    /// Whether the cluster has archived data.
-    pub fn has_archive(&self) -> Result<bool, ApiError> {
-        let state = ArchiveState::read(&self.node.context.documents.local())?;
-        Ok(state.is_some_and(|state| state.has_items()))
-    }
-
-    /// For each signal, where one copy of the cluster's data is.
-    pub async fn archive_usage(&self) -> Result<Vec<SignalUsage>, ApiError> {
-        archive::cluster_usage(self.uploads.calls()).await
-    }
-
-    /// The same for this node's replicas.
-    pub fn local_archive_usage(&self) -> Vec<SignalUsage> {
-        archive::local_usage(&self.node)
-    }
-
-    /// What this node has read of the archive.
-    pub fn archive_reads(&self) -> ArchiveReads {
-        self.node.services.archive.reads()
-    }
-
-    /// The items that the last backup has found lost; at most 1,000.
-    pub fn lost_items(&self) -> Result<Vec<Lost>, ApiError> {
-        let state = ArchiveState::read(&self.node.context.documents.local())?;
-        Ok(state.map(|state| state.lost).unwrap_or_default())
-    }
-
-    /// Gives up those of them that are still lost, and returns them.
-    pub async fn discard_lost(&self, record: Change) -> Result<Vec<Lost>, ApiError> {
-        archive::discard_lost(self.uploads.calls(), record).await
+    /// The items that the last backup has found lost.
+    fn lost_items(documents: &Documents) -> Result<Vec<Lost>, ApiError> {
+        Ok(ArchiveState::read(documents)?
+            .map(|state| state.lost)
+            .unwrap_or_default())
     }
 
     /// Shows the state of backups in the metrics and in the log.
@@ -226,6 +209,8 @@ impl BackupApi for Backups {
             requested: queue.outcome(request).map(describe),
             quiet,
             store,
+            uses_archive: archive_status::is_used(&self.node)?,
+            lost_items: Self::lost_items(&documents)?.len() as u64,
         })
     }
 
@@ -306,6 +291,11 @@ impl BackupApi for Backups {
 
     fn disable(&self, record: Change) -> BoxFuture<'_, Result<bool, ApiError>> {
         Box::pin(async move {
+            if self.has_archive()? {
+                let what = "the store has the only copy of archived data, and only backups check, rewrite and expire \
+                            it; keep the sections store and backup on all nodes until that data has expired";
+                return Err(ApiError::new(ErrorCode::Disabled, what));
+            }
             if self.node.interval_ms() > 0 {
                 let what = "this node still makes backups; first remove store.url on all nodes, or set backup.interval to 0";
                 return Err(ApiError::new(ErrorCode::Disabled, what));
@@ -340,6 +330,44 @@ impl BackupApi for Backups {
             }
             self.node.store::<Quiet>(None, Some(record)).await?;
             Ok(true)
+        })
+    }
+
+    fn has_archive(&self) -> Result<bool, ApiError> {
+        let state = ArchiveState::read(&self.node.context.documents.local())?;
+        Ok(state.is_some_and(|state| state.has_items()))
+    }
+
+    fn archive_status(&self) -> BoxFuture<'_, Result<ArchiveStatus, ApiError>> {
+        Box::pin(async move {
+            if !archive_status::is_used(&self.node)? {
+                return Ok(ArchiveStatus::default());
+            }
+            let usage = archive::cluster_usage(self.uploads.calls()).await?;
+            let lost = Self::lost_items(&self.node.context.documents.local())?;
+            Ok(archive_status::status(&self.node, usage, &lost))
+        })
+    }
+
+    fn archive_reads(&self) -> Option<ArchiveReads> {
+        // The status of backups reports the error.
+        let is_used = archive_status::is_used(&self.node).unwrap_or(false);
+        is_used.then(|| archive_status::reads(&self.node))
+    }
+
+    fn discard_lost(&self, lost_hash: u64, record: Change) -> BoxFuture<'_, Result<u64, ApiError>> {
+        Box::pin(async move {
+            let lost = Self::lost_items(&*self.node.context.documents.latest().await?)?;
+            if lost.is_empty() {
+                return Ok(0);
+            }
+            if archive_status::hash_of(&lost) != lost_hash {
+                let what =
+                    "nothing was given up, because the list of lost items has changed; run the command again";
+                return Err(ApiError::new(ErrorCode::Conflict, what));
+            }
+            let discarded = archive::discard_lost(self.uploads.calls(), lost, record).await?;
+            Ok(discarded.len() as u64)
         })
     }
 }

@@ -3,9 +3,11 @@
 use quorate_proto::v1::backups_server::Backups;
 use quorate_proto::v1::recovery_server::Recovery;
 use quorate_proto::v1::{
-    ApplyRecoveryRequest, ApplyRecoveryResponse, BackupStatus, DisableBackupsRequest, DisableBackupsResponse,
-    GetBackupStatusRequest, PlanRecoveryRequest, RecoveryPlan, ResumeClusterRequest, ResumeClusterResponse,
-    StartBackupRequest, StartBackupResponse, SurveyRequest, SurveyResponse,
+    ApplyRecoveryRequest, ApplyRecoveryResponse, ArchiveStatus, BackupStatus, DisableBackupsRequest,
+    DisableBackupsResponse, DiscardLostItemsRequest, DiscardLostItemsResponse, GetArchiveStatusRequest,
+    GetBackupStatusRequest, HasArchiveRequest, HasArchiveResponse, PlanRecoveryRequest, RecoveryPlan,
+    ResumeClusterRequest, ResumeClusterResponse, StartBackupRequest, StartBackupResponse, SurveyRequest,
+    SurveyResponse,
 };
 use tonic::{Request, Response, Status};
 
@@ -63,6 +65,31 @@ impl Backups for BackupService {
         let record = grant(&request)?.asks("resume the restored cluster".into());
         let was_quiet = self.0.apis()?.backups.resume(record).await?;
         Ok(Response::new(ResumeClusterResponse { was_quiet }))
+    }
+
+    async fn get_archive_status(
+        &self,
+        _: Request<GetArchiveStatusRequest>,
+    ) -> Result<Response<ArchiveStatus>, Status> {
+        Ok(Response::new(self.0.apis()?.archive_status().await?))
+    }
+
+    async fn has_archive(
+        &self,
+        _: Request<HasArchiveRequest>,
+    ) -> Result<Response<HasArchiveResponse>, Status> {
+        let has_archive = self.0.apis()?.backups.has_archive()?;
+        Ok(Response::new(HasArchiveResponse { has_archive }))
+    }
+
+    async fn discard_lost_items(
+        &self,
+        request: Request<DiscardLostItemsRequest>,
+    ) -> Result<Response<DiscardLostItemsResponse>, Status> {
+        let record = grant(&request)?.asks("give up the lost items of the archive".into());
+        let lost_hash = request.get_ref().lost_hash;
+        let items = self.0.apis()?.backups.discard_lost(lost_hash, record).await?;
+        Ok(Response::new(DiscardLostItemsResponse { items }))
     }
 }
 

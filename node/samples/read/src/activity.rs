@@ -61,10 +61,10 @@ impl Activity {
         }
     }
 
-    /// Each running query's share of `threads`, at least one.
-    pub(super) fn share_of(&self, threads: usize) -> usize {
+    /// Each running query's share of `threads`, at least one. `ignored` of the running queries don't count.
+    pub(super) fn share_of(&self, threads: usize, ignored: usize) -> usize {
         let running = usize::try_from(self.running.get()).unwrap_or(1);
-        (threads / running.max(1)).max(1)
+        (threads / running.saturating_sub(ignored).max(1)).max(1)
     }
 }
 

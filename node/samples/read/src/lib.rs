@@ -26,6 +26,7 @@ mod session;
 mod shard_pruning;
 mod source;
 mod tenant_limits;
+mod tier;
 mod usage;
 
 pub use by_message::{evaluate_part, read_by_message};
@@ -38,4 +39,5 @@ pub use routing::{GroupRead, Holders, ReadKind, ReplicaPolicy, Router, Target};
 pub use serve::{serve_changes, serve_extras, serve_part, serve_shard};
 pub use session::{Level, Session, ShardQuery};
 pub use tenant_limits::TenantLimits;
+pub use tier::Tier;
 pub use usage::{LastRead, Read, Usage};

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_api::{ApiError, ShardRead};
+use quorate_archive::ArchiveError;
 use quorate_cluster::Peers;
 use quorate_proto::ErrorCode;
 use quorate_query::source::{SampleColumns, SeriesCursor, SourceError};
@@ -145,6 +146,13 @@ pub(super) fn storage_error(error: &StorageError) -> ApiError {
         StorageError::TooMuch { .. } => {
             let message = format!("{error}, which follows from read.max_memory_bytes_per_query");
             ApiError::new(ErrorCode::QueryLimit, message)
+        }
+        StorageError::Archive { source, .. } => {
+            let code = match source {
+                ArchiveError::Unavailable(_) => ErrorCode::ArchiveUnavailable,
+                ArchiveError::Lost(_) => ErrorCode::ArchiveLost,
+            };
+            ApiError::new(code, error.to_string())
         }
         _ => ApiError::new(ErrorCode::Internal, error.to_string()),
     }

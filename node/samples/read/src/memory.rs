@@ -3,6 +3,8 @@
 //! A query reserves memory as it grows. The largest one may always grow up to the limit of one query. The others share a
 //! fixed amount and wait when it is used up. So one query always goes on, and none fails because others run.
 //! While a query waits, those of tenants that hold more memory than its tenant don't grow, except for the largest.
+//!
+//! These rules hold for each [`Tier`] by itself, so no query of local data waits for memory that a read of the archive holds.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,6 +19,7 @@ use quorate_query::source::{Reservation, SourceError};
 use quorate_query::value::{Abort, EvalError, LimitKind};
 
 use super::activity::{aborted, eval_error};
+use super::tier::Tier;
 
 /// A query that takes no more than this never waits, and is answered by a node that is short of memory too.
 const SMALL_BYTES: u64 = 2 << 20;
@@ -26,6 +29,8 @@ const MIN_BYTES: u64 = 128 << 10;
 const BEFORE_DEADLINE: Duration = Duration::from_millis(100);
 /// All queries but the largest share this part of the budget.
 const BUDGET_PER_SHARED_BYTE: u64 = 6;
+/// Reads of the archive share this part of that amount in addition.
+const SHARED_PER_ARCHIVE_BYTE: u64 = 2;
 
 /// What memory is for. The largest lease of each of the first three purposes may always grow: a query waits for its
 /// parts, which must not wait for queries, and rules must not wait for dashboards.
@@ -47,7 +52,8 @@ pub struct QueryMemory {
     budget: Arc<MemoryBudget>,
     per_query_bytes: u64,
     shared_bytes: u64,
-    ledger: Mutex<Ledger>,
+    /// By [`Tier`].
+    ledgers: Mutex<[Ledger; 2]>,
     changed: Condvar,
     next_id: AtomicU64,
 }
@@ -109,7 +115,7 @@ impl QueryMemory {
             shared_bytes: budget.bytes() / BUDGET_PER_SHARED_BYTE,
             budget,
             per_query_bytes,
-            ledger: Mutex::default(),
+            ledgers: Mutex::default(),
             changed: Condvar::new(),
             next_id: AtomicU64::new(0),
         })
@@ -126,9 +132,21 @@ impl QueryMemory {
 
     /// An empty lease, which waits for memory until `deadline`.
     pub(crate) fn lease(self: &Arc<Self>, purpose: Purpose, tenant: &str, deadline: Instant) -> Arc<Lease> {
+        self.lease_in(Tier::Local, purpose, tenant, deadline)
+    }
+
+    /// The same for a read that may be of the archive.
+    pub(crate) fn lease_in(
+        self: &Arc<Self>,
+        tier: Tier,
+        purpose: Purpose,
+        tenant: &str,
+        deadline: Instant,
+    ) -> Arc<Lease> {
         Arc::new(Lease {
             memory: self.clone(),
             id: self.next_id.fetch_add(1, Relaxed),
+            tier,
             purpose,
             tenant: tenant.into(),
             deadline: deadline.checked_sub(BEFORE_DEADLINE).unwrap_or(deadline),
@@ -153,12 +171,19 @@ impl QueryMemory {
             let responses: u64 = ledger.of(Purpose::Response).map(|(_, bytes)| bytes).sum();
             return lease.purpose != Purpose::Query || responses <= self.per_query_bytes;
         }
-        ledger.reserved_bytes - own + bytes - largest_other.max(bytes) <= self.shared_bytes
+        ledger.reserved_bytes - own + bytes - largest_other.max(bytes) <= self.shared_bytes_of(lease.tier)
     }
 
-    fn report_to_budget(&self, ledger: &Ledger) {
-        self.budget
-            .note_queries(ledger.reserved_bytes + ledger.awaited_bytes);
+    fn shared_bytes_of(&self, tier: Tier) -> u64 {
+        match tier {
+            Tier::Local => self.shared_bytes,
+            Tier::Archive => self.shared_bytes / SHARED_PER_ARCHIVE_BYTE,
+        }
+    }
+
+    fn report_to_budget(&self, ledgers: &[Ledger; 2]) {
+        let bytes = |ledger: &Ledger| ledger.reserved_bytes + ledger.awaited_bytes;
+        self.budget.note_queries(ledgers.iter().map(bytes).sum());
     }
 
     /// An error if the process is larger than the budget and all that queries may add to it.
@@ -180,12 +205,16 @@ impl QueryMemory {
         Err(ApiError::new(ErrorCode::Overloaded, message))
     }
 
-    fn exhausted(&self, ledger: &Ledger) -> ApiError {
+    fn exhausted(&self, ledger: &Ledger, tier: Tier) -> ApiError {
+        let (queries, share) = match tier {
+            Tier::Local => ("queries", "a sixth"),
+            Tier::Archive => ("queries of the archive", "a twelfth"),
+        };
         let message = format!(
-            "the query waited for memory until its timeout: queries and their answers hold {} MiB, and all but the \
-             largest share {} MiB, a sixth of memory.budget_bytes; retry",
+            "the query waited for memory until its timeout: {queries} and their answers hold {} MiB, and all but the \
+             largest share {} MiB, {share} of memory.budget_bytes; retry",
             ledger.reserved_bytes >> 20,
-            self.shared_bytes >> 20
+            self.shared_bytes_of(tier) >> 20
         );
         ApiError::new(ErrorCode::Overloaded, message)
     }
@@ -199,9 +228,9 @@ pub(crate) struct Received {
 }
 
 impl Received {
-    pub(crate) fn new(memory: &Arc<QueryMemory>, tenant: &str, deadline: Instant) -> Received {
+    pub(crate) fn new(memory: &Arc<QueryMemory>, tier: Tier, tenant: &str, deadline: Instant) -> Received {
         Received {
-            lease: memory.lease(Purpose::Received, tenant, deadline),
+            lease: memory.lease_in(tier, Purpose::Received, tenant, deadline),
             bytes: AtomicU64::new(0),
         }
     }
@@ -220,6 +249,7 @@ impl Received {
 pub struct Lease {
     memory: Arc<QueryMemory>,
     id: u64,
+    tier: Tier,
     purpose: Purpose,
     tenant: Arc<str>,
     deadline: Instant,
@@ -260,32 +290,34 @@ impl Lease {
             }));
         }
         let wanted = (bytes + MIN_BYTES.max(bytes / 16)).min(memory.per_query_bytes);
-        let mut ledger = memory.ledger.lock();
+        let (mut ledgers, tier) = (memory.ledgers.lock(), self.tier as usize);
         // Another thread of the query may have got it meanwhile.
         while bytes > self.bytes.load(Relaxed) {
             if wanted > SMALL_BYTES {
                 memory.check_resident()?;
             }
-            if admits(memory, &ledger, self, wanted) {
-                self.set(&mut ledger, self.purpose, wanted);
+            if admits(memory, &ledgers[tier], self, wanted) {
+                self.set(&mut ledgers, self.purpose, wanted);
             } else if self.canceled.load(Relaxed) {
                 return Err(aborted(Abort::Canceled, "waiting for memory"));
             } else if Instant::now() >= self.deadline {
-                return Err(memory.exhausted(&ledger));
+                return Err(memory.exhausted(&ledgers[tier], self.tier));
             } else {
-                self.wait(&mut ledger, wanted - self.bytes.load(Relaxed));
+                self.wait(&mut ledgers, wanted - self.bytes.load(Relaxed));
             }
         }
         Ok(())
     }
 
     /// Waits until the ledger changes, or until the deadline.
-    fn wait(&self, ledger: &mut MutexGuard<'_, Ledger>, more_bytes: u64) {
+    fn wait(&self, ledgers: &mut MutexGuard<'_, [Ledger; 2]>, more_bytes: u64) {
+        let ledger = &mut ledgers[self.tier as usize];
         let waiter = (self.purpose, self.tenant.clone());
         ledger.waiting.push(waiter.clone());
         ledger.awaited_bytes += more_bytes;
-        self.memory.report_to_budget(ledger);
-        self.memory.changed.wait_until(ledger, self.deadline);
+        self.memory.report_to_budget(ledgers);
+        self.memory.changed.wait_until(ledgers, self.deadline);
+        let ledger = &mut ledgers[self.tier as usize];
         ledger.awaited_bytes -= more_bytes;
         if let Some(at) = ledger.waiting.iter().position(|other| *other == waiter) {
             ledger.waiting.swap_remove(at);
@@ -294,7 +326,7 @@ impl Lease {
 
     /// The query is evaluated, and its result takes `bytes` until it is sent.
     pub(crate) fn keep_for_response(&self, bytes: u64) {
-        self.set(&mut self.memory.ledger.lock(), Purpose::Response, bytes);
+        self.set(&mut self.memory.ledgers.lock(), Purpose::Response, bytes);
     }
 
     /// Cancels the lease's waiting when the returned guard is dropped.
@@ -302,9 +334,9 @@ impl Lease {
         CancelOnDrop(self.clone())
     }
 
-    fn set(&self, ledger: &mut Ledger, purpose: Purpose, bytes: u64) {
+    fn set(&self, ledgers: &mut [Ledger; 2], purpose: Purpose, bytes: u64) {
         let tenant = self.tenant.clone();
-        ledger.set(
+        ledgers[self.tier as usize].set(
             self.id,
             Held {
                 purpose,
@@ -313,7 +345,7 @@ impl Lease {
             },
         );
         self.bytes.store(bytes, Relaxed);
-        self.memory.report_to_budget(ledger);
+        self.memory.report_to_budget(ledgers);
         self.memory.changed.notify_all();
     }
 }
@@ -326,7 +358,7 @@ impl Reservation for Lease {
 
 impl Drop for Lease {
     fn drop(&mut self) {
-        self.set(&mut self.memory.ledger.lock(), self.purpose, 0);
+        self.set(&mut self.memory.ledgers.lock(), self.purpose, 0);
     }
 }
 
@@ -336,7 +368,7 @@ pub struct CancelOnDrop(Arc<Lease>);
 impl Drop for CancelOnDrop {
     fn drop(&mut self) {
         // Under the lock, the query is either waiting or has yet to look at the flag.
-        let _ledger = self.0.memory.ledger.lock();
+        let _ledgers = self.0.memory.ledgers.lock();
         self.0.canceled.store(true, Relaxed);
         self.0.memory.changed.notify_all();
     }
@@ -378,7 +410,21 @@ mod tests {
         lease(Purpose::Part).grow_to(40 * MIB).unwrap();
         lease(Purpose::Rule).grow_to(40 * MIB).unwrap();
         drop((largest, second, third));
-        assert_eq!(memory.ledger.lock().reserved_bytes, 0);
+        assert_eq!(memory.ledgers.lock()[0].reserved_bytes, 0);
+    }
+
+    #[test]
+    fn reads_of_the_archive_take_no_memory_from_the_others() {
+        let memory = memory();
+        let lease = |tier| memory.lease_in(tier, Purpose::Query, "a", Instant::now());
+        let archived = [Tier::Archive; 3].map(lease);
+        archived[0].grow_to(40 * MIB).unwrap();
+        archived[1].grow_to(9 * MIB).unwrap();
+        let refused = archived[2].grow_to(3 * MIB).unwrap_err();
+        assert!(refused.message.contains("queries of the archive"), "{refused}");
+        let [largest, second] = [Tier::Local; 2].map(lease);
+        largest.grow_to(40 * MIB).unwrap();
+        second.grow_to(18 * MIB).unwrap();
     }
 
     #[test]
@@ -400,12 +446,12 @@ mod tests {
             let lease = memory.lease(Purpose::Query, ["a", "b", "c"][number % 3], later());
             for bytes in (1..=40).map(|mib| mib * MIB) {
                 lease.grow_to(bytes).unwrap();
-                assert!(memory.ledger.lock().reserved_bytes <= 60 * MIB + 12 * SMALL_BYTES);
+                assert!(memory.ledgers.lock()[0].reserved_bytes <= 60 * MIB + 12 * SMALL_BYTES);
                 std::thread::yield_now();
             }
         };
         std::thread::scope(|scope| (0..12).for_each(|number| drop(scope.spawn(move || query(number)))));
-        assert!(memory.ledger.lock().leases.is_empty());
+        assert!(memory.ledgers.lock()[0].leases.is_empty());
     }
 
     #[test]
@@ -416,7 +462,7 @@ mod tests {
         second.grow_to(12 * MIB).unwrap();
         let calm = memory.lease(Purpose::Query, "calm", later());
         let query = std::thread::spawn(move || calm.grow_to(10 * MIB));
-        while memory.ledger.lock().waiting.is_empty() {
+        while memory.ledgers.lock()[0].waiting.is_empty() {
             std::thread::yield_now();
         }
         assert!(
@@ -436,7 +482,7 @@ mod tests {
         largest.grow_to(40 * MIB).unwrap();
         let client = waiting.cancel_on_drop();
         let query = std::thread::spawn(move || waiting.grow_to(30 * MIB));
-        while memory.ledger.lock().awaited_bytes == 0 {
+        while memory.ledgers.lock()[0].awaited_bytes == 0 {
             std::thread::yield_now();
         }
         drop(client);

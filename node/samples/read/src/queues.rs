@@ -1,7 +1,10 @@
 //! The queues of the read path. Work that another kind waits for has a queue of its own: with shared permits, nodes that
 //! wait for each other's parts would deadlock, and a tenant's dashboards would delay its rules and scrapes.
+//! Reads of the archive have their own too, because they keep their permits for as long as the store hangs.
 
 use quorate_runtime::{Bound, FairQueue, QueueOptions, Reserve};
+
+use crate::tier::Tier;
 
 /// One permit in this many is kept for tenants that run nothing.
 const SLOTS_PER_RESERVED_SLOT: usize = 8;
@@ -16,6 +19,12 @@ pub(crate) struct Queues {
     pub(crate) query_parts: FairQueue,
     /// The same for rules.
     pub(crate) rule_parts: FairQueue,
+    /// All queries that may read the archive, apart from those of rules.
+    pub(crate) archive_queries: FairQueue,
+    /// Their parts, and the archived samples that other nodes read from this node's replicas.
+    pub(crate) archive_query_parts: FairQueue,
+    /// The parts of rules that may read the archive.
+    pub(crate) archive_rule_parts: FairQueue,
 }
 
 impl Queues {
@@ -35,15 +44,36 @@ impl Queues {
             internal_queries: FairQueue::new(options("internal_queries", "internal queries")),
             query_parts: FairQueue::new(options("query_parts", "parts of queries")),
             rule_parts: FairQueue::new(options("rule_parts", "parts of rules")),
+            archive_queries: FairQueue::new(QueueOptions {
+                max_waiting_per_tenant,
+                ..options("archive_queries", "queries of the archive")
+            }),
+            archive_query_parts: FairQueue::new(options("archive_query_parts", "reads of the archive")),
+            archive_rule_parts: FairQueue::new(options(
+                "archive_rule_parts",
+                "reads of the archive for rules",
+            )),
         }
     }
 
-    pub(crate) fn all(&self) -> [&FairQueue; 4] {
+    pub(crate) fn of_parts(&self, is_rule: bool, tier: Tier) -> &FairQueue {
+        match (is_rule, tier) {
+            (false, Tier::Local) => &self.query_parts,
+            (true, Tier::Local) => &self.rule_parts,
+            (false, Tier::Archive) => &self.archive_query_parts,
+            (true, Tier::Archive) => &self.archive_rule_parts,
+        }
+    }
+
+    pub(crate) fn all(&self) -> [&FairQueue; 7] {
         [
             &self.queries,
             &self.internal_queries,
             &self.query_parts,
             &self.rule_parts,
+            &self.archive_queries,
+            &self.archive_query_parts,
+            &self.archive_rule_parts,
         ]
     }
 }

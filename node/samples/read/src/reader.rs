@@ -7,6 +7,7 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::registry::Registry;
+use quorate_api::limits::LOCAL_RETENTION;
 use quorate_api::{ApiError, ShardRead};
 use quorate_cluster::groups::ReadIndexes;
 use quorate_cluster::{CurrentView, Peers, View};
@@ -14,7 +15,7 @@ use quorate_proto::ErrorCode;
 use quorate_query::part::PartAnswer;
 use quorate_query::source::SeriesCursor;
 use quorate_replica::{ShardReplica, Shards};
-use quorate_runtime::{Bound, FairQueue, Permit};
+use quorate_runtime::{Bound, Clock as _, FairQueue, Permit, SystemClock};
 use quorate_series::{Labels, MatchOp, Matcher};
 use quorate_storage::{Changed, SelectLimits};
 
@@ -30,6 +31,7 @@ use super::remote_changes;
 use super::remote_extras;
 use super::routing::{self, GroupRead, Holders, ReadKind, ReplicaPolicy, Router, Target};
 use super::session::{Level, Session, ShardQuery};
+use super::tier::{Tier, due_until_ms};
 
 /// How a [`Reader`] reads.
 #[derive(Debug)]
@@ -62,6 +64,8 @@ pub struct Reader {
     indexes: Arc<ReadIndexes>,
     freshness: Arc<Freshness>,
     router: Router,
+    /// For reads of the archive, so that a slow store doesn't make a node look slow or failed to the other reads.
+    archive_router: Router,
     options: ReaderOptions,
     queues: Queues,
     received_bytes: Counter,
@@ -86,6 +90,7 @@ impl Reader {
             peers,
             indexes,
             freshness,
+            archive_router: router.fork(),
             router,
             fits: FitCache::new(options.fit_cache_bytes),
             options,
@@ -105,7 +110,7 @@ impl Reader {
     }
 
     /// The queues of the read path, for metrics.
-    pub fn all_queues(&self) -> [&FairQueue; 4] {
+    pub fn all_queues(&self) -> [&FairQueue; 7] {
         self.queues.all()
     }
 
@@ -157,6 +162,31 @@ impl Reader {
         &self.options.select
     }
 
+    /// Reads of later samples don't wait for the store. `None` if no read does. This node may hold no replica of a shard,
+    /// so what is due counts too.
+    pub(super) fn archived_until_ms(&self) -> Option<i64> {
+        let view = self.view.get()?;
+        let local_ms = view.tenants.limit(&LOCAL_RETENTION, None, &view.limits);
+        let replicas = self.shards.all().into_iter();
+        let archived = replicas.filter_map(|replica| replica.storage().archived_until_ms());
+        archived.chain(due_until_ms(local_ms, SystemClock.now_ms())).max()
+    }
+
+    /// The tier of a query that reads samples from `oldest_ms` on.
+    pub(super) fn tier(&self, oldest_ms: i64) -> Tier {
+        Tier::of(oldest_ms, SystemClock.now_ms(), || self.archived_until_ms())
+    }
+
+    /// The same for a read of this node's replica of a shard. `None` stands for a read of no samples.
+    pub(super) fn tier_here(&self, shard: u32, oldest_ms: Option<i64>) -> Tier {
+        let archived_until_ms = || self.shards.get(shard)?.storage().archived_until_ms();
+        Tier::of(
+            oldest_ms.unwrap_or(i64::MAX),
+            SystemClock.now_ms(),
+            archived_until_ms,
+        )
+    }
+
     /// Reads series of one shard from a replica that satisfies the session's read level. Each replica is tried
     /// once. It is tried again if it only has to catch up, if no replica knows its age before the leader is asked,
     /// or if the shard is moving.
@@ -200,10 +230,10 @@ impl Reader {
         self.at_a_replica(session, shard, ReadKind::Part, |target| async move {
             if target.node == self.peers.own() {
                 let (level, min_applied) = (session.level_of(shard), session.min_applied(shard));
-                let tenant = session.tenant.clone();
-                let source = self.replica_source(shard, tenant, level, min_applied, session.deadline);
+                let (tenant, tier) = (session.tenant.clone(), self.tier_here(shard, session.oldest_ms));
+                let source = self.replica_source(shard, tenant, tier, level, min_applied, session.deadline);
                 let source = source.await?;
-                let permit = self.part_permit(&session.tenant, session.is_rule, session.deadline);
+                let permit = self.part_permit(&session.tenant, session.is_rule, tier, session.deadline);
                 parts::here(session, source, part, permit.await?).await
             } else {
                 parts::at_node(&self.peers, session, shard, part, target).await
@@ -239,6 +269,7 @@ impl Reader {
         &self,
         shard: u32,
         tenant: Arc<str>,
+        tier: Tier,
         level: Level,
         min_applied: u64,
         deadline: Instant,
@@ -250,7 +281,7 @@ impl Reader {
             level,
             node: self.peers.own(),
             limits: self.options.select,
-            memory: self.memory().lease(Purpose::Part, &tenant, deadline),
+            memory: self.memory().lease_in(tier, Purpose::Part, &tenant, deadline),
             tenant,
             read: Mutex::new(None),
         })
@@ -261,13 +292,10 @@ impl Reader {
         &self,
         tenant: &str,
         is_rule: bool,
+        tier: Tier,
         deadline: Instant,
     ) -> Result<Permit, ApiError> {
-        let queue = if is_rule {
-            &self.queues.rule_parts
-        } else {
-            &self.queues.query_parts
-        };
+        let queue = self.queues.of_parts(is_rule, tier);
         Ok(queue.acquire(tenant, Some(deadline.into())).await?)
     }
 
@@ -313,7 +341,11 @@ impl Reader {
                 Level::Local => false,
             }
         };
-        self.router.read(read, holders, may_catch_up, read_at).await
+        let router = match session.tier {
+            Tier::Local => &self.router,
+            Tier::Archive => &self.archive_router,
+        };
+        router.read(read, holders, may_catch_up, read_at).await
     }
 
     async fn read_remote(

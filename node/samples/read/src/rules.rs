@@ -6,7 +6,9 @@ use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use quorate_api::{ApiError, Caller, ReadLevel, ReadOptions, RuleQueries, RuleQuery, RuleQueryResult};
+use quorate_api::{
+    ApiError, Caller, ParsedQuery, ReadLevel, ReadOptions, RuleQueries, RuleQuery, RuleQueryResult,
+};
 use quorate_proto::ErrorCode;
 use quorate_query::value::Abort;
 use quorate_query::{Features, eval_instant};
@@ -16,6 +18,7 @@ use super::activity::{eval_error, until};
 use super::memory::Purpose;
 use super::queries::{Queries, QueryLimits};
 use super::source::ClusterSource;
+use super::tier::{Tier, oldest_read_ms};
 
 /// How long the leaders may take for their read indexes, elections included.
 const READ_INDEX_WITHIN: Duration = Duration::from_secs(5);
@@ -23,6 +26,14 @@ const READ_INDEX_WITHIN: Duration = Duration::from_secs(5);
 impl RuleQueries for Queries {
     fn features(&self) -> Features {
         self.limits().features
+    }
+
+    fn has_archive(&self) -> bool {
+        self.reader().archived_until_ms().is_some()
+    }
+
+    fn reads_archive(&self, query: &ParsedQuery, time_ms: i64) -> bool {
+        self.reader().tier(oldest_ms(query, time_ms, self.limits())) == Tier::Archive
     }
 
     fn evaluate_all(
@@ -51,10 +62,14 @@ impl RuleQueries for Queries {
             until(deadline + longest, move |abort| {
                 let response = |rule: &RuleQuery| {
                     let deadline = Instant::now() + timeout(rule);
+                    let oldest_ms = oldest_ms(&rule.query, rule.time_ms, limits);
+                    let tier = reader.tier(oldest_ms);
                     let source = ClusterSource {
                         reader: reader.clone(),
-                        session: Arc::new(session.for_rule(deadline)),
-                        memory: reader.memory().lease(Purpose::Rule, &session.tenant, deadline),
+                        session: Arc::new(session.for_rule(deadline).reading_from(oldest_ms, tier)),
+                        memory: reader
+                            .memory()
+                            .lease_in(tier, Purpose::Rule, &session.tenant, deadline),
                         view: view.clone(),
                         runtime: runtime.clone(),
                         query: Some(rule.query.clone()),
@@ -70,6 +85,10 @@ impl RuleQueries for Queries {
     }
 }
 
+fn oldest_ms(query: &ParsedQuery, time_ms: i64, limits: QueryLimits) -> i64 {
+    oldest_read_ms(&query.expr, (time_ms, time_ms, 0), limits.lookback_ms)
+}
+
 fn evaluate(
     rule: &RuleQuery,
     source: &ClusterSource,
@@ -83,6 +102,8 @@ fn evaluate(
     let value = match evaluated.map_err(eval_error) {
         Ok(evaluated) => Ok(evaluated.value),
         Err(error) if error.code == ErrorCode::Canceled => return Err(error),
+        // A retry would hold up the other rules of its group for as long as the store is away.
+        Err(error) if error.code == ErrorCode::ArchiveUnavailable => Err(error.message),
         // A rule that timed out would do so again, and a retry would hold up its group for ever.
         Err(error) if error.code.retryable() && !is_late() => return Err(error),
         Err(error) => Err(error.message),

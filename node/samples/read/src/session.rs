@@ -13,6 +13,7 @@ use quorate_proto::ErrorCode;
 use quorate_series::{Matcher, Needs};
 
 use crate::memory::{QueryMemory, Received};
+use crate::tier::Tier;
 
 /// How long leaders may take for read indexes when it is known that not all of them can answer.
 const READ_INDEX_AGAIN: Duration = Duration::from_secs(1);
@@ -62,6 +63,10 @@ pub struct ShardQuery<'a> {
 pub struct Session {
     /// Whether the query is that of a rule.
     pub(super) is_rule: bool,
+    /// Whether it may read the archive.
+    pub(super) tier: Tier,
+    /// It reads no older samples. `None` if it reads none.
+    pub(super) oldest_ms: Option<i64>,
     /// The tenant asked for.
     pub tenant: Arc<str>,
     /// The read level.
@@ -110,6 +115,8 @@ impl Session {
         };
         Ok(Session {
             is_rule: false,
+            tier: Tier::Local,
+            oldest_ms: None,
             tenant,
             level,
             deadline,
@@ -123,10 +130,21 @@ impl Session {
         })
     }
 
+    /// The same session for a query that reads samples from `oldest_ms` on.
+    pub(super) fn reading_from(self, oldest_ms: i64, tier: Tier) -> Session {
+        Session {
+            oldest_ms: Some(oldest_ms),
+            tier,
+            ..self
+        }
+    }
+
     /// The reads of one of the rules that are evaluated together, with the same read indexes.
     pub(super) fn for_rule(&self, deadline: Instant) -> Session {
         Session {
             is_rule: true,
+            tier: self.tier,
+            oldest_ms: self.oldest_ms,
             tenant: self.tenant.clone(),
             level: self.level,
             deadline,
@@ -153,6 +171,8 @@ impl Session {
     /// The result of reading a shard, or an empty one if the read failed and the query accepts partial results.
     pub fn or_missing<T: Default>(&self, shard: u32, read: Result<T, ApiError>) -> Result<T, ApiError> {
         match read {
+            // The store serves all shards, and leaving them out would hide their local samples too.
+            Err(error) if error.code == ErrorCode::ArchiveUnavailable => Err(error),
             Err(error) if self.partial && error.code.retryable() && self.remaining().is_ok() => {
                 self.missing.lock().entry(shard).or_insert(error.message);
                 Ok(T::default())
@@ -198,7 +218,7 @@ impl Session {
     /// The memory for series from other nodes. Callers share it for as long as one of them holds it.
     pub(crate) fn received(&self, memory: &Arc<QueryMemory>) -> Arc<Received> {
         let mut shared = self.received.lock();
-        let new = || Arc::new(Received::new(memory, &self.tenant, self.deadline));
+        let new = || Arc::new(Received::new(memory, self.tier, &self.tenant, self.deadline));
         let received = shared.upgrade().unwrap_or_else(new);
         *shared = Arc::downgrade(&received);
         received
@@ -256,6 +276,8 @@ mod tests {
     fn session(deadline: Instant) -> Session {
         Session {
             is_rule: false,
+            tier: Tier::Local,
+            oldest_ms: None,
             tenant: "t".into(),
             level: Level::Bounded(Duration::from_secs(1)),
             deadline,
@@ -311,7 +333,13 @@ mod tests {
         let failed = |code| Err::<u32, _>(ApiError::new(code, "away"));
         assert!(session.or_missing(1, failed(ErrorCode::NoLeader)).is_err());
         session.partial = true;
-        assert!(session.or_missing(1, failed(ErrorCode::QueryLimit)).is_err());
+        for code in [
+            ErrorCode::QueryLimit,
+            ErrorCode::ArchiveUnavailable,
+            ErrorCode::ArchiveLost,
+        ] {
+            assert!(session.or_missing(1, failed(code)).is_err());
+        }
         assert!(session.warnings().is_empty() && !session.is_missing(1));
         assert_eq!(session.or_missing(1, failed(ErrorCode::NoLeader)), Ok(0));
         assert_eq!(session.or_missing(2, Ok(7)), Ok(7));

@@ -273,7 +273,7 @@ async fn evaluate_in_shards(
 ) -> Result<Option<Vec<PartAnswer>>, ApiError> {
     let memory = reader
         .memory()
-        .lease(Purpose::Received, &session.tenant, session.deadline);
+        .lease_in(session.tier, Purpose::Received, &session.tenant, session.deadline);
     let part = Arc::new(PushDown::new(query.clone(), spec, memory));
     let ask = async |shard: &u32| {
         let answered = reader.evaluate_part(session, *shard, &part).await;

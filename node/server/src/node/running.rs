@@ -69,6 +69,7 @@ impl Node {
             data_dir: config.data_dir.clone(),
             disk_reserve_bytes: config.disk_reserve_bytes.0,
             pending: pending.clone(),
+            backups: features.backups.clone(),
             last: Default::default(),
         });
         Node {

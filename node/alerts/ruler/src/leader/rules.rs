@@ -120,11 +120,11 @@ impl Worker {
             drop(self.evaluations.series.write(samples, problem));
         }
         let (mut bundles, leadership) = (Vec::new(), self.leadership.clone());
-        for mut jobs in self
-            .evaluations
-            .schedule
-            .take_due(&leadership.ruler, &self.tenant)
-        {
+        for mut jobs in self.evaluations.schedule.take_due(
+            &leadership.ruler,
+            &self.tenant,
+            &*leadership.evaluator.queries,
+        ) {
             for job in jobs
                 .extract_if(.., |job| !self.may_be_bundled(job))
                 .collect::<Vec<_>>()

@@ -1,11 +1,95 @@
+use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
+use quorate_api::{ApiError, ParsedQuery, RuleQueries, RuleQuery, RuleQueryResult};
+use quorate_promql::Features;
 use tokio::time::{Instant, advance};
 
 use super::world::{VirtualClock, new_ruler};
 use crate::evaluate::Job;
+use crate::plan::plan;
 use crate::schedule::Schedule;
+use crate::slots::Slots;
 use crate::tenant::{GroupName, Progress, Tenant};
+
+/// A cluster in which the metric `old` is in the archive, if it has one.
+struct Stored {
+    has_archive: bool,
+}
+
+const LOCAL: Stored = Stored { has_archive: false };
+
+impl RuleQueries for Stored {
+    fn features(&self) -> Features {
+        Features::NONE
+    }
+
+    fn has_archive(&self) -> bool {
+        self.has_archive
+    }
+
+    fn reads_archive(&self, query: &ParsedQuery, _: i64) -> bool {
+        self.has_archive && query.text == "old"
+    }
+
+    fn evaluate_all(
+        &self,
+        _: Arc<str>,
+        _: Vec<RuleQuery>,
+    ) -> BoxFuture<'_, Result<Vec<RuleQueryResult>, ApiError>> {
+        unreachable!("a schedule evaluates nothing")
+    }
+}
+
+/// Checks ALR-6.
+#[tokio::test(start_paused = true)]
+async fn a_group_that_reads_the_archive_shares_neither_a_bundle_nor_a_slot() {
+    let ruler = new_ruler(1, VirtualClock(Instant::now()));
+    let (mut tenant, mut schedule) = (Tenant::default(), Schedule::default());
+    for (name, expr) in [("a", "up"), ("b", "old"), ("c", "up")] {
+        let group = super::group(&format!(
+            "{{name: g, interval: 1s, rules: [{{record: r, expr: {expr}}}]}}"
+        ));
+        let name = GroupName {
+            namespace: String::new(),
+            group: name.into(),
+        };
+        let progress = Progress {
+            last_tick_ms: ruler.clock.now_ms(),
+            rules: vec![(String::new(), 100)],
+        };
+        tenant.progress.put(name.clone(), progress);
+        schedule.add(
+            &ruler,
+            ("t", &tenant),
+            (&name, &group),
+            vec!["r".into()],
+            vec![None],
+        );
+    }
+    let stored = Stored { has_archive: true };
+    let shown = |bundles: &[Vec<Job>]| -> Vec<String> {
+        let names = |jobs: &Vec<Job>| jobs.iter().map(|job| job.version.name.group.as_str()).collect();
+        bundles.iter().map(names).collect()
+    };
+    advance(Duration::from_secs(5)).await;
+    let unplanned = schedule.take_due(&ruler, &tenant, &stored);
+    assert_eq!(shown(&unplanned), ["a", "b", "c"]);
+    for job in unplanned.iter().flatten() {
+        job.version
+            .plan
+            .get_or_init(|| plan(&job.version.group, Features::NONE));
+        assert!(schedule.done(&ruler, job));
+    }
+    let bundles = schedule.take_due(&ruler, &tenant, &stored);
+    assert_eq!(shown(&bundles), ["b", "ac"]);
+    // The tenant has one slot of each kind.
+    let slots = Slots::new(0, 0);
+    let _hanging = slots.acquire("t", &bundles[0]).await.unwrap();
+    let others = tokio::time::timeout(Duration::from_secs(1), slots.acquire("t", &bundles[1]));
+    assert!(others.await.is_ok());
+}
 
 /// Checks ALR-6.
 #[tokio::test(start_paused = true)]
@@ -41,7 +125,7 @@ async fn slow_and_failing_groups_hold_up_no_others() {
             .collect()
     };
     advance(Duration::from_secs(5)).await;
-    let mut bundles = schedule.take_due(&ruler, &tenant);
+    let mut bundles = schedule.take_due(&ruler, &tenant, &LOCAL);
     assert_eq!(shown(&bundles), ["b1", "a1c1d1"]);
     assert_eq!(schedule.next_ms(), None, "all are busy");
 
@@ -51,7 +135,10 @@ async fn slow_and_failing_groups_hold_up_no_others() {
     }
     schedule.postpone(&ruler, &bundles[1][2]);
     advance(Duration::from_millis(500)).await;
-    assert_eq!(shown(&schedule.take_due(&ruler, &tenant)), ["b5", "d1", "a2c2"]);
+    assert_eq!(
+        shown(&schedule.take_due(&ruler, &tenant, &LOCAL)),
+        ["b5", "d1", "a2c2"]
+    );
     assert_eq!(ruler.metrics.missed_ticks.get(), 3);
 }
 
@@ -82,7 +169,7 @@ async fn a_group_that_fits_series_is_evaluated_alone() {
         );
     }
     advance(Duration::from_secs(5)).await;
-    let bundles = schedule.take_due(&ruler, &tenant);
+    let bundles = schedule.take_due(&ruler, &tenant, &LOCAL);
     let names = bundles
         .iter()
         .map(|jobs| Vec::from_iter(jobs.iter().map(|job| job.version.name.group.as_str())));
@@ -115,7 +202,7 @@ async fn evaluate_for(durations_ms: impl IntoIterator<Item = u64>) -> (u64, i64)
     for duration_ms in durations_ms {
         let wait_ms = (schedule.next_ms().unwrap() - ruler.clock.now_ms()).max(0);
         advance(Duration::from_millis(wait_ms.unsigned_abs())).await;
-        let job = schedule.take_due(&ruler, &tenant).remove(0).remove(0);
+        let job = schedule.take_due(&ruler, &tenant, &LOCAL).remove(0).remove(0);
         max_late_ms = max_late_ms.max(ruler.clock.now_ms() - job.tick_ms);
         advance(Duration::from_millis(duration_ms)).await;
         assert!(schedule.done(&ruler, &job));

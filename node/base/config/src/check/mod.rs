@@ -42,6 +42,7 @@ pub(super) fn check(config: &Config, origins: &BTreeMap<String, Origin>, bad: &[
     checker.read(config);
     checker.scrape(config);
     checker.limits(&config.limits);
+    checker.local_retentions(config);
     checker.storage(config);
     checker.store(config);
     checker.traces(&config.traces);

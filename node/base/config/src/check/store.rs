@@ -3,11 +3,30 @@
 use std::time::Duration;
 
 use super::checker::Checker;
+use crate::local_retention;
 use crate::sections::Config;
 use crate::store::BackupConfig;
 use crate::values::ByteSize;
 
 impl Checker<'_> {
+    pub(super) fn local_retentions(&mut self, config: &Config) {
+        // A restored cluster has the limits of its backup, and a rehearsal has no store of its own.
+        let restores = config.restore_from.is_some();
+        let has_store = restores || config.store.url.is_some();
+        let has_schedule = restores || !config.backup.interval.is_zero();
+        for local in local_retention::ALL {
+            let key = format!("limits.{}", local.limit.name);
+            match local.refusal(config.limits.get(local.limit), has_store, has_schedule) {
+                Some(refusal) => self.require(&[&key], false, || refusal),
+                None => {
+                    for warning in local.warnings(|limit| config.limits.get(limit)) {
+                        self.advise(&[&key], false, || warning);
+                    }
+                }
+            }
+        }
+    }
+
     pub(super) fn store(&mut self, config: &Config) {
         let (store, restores) = (&config.store, config.restore_from.is_some());
         let is_secured = store.url.is_none() || store.key_file.is_some() || !store.encrypt;

@@ -16,7 +16,7 @@ pub(super) fn problems(facts: &Facts<'_>) -> Vec<Problem> {
         None => Vec::new(),
     };
     match &facts.backups {
-        Ok(status) => found.extend(backups(status)),
+        Ok(status) => found.extend(lost_items(status).into_iter().chain(backups(status))),
         Err(error) => found.push(unknown("backups", error)),
     }
     found.extend(upgrade(&facts.overview.status));
@@ -119,6 +119,23 @@ fn damage(facts: &Facts<'_>, scrub: &ReplicaScrub) -> Option<Problem> {
             summary,
             "Check the disk of that node.",
         )
+    })
+}
+
+fn lost_items(status: &BackupStatus) -> Option<Problem> {
+    let count = usize::try_from(status.lost_items)
+        .ok()
+        .filter(|count| *count > 0)?;
+    let summary = format!(
+        "{} of the archive {} a missing or damaged object.",
+        counted(count, "item"),
+        inflected(count, "has", "have")
+    );
+    let advice = "Bring the objects back from a copy of the store, or give their data up. To list them, run:";
+    Some(Problem {
+        detail: "Queries that need this data fail, and nothing more is archived.".to_owned(),
+        command: "quorate archive status".to_owned(),
+        ..problem::new(Kind::ArchiveLost, Severity::Critical, summary, advice)
     })
 }
 

@@ -14,7 +14,7 @@ pub(crate) use document::ArchiveState;
 pub use document::Lost;
 pub(crate) use message::is_request;
 pub use overview::SignalUsage;
-pub(crate) use overview::{cluster_usage, discard_lost, local_usage};
+pub(crate) use overview::{cluster_usage, discard_lost};
 pub use reader::{archive_of, archive_reader};
 pub(crate) use replica::Replicas;
 pub(crate) use run::{Archiving, Outcome};

@@ -76,18 +76,6 @@ fn by_signal(node: &Node, groups: &[(GroupId, Option<ArchiveUsage>)]) -> Vec<Sig
         .collect()
 }
 
-/// The usage of this node's replicas.
-pub(crate) fn local_usage(node: &Node) -> Vec<SignalUsage> {
-    let replicas = node.services.replicas.all().into_iter();
-    let usages = replicas.filter_map(|replica| {
-        let usage = replica
-            .archivable()?
-            .usage(node.archived_before_ms(replica.spec()));
-        Some((replica.id(), Some(usage)))
-    });
-    by_signal(node, &Vec::from_iter(usages))
-}
-
 /// The usage of one replica of each group.
 pub(crate) async fn cluster_usage(calls: Calls<'_>) -> Result<Vec<SignalUsage>, ApiError> {
     let ask = |group| async move {
@@ -100,11 +88,15 @@ pub(crate) async fn cluster_usage(calls: Calls<'_>) -> Result<Vec<SignalUsage>, 
     Ok(by_signal(calls.node, &usages))
 }
 
-/// Gives up the items that the last backup has found lost, unless the store has them again. Returns those that it gave up.
-pub(crate) async fn discard_lost(calls: Calls<'_>, record: Change) -> Result<Vec<Lost>, ApiError> {
+/// Gives up these items, which a backup has found lost, unless the store has them again. Returns those that it gave up.
+pub(crate) async fn discard_lost(
+    calls: Calls<'_>,
+    suspects: Vec<Lost>,
+    record: Change,
+) -> Result<Vec<Lost>, ApiError> {
     let node = calls.node;
     let state = ArchiveState::read(&*node.context.documents.latest().await?)?;
-    let Some(mut state) = state.filter(|state| !state.lost.is_empty()) else {
+    let Some(state) = state.filter(|state| !state.lost.is_empty()) else {
         return Ok(Vec::new());
     };
     // An empty or another store lacks every object, and says nothing about the archive.
@@ -116,7 +108,6 @@ pub(crate) async fn discard_lost(calls: Calls<'_>, record: Change) -> Result<Vec
         return Err(ApiError::new(ErrorCode::Disabled, what));
     }
     let (config, url, store_id) = (node.context.config.clone(), state.store.clone(), state.store_id);
-    let suspects = std::mem::take(&mut state.lost);
     let lost = background::run(async move {
         let store = &open_store(&config, &url, store_id).await?;
         let check = |one: Lost| async move {

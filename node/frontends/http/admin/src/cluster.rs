@@ -9,7 +9,7 @@ use quorate_http_server::routes::route::Method::Get;
 use quorate_http_server::routes::route::{READ_ALL, Section, typed_route};
 use quorate_metrics::VERSION;
 use quorate_proto::ErrorCode;
-use quorate_proto::v1::{BackupStatus, ClusterHealth, MembershipStatus};
+use quorate_proto::v1::{ArchiveStatus, BackupStatus, ClusterHealth, MembershipStatus};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -23,6 +23,9 @@ pub(super) fn section() -> Section {
             .describe("Get the states of nodes and the moves of replicas")
             .details("The route returns 400 until an upgrade to format level 6 is finalized.")
             .errors(&[400]),
+        typed_route(&[Get], "/api/v1/status/archive", archive)
+            .guard(READ_ALL, "status")
+            .describe("Get the local and archived bytes, the lost items and the reads of the archive"),
     ];
     Section {
         title: "The cluster",
@@ -34,6 +37,10 @@ pub(super) fn section() -> Section {
 
 async fn membership(State(app): State<App>) -> JsonResult<MembershipStatus> {
     Envelope::of(&app.backend.apis()?.membership.status().await?)
+}
+
+async fn archive(State(app): State<App>) -> JsonResult<ArchiveStatus> {
+    Envelope::of(&app.backend.apis()?.archive_status().await?)
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -87,6 +94,8 @@ struct Backups<'a> {
     warnings: &'a [String],
     /// The backup of a restored cluster that is not resumed yet.
     quiet_since: Option<&'a String>,
+    /// Whether a local retention is set, or the cluster has archived data.
+    uses_archive: bool,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -161,6 +170,7 @@ fn backups(status: &BackupStatus) -> Backups<'_> {
         stopped: Some(&status.stopped).filter(|why| !why.is_empty()),
         warnings: status.newest.as_ref().map_or(&[], |newest| &newest.warnings),
         quiet_since: status.quiet.as_ref().map(|quiet| &quiet.backup),
+        uses_archive: status.uses_archive,
     }
 }
 

@@ -27,6 +27,8 @@ const DEFAULT_LIMIT: usize = 10;
 const MAX_LIMIT: usize = 10_000;
 /// The longest that `clean_tombstones` waits. It rewrites whole days, for which the timeout of queries is too short.
 const CLEANING_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3600);
+const STILL_ARCHIVED: &str = "deleted samples may still be in the archive: they leave the store when the next backup has \
+                              rewritten their days, and the older backups are gone";
 
 pub(super) fn section() -> Section {
     const TOP: Parameter = optional(
@@ -51,7 +53,10 @@ pub(super) fn section() -> Section {
         route(&[Post, Put], "/api/v1/admin/tsdb/delete_series", delete_series)
             .guard(ADMIN, "delete_series")
             .describe("Delete series", 204, Empty)
-            .details("If the cluster has a store, it makes a backup first, and deletes nothing if that fails.")
+            .details(
+                "If the cluster has a store, it makes a backup first, and deletes nothing if that fails. Archived samples \
+                 are hidden at once, and leave the store when a backup has rewritten their days and the older backups are gone.",
+            )
             .parameters(&[
                 SELECTORS, START, END,
                 optional("timeout", Text, "The longest duration to wait. Default and maximum: `read.timeout`."),
@@ -61,7 +66,10 @@ pub(super) fn section() -> Section {
         route(&[Post, Put], "/api/v1/admin/tsdb/clean_tombstones", clean_tombstones)
             .guard(ADMIN, "clean_tombstones")
             .describe("Remove deleted samples from all disks", 204, Empty)
-            .details("If a node or a shard did not take part, the status is 200 and `warnings` names it.")
+            .details(
+                "If a node or a shard did not take part, or if deleted samples may still be in the archive, the status is \
+                 200 and `warnings` says so.",
+            )
             .parameters(&[optional("timeout", Text, "The longest duration to wait. Default and maximum: one hour.")])
             .request(Body::Form),
     ];
@@ -234,7 +242,12 @@ async fn clean_tombstones(State(app): State<App>, request: Request) -> Result<Re
         call.caller.tenant
     );
     call.apis.access.record(&grant, what).await?;
-    let warnings = call.apis.admin.clean_tombstones(call.caller).await?;
+    let mut warnings = call.apis.admin.clean_tombstones(call.caller).await?;
+    let archive = call.apis.backups.archive_status().await?;
+    let mut samples = archive.signals.iter().filter(|signal| signal.signal == "samples");
+    if samples.any(|samples| samples.pending_deletions > 0) {
+        warnings.push(STILL_ARCHIVED.to_owned());
+    }
     if warnings.is_empty() {
         return Ok(StatusCode::NO_CONTENT.into_response());
     }

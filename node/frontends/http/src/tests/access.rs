@@ -120,6 +120,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("GET", "/metrics", Scope("read@*")),
     ("GET", "/api/v1/status/cluster", Scope("read@*")),
     ("GET", "/api/v1/status/membership", Scope("read@*")),
+    ("GET", "/api/v1/status/archive", Scope("read@*")),
     ("GET", "/api/v1/access/tokens", Scope("admin@*")),
     ("GET", "/api/v1/access/users", Scope("admin@*")),
     ("GET", "/api/v1/access/changes", Scope("admin@*")),

@@ -41,6 +41,7 @@ pub(crate) async fn at_node(
         features: features.into_iter().map(str::to_owned).collect(),
         version,
         is_rule: session.is_rule,
+        oldest_ms: session.oldest_ms,
         ..message::request(&part.spec)
     };
     let call = |mut client: PeerClient<_>, request| async move {

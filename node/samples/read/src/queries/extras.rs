@@ -15,6 +15,7 @@ use crate::extras::{ExtrasQuery, ShardExtras};
 use crate::rounds::read_shards;
 use crate::session::Session;
 use crate::shard_pruning::shards_of;
+use crate::tier::Tier;
 
 /// The exemplars of series that any set of matchers selects, by series in order of labels.
 pub(super) async fn exemplars(
@@ -86,7 +87,7 @@ async fn read(
     query: ExtrasQuery,
 ) -> Result<QueryResponse<ShardExtras>, ApiError> {
     let deadline = queries.deadline(&caller);
-    let mut permit = queries.permit(&caller.tenant, deadline).await?;
+    let mut permit = queries.permit(&caller.tenant, Tier::Local, deadline).await?;
     let level = queries.level(options);
     let session = Session::begin(
         queries.reader().indexes(),

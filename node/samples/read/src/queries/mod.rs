@@ -36,6 +36,7 @@ use super::session::{Level, Session, ShardQuery};
 use super::shard_pruning::shards_of;
 use super::source::ClusterSource;
 use super::tenant_limits::{TenantLimits, longest_range_ms};
+use super::tier::{Tier, oldest_read_ms};
 use super::usage::Usage;
 
 /// About what a listed series, name or value takes beyond its text.
@@ -178,21 +179,36 @@ impl Queries {
         Ok(TenantLimits::of(&*self.reader.view()?, tenant))
     }
 
-    /// Waits for a permit among the concurrent queries.
-    async fn permit(&self, tenant: &str, deadline: Instant) -> Result<QueryPermit, ApiError> {
+    /// Waits for a permit among the concurrent queries of a tier. A tenant's limit holds for each tier by itself.
+    async fn permit(&self, tenant: &str, tier: Tier, deadline: Instant) -> Result<QueryPermit, ApiError> {
         let _waiting = self.activity.wait();
         let queues = self.reader.queues();
         let permit = async {
-            if self.is_internal {
-                return Ok(queues
-                    .internal_queries
-                    .acquire(tenant, Some(deadline.into()))
-                    .await?);
-            }
-            TenantLimits::slot(self.reader.views(), &queues.queries, tenant, deadline).await
+            let queue = match tier {
+                Tier::Local if self.is_internal => {
+                    return Ok(queues
+                        .internal_queries
+                        .acquire(tenant, Some(deadline.into()))
+                        .await?);
+                }
+                Tier::Local => &queues.queries,
+                Tier::Archive => &queues.archive_queries,
+            };
+            TenantLimits::slot(self.reader.views(), queue, tenant, deadline).await
         };
         let permit = permit.instrument(info_span!(target: OWN_SPANS, "wait for a slot"));
         Ok(self.activity.begin(permit.await?))
+    }
+
+    /// The threads of a query that begins now.
+    fn threads(&self, tier: Tier) -> usize {
+        // Queries of the archive may only be waiting for the store.
+        let ignored = match tier {
+            Tier::Local => self.reader.queues().archive_queries.stats().running,
+            Tier::Archive => 0,
+        };
+        let share = self.activity.share_of(self.cores, ignored);
+        share.min(self.limits.max_threads as usize)
     }
 
     /// Opens a session over the shards that any of the selectors can touch.
@@ -202,7 +218,7 @@ impl Queries {
         read: ReadOptions,
         selectors: &[&[Matcher]],
         deadline: Instant,
-    ) -> Result<(Arc<View>, Arc<Session>), ApiError> {
+    ) -> Result<(Arc<View>, Session), ApiError> {
         let view = self.reader.view()?;
         let all: Vec<u32> = view.shards().collect();
         let mut touched = BTreeSet::new();
@@ -225,7 +241,7 @@ impl Queries {
         )
         .instrument(info_span!(target: OWN_SPANS, "read index"))
         .await?;
-        Ok((view, Arc::new(session)))
+        Ok((view, session))
     }
 
     async fn evaluate(
@@ -233,7 +249,7 @@ impl Queries {
         caller: Caller,
         query: String,
         read: ReadOptions,
-        steps: DurationContext,
+        times: (i64, i64, i64),
         lookback_ms: Option<i64>,
         evaluate: impl FnOnce(&ParsedQuery, &ClusterSource, &EvalOptions<'_>) -> Result<Evaluated, EvalError>
         + Send
@@ -248,6 +264,11 @@ impl Queries {
             Ok(Arc::new(query))
         })
         .await?;
+        let (start_ms, end_ms, step_ms) = times;
+        let steps = DurationContext {
+            step_ms,
+            range_ms: end_ms.saturating_sub(start_ms),
+        };
         // The usual lookback doesn't count, so that a range of exactly the limit is allowed.
         let extra_lookback_ms = lookback_ms.map_or(0, |ms| ms.saturating_sub(self.limits.lookback_ms).max(0));
         let range_ms = || longest_range_ms(&query.expr, steps, extra_lookback_ms);
@@ -256,30 +277,29 @@ impl Queries {
             usage.note_expr(&caller.tenant, &query.expr);
         }
         let deadline = self.deadline(&caller);
+        let oldest_ms = oldest_read_ms(&query.expr, times, lookback_ms.unwrap_or(self.limits.lookback_ms));
+        let tier = self.reader.tier(oldest_ms);
         let waiting = Instant::now();
-        let mut permit = self.permit(&caller.tenant, deadline).await?;
+        let mut permit = self.permit(&caller.tenant, tier, deadline).await?;
         let queued = waiting.elapsed();
         let session = self.session(&caller, read, &query.expr.reads(), deadline).await;
         let (view, session) = session.map_err(|e| permit.failed(e))?;
         let memory = self
             .reader
             .memory()
-            .lease(Purpose::Query, &caller.tenant, deadline);
+            .lease_in(tier, Purpose::Query, &caller.tenant, deadline);
         let _waiting = memory.cancel_on_drop();
         let source = ClusterSource {
             memory,
             reader: self.reader.clone(),
-            session,
+            session: Arc::new(session.reading_from(oldest_ms, tier)),
             view,
             runtime: Handle::current(),
             query: (!read.no_push_down).then(|| query.clone()),
             is_read_once: false,
         };
         let limits = self.limits;
-        let threads = self
-            .activity
-            .share_of(self.cores)
-            .min(limits.max_threads as usize);
+        let threads = self.threads(tier);
         let span = info_span!(target: OWN_SPANS, "evaluate", db.query.text = &*query.text);
         run_blocking(permit, deadline, move |abort| {
             let _entered = span.entered();
@@ -334,13 +354,15 @@ impl Queries {
             sets.push(vec![every_series()?]);
         }
         let deadline = self.deadline(&caller);
-        let mut permit = self.permit(&caller.tenant, deadline).await?;
+        // The index of labels is never archived.
+        let mut permit = self.permit(&caller.tenant, Tier::Local, deadline).await?;
         let selectors: Vec<&[Matcher]> = sets.iter().map(Vec::as_slice).collect();
         let session = self.session(&caller, params.read, &selectors, deadline).await;
         let (view, session) = session.map_err(|e| permit.failed(e))?;
         let (reader, runtime) = (self.reader.clone(), Handle::current());
         let (start_ms, end_ms) = (params.start_ms, params.end_ms);
         let most = params.max_results.unwrap_or(usize::MAX);
+        let session = Arc::new(session);
         let reads = session.clone();
         let memory = reader.memory().lease(Purpose::Query, &caller.tenant, deadline);
         let (lease, _waiting) = (memory.clone(), memory.cancel_on_drop());
@@ -402,15 +424,11 @@ impl QueryApi for Queries {
             lookback_ms,
             read,
         } = params;
-        let steps = DurationContext {
-            step_ms: 0,
-            range_ms: 0,
-        };
         self.evaluate(
             caller,
             query,
             read,
-            steps,
+            (time_ms, time_ms, 0),
             lookback_ms,
             move |query, source, options| eval_instant(&query.expr, source, time_ms, options),
         )
@@ -436,13 +454,11 @@ impl QueryApi for Queries {
             .cache
             .clone()
             .filter(|_| !read.no_cache && !read.partial_response);
-        let range_ms = end_ms.saturating_sub(start_ms);
-        let steps = DurationContext { step_ms, range_ms };
         self.evaluate(
             caller,
             query,
             read,
-            steps,
+            times,
             lookback_ms,
             move |query, source, options| {
                 let Some(cache) = cache else {

@@ -1,6 +1,7 @@
 //! Samples as they are stored, for remote read, federation and gRPC: as one response, or as a stream of parts.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Instant;
 
 use futures_util::StreamExt as _;
@@ -129,7 +130,8 @@ async fn begin(
     };
     queries.tenant_limits(&caller.tenant)?.check_range(range_ms)?;
     let deadline = queries.deadline(caller);
-    let mut permit = queries.permit(&caller.tenant, deadline).await?;
+    let tier = queries.reader().tier(params.start_ms);
+    let mut permit = queries.permit(&caller.tenant, tier, deadline).await?;
     let sets: Vec<&[Matcher]> = params.matchers.iter().map(Vec::as_slice).collect();
     let session = queries.session(caller, params.read, &sets, deadline).await;
     let (view, session) = session.map_err(|e| permit.failed(e))?;
@@ -138,8 +140,8 @@ async fn begin(
         memory: queries
             .reader()
             .memory()
-            .lease(Purpose::Query, &caller.tenant, deadline),
-        session,
+            .lease_in(tier, Purpose::Query, &caller.tenant, deadline),
+        session: Arc::new(session.reading_from(params.start_ms, tier)),
         view,
         runtime: Handle::current(),
         query: None,

@@ -68,7 +68,10 @@ impl Failures {
         self.lagging |= error.code == ErrorCode::TooStale;
         self.moved |= error.code == ErrorCode::StaleRing;
         self.overloaded |= error.code == ErrorCode::Overloaded;
-        self.first.get_or_insert(error);
+        // A node that is down must not hide that the others can't read the archive.
+        if self.first.is_none() || error.code == ErrorCode::ArchiveUnavailable {
+            self.first = Some(error);
+        }
     }
 
     /// Until when all replicas are asked again, for a read that began at `began` and first failed at `failed`.
@@ -194,7 +197,9 @@ impl Router {
                 Err(error) => return Err(error),
             }
             if Instant::now() >= read.deadline {
-                return Err(ApiError::new(ErrorCode::Timeout, "query timed out"));
+                let of_store = |error: &mut ApiError| error.code == ErrorCode::ArchiveUnavailable;
+                let timeout = || ApiError::new(ErrorCode::Timeout, "query timed out");
+                return Err(failures.first.take_if(of_store).unwrap_or_else(timeout));
             }
         }
         Ok(None)

@@ -44,8 +44,9 @@ async fn serve(
         return Ok(());
     };
     let spec = message::spec(&request, features);
+    let tier = reader.tier_here(request.shard, request.oldest_ms);
     let permit = reader
-        .part_permit(&request.tenant, request.is_rule, deadline)
+        .part_permit(&request.tenant, request.is_rule, tier, deadline)
         .await?;
     let text = std::mem::take(&mut request.query);
     let query = parsing::parse_admitted(parsing::is_quick(&text), move || {
@@ -55,7 +56,7 @@ async fn serve(
     let level = level_asked(request.max_staleness_ms, request.min_applied);
     let tenant = request.tenant.as_str().into();
     let source = reader
-        .replica_source(request.shard, tenant, level, request.min_applied, deadline)
+        .replica_source(request.shard, tenant, tier, level, request.min_applied, deadline)
         .await?;
     let out = out.clone();
     let work = tokio::task::spawn_blocking(move || {

@@ -18,6 +18,7 @@ use crate::memory::Purpose;
 use crate::reader::Reader;
 use crate::remote::shard_series;
 use crate::replica_request::level_asked;
+use crate::tier::Tier;
 
 /// Samples after which a message is closed.
 const SAMPLES_PER_MESSAGE: usize = 64 * 1024;
@@ -57,8 +58,18 @@ async fn serve(
     let replica = reader
         .fresh_replica(request.shard, level, request.min_applied, deadline)
         .await?;
+    let tier = reader.tier_here(request.shard, request.samples.then_some(request.start_ms));
+    // A thread that waits for the store outlives a query that has given up, so the peer's permits don't bound these.
+    let permit = match tier {
+        Tier::Local => None,
+        Tier::Archive => Some(reader.part_permit(&request.tenant, false, tier, deadline).await?),
+    };
     let out = out.clone();
     let work = tokio::task::spawn_blocking(move || -> Result<(), ApiError> {
+        let _permit = permit;
+        if out.is_closed() {
+            return Ok(());
+        }
         let selection = Selection {
             tenant: &request.tenant,
             matchers: &matchers,
@@ -68,7 +79,9 @@ async fn serve(
             limits: reader.limits(),
         };
         let (selected, read) = local::select(&replica, reader.freshness(), level, node, selection)?;
-        let memory = reader.memory().lease(Purpose::Part, &request.tenant, deadline);
+        let memory = reader
+            .memory()
+            .lease_in(tier, Purpose::Part, &request.tenant, deadline);
         memory.grow_to((selected.len() * CURSOR_BYTES) as u64)?;
         let mut packer = Packer::default();
         let mut message = ReadShardResponse::default();

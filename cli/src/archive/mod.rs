@@ -1,0 +1,122 @@
+//! `quorate archive`, and what other commands say of the archive.
+
+mod describe;
+
+use anyhow::ensure;
+use clap::Subcommand;
+use quorate_client::{ArchiveStatus, BackupStatus, Client};
+use serde_json::json;
+
+use crate::connect::{NodesArgs, needs_newer_node};
+use crate::print::{self, counted};
+use crate::prompt;
+
+/// The commands of `quorate archive`.
+#[derive(Debug, Subcommand)]
+pub enum ArchiveCommand {
+    /// Show the local and archived bytes of each signal, and what the nodes read from the store. Fails if archived data is
+    /// lost, if archiving is behind, or if a group doesn't respond.
+    Status {
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+        #[command(flatten)]
+        nodes: NodesArgs,
+    },
+    /// Give up the archived data whose objects are missing or damaged.
+    ///
+    /// Queries that need this data fail until then, and succeed without it afterwards. First try to bring the objects back
+    /// from a copy of the store. The command shows what it would give up, and asks.
+    DiscardLost {
+        /// Don't ask for confirmation.
+        #[arg(long, short)]
+        yes: bool,
+        #[command(flatten)]
+        nodes: NodesArgs,
+    },
+}
+
+/// Runs `quorate archive`.
+pub(crate) async fn run(command: ArchiveCommand) -> anyhow::Result<()> {
+    match command {
+        ArchiveCommand::Status { json, nodes } => status(&nodes.client().await?, json).await,
+        ArchiveCommand::DiscardLost { yes, nodes } => discard_lost(&nodes.client().await?, yes).await,
+    }
+}
+
+async fn fetch(client: &Client) -> anyhow::Result<ArchiveStatus> {
+    let status = client.archive_status().await;
+    status.map_err(|error| needs_newer_node(error, "archive data"))
+}
+
+async fn status(client: &Client, json: bool) -> anyhow::Result<()> {
+    let status = fetch(client).await?;
+    if json {
+        print::line(json!(status))?;
+    } else {
+        print::line(describe::status(&status))?;
+    }
+    ensure!(status.lost_items == 0, "archived data is lost");
+    for signal in &status.signals {
+        let name = &signal.signal;
+        ensure!(!signal.is_behind, "the archiving of {name} is behind");
+        ensure!(
+            signal.missing_groups.is_empty(),
+            "the figures of {name} are incomplete"
+        );
+    }
+    Ok(())
+}
+
+async fn discard_lost(client: &Client, yes: bool) -> anyhow::Result<()> {
+    let status = fetch(client).await?;
+    if status.lost_items == 0 {
+        return print::line(
+            "No archived item is known to be lost, so nothing has changed. If queries fail because of a lost object, \
+             run `quorate backup create --repair` first, which reads the whole archive.",
+        );
+    }
+    print::note(describe::lost(&status));
+    print::note("Each item is given up as a whole, for all tenants. Queries then succeed without its data.");
+    if !yes {
+        prompt::confirm_deletion(&format!(
+            "the data of {}",
+            counted(status.lost_items, "lost item")
+        ))?;
+    }
+    let items = client.discard_lost_items(status.lost_hash).await?;
+    print::line(format_args!("Gave up {}.", counted(items, "lost item")))?;
+    if items < status.lost_items {
+        print::line(
+            "The others are intact again, or were given up before. `quorate backup create` updates the list.",
+        )?;
+    }
+    Ok(())
+}
+
+/// Prints the lines about the archive in the status of a cluster or of its backups, if the cluster uses it.
+pub(crate) async fn print_summary(client: &Client, backups: &BackupStatus) -> anyhow::Result<()> {
+    if !backups.uses_archive {
+        return Ok(());
+    }
+    match client.archive_status().await {
+        Ok(status) => print::line(describe::summary(&status)),
+        Err(error) => print::line(format_args!("The state of the archive is unknown: {error}")),
+    }
+}
+
+/// Says after a deletion when the data leaves the store, if the cluster has archived any.
+pub(crate) async fn note_deletion(client: &Client) {
+    match client.has_archive().await {
+        Ok(true) => print::note(
+            "Deleted data that was archived is hidden, but stays in the store until a backup has rewritten it and the \
+             older backups are gone. `quorate archive status` shows the deletions that wait for that.",
+        ),
+        Ok(false) => {}
+        Err(error) if error.is_unknown_method() => {}
+        // The deletion has succeeded.
+        Err(error) => print::warnings(&[format!(
+            "can't ask whether the archive still holds the data: {error}"
+        )]),
+    }
+}

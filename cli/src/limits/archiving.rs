@@ -1,0 +1,78 @@
+//! The confirmation before a local retention is turned on, and the warnings after it has changed.
+
+use anyhow::ensure;
+use quorate_api::Limit;
+use quorate_client::{Client, LimitsResponse};
+use quorate_config::duration::format_ms;
+use quorate_config::local_retention::{self, LocalRetention};
+
+use crate::{print, prompt};
+
+fn value_of(limits: &LimitsResponse, limit: &Limit) -> Option<u64> {
+    let found = limits.limits.iter().find(|known| known.name == limit.name);
+    found.map(|known| known.value)
+}
+
+/// Explains what follows if the changes turn a local retention on. In a terminal it asks for confirmation, unless `yes`.
+pub(super) async fn confirm(
+    client: &Client,
+    changes: &[(String, Option<u64>)],
+    yes: bool,
+) -> anyhow::Result<()> {
+    let wanted = |local: LocalRetention| {
+        let (_, value_ms) = changes.iter().rfind(|(name, _)| name == local.limit.name)?;
+        Some((local, value_ms.filter(|ms| *ms > 0)?))
+    };
+    let mut wanted = Vec::from_iter(local_retention::ALL.into_iter().filter_map(wanted));
+    if wanted.is_empty() {
+        return Ok(());
+    }
+    let before = client.limits(None).await?;
+    wanted.retain(|(local, _)| value_of(&before, local.limit) == Some(0));
+    if wanted.is_empty() {
+        return Ok(());
+    }
+    let backups = client.backup_status(0).await?;
+    let (store, has_schedule) = (&backups.store, backups.interval_ms > 0);
+    // The cluster refuses these with its own message.
+    let is_refused =
+        |(local, ms): &(LocalRetention, u64)| local.refusal(*ms, !store.is_empty(), has_schedule).is_some();
+    if wanted.iter().any(is_refused) {
+        return Ok(());
+    }
+    for (local, ms) in wanted {
+        print::note(format_args!(
+            "Backups will move {} that are older than {} to {store}, and the nodes will drop them.",
+            local.signal,
+            format_ms(ms)
+        ));
+    }
+    print::note(
+        "The store will then have the only copy: if it or its key is lost, so is that data.\n\
+         Turning the limit off later brings nothing back to the nodes.",
+    );
+    if yes || !prompt::can_ask() {
+        return Ok(());
+    }
+    ensure!(
+        prompt::agrees("Move older data to the store?")?,
+        "no limit was changed"
+    );
+    Ok(())
+}
+
+/// What is unwise about the local retentions that the changes concern. `limits` are those after the changes.
+pub(super) fn warnings(changes: &[(String, Option<u64>)], limits: &LimitsResponse) -> Vec<String> {
+    let is_concerned = |local: &LocalRetention| changes.iter().any(|(name, _)| local.depends_on(name));
+    let of = |local: LocalRetention| {
+        let warnings = local.warnings(|limit| value_of(limits, limit).unwrap_or(limit.default));
+        warnings
+            .into_iter()
+            .map(move |warning| format!("{}: {warning}", local.limit.name))
+    };
+    local_retention::ALL
+        .into_iter()
+        .filter(is_concerned)
+        .flat_map(of)
+        .collect()
+}

@@ -1,0 +1,120 @@
+//! Whether a read may wait for the store of the archive. It is decided from the read's times, before it takes a permit or
+//! memory, because such a read keeps both for as long as the store hangs.
+
+use quorate_query::ast::{At, DurationValue, Expr};
+use quorate_query::parse::DurationContext;
+use quorate_statistics::history::{HOUR, LAG, POINT_MS, WEEK};
+
+const DAY_MS: i64 = 86_400_000;
+
+/// Where the data of a read may be. Each tier has its own queues and its own share of the memory for queries.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Tier {
+    /// All of it is on the nodes.
+    Local,
+    /// Some of it may be in the archive.
+    Archive,
+}
+
+impl Tier {
+    /// The tier of a read of samples from `oldest_ms` on. `archived_until_ms` isn't called for a read of the last day, which
+    /// no `local_retention` moves.
+    pub(crate) fn of(oldest_ms: i64, now_ms: i64, archived_until_ms: impl FnOnce() -> Option<i64>) -> Tier {
+        if oldest_ms < now_ms - DAY_MS && archived_until_ms().is_some_and(|until_ms| oldest_ms <= until_ms) {
+            Tier::Archive
+        } else {
+            Tier::Local
+        }
+    }
+}
+
+/// The end of the last day that a `local_retention` lets a backup archive. `None` if it is off.
+pub(crate) fn due_until_ms(local_retention_ms: u64, now_ms: i64) -> Option<i64> {
+    let before_ms = now_ms.saturating_sub_unsigned(local_retention_ms);
+    (local_retention_ms > 0).then(|| before_ms.div_euclid(DAY_MS).saturating_mul(DAY_MS))
+}
+
+/// A time before which a query reads no sample. `times` are its start, its end and its step.
+pub(crate) fn oldest_read_ms(expr: &Expr, times: (i64, i64, i64), lookback_ms: i64) -> i64 {
+    let (start_ms, end_ms, step_ms) = times;
+    let query = DurationContext {
+        step_ms,
+        range_ms: end_ms.saturating_sub(start_ms),
+    };
+    // The evaluation reports a duration that has no value.
+    let millis = |duration: &DurationValue| duration.resolve_ms(query).unwrap_or(0);
+    let moved = |first_ms: i64, at: Option<At>, offset: Option<&DurationValue>| {
+        let first_ms = match at {
+            None => first_ms,
+            Some(At::Timestamp(at_ms)) => at_ms,
+            Some(At::Start) => start_ms,
+            Some(At::End) => end_ms,
+        };
+        first_ms.saturating_sub(offset.map_or(0, millis))
+    };
+    let (mut oldest_ms, mut left) = (i64::MAX, vec![(expr, start_ms)]);
+    while let Some((expr, mut first_ms)) = left.pop() {
+        match expr {
+            Expr::VectorSelector(selector) => {
+                oldest_ms = oldest_ms.min(moved(first_ms, selector.at, selector.offset.as_ref()));
+            }
+            Expr::MatrixSelector(matrix) => {
+                let end_ms = moved(first_ms, matrix.selector.at, matrix.selector.offset.as_ref());
+                oldest_ms = oldest_ms.min(end_ms.saturating_sub(millis(&matrix.range)));
+            }
+            Expr::Subquery(subquery) => {
+                let end_ms = moved(first_ms, subquery.at, subquery.offset.as_ref());
+                first_ms = end_ms.saturating_sub(millis(&subquery.range));
+            }
+            Expr::Call(call) if call.func.has_baseline() => {
+                first_ms = first_ms.saturating_sub((WEEK + HOUR + LAG) as i64 * POINT_MS);
+            }
+            _ => {}
+        }
+        left.extend(expr.children().into_iter().map(|child| (child, first_ms)));
+    }
+    // Ranges with `anchored` or `smoothed` look back too.
+    oldest_ms.saturating_sub(lookback_ms)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MINUTE_MS: i64 = 60_000;
+
+    #[test]
+    fn the_oldest_time_follows_ranges_offsets_and_pinned_times() {
+        let times = (100_000 * MINUTE_MS, 100_060 * MINUTE_MS, MINUTE_MS);
+        let oldest_ms = |query| oldest_read_ms(&quorate_query::parse(query).unwrap(), times, MINUTE_MS);
+        for (query, minutes) in [
+            ("up", 99_999),
+            ("up - up offset 1d", 99_999 - 1_440),
+            ("up offset -10m", 100_009),
+            ("rate(a[5m]) / rate(b[10m] offset 1m)", 99_988),
+            ("max_over_time(rate(a[5m])[2h:1m] offset 1h)", 99_814),
+            ("up @ 600", 9),
+            ("rate(a[5m] @ end())", 100_054),
+            ("max_over_time((a @ start())[1d:])", 99_999),
+            ("max_over_time(a[2m:] @ 600)", 7),
+        ] {
+            assert_eq!(oldest_ms(query), minutes * MINUTE_MS, "{query}");
+        }
+        assert!(oldest_ms("vector(1)") > times.1);
+        let history_ms = times.0 - oldest_ms("anomaly_score(a)");
+        assert!((7 * DAY_MS + 1..8 * DAY_MS).contains(&history_ms), "{history_ms}");
+    }
+
+    #[test]
+    fn only_a_read_of_days_that_may_be_archived_is_in_that_tier() {
+        let now_ms = 100 * DAY_MS + 5;
+        let tier =
+            |oldest_ms, days| Tier::of(oldest_ms, now_ms, || due_until_ms(days * DAY_MS as u64, now_ms));
+        assert_eq!(tier(90 * DAY_MS + 1, 10), Tier::Local);
+        assert_eq!(tier(90 * DAY_MS - 1, 10), Tier::Archive);
+        assert_eq!(tier(i64::MIN, 10), Tier::Archive);
+        assert_eq!(tier(i64::MIN, 0), Tier::Local);
+        let not_asked = || panic!("a recent read takes no lock of a shard");
+        assert_eq!(Tier::of(now_ms - DAY_MS, now_ms, not_asked), Tier::Local);
+    }
+}
