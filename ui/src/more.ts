@@ -17,6 +17,7 @@ export { Explain } from './views/explore/explain';
 export { merged } from './views/explore/merged';
 export { RawSamples } from './views/explore/raw_samples';
 export { StyledChart } from './views/explore/styled_chart';
+export { Archive } from './views/overview/archive';
 export { Membership } from './views/overview/membership';
 export { Problems } from './views/overview/problems';
 

@@ -69,6 +69,52 @@ test('what could not be checked is not reported as well', async () => {
   await page.unroute('**/alert_counts*');
 });
 
+test('the archive is shown only if the cluster uses one', async () => {
+  await visit('');
+  const archive = page.getByRole('region', { name: 'Archive', exact: true });
+  assert.equal(await archive.count(), 0);
+  const { data: status } = await cluster.json('/api/v1/status/cluster');
+  status.backups.usesArchive = true;
+  const { data: unused } = await cluster.json('/api/v1/status/archive');
+  assert.equal(unused.isUsed, false);
+  const signal = (name, days, localBytes, archivedBytes) => ({
+    ...{ signal: name, localRetentionMs: days * 86_400e3, localBytes, archivedBytes, items: 1 },
+    ...{ overdueMs: 0, isBehind: false, pendingDeletions: 0, missingGroups: [] },
+  });
+  const reads = (node, requests) => ({
+    ...{ node, requests, failedRequests: 0, readBytes: requests * 2e5, lostReads: 0 },
+    ...{
+      cacheHits: 9 * requests,
+      cacheMisses: requests,
+      cacheBytes: requests * 1e5,
+      cacheCapacityBytes: 2 ** 34,
+    },
+  });
+  const data = {
+    ...unused,
+    ...{ isUsed: true, store: 's3://backups/prod', lostItems: 1, lostBytes: 5e7 },
+    signals: [
+      { ...signal('samples', 30, 12e9, 138e9), overdueMs: 3 * 3_600e3, isBehind: true },
+      signal('spans', 0, 4e9, 0),
+      { ...signal('lines', 3, 90e9, 2e12), pendingDeletions: 4, missingGroups: [131136] },
+    ],
+    lost: [{ group: 3, name: '2026-03-01 of shard 3', bytes: 5e7, problem: '<b>x</b> is missing' }],
+    reads: [reads(1, 4_200), reads(2, 0)],
+  };
+  await page.route('**/status/cluster*', (route) =>
+    route.fulfill({ json: { status: 'success', data: status } }),
+  );
+  await page.route('**/status/archive*', (route) => route.fulfill({ json: { status: 'success', data } }));
+  await visit('');
+  const text = await archive.innerText();
+  assert.match(text, /samples have been due for 3 hours/);
+  assert.match(text, /2026-03-01 of shard 3[\s\S]*<b>x<\/b> is missing/);
+  assert.match(text, /4\s200[\s\S]*90 %/);
+  await assertAccessible(page, 'overview-with-archive');
+  await page.unroute('**/status/cluster*');
+  await page.unroute('**/status/archive*');
+});
+
 test('a wrong clock is announced, and the node’s time is used', async () => {
   const other = await open(browser);
   await other.page.clock.setSystemTime(Date.now() - 3 * 3_600e3);

@@ -163,6 +163,7 @@ function Cluster({ seen, health }: { seen: StatusHistory | undefined; health: He
       {seen && <NodeCards seen={seen} />}
       {/* The charts load without waiting for the status. */}
       <Charts key="charts" nodes={seen?.status.nodes} />
+      {seen?.status.backups?.usesArchive && <Lazy render={(more) => <more.Archive />} />}
       {seen && <Shards status={seen.status} />}
       {seen && <Ring groups={seen.status.groups} nodes={seen.status.nodes} />}
     </>
