@@ -87,6 +87,41 @@ groups:
           description: A node lacks the store or the schedule that the cluster has used. `quorate backup status` gives the reason.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateBackupsStopped.md
 
+      - alert: QuorateArchiveBehind
+        # Data waits for the next backup. One replica that lags says nothing about its group.
+        expr: |
+          max by (signal) (min by (signal, group) (quorate_archive_overdue_seconds))
+            > 2 * scalar(max(quorate_backup_interval_seconds))
+        for: 2h
+        labels:
+          severity: warning
+        annotations:
+          summary: Archiving of {{ $labels.signal }} is behind
+          description: The nodes keep data beyond its local retention, so their disks fill. `quorate backup status` gives the reason.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateArchiveBehind.md
+
+      - alert: QuorateArchiveObjectLost
+        # A query may meet a damaged object weeks before a backup reads it back.
+        expr: max(quorate_archive_lost_items) > 0 or sum(increase(quorate_archive_lost_reads_total[1h])) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: Archived data is missing or damaged
+          description: The store had its only copy, and queries that need it fail. `quorate archive status` lists it.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateArchiveObjectLost.md
+
+      - alert: QuorateArchiveReadsFail
+        # A store fails a request now and then, which is repeated.
+        expr: |
+          rate(quorate_archive_failed_requests_total[10m]) > 0.1 * rate(quorate_archive_requests_total[10m])
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Node {{ $labels.instance }} can't read the archive
+          description: Requests to the store fail, and so do queries of archived data. Recent data is not affected.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateArchiveReadsFail.md
+
       - alert: QuorateReplicaDamaged
         # A repair that can proceed needs no operator, unless it doesn't end.
         expr: quorate_damaged_replicas_blocked > 0 or (quorate_damaged_replicas > 0 and quorate_damaged_replicas offset 6h > 0)

@@ -207,6 +207,80 @@ tests:
               runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateBackupsStopped.md
       - {eval_time: 130m, alertname: QuorateBackupsStopped}
 
+  - name: no backup archives samples for five hours, and one replica of lines lags
+    interval: 1m
+    input_series:
+      - series: quorate_backup_interval_seconds{instance="a:7400"}
+        values: 3600x320
+      - series: quorate_archive_overdue_seconds{instance="a:7400",signal="samples",group="1"}
+        values: 0+60x300 0x20
+      - series: quorate_archive_overdue_seconds{instance="a:7400",signal="lines",group="131136"}
+        values: 0+60x320
+      - series: quorate_archive_overdue_seconds{instance="b:7400",signal="lines",group="131136"}
+        values: 1800x320
+    alert_rule_test:
+      - {eval_time: 239m, alertname: QuorateArchiveBehind}
+      - eval_time: 243m
+        alertname: QuorateArchiveBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, signal: samples}
+            exp_annotations:
+              summary: Archiving of samples is behind
+              description: The nodes keep data beyond its local retention, so their disks fill. `quorate backup status` gives the reason.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateArchiveBehind.md
+      - {eval_time: 305m, alertname: QuorateArchiveBehind}
+
+  - name: a query meets a lost object, and later a backup finds one, which is given up
+    interval: 1m
+    input_series:
+      - series: quorate_archive_lost_reads_total{instance="a:7400"}
+        values: 0x10 1x200
+      - series: quorate_archive_lost_items{instance="a:7400"}
+        values: 0x100 1x60 0x40
+    alert_rule_test:
+      - {eval_time: 9m, alertname: QuorateArchiveObjectLost}
+      - eval_time: 13m
+        alertname: QuorateArchiveObjectLost
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: Archived data is missing or damaged
+              description: The store had its only copy, and queries that need it fail. `quorate archive status` lists it.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateArchiveObjectLost.md
+      - {eval_time: 90m, alertname: QuorateArchiveObjectLost}
+      - eval_time: 110m
+        alertname: QuorateArchiveObjectLost
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: Archived data is missing or damaged
+              description: The store had its only copy, and queries that need it fail. `quorate archive status` lists it.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateArchiveObjectLost.md
+      - {eval_time: 170m, alertname: QuorateArchiveObjectLost}
+
+  - name: the store refuses one node for half an hour, and fails a few requests of another
+    interval: 1m
+    input_series:
+      - series: quorate_archive_requests_total{instance="a:7400"}
+        values: 0+10x60
+      - series: quorate_archive_failed_requests_total{instance="a:7400"}
+        values: 0+10x30 300x30
+      - series: quorate_archive_requests_total{instance="b:7400"}
+        values: 0+100x60
+      - series: quorate_archive_failed_requests_total{instance="b:7400"}
+        values: 0+1x60
+    alert_rule_test:
+      - {eval_time: 14m, alertname: QuorateArchiveReadsFail}
+      - eval_time: 18m
+        alertname: QuorateArchiveReadsFail
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "a:7400"}
+            exp_annotations:
+              summary: Node a:7400 can't read the archive
+              description: Requests to the store fail, and so do queries of archived data. Recent data is not affected.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateArchiveReadsFail.md
+      - {eval_time: 45m, alertname: QuorateArchiveReadsFail}
+
   - name: one repair is blocked for a while, and another doesn't end
     interval: 1m
     input_series:
