@@ -5,13 +5,13 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use quorate_alerting::rules::{ActiveAlert, RuleError, RuleGroup};
-use quorate_api::{ParsedQuery, RuleQuery};
+use quorate_api::{ParsedQuery, RuleQueries, RuleQuery};
 use quorate_ruler_api::AlertLabeling;
 use quorate_series::Labels;
 
 use crate::backend::Sample;
 use crate::budget::{AlertBudget, Reservation};
-use crate::plan::Planned;
+use crate::plan::{Expression, Planned};
 use crate::record::{AlertSeries, Problem};
 use crate::tenant::GroupName;
 use crate::transition::AlertChange;
@@ -51,6 +51,15 @@ impl Version {
             .ok_or(RuleError::TooSlow(self.timeout()))
     }
 
+    /// Whether a PromQL rule may read archived samples at a tick. `None` until the group is planned.
+    pub(crate) fn reads_archive(&self, queries: &dyn RuleQueries, tick_ms: i64) -> Option<bool> {
+        let reads = |planned: &Planned| match &planned.query {
+            Ok(Expression::PromQl(query)) => queries.reads_archive(query, tick_ms - self.offset_ms),
+            _ => false,
+        };
+        Some(self.plan.get()?.iter().any(reads))
+    }
+
     pub(crate) fn query(&self, query: Arc<ParsedQuery>, time_ms: i64) -> RuleQuery {
         let timeout = self.timeout();
         RuleQuery {
@@ -72,6 +81,8 @@ pub(crate) struct Job {
     pub(crate) may_be_repeat: bool,
     /// Whether the tick before took long, or there was none.
     pub(crate) may_be_slow: bool,
+    /// Whether a rule may wait for the store of the archive. `None` until the group is planned.
+    pub(crate) reads_archive: Option<bool>,
     /// What each rule made at the tick before; after the evaluation, at this one.
     pub(crate) rules: Vec<RuleOutcome>,
 }
