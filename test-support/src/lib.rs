@@ -7,6 +7,7 @@
 mod dev_cluster;
 pub mod ports;
 pub mod process;
+pub mod s3;
 mod server;
 pub mod wait;
 

@@ -1,6 +1,6 @@
 //! Backups to real S3 servers, and to Microsoft's emulator of Azure.
 
-use std::fs::{self, File};
+use std::fs;
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 use aws_lc_rs::hmac;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use quorate_test_support::process::KillOnDrop;
+use quorate_test_support::s3::{BUCKET, S3Server, SECRET, USER};
 use serde_json::json;
 use tempfile::TempDir;
 
@@ -16,45 +17,18 @@ use super::{Store, samples, write};
 use crate::support::free_address;
 use crate::support::{agent, packages, wait_for};
 
-const USER: &str = "tester";
-const SECRET: &str = "only-for-tests";
-
-/// Starts a server on the directory `served`, whose subdirectories are its buckets.
-fn serve(dir: TempDir, address: &str, command: &mut Command) -> (Store, KillOnDrop) {
-    fs::create_dir_all(dir.path().join("served/backups")).unwrap();
-    let credentials = dir.path().join("credentials");
-    fs::write(
-        &credentials,
-        format!("AWS_ACCESS_KEY_ID={USER}\nAWS_SECRET_ACCESS_KEY={SECRET}\n"),
-    )
-    .unwrap();
-    let log = File::create(dir.path().join("log")).unwrap();
-    let server = KillOnDrop(
-        command
-            .current_dir(&dir)
-            .env("HOME", dir.path())
-            .stderr(log)
-            .spawn()
-            .unwrap(),
-    );
-    wait_for("the server's port", || TcpStream::connect(address).ok());
-    let keys = json!({"endpoint": format!("http://{address}"), "credentials_file": credentials});
-    (Store::with(dir, "s3://backups/some/prefix".into(), keys), server)
+/// A store in the bucket of a server that runs in `dir`.
+fn store_in(dir: TempDir, server: S3Server) -> (Store, S3Server) {
+    let endpoint = format!("http://{}", server.address);
+    let keys = json!({"endpoint": endpoint, "credentials_file": server.credentials_file});
+    let url = format!("s3://{BUCKET}/some/prefix");
+    (Store::with(dir, url, keys), server)
 }
 
-fn minio() -> (Store, KillOnDrop) {
-    let (address, mut command) = (free_address(), Command::new("minio"));
-    command.args(["server", "served", "--quiet", "--address", &address]);
-    command.envs([("MINIO_ROOT_USER", USER), ("MINIO_ROOT_PASSWORD", SECRET)]);
-    command.envs(["MINIO_UPDATE", "MINIO_BROWSER", "MINIO_CALLHOME_ENABLE"].map(|name| (name, "off")));
-    let served = serve(tempfile::tempdir().unwrap(), &address, &mut command);
-    wait_for("MinIO's start", || {
-        let health = agent()
-            .get(format!("http://{address}/minio/health/cluster"))
-            .call();
-        health.ok().filter(|health| health.status() == 200)
-    });
-    served
+fn minio() -> (Store, S3Server) {
+    let dir = tempfile::tempdir().unwrap();
+    let server = S3Server::minio(Path::new("minio"), dir.path()).unwrap();
+    store_in(dir, server)
 }
 
 #[test]
@@ -97,7 +71,9 @@ fn conda_a_server_that_ignores_conditional_writes_is_refused() {
         &address,
     ]);
     command.args(["--auth-key", &format!("{USER},{SECRET}")]);
-    let (store, _server) = serve(tempfile::tempdir().unwrap(), &address, &mut command);
+    let dir = tempfile::tempdir().unwrap();
+    let server = S3Server::start(command, dir.path(), address).unwrap();
+    let (store, _server) = store_in(dir, server);
     let nodes = store.nodes(&[]).bootstrapped(1, 1);
     nodes.assert_refused("backup create", "ignores conditional writes");
     nodes.assert_refused(&format!("backup list {}", store.flag()), "holds no backups");
