@@ -265,6 +265,10 @@ bench-transfer: ## Measure the move of a shard of 2 GB whose receiver is killed 
 bench-backup: ## Measure backups of 0.5 and 5 GB to a directory, and their restores: rate, memory, delay of writes, bytes of later ones
 	$(call benchmark,backup,build)
 
+.PHONY: bench-archive
+bench-archive: ## Measure the archive, each figure beside its bar: make bench-archive ARGS="--quick --minio PATH"
+	$(call benchmark,archive,build)
+
 .PHONY: bench-year
 bench-year: ## Measure memory and restarts after a month and a year of 24,000 series that are replaced daily
 	$(call benchmark,year,build)

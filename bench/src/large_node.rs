@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use quorate_test_support::Server;
 use quorate_test_support::process::Process;
 
@@ -104,6 +104,16 @@ impl<'a> Node<'a> {
             String::from_utf8_lossy(&output.stderr)
         );
         Ok(output.stdout)
+    }
+
+    /// The flags with which another node joins this one.
+    pub(crate) fn invite(&self) -> Result<[String; 2]> {
+        let invitation: serde_json::Value =
+            serde_json::from_slice(&self.run("cluster invite --host 127.0.0.1 --json")?)?;
+        let token = invitation["token"]
+            .as_str()
+            .context("the invitation has no token")?;
+        Ok([format!("--join={}", self.grpc), format!("--join-token={token}")])
     }
 
     /// Writes about `bytes` of samples that can't be compressed. They are spread over the time from `start_ms` on.

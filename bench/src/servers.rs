@@ -367,7 +367,8 @@ pub fn start_nodes(directory: &Path, shards: u32) -> Result<Vec<Running>> {
 }
 
 impl Running {
-    fn single(process: Process, address: String, directory: PathBuf) -> Running {
+    /// A server that is one process, whose HTTP is at `address`.
+    pub(crate) fn single(process: Process, address: String, directory: PathBuf) -> Running {
         Running {
             pids: vec![process.pid()],
             main: Main::Single(process),

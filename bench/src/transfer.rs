@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use quorate_test_support::process::Process;
 use serde::Serialize;
 
@@ -35,16 +35,6 @@ pub struct Measured {
 }
 
 impl Node<'_> {
-    /// The flags with which another node joins this one.
-    fn invite(&self) -> Result<[String; 2]> {
-        let invitation: serde_json::Value =
-            serde_json::from_slice(&self.run("cluster invite --host 127.0.0.1 --json")?)?;
-        let token = invitation["token"]
-            .as_str()
-            .context("the invitation has no token")?;
-        Ok([format!("--join={}", self.grpc), format!("--join-token={token}")])
-    }
-
     /// Returns the bytes that it receives, and the time, from the first of them until a metric reaches a value.
     fn receive_until(&self, metric: &str, value: f64, limit: Duration) -> Result<(f64, Duration)> {
         let before = self.await_metric(RECEIVED, 1.0, TIMEOUT)?;

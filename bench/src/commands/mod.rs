@@ -1,6 +1,7 @@
 //! The subcommands of the program `bench`, one for each benchmark.
 
 mod agent;
+mod archive;
 mod backup;
 mod cost;
 mod dashboard;
@@ -30,6 +31,7 @@ use clap::Parser;
 enum Command {
     Agent(agent::Args),
     Analysis(crate::analysis::Args),
+    Archive(archive::Args),
     Backup(backup::Args),
     Cost(cost::Args),
     Dashboard(dashboard::Args),
@@ -58,6 +60,7 @@ pub fn run() -> Result<()> {
     match Command::parse() {
         Command::Agent(args) => agent::run(&args),
         Command::Analysis(args) => args.run(),
+        Command::Archive(args) => archive::run(&args),
         Command::Backup(args) => backup::run(&args),
         Command::Cost(args) => cost::run(&args),
         Command::Dashboard(args) => dashboard::run(&args),

@@ -24,12 +24,12 @@ const SPANS: Signal = Signal {
 };
 const HOUR_NS: u64 = 3_600_000_000_000;
 /// Fewer traces would have no slow or failed one among them.
-const MIN_SPANS: u64 = 100 * TRACE_SPANS;
+pub(super) const MIN_SPANS: u64 = 100 * TRACE_SPANS;
 /// Spans are larger than this on average, so the requests that are prepared for a rate don't run out.
 const MIN_SPAN_BYTES: f64 = 300.0;
 /// How often each read is timed, with other parameters where it has any.
 const REPEATS: u64 = 11;
-const READS: [&str; 5] = [
+pub(super) const READS: [&str; 5] = [
     "trace by id",
     "search by operation",
     "search by duration",
@@ -37,7 +37,7 @@ const READS: [&str; 5] = [
     "search by a rare attribute",
 ];
 /// Few traces or none match these, and no index says which. A search has to look at all spans.
-const SCANS: [(&str, Route); 6] = [
+pub(super) const SCANS: [(&str, Route); 6] = [
     ("{ traceDuration > 2.85s }", Route::Search),
     ("{} | count() > 15", Route::Search),
     ("{ span.http.response.size > 3000 } | count() > 9", Route::Search),
@@ -113,7 +113,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
     args.shared.history.record("traces", &run)
 }
 
-fn of_last_hour(count: u64) -> Traces {
+pub(super) fn of_last_hour(count: u64) -> Traces {
     Traces {
         count,
         // Three minutes are left for the slow ones, and the last step of a metrics query, to end.
@@ -122,7 +122,7 @@ fn of_last_hour(count: u64) -> Traces {
     }
 }
 
-fn requests(traces: &Traces) -> Vec<Batch<'static>> {
+pub(super) fn requests(traces: &Traces) -> Vec<Batch<'static>> {
     traces.requests().into_iter().map(Batch::plain).collect()
 }
 
@@ -182,8 +182,13 @@ fn await_counts(running: &Running, spans: f64) -> Result<()> {
     })
 }
 
-/// The median times of [`READS`], through Jaeger's API. A search returns the newest 20 traces, whole.
-fn measure_reads(product: Product, running: &Running, traces: &Traces) -> Result<Vec<f64>> {
+/// The URLs of [`READS`] in Jaeger's API, which differ for each repeat. A search returns the newest 20 traces, whole.
+pub(super) fn read_urls(
+    product: Product,
+    running: &Running,
+    traces: &Traces,
+    repeat: u64,
+) -> Result<[String; 5]> {
     let prefix = match product {
         Product::VictoriaTraces => "/select",
         _ => "",
@@ -197,19 +202,24 @@ fn measure_reads(product: Product, running: &Running, traces: &Traces) -> Result
         query.append_pair("end", &(now_ms() * 1_000).to_string());
         format!("{url}?{}", query.finish())
     };
+    let number = (traces.count * repeat / REPEATS + repeat) % traces.count;
+    Ok([
+        format!("{url}/{:032x}", spans::trace_id(number)),
+        search("operation", &spans::operation_of(number)),
+        search(
+            "minDuration",
+            &format!("{}ms", SLOW.as_millis() - u128::from(repeat)),
+        ),
+        search("tags", r#"{"error":"true"}"#),
+        search("tags", &format!(r#"{{"user.id":"{}"}}"#, spans::user_of(number))),
+    ])
+}
+
+/// The median times of [`READS`].
+fn measure_reads(product: Product, running: &Running, traces: &Traces) -> Result<Vec<f64>> {
     let (agent, mut times_ms) = (ureq::agent(), READS.map(|_| Vec::new()));
     for repeat in 0..REPEATS {
-        let number = (traces.count * repeat / REPEATS + repeat) % traces.count;
-        let urls = [
-            format!("{url}/{:032x}", spans::trace_id(number)),
-            search("operation", &spans::operation_of(number)),
-            search(
-                "minDuration",
-                &format!("{}ms", SLOW.as_millis() - u128::from(repeat)),
-            ),
-            search("tags", r#"{"error":"true"}"#),
-            search("tags", &format!(r#"{{"user.id":"{}"}}"#, spans::user_of(number))),
-        ];
+        let urls = read_urls(product, running, traces, repeat)?;
         for (url, times_ms) in urls.iter().zip(&mut times_ms) {
             times_ms.push(time_read(&agent, url).with_context(|| url.clone())?);
         }
@@ -217,16 +227,20 @@ fn measure_reads(product: Product, running: &Running, traces: &Traces) -> Result
     Ok(times_ms.map(median).to_vec())
 }
 
+/// A request over the time of all these traces.
+pub(super) fn over_all(traces: &Traces, route: Route) -> Request {
+    let start_s = traces.start_ns / 1_000_000_000;
+    Request {
+        route,
+        start_s: start_s - 1,
+        // The last trace has ended by then, and Tempo leaves out only the last 30 seconds.
+        end_s: start_s + HOUR_NS / 1_000_000_000 + 10,
+    }
+}
+
 /// Times [`SCANS`] through Tempo's API, once metrics queries count all spans.
 fn measure_scans(product: Product, running: &Running, traces: &Traces) -> Result<Vec<Scan>> {
-    let (api, start_s) = (TempoApi::new(product, running), traces.start_ns / 1_000_000_000);
-    // The last trace has ended by then, and Tempo leaves out only the last 30 seconds.
-    let (start_s, end_s) = (start_s - 1, start_s + HOUR_NS / 1_000_000_000 + 10);
-    let request = |route| Request {
-        route,
-        start_s,
-        end_s,
-    };
+    let (api, request) = (TempoApi::new(product, running), |route| over_all(traces, route));
     api.await_spans(request(Route::Instant), traces.count * TRACE_SPANS, WAIT_LIMIT)?;
     running.await_quiet(QUIET)?;
     let scan = |(query, route): (&'static str, Route)| {

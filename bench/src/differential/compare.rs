@@ -19,7 +19,7 @@ pub(crate) enum Answer {
 
 impl Answer {
     /// Reads a body of Prometheus's API.
-    pub(super) fn parse(body: &str) -> Result<Answer> {
+    pub(crate) fn parse(body: &str) -> Result<Answer> {
         let json: Value = serde_json::from_str(body).with_context(|| format!("not JSON: {body:.200}"))?;
         Answer::of(&json)
     }
@@ -57,7 +57,7 @@ impl Answer {
     }
 
     /// Whether it has no value other than 0.
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.values_by_time()
             .values()
             .flatten()
@@ -110,7 +110,7 @@ pub(crate) fn difference(ours: &Answer, theirs: &Answer, values_only: bool) -> O
     }
 }
 
-pub(super) type Matrix = BTreeMap<String, BTreeMap<i64, f64>>;
+pub(crate) type Matrix = BTreeMap<String, BTreeMap<i64, f64>>;
 
 fn values_difference(ours: &Matrix, theirs: &Matrix) -> Option<String> {
     for (labels, expected) in theirs {

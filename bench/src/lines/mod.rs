@@ -12,7 +12,7 @@ use crate::batches::Batch;
 use crate::wire::{message, put_varint};
 
 /// The lines of a request.
-const REQUEST_LINES: u64 = 1_000;
+pub(crate) const REQUEST_LINES: u64 = 1_000;
 /// The default of the program `zstd`.
 const ZSTD_LEVEL: i32 = 3;
 pub(crate) const SECOND_NS: u64 = 1_000_000_000;

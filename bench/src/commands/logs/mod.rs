@@ -1,6 +1,6 @@
 //! What log lines cost three nodes, and how long it takes to find them, beside VictoriaLogs and Loki.
 
-mod reads;
+pub(super) mod reads;
 
 use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
@@ -25,6 +25,7 @@ const LINES: Signal = Signal {
     urls: |running| push_urls(Product::Quorate, running),
     prepare: |_| Ok(()),
 };
+const PUSH_PATH: &str = "/loki/api/v1/push";
 /// Lines are longer than this on average, so the requests that are prepared for a rate don't run out.
 const MIN_LINE_BYTES: f64 = 160.0;
 /// The size in zstd is taken from at most this many generated lines.
@@ -47,6 +48,9 @@ pub(super) struct Args {
     /// Measure nothing, and write each line to this file: nanoseconds, labels and the text in JSON, with tabs between them.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["peer", "loki", "seconds", "megabytes"])]
     dump: Option<PathBuf>,
+    /// Measure nothing, and send the lines to the nodes of a running cluster, such as `http://127.0.0.1:7400`.
+    #[arg(long, num_args = 1.., value_name = "URL", conflicts_with_all = ["dump", "peer", "loki", "seconds", "megabytes"])]
+    load_into: Vec<String>,
     /// A program of VictoriaLogs to compare with.
     #[arg(long, value_name = "PATH")]
     peer: Option<PathBuf>,
@@ -75,15 +79,22 @@ pub(super) fn run(args: &Args) -> Result<()> {
     args.shared.check()?;
     check_program("--peer", args.peer.as_deref())?;
     check_program("--loki", args.loki.as_deref())?;
-    // The hour begins with a minute, so that all products count by the same minutes.
-    let start_s = now_ms().cast_unsigned() / 60_000 * 60 - HOUR_S;
+    let start_s = last_hour_s();
     let generate = |lines| Generated::new(args.seed, lines, start_s * SECOND_NS, HOUR_S * SECOND_NS);
-    match (&args.dump, &args.files[..]) {
-        (Some(path), []) => return dump(&generate(args.lines), path),
-        (Some(path), files) => return dump(&Files::read(files, start_s * SECOND_NS)?, path),
-        (None, [_, ..]) => return measure_files(args, start_s * SECOND_NS),
-        (None, []) => ensure!(args.lines >= RARE, "--lines must be at least {RARE}"),
+    if args.dump.is_some() || !args.load_into.is_empty() {
+        let source: Box<dyn Source> = match &args.files[..] {
+            [] => Box::new(generate(args.lines)),
+            files => Box::new(Files::read(files, start_s * SECOND_NS)?),
+        };
+        return match &args.dump {
+            Some(path) => dump(&*source, path),
+            None => load_into(args, &*source),
+        };
     }
+    if !args.files.is_empty() {
+        return measure_files(args, start_s * SECOND_NS);
+    }
+    ensure!(args.lines >= RARE, "--lines must be at least {RARE}");
     let writes = args.shared.measure_writes(&LINES, |bytes| {
         let load = generate((bytes / MIN_LINE_BYTES) as u64 + 1);
         (0..)
@@ -135,6 +146,29 @@ pub(super) fn run(args: &Args) -> Result<()> {
     args.shared.history.record("logs", &run)
 }
 
+/// When the hour of lines begins. It begins with a minute, so that all products count by the same minutes.
+pub(super) fn last_hour_s() -> u64 {
+    now_ms().cast_unsigned() / 60_000 * 60 - HOUR_S
+}
+
+fn load_into(args: &Args, source: &dyn Source) -> Result<()> {
+    let count = source.count();
+    ensure!(count > 0, "there is no line to send");
+    let mut urls = Vec::new();
+    for url in &args.load_into {
+        ensure!(
+            url.starts_with("http://") || url.starts_with("https://"),
+            "--load-into takes URLs such as http://127.0.0.1:7400, and not {url}"
+        );
+        urls.push(format!("{}{PUSH_PATH}", url.trim_end_matches('/')));
+    }
+    let urls = args.shared.connections(&urls);
+    batches::send(|number| source.request(number, &|_| true), &urls, None)?;
+    let time = |number| jiff::Timestamp::from_second((source.line(number).time_ns / SECOND_NS).cast_signed());
+    println!("Sent {count} lines, from {} to {}.", time(0)?, time(count - 1)?);
+    Ok(())
+}
+
 fn dump(source: &dyn Source, path: &Path) -> Result<()> {
     let write = || {
         let mut file = BufWriter::new(std::fs::File::create(path)?);
@@ -161,13 +195,13 @@ fn programs(args: &Args, own: Product) -> Result<Vec<(Product, PathBuf)>> {
     Ok(programs)
 }
 
-fn push_urls(product: Product, running: &Running) -> Vec<String> {
+pub(super) fn push_urls(product: Product, running: &Running) -> Vec<String> {
     let prefix = if product == Product::VictoriaLogs {
         "/insert"
     } else {
         ""
     };
-    let url = |target| format!("http://{target}{prefix}/loki/api/v1/push");
+    let url = |target| format!("http://{target}{prefix}{PUSH_PATH}");
     running.targets.iter().map(url).collect()
 }
 

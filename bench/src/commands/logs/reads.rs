@@ -12,7 +12,7 @@ use crate::lines::generated::{Generated, JSON_SERVICE, RARE_PART, RARE_WORD};
 use crate::measure::median;
 use crate::servers::{Product, Running};
 
-pub(super) const HOUR_S: u64 = 3_600;
+pub(crate) const HOUR_S: u64 = 3_600;
 /// A read is timed this often, or only [`MIN_REPEATS`] times once it has taken [`ENOUGH`] in all.
 const REPEATS: u64 = 11;
 const MIN_REPEATS: u64 = 3;
@@ -29,15 +29,22 @@ enum Shape {
 
 /// One question in both languages. The words in capitals with a `$` are filled in.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Read {
-    pub(super) name: &'static str,
+pub(crate) struct Read {
+    pub(crate) name: &'static str,
     shape: Shape,
     logql: &'static str,
     /// For a VictoriaLogs that stores the fields of JSON, and for one that stores its text.
     logsql: [&'static str; 2],
 }
 
-pub(super) const GROUPED: Read = Read {
+pub(crate) const AN_ID: Read = Read {
+    name: "an id",
+    shape: Shape::Search,
+    logql: r#"$ALL |= "$ID""#,
+    logsql: [r#"trace_id:"$ID""#, r#""$ID""#],
+};
+
+pub(crate) const GROUPED: Read = Read {
     name: "a JSON field, grouped",
     shape: Shape::Total,
     logql: "sum by (status) (count_over_time($SERVICE | json [1h]))",
@@ -48,19 +55,14 @@ pub(super) const GROUPED: Read = Read {
 };
 
 /// VictoriaLogs searches for a whole word wherever that finds the same lines. [`GROUPED`] is the last.
-pub(super) const READS: [Read; 8] = [
+pub(crate) const READS: [Read; 8] = [
     Read {
         name: "the newest 100 of a service",
         shape: Shape::Newest,
         logql: "$SERVICE",
         logsql: ["$SERVICE"; 2],
     },
-    Read {
-        name: "an id",
-        shape: Shape::Search,
-        logql: r#"$ALL |= "$ID""#,
-        logsql: [r#"trace_id:"$ID""#, r#""$ID""#],
-    },
+    AN_ID,
     Read {
         name: "a rare word",
         shape: Shape::Search,
@@ -99,16 +101,16 @@ pub(super) const READS: [Read; 8] = [
 
 /// One read on one product.
 #[derive(Debug, Serialize)]
-pub(super) struct Timed {
-    pub(super) name: &'static str,
-    pub(super) median_ms: f64,
+pub(crate) struct Timed {
+    pub(crate) name: &'static str,
+    pub(crate) median_ms: f64,
     /// The lines that it returned or counted.
     lines: u64,
 }
 
 impl Timed {
     /// Fails unless the peer has found as many lines.
-    pub(super) fn check(&self, theirs: &Timed, peer: Product) -> Result<()> {
+    pub(crate) fn check(&self, theirs: &Timed, peer: Product) -> Result<()> {
         let (name, peer, own, theirs) = (self.name, peer.name(), self.lines, theirs.lines);
         ensure!(
             own == theirs,
@@ -119,14 +121,14 @@ impl Timed {
 }
 
 /// Reads the hour of lines that begins at `start_s`.
-pub(super) struct Reader<'a> {
-    pub(super) load: &'a Generated,
-    pub(super) start_s: u64,
-    pub(super) peer_keeps_json: bool,
+pub(crate) struct Reader<'a> {
+    pub(crate) load: &'a Generated,
+    pub(crate) start_s: u64,
+    pub(crate) peer_keeps_json: bool,
 }
 
 impl Reader<'_> {
-    pub(super) fn time(&self, read: &Read, product: Product, running: &Running) -> Result<Timed> {
+    pub(crate) fn time(&self, read: &Read, product: Product, running: &Running) -> Result<Timed> {
         let api = LokiApi::new(&format!("http://{}", running.targets[0]));
         let (began, mut times_ms, mut counts) = (Instant::now(), Vec::new(), Vec::new());
         for repeat in (0..REPEATS).take_while(|repeat| *repeat < MIN_REPEATS || began.elapsed() < ENOUGH) {
@@ -151,7 +153,7 @@ impl Reader<'_> {
     }
 
     /// Each repeat looks for another id.
-    fn request(&self, read: &Read, product: Product, repeat: u64) -> Request {
+    pub(crate) fn request(&self, read: &Read, product: Product, repeat: u64) -> Request {
         let is_logsql = product == Product::VictoriaLogs;
         let id = self.load.id_from(self.load.count() * repeat / REPEATS);
         let query = if is_logsql {

@@ -2,15 +2,15 @@
 
 mod deletion;
 pub(super) mod quarter;
-mod queries;
+pub(super) mod queries;
 pub(super) mod year;
 
-const DAY_MS: i64 = 86_400_000;
+pub(super) const DAY_MS: i64 = 86_400_000;
 
-fn mebibytes(bytes: u64) -> f64 {
+pub(super) fn mebibytes(bytes: u64) -> f64 {
     bytes as f64 / f64::from(1 << 20)
 }
 
-fn yes_or_no(holds: bool) -> String {
+pub(super) fn yes_or_no(holds: bool) -> String {
     if holds { "yes" } else { "NO" }.to_owned()
 }

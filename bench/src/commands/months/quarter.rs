@@ -21,7 +21,7 @@ const INTERVAL_MS: i64 = 120_000;
 const LIFE_SCRAPES: u32 = 120;
 /// An hour.
 const SCRAPES_PER_REQUEST: u32 = 30;
-const RETENTION: &str = "100d";
+pub(crate) const RETENTION: &str = "100d";
 /// In fast motion, the usual 15 minutes would leave all days unflushed.
 const FLUSH_INTERVAL: &str = "20s";
 /// The file that describes the data of a kept folder. It is written once the servers have all samples.
@@ -125,7 +125,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     let quiet = Duration::from_secs(args.quiet_seconds);
     let mut costs = Vec::new();
     if args.reuse.is_none() {
-        servers.write(churn)?;
+        write(churn, &servers.node, Some(&servers.peer))?;
         std::fs::write(&churn_file, serde_json::to_vec(&churn)?)?;
     }
     servers.await_quiet(quiet)?;
@@ -198,14 +198,65 @@ fn churn(args: &Args) -> Result<Churn> {
             .with_context(|| format!("{} has no whole history; write one with --keep", kept.display()))?;
         return Ok(serde_json::from_slice(&text)?);
     }
-    Ok(Churn {
-        pods: args.services as usize * REPLICAS,
+    Ok(up_to_now(args.services, args.days))
+}
+
+/// The pods of these services in these last days.
+pub(crate) fn up_to_now(services: u32, days: u32) -> Churn {
+    Churn {
+        pods: services as usize * REPLICAS,
         targets: Targets::EachPod,
         life_scrapes: LIFE_SCRAPES,
-        scrapes: args.days * (DAY_MS / INTERVAL_MS) as u32,
+        scrapes: days * (DAY_MS / INTERVAL_MS) as u32,
         scrapes_per_request: SCRAPES_PER_REQUEST,
         interval_ms: INTERVAL_MS,
         end_ms: now_ms() / 1_000 * 1_000,
+    }
+}
+
+/// Starts VictoriaMetrics below `directory`.
+pub(crate) fn start_peer(program: &Path, directory: &Path) -> Result<Running> {
+    Product::VictoriaMetrics.start_program(program, directory, |command| {
+        command
+            .arg(format!("-retentionPeriod={RETENTION}"))
+            .args(PEER_FLAGS);
+    })
+}
+
+/// Returns once the node and its peer show the whole history.
+pub(crate) fn write(churn: Churn, node: &Running, peer: Option<&Running>) -> Result<()> {
+    eprintln!("writing {} scrapes of {} pods ...", churn.scrapes, churn.pods);
+    let servers = Vec::from_iter([node].into_iter().chain(peer));
+    let targets = Vec::from_iter(servers.iter().map(|server| server.targets[0].as_str()));
+    let (began, mut player) = (Instant::now(), Player::new(churn));
+    player.play(churn.scrapes, &targets)?;
+    if let Some(refusal) = player.refusals.first {
+        bail!(
+            "{} requests were refused; first {refusal}",
+            player.refusals.refused
+        );
+    }
+    eprintln!(
+        "written in {:.0?}; {} requests were sent again",
+        began.elapsed(),
+        player.refusals.retries
+    );
+    let window_ms = i64::from(churn.scrapes) * churn.interval_ms;
+    let query = format!("sum(count_over_time(kube_pod_info[{window_ms}ms]))");
+    let expected = churn.pods as f64 * f64::from(churn.scrapes);
+    until(VISIBLE, || {
+        if let Some(peer) = peer {
+            ureq::get(format!("http://{}/internal/force_flush", peer.targets[0])).call()?;
+        }
+        for server in servers.iter().rev() {
+            let found = server.query(&query, churn.end_ms)?;
+            ensure!(
+                found == [expected],
+                "{} has {found:?} of {expected} samples",
+                server.directory.display()
+            );
+        }
+        Ok(())
     })
 }
 
@@ -218,45 +269,8 @@ impl Servers {
                 command.env("QUORATE_FLUSH_INTERVAL", FLUSH_INTERVAL);
             }
         })?;
-        let peer = Product::VictoriaMetrics.start_program(peer, directory, |command| {
-            command
-                .arg(format!("-retentionPeriod={RETENTION}"))
-                .args(PEER_FLAGS);
-        })?;
+        let peer = start_peer(peer, directory)?;
         Ok(Servers { node, peer })
-    }
-
-    /// Returns once both show the whole history.
-    fn write(&self, churn: Churn) -> Result<()> {
-        eprintln!("writing {} scrapes of {} pods ...", churn.scrapes, churn.pods);
-        let (began, mut player) = (Instant::now(), Player::new(churn));
-        player.play(churn.scrapes, &[&self.node.targets[0], &self.peer.targets[0]])?;
-        if let Some(refusal) = player.refusals.first {
-            bail!(
-                "{} requests were refused; first {refusal}",
-                player.refusals.refused
-            );
-        }
-        eprintln!(
-            "written in {:.0?}; {} requests were sent again",
-            began.elapsed(),
-            player.refusals.retries
-        );
-        let window_ms = i64::from(churn.scrapes) * churn.interval_ms;
-        let query = format!("sum(count_over_time(kube_pod_info[{window_ms}ms]))");
-        let expected = churn.pods as f64 * f64::from(churn.scrapes);
-        until(VISIBLE, || {
-            ureq::get(format!("http://{}/internal/force_flush", self.peer.targets[0])).call()?;
-            for server in [&self.peer, &self.node] {
-                let found = server.query(&query, churn.end_ms)?;
-                ensure!(
-                    found == [expected],
-                    "{} has {found:?} of {expected} samples",
-                    server.directory.display()
-                );
-            }
-            Ok(())
-        })
     }
 
     fn await_quiet(&self, period: Duration) -> Result<()> {

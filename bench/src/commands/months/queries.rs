@@ -77,6 +77,8 @@ pub(crate) struct Question {
     pub(crate) name: String,
     /// The path, with its parameters.
     pub(crate) path: String,
+    /// How far it reaches back, in seconds.
+    pub(crate) length_s: i64,
     query: Query,
 }
 
@@ -91,10 +93,10 @@ pub(crate) struct Comparison {
 }
 
 #[derive(Debug, Clone, Copy, Serialize)]
-struct Timing {
+pub(crate) struct Timing {
     /// Series, or values of a label.
     results: usize,
-    median_ms: f64,
+    pub(crate) median_ms: f64,
 }
 
 /// The results of one server for one query.
@@ -135,6 +137,7 @@ pub(crate) fn questions(end_ms: i64, only: &str) -> Vec<Question> {
             all.push(Question {
                 name: format!("{name}, {range}"),
                 path: path.trim_end_matches('&').to_owned(),
+                length_s,
                 query,
             });
         }
@@ -152,8 +155,13 @@ pub(crate) fn compare(questions: &[Question], node: &Running, peer: &Running, ti
 }
 
 impl Question {
-    /// The servers take turns, so that changes in the machine's speed affect both.
-    fn compare(&self, clients: &[Tenant; 2], times: u32) -> Comparison {
+    /// Whether it asks for the values of a label, and for no sample.
+    pub(crate) fn is_about_labels(&self) -> bool {
+        !matches!(self.query, Query::Range(_))
+    }
+
+    /// Its time on each server. They take turns, so that changes in the machine's speed affect all.
+    pub(crate) fn time<const N: usize>(&self, clients: &[Tenant; N], times: u32) -> [Result<Timing>; N] {
         let mut answers = clients.each_ref().map(|client| self.warm_up(client));
         let began = Instant::now();
         for _ in (0..times).take_while(|time| *time < MIN_TIMES || began.elapsed() < ENOUGH) {
@@ -168,16 +176,22 @@ impl Question {
                 }
             }
         }
-        let mut problems = Vec::new();
-        let mut timing = |server: &str, answers: Result<Answers>| {
-            let answers =
-                answers.map_err(|error| problems.push(format!("{}: {server}: {error:#}", self.name)));
-            answers.ok().map(|answers| Timing {
+        answers.map(|answers| {
+            answers.map(|answers| Timing {
                 results: answers.results,
                 median_ms: median(answers.took_ms),
             })
+        })
+    }
+
+    fn compare(&self, clients: &[Tenant; 2], times: u32) -> Comparison {
+        let mut problems = Vec::new();
+        let mut timing = |server: &str, timing: Result<Timing>| {
+            timing
+                .map_err(|error| problems.push(format!("{}: {server}: {error:#}", self.name)))
+                .ok()
         };
-        let [quorate, peer] = answers;
+        let [quorate, peer] = self.time(clients, times);
         let (quorate, peer) = (timing("quorate", quorate), timing("the peer", peer));
         if let Some((ours, theirs)) = quorate.zip(peer)
             && !self.agree(ours.results, theirs.results)
@@ -218,8 +232,18 @@ impl Question {
     }
 }
 
+/// Whether a time is within the bar that another sets.
+pub(crate) fn keeps_up(ours_ms: f64, theirs_ms: f64) -> bool {
+    ours_ms <= (theirs_ms * MAX_RATIO).max(theirs_ms + MARGIN_MS)
+}
+
+/// The bar of [`keeps_up`] in words.
+pub(crate) fn bar() -> String {
+    format!("within {MAX_RATIO} times or {MARGIN_MS} ms")
+}
+
 pub(crate) fn show(comparisons: &[Comparison]) -> String {
-    let bar = format!("within {MAX_RATIO} times or {MARGIN_MS} ms");
+    let bar = bar();
     let head = [
         "median, ms",
         "quorate",
@@ -239,7 +263,7 @@ pub(crate) fn show(comparisons: &[Comparison]) -> String {
         row.extend(match timings.map(|timing| timing.map(|it| it.median_ms)) {
             [Some(ours_ms), Some(theirs_ms)] => [
                 format!("{:.2}", ours_ms / theirs_ms),
-                yes_or_no(ours_ms <= (theirs_ms * MAX_RATIO).max(theirs_ms + MARGIN_MS)),
+                yes_or_no(keeps_up(ours_ms, theirs_ms)),
             ],
             [None, _] => [String::new(), yes_or_no(false)],
             [Some(_), None] => Default::default(),

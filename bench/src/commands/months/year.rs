@@ -13,7 +13,7 @@ use crate::measure::{disk_bytes, median, now_ms};
 use crate::servers::{DataArgs, Product, Running};
 use crate::table;
 
-const RETENTION_DAYS: u32 = 400;
+pub(crate) const RETENTION_DAYS: u32 = 400;
 /// How many times the month's memory and restart time the year may take.
 const MAX_RATIO: f64 = 1.5;
 
@@ -82,7 +82,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     let [month] = play(args, [args.month_days])?;
     let [early, year] = play(args, [args.month_days, args.days])?;
     let run = Run {
-        series: pods(args) * SERIES_PER_POD,
+        series: pods(args.series) * SERIES_PER_POD,
         samples_per_day: args.samples_per_day,
         month,
         early,
@@ -103,20 +103,28 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     Ok(())
 }
 
-fn pods(args: &Args) -> usize {
-    (args.series as usize).div_ceil(SERIES_PER_POD)
+fn pods(series: u32) -> usize {
+    (series as usize).div_ceil(SERIES_PER_POD)
+}
+
+/// The series of these last days.
+pub(crate) fn up_to_now(series: u32, days: u32, samples_per_day: u32) -> Churn {
+    Churn {
+        pods: pods(series),
+        targets: Targets::One,
+        life_scrapes: samples_per_day,
+        scrapes: days * samples_per_day,
+        scrapes_per_request: 1,
+        interval_ms: DAY_MS / i64::from(samples_per_day),
+        end_ms: now_ms(),
+    }
 }
 
 /// Writes to a new node, and examines it after each of these days. The last of them ends now.
 fn play<const N: usize>(args: &Args, days: [u32; N]) -> Result<[State; N]> {
     let churn = Churn {
-        pods: pods(args),
-        targets: Targets::One,
-        life_scrapes: args.samples_per_day,
-        scrapes: days[N - 1] * args.samples_per_day,
         scrapes_per_request: args.scrapes_per_request,
-        interval_ms: DAY_MS / i64::from(args.samples_per_day),
-        end_ms: now_ms(),
+        ..up_to_now(args.series, days[N - 1], args.samples_per_day)
     };
     let directory = args.data.directory()?;
     let mut player = Player::new(churn);

@@ -1,0 +1,107 @@
+//! What the archive costs and saves, each figure beside its bar.
+
+mod node;
+mod outage;
+mod proxy;
+mod records;
+mod report;
+mod samples;
+mod store;
+mod year;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Instant;
+
+use anyhow::{Result, ensure};
+use quorate_test_support::process::quorate_binary;
+use serde_json::json;
+
+use crate::history::HistoryArgs;
+use crate::servers::{DataArgs, check_program};
+use report::Report;
+use store::{Store, StoreArgs};
+
+/// Measure the archive of samples, spans and lines. The run fails if an answer changes.
+#[derive(Debug, clap::Args)]
+pub(super) struct Args {
+    /// The parts to run.
+    #[arg(value_enum, default_values = ["samples", "year", "records"])]
+    parts: Vec<Part>,
+    /// Make the default sizes so small that all parts take less than ten minutes on two cores.
+    #[arg(long)]
+    quick: bool,
+    #[command(flatten)]
+    store: StoreArgs,
+    #[command(flatten)]
+    data: DataArgs,
+    #[command(flatten)]
+    history: HistoryArgs,
+    #[command(flatten)]
+    samples: samples::SamplesArgs,
+    #[command(flatten)]
+    year: year::YearArgs,
+    #[command(flatten)]
+    records: records::RecordsArgs,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum Part {
+    /// The samples and queries of `bench quarter`: archived, restored into more shards, without their store, and moved.
+    Samples,
+    /// The samples of `bench year`: a query over all days, and the memory and start time.
+    Year,
+    /// The spans, lines and searches of `bench traces` and `bench logs`.
+    Records,
+}
+
+/// What a part works with.
+struct Setup<'a> {
+    /// `quorate`.
+    program: &'a Path,
+    /// An empty directory.
+    directory: &'a Path,
+    store: &'a StoreArgs,
+}
+
+impl Setup<'_> {
+    /// An empty store, in a new folder with this name.
+    fn new_store(&self, name: &str) -> Result<Store> {
+        let folder = self.directory.join(name);
+        std::fs::create_dir(&folder)?;
+        Store::create(self.store, &folder)
+    }
+}
+
+pub(super) fn run(args: &Args) -> Result<()> {
+    check_program("--minio", args.store.minio.as_deref())?;
+    args.samples.check()?;
+    args.records.check()?;
+    let (program, store) = (quorate_binary()?, args.store.describe());
+    println!("The store is {store}. A cold query is the first after a restart, which empties the cache.\n");
+    let (mut reports, mut problems) = (BTreeMap::new(), Vec::new());
+    for part in &args.parts {
+        let (directory, began, mut report) = (args.data.directory()?, Instant::now(), Report::default());
+        let setup = Setup {
+            program: &program,
+            directory: &std::path::absolute(directory.path())?,
+            store: &args.store,
+        };
+        let (name, result) = match part {
+            Part::Samples => ("samples", samples::measure(&args.samples, &setup, &mut report)),
+            Part::Year => ("year", year::measure(&args.year, &setup, &mut report)),
+            Part::Records => ("records", records::measure(&args.records, &setup, &mut report)),
+        };
+        eprintln!("the part {name} has taken {:.0?}", began.elapsed());
+        // The figures so far took minutes to get, and the other parts don't depend on this one.
+        report
+            .problems
+            .extend(result.err().map(|error| format!("{error:#}")));
+        println!("{}", report.show(name));
+        problems.extend(report.problems.iter().map(|problem| format!("{name}: {problem}")));
+        reports.insert(name, report);
+    }
+    ensure!(problems.is_empty(), "{}", problems.join("\n"));
+    let run = json!({"store": store, "quick": args.quick, "parts": reports});
+    args.history.record("archive", &run)
+}

@@ -1,0 +1,119 @@
+//! Writes and recent queries while the store is down, and while a backup and a query of archived days wait for it.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, anyhow, ensure};
+use quorate_test_support::process::Process;
+
+use super::node::Member;
+use super::report::Report;
+use super::store::Store;
+use crate::commands::months::queries::Question;
+use crate::differential::compare::{Answer, difference};
+use crate::load::{REQUEST_TIMEOUT, post};
+use crate::measure::now_ms;
+use crate::tenant::Tenant;
+use crate::wire::{encode_labels, put_series};
+
+const INTERVAL: Duration = Duration::from_millis(100);
+/// Enough targets for every shard to get some.
+const TARGETS: u32 = 100;
+
+/// The requests of one kind.
+#[derive(Default)]
+struct Attempts {
+    count: usize,
+    succeeded: usize,
+    slowest_ms: f64,
+}
+
+impl Attempts {
+    fn make(&mut self, attempt: impl FnOnce() -> Result<()>) {
+        let (began, is_flawless) = (Instant::now(), self.succeeded == self.count);
+        match attempt() {
+            Ok(()) => self.succeeded += 1,
+            Err(error) if is_flawless => eprintln!("while the store is down: {error:#}"),
+            Err(_) => {}
+        }
+        self.count += 1;
+        self.slowest_ms = self.slowest_ms.max(began.elapsed().as_secs_f64() * 1e3);
+    }
+}
+
+/// Takes the store down for `seconds`. `recent` is a query of local days, and `old` one of archived days.
+pub(super) fn measure(
+    member: &mut Member<'_>,
+    store: &Store,
+    (recent, old): (&Question, &Question),
+    seconds: u64,
+    report: &mut Report,
+) -> Result<()> {
+    eprintln!("without the store for {seconds} s ...");
+    let client = Tenant::new("default", member.running()?.targets.clone());
+    let ask = |question: &Question| Answer::parse(&client.ask("GET", &question.path, "")?);
+    let (expected_recent, expected_old) = (ask(recent)?, ask(old)?);
+    member.restart()?;
+    // The restart has closed the connections of the first client.
+    let client = Tenant::new("default", member.running()?.targets.clone());
+    let ask = |question: &Question| Answer::parse(&client.ask("GET", &question.path, "")?);
+    let config = ureq::Agent::config_builder().timeout_global(Some(REQUEST_TIMEOUT));
+    let agent: ureq::Agent = config.http_status_as_error(false).build().into();
+    let (mut writes, mut queries) = (Attempts::default(), Attempts::default());
+    let (answer_old, traffic) = std::thread::scope(|scope| {
+        let (waiting, traffic) = store.count(|| {
+            store.down_during(|| {
+                let (backup, log) = (
+                    member.node.command("backup create"),
+                    member.node.log.with_extension("backup"),
+                );
+                let _backup = Process::spawn("the backup", backup, &log)?;
+                let (waiting, began) = (scope.spawn(|| ask(old)), Instant::now());
+                while began.elapsed() < Duration::from_secs(seconds) {
+                    writes.make(|| write(&agent, &member.node.http));
+                    queries.make(|| match difference(&ask(recent)?, &expected_recent, false) {
+                        Some(what) => Err(anyhow!("{}: {what}", recent.name)),
+                        None => Ok(()),
+                    });
+                    std::thread::sleep(INTERVAL);
+                }
+                Ok(waiting)
+            })
+        })?;
+        let answer = waiting.join().map_err(|_| anyhow!("a query has panicked"))?;
+        anyhow::Ok((answer, traffic))
+    })?;
+    let what = format!("the store is down for {seconds} s");
+    report.note(
+        &format!("requests while {what}"),
+        traffic.map(|it| it.requests as f64),
+    );
+    for (name, attempts) in [("writes", writes), ("recent queries", queries)] {
+        report.all_of(
+            &format!("{name} that succeed meanwhile"),
+            attempts.succeeded,
+            attempts.count,
+        );
+        report.note("the slowest of them, ms", attempts.slowest_ms);
+    }
+    // The query that had to wait may fail, but it must not give a part for the whole.
+    for answer in answer_old.into_iter().chain([ask(old)?]) {
+        let problem = difference(&answer, &expected_old, false);
+        report
+            .problems
+            .extend(problem.map(|problem| format!("{what}: {}: {problem}", old.name)));
+    }
+    store.without_delay(|| member.node.run("backup create")).map(drop)
+}
+
+/// A write that has to be sent again counts as failed.
+fn write(agent: &ureq::Agent, address: &str) -> Result<()> {
+    let mut body = Vec::new();
+    for target in 0..TARGETS {
+        let labels = encode_labels([("__name__", "steady"), ("instance", &target.to_string())]);
+        put_series(&mut body, &labels, [(now_ms(), 1.0)].into_iter());
+    }
+    let request = snap::raw::Encoder::new().compress_vec(&body)?;
+    let retries = post(agent, &format!("http://{address}/api/v1/write"), &request)?;
+    ensure!(retries == 0, "a write was refused {retries} times");
+    Ok(())
+}
