@@ -447,16 +447,21 @@ impl Running {
 
     /// The value of a metric at `/metrics`, summed over all processes and labels.
     pub fn figure(&self, name: &str) -> Result<f64> {
+        self.figure_with(name, "")
+    }
+
+    /// The same of the series that have a label, which is written as `name="value"`.
+    pub fn figure_with(&self, name: &str, label: &str) -> Result<f64> {
         let mut sum = 0.0;
         for target in &self.targets {
             let url = format!("http://{target}/metrics");
             let text = ureq::get(&url).call()?.body_mut().read_to_string()?;
             let found = text.lines().filter_map(|line| {
                 line.strip_prefix(name)
-                    .filter(|rest| rest.starts_with([' ', '{']))
+                    .filter(|rest| rest.starts_with([' ', '{']) && rest.contains(label))
             });
             let values: Vec<&str> = found.filter_map(|rest| rest.rsplit(' ').next()).collect();
-            ensure!(!values.is_empty(), "no {name}");
+            ensure!(!values.is_empty(), "no {name} {label}");
             for value in values {
                 sum += value.parse::<f64>()?;
             }

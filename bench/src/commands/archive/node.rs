@@ -17,7 +17,7 @@ const QUIET: Duration = Duration::from_secs(3);
 const DROP: Duration = Duration::from_secs(3);
 /// Archiving fails after this many backups in a row that have moved nothing.
 const MAX_IDLE_BACKUPS: u32 = 5;
-pub(super) const ARCHIVED_BYTES: &str = "quorate_archive_bytes";
+pub(super) const ARCHIVED_BYTES: &str = "quorate_archive_stored_bytes";
 pub(super) const LOCAL_BYTES: &str = "quorate_archive_local_bytes";
 const OVERDUE: &str = "quorate_archive_overdue_seconds";
 
@@ -42,7 +42,8 @@ impl<'a> Member<'a> {
     }
 
     pub(super) fn start(node: Node<'a>, mut flags: Vec<String>) -> Result<Member<'a>> {
-        flags.push("--backup-interval=0".to_owned());
+        // A local retention needs a schedule. Its first backup begins at once, and the run is over before the next.
+        flags.push("--backup-interval=7d".to_owned());
         let mut member = Member {
             node,
             flags,
@@ -89,10 +90,10 @@ impl<'a> Member<'a> {
         disk_bytes_of(&self.node.data_dir, ".sst")
     }
 
-    /// The value of a metric of the archive, for `samples`, `spans` or `lines`.
+    /// The sum of a metric of the archive over the groups of `samples`, `spans` or `lines`.
     pub(super) fn of_signal(&self, metric: &str, signal: &str) -> Result<f64> {
         self.running()?
-            .figure(&format!("{metric}{{signal=\"{signal}\"}}"))
+            .figure_with(metric, &format!("signal=\"{signal}\""))
     }
 
     /// Sets the local retention of samples, and archives all older days.
