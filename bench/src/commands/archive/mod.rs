@@ -94,9 +94,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
         };
         eprintln!("the part {name} has taken {:.0?}", began.elapsed());
         // The figures so far took minutes to get, and the other parts don't depend on this one.
-        report
-            .problems
-            .extend(result.err().map(|error| format!("{error:#}")));
+        report.note_failure(result);
         println!("{}", report.show(name));
         problems.extend(report.problems.iter().map(|problem| format!("{name}: {problem}")));
         reports.insert(name, report);

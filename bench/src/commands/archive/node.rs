@@ -17,6 +17,8 @@ const QUIET: Duration = Duration::from_secs(3);
 const DROP: Duration = Duration::from_secs(3);
 /// Archiving fails after this many backups in a row that have moved nothing.
 const MAX_IDLE_BACKUPS: u32 = 5;
+/// The column family of RocksDB with the labels of series.
+const INDEX_FAMILY: &str = "series";
 pub(super) const ARCHIVED_BYTES: &str = "quorate_archive_stored_bytes";
 pub(super) const LOCAL_BYTES: &str = "quorate_archive_local_bytes";
 const OVERDUE: &str = "quorate_archive_overdue_seconds";
@@ -57,9 +59,13 @@ impl<'a> Member<'a> {
         self.running.as_ref().context("the node has failed to restart")
     }
 
+    fn stop(&mut self) -> Result<()> {
+        self.running.take().map_or(Ok(()), Running::stop)
+    }
+
     /// Empties the cache of the archive. Returns the milliseconds from the start until the first query was answered.
     pub(super) fn restart(&mut self) -> Result<f64> {
-        self.running.take().map(Running::stop).transpose()?;
+        self.stop()?;
         let began = Instant::now();
         let process = self.node.start(&self.flags, "/-/ready")?;
         let running = Running::single(process, self.node.http.clone(), self.node.data_dir.clone());
@@ -88,6 +94,20 @@ impl<'a> Member<'a> {
     /// The size of RocksDB's tables. The rest of the data folder is logs, space that is reserved for them, and the cache.
     pub(super) fn table_bytes(&self) -> u64 {
         disk_bytes_of(&self.node.data_dir, ".sst")
+    }
+
+    /// The size of those tables that hold the index of labels. Only the database knows which they are, so this restarts
+    /// the node.
+    pub(super) fn index_bytes(&mut self) -> Result<u64> {
+        self.stop()?;
+        let (options, folder) = (rocksdb::Options::default(), self.node.data_dir.join("db"));
+        let files =
+            rocksdb::DB::open_cf_for_read_only(&options, folder, [INDEX_FAMILY], false)?.live_files()?;
+        let of_index = files
+            .iter()
+            .filter(|file| file.column_family_name == INDEX_FAMILY);
+        self.restart()?;
+        Ok(of_index.map(|file| file.size as u64).sum())
     }
 
     /// The sum of a metric of the archive over the groups of `samples`, `spans` or `lines`.

@@ -72,6 +72,11 @@ impl Report {
         self.push(what, format!("{count} of {total}"), Some(bar));
     }
 
+    /// Makes the error of a step a problem, so that other steps can go on.
+    pub(super) fn note_failure(&mut self, step: anyhow::Result<()>) {
+        self.problems.extend(step.err().map(|error| format!("{error:#}")));
+    }
+
     /// Compares the answers to the same queries. Equal refusals prove nothing, and neither do answers that are all empty.
     pub(super) fn compare(&mut self, what: &str, before: &[Named], after: &[Named]) {
         let mut same = 0;

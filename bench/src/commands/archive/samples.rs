@@ -14,7 +14,7 @@ use super::{Setup, outage};
 use crate::commands::months::queries::{self, Question};
 use crate::commands::months::{DAY_MS, quarter, yes_or_no};
 use crate::differential::compare::Answer;
-use crate::large_node::{Node, STORED};
+use crate::large_node::Node;
 use crate::measure::{disk_bytes, median};
 use crate::peer::version;
 use crate::servers::{Running, check_program};
@@ -115,7 +115,9 @@ pub(super) fn measure(args: &SamplesArgs, setup: &Setup<'_>, report: &mut Report
     run.archive(&mut member, report)?;
     let cold = run.ask_cold(&mut member, report)?;
     run.ask_warm(&member, peer, (&before_ms, &cold), report)?;
-    run.split(&member, report)?;
+    // The later steps don't depend on this one.
+    let split = run.split(&member, report);
+    report.note_failure(split);
     let (recent, old) = (
         &run.questions[0],
         run.questions.iter().find(|it| !run.is_local(it)),
@@ -178,27 +180,24 @@ impl Run<'_> {
         const UPLOADED: &str = "quorate_backup_uploaded_bytes_total";
         self.store.without_delay(|| member.node.run("backup create"))?;
         let (before, folder_before) = (member.table_bytes(), disk_bytes(&member.node.data_dir));
-        // RocksDB compresses the samples further, so the index is at least this large.
-        let index = before.saturating_sub(member.node.metric(STORED)? as u64);
         let uploaded = member.node.metric(UPLOADED)?;
         member.archive_samples(&self.store, self.args.local_days)?;
-        let after = member.table_bytes();
+        let uploaded = member.node.metric(UPLOADED)? - uploaded;
+        let (after, folder_after) = (member.table_bytes(), disk_bytes(&member.node.data_dir));
+        let index = member.index_bytes()?;
         report.note_bytes("data folder before", folder_before);
-        report.note_bytes("data folder after archiving", disk_bytes(&member.node.data_dir));
+        report.note_bytes("data folder after archiving", folder_after);
         report.note_bytes("SST files before", before);
-        report.note_bytes("of them the index, at least", index);
         report.note_bytes("SST files after archiving", after);
+        report.note_bytes("of them the index", index);
         let local_share = f64::from(self.args.local_days) / f64::from(self.args.days);
         report.at_most(
-            "those without the index, % of all before",
+            "the rest, % of the SST files before",
             100.0 * after.saturating_sub(index) as f64 / before as f64,
             (100.0 * (local_share + LOCAL_SLACK)).round(),
         );
         report.note_bytes("archived", member.of_signal(ARCHIVED_BYTES, "samples")? as u64);
-        report.note_bytes(
-            "uploaded for that, after a backup",
-            (member.node.metric(UPLOADED)? - uploaded) as u64,
-        );
+        report.note_bytes("uploaded for that, after a backup", uploaded as u64);
         let named = self.store.without_delay(|| self.newest_backup_bytes(member))?;
         report.note_bytes("objects that the newest backup names", named);
         report.at_most(
