@@ -7,9 +7,10 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::proxy::Traffic;
 use super::store::Store;
+use crate::commands::cost::files::Space;
 use crate::large_node::{Node, TIMEOUT};
-use crate::measure::{disk_bytes_of, now_ms};
-use crate::servers::{Running, until};
+use crate::measure::now_ms;
+use crate::servers::{Product, Running, until};
 
 /// How long a node must have been idle to count as at rest. It is longer than the time between its flushes.
 const QUIET: Duration = Duration::from_secs(3);
@@ -91,9 +92,12 @@ impl<'a> Member<'a> {
         self.running()?.await_quiet(QUIET)
     }
 
-    /// The size of RocksDB's tables. The rest of the data folder is logs, space that is reserved for them, and the cache.
-    pub(super) fn table_bytes(&self) -> u64 {
-        disk_bytes_of(&self.node.data_dir, ".sst")
+    /// The size of RocksDB's tables with samples and their index. The rest of the data folder is logs, space that is
+    /// reserved for them, and the cache.
+    pub(super) fn table_bytes(&self) -> Result<u64> {
+        // The node runs, so a file may vanish while they are counted.
+        let space = until(QUIET, || Space::of(Product::QuorateServer, &self.node.data_dir))?;
+        Ok(space.data_bytes)
     }
 
     /// The size of those tables that hold the index of labels. Only the database knows which they are, so this restarts

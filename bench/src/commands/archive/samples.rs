@@ -179,11 +179,11 @@ impl Run<'_> {
     fn archive(&self, member: &mut Member<'_>, report: &mut Report) -> Result<()> {
         const UPLOADED: &str = "quorate_backup_uploaded_bytes_total";
         self.store.without_delay(|| member.node.run("backup create"))?;
-        let (before, folder_before) = (member.table_bytes(), disk_bytes(&member.node.data_dir));
+        let (before, folder_before) = (member.table_bytes()?, disk_bytes(&member.node.data_dir));
         let uploaded = member.node.metric(UPLOADED)?;
         member.archive_samples(&self.store, self.args.local_days)?;
         let uploaded = member.node.metric(UPLOADED)? - uploaded;
-        let (after, folder_after) = (member.table_bytes(), disk_bytes(&member.node.data_dir));
+        let (after, folder_after) = (member.table_bytes()?, disk_bytes(&member.node.data_dir));
         let index = member.index_bytes()?;
         report.note_bytes("data folder before", folder_before);
         report.note_bytes("data folder after archiving", folder_after);
@@ -362,7 +362,7 @@ impl Run<'_> {
         );
         report.at_most(
             &format!("SST files {what} after compaction, to those in {SHARDS}"),
-            restored.table_bytes() as f64 / source.table_bytes() as f64,
+            restored.table_bytes()? as f64 / source.table_bytes()? as f64,
             MAX_SIZE_RATIO,
         );
         report.compare(
@@ -377,7 +377,7 @@ impl Run<'_> {
     fn move_away(&self, source: &Member<'_>, report: &mut Report) -> Result<()> {
         eprintln!("moving ...");
         let flags = node::flags(&self.store, "store-url", &source.node.invite()?);
-        let before = source.table_bytes();
+        let before = source.table_bytes()?;
         let (target, traffic) = self.store.count(|| {
             let target = Member::start(Node::new(self.setup.program, self.setup.directory, 2)?, flags)?;
             source.node.run("cluster drain 1")?;
@@ -393,7 +393,7 @@ impl Run<'_> {
         );
         report.at_most(
             "SST files of its target, to those of its source",
-            target.table_bytes() as f64 / before as f64,
+            target.table_bytes()? as f64 / before as f64,
             MAX_SIZE_RATIO,
         );
         report.compare(

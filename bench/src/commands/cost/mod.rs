@@ -2,7 +2,7 @@
 
 mod args;
 mod disk;
-mod files;
+pub(super) mod files;
 mod idle;
 mod paced;
 mod report;
