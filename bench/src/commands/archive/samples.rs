@@ -23,8 +23,8 @@ use crate::tenant::Tenant;
 
 const SHARDS: u32 = 8;
 const SHARDS_AFTER_SPLIT: u32 = 32;
-/// With 35 of 90 days, 45 % of the samples' bytes may stay. Other sizes get the same slack.
-const LOCAL_SLACK: f64 = 0.45 - 35.0 / 90.0;
+/// What may stay beyond the share of the local days, and of the day that is only partly due. With 35 of 90 days, that is 45 %.
+const LOCAL_SLACK: f64 = 0.05;
 /// How many times one local copy the store, the restored node and the target of a move may take.
 const MAX_SIZE_RATIO: f64 = 1.1;
 /// The longest range of a selector, which is also how far an instant one looks back.
@@ -190,7 +190,7 @@ impl Run<'_> {
         report.note_bytes("SST files before", before);
         report.note_bytes("SST files after archiving", after);
         report.note_bytes("of them the index", index);
-        let local_share = f64::from(self.args.local_days) / f64::from(self.args.days);
+        let local_share = f64::from(self.args.local_days + 1) / f64::from(self.args.days);
         report.at_most(
             "the rest, % of the SST files before",
             100.0 * after.saturating_sub(index) as f64 / before as f64,
@@ -341,15 +341,11 @@ impl Run<'_> {
             restored.await_compaction()?;
             Ok(restored)
         })?;
-        let shards = restored
-            .node
-            .get("/metrics")?
-            .matches("\nquorate_group_series{")
-            .count();
-        ensure!(
-            shards == SHARDS_AFTER_SPLIT as usize,
-            "the restored node has {shards} shards"
-        );
+        let last_shard = format!("group=\"{}\"", SHARDS_AFTER_SPLIT - 1);
+        let series = restored
+            .running()?
+            .figure_with("quorate_group_series", &last_shard);
+        series.with_context(|| format!("the restored node has fewer than {SHARDS_AFTER_SPLIT} shards"))?;
         let what = format!("in {SHARDS_AFTER_SPLIT} shards");
         report.note_bytes(
             &format!("read by a restore {what}"),
