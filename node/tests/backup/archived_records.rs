@@ -6,14 +6,15 @@ use super::{Store, metric};
 use crate::logs::{self, ALL, exported, push};
 use crate::support::nodes::Nodes;
 use crate::support::{assert_contains, get, now_ms, wait_until};
-use crate::traces::{self, search, send};
+use crate::traces::{self, await_value, search, send};
 
-const FLAGS: [&str; 5] = [
+const FLAGS: [&str; 6] = [
     "--limits-span-local-retention=1s",
     "--limits-line-local-retention=1s",
     "--backup-interval=1h",
     "--traces-groups=1",
     "--logs-groups=1",
+    "--traces-metrics-interval=1s",
 ];
 const HOUR_MS: i64 = 3_600_000;
 
@@ -45,6 +46,8 @@ fn archived_spans_and_lines_are_read_deleted_and_restored() {
     wait_until("the counts of records", || {
         (1..=3).all(|node| stored(node) == [150.0, 500.0])
     });
+    // Spans that are not counted yet would be read from the archive, and so be cached.
+    await_value(&nodes, "sum(traces_spanmetrics_calls_total)", "150");
     wait_until("all replicas have dropped their copies", || {
         nodes.run("backup create");
         (1..=3).all(|node| stored(node) == [0.0; 2])

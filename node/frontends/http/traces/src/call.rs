@@ -116,11 +116,13 @@ impl Call {
             charge: self.budget.charge(&self.caller.tenant, 0)?,
         };
         let (wanted, mut total_bytes) = (ids.len(), 0);
-        let small = self
-            .apis
-            .traces
-            .small_traces(&self.caller, &ids, self.read)
-            .await?;
+        // Only a read of one trace asks the archive for a missing parent.
+        let small = if wanted == 1 {
+            vec![None]
+        } else {
+            let traces = &self.apis.traces;
+            traces.small_traces(&self.caller, &ids, self.read).await?
+        };
         let fetch = |(id, small): (TraceId, Option<Trace>)| async move {
             match small {
                 Some(trace) => (id, Ok(trace)),
