@@ -39,5 +39,4 @@ pub use routing::{GroupRead, Holders, ReadKind, ReplicaPolicy, Router, Target};
 pub use serve::{serve_changes, serve_extras, serve_part, serve_shard};
 pub use session::{Level, Session, ShardQuery};
 pub use tenant_limits::TenantLimits;
-pub use tier::Tier;
 pub use usage::{LastRead, Read, Usage};

@@ -146,7 +146,7 @@ impl QueryMemory {
         Arc::new(Lease {
             memory: self.clone(),
             id: self.next_id.fetch_add(1, Relaxed),
-            tier,
+            is_of_archive: AtomicBool::new(tier == Tier::Archive),
             purpose,
             tenant: tenant.into(),
             deadline: deadline.checked_sub(BEFORE_DEADLINE).unwrap_or(deadline),
@@ -171,7 +171,7 @@ impl QueryMemory {
             let responses: u64 = ledger.of(Purpose::Response).map(|(_, bytes)| bytes).sum();
             return lease.purpose != Purpose::Query || responses <= self.per_query_bytes;
         }
-        ledger.reserved_bytes - own + bytes - largest_other.max(bytes) <= self.shared_bytes_of(lease.tier)
+        ledger.reserved_bytes - own + bytes - largest_other.max(bytes) <= self.shared_bytes_of(lease.tier())
     }
 
     fn shared_bytes_of(&self, tier: Tier) -> u64 {
@@ -249,7 +249,8 @@ impl Received {
 pub struct Lease {
     memory: Arc<QueryMemory>,
     id: u64,
-    tier: Tier,
+    /// Its tier, which changes only under the lock of the ledgers.
+    is_of_archive: AtomicBool,
     purpose: Purpose,
     tenant: Arc<str>,
     deadline: Instant,
@@ -261,6 +262,27 @@ pub struct Lease {
 impl Lease {
     pub(crate) fn purpose(&self) -> Purpose {
         self.purpose
+    }
+
+    fn tier(&self) -> Tier {
+        if self.is_of_archive.load(Relaxed) {
+            Tier::Archive
+        } else {
+            Tier::Local
+        }
+    }
+
+    /// Counts its memory among that of the reads of the archive, for a read that finds out only on its way that it needs
+    /// the store. It never waits.
+    pub fn move_to_archive(&self) {
+        if self.tier() == Tier::Archive {
+            return;
+        }
+        let mut ledgers = self.memory.ledgers.lock();
+        let bytes = self.bytes.load(Relaxed);
+        self.set(&mut ledgers, self.purpose, 0);
+        self.is_of_archive.store(true, Relaxed);
+        self.set(&mut ledgers, self.purpose, bytes);
     }
 
     /// Makes the lease at least `bytes` large. Blocks while other queries have the memory.
@@ -290,18 +312,19 @@ impl Lease {
             }));
         }
         let wanted = (bytes + MIN_BYTES.max(bytes / 16)).min(memory.per_query_bytes);
-        let (mut ledgers, tier) = (memory.ledgers.lock(), self.tier as usize);
+        let mut ledgers = memory.ledgers.lock();
         // Another thread of the query may have got it meanwhile.
         while bytes > self.bytes.load(Relaxed) {
             if wanted > SMALL_BYTES {
                 memory.check_resident()?;
             }
-            if admits(memory, &ledgers[tier], self, wanted) {
+            let tier = self.tier();
+            if admits(memory, &ledgers[tier as usize], self, wanted) {
                 self.set(&mut ledgers, self.purpose, wanted);
             } else if self.canceled.load(Relaxed) {
                 return Err(aborted(Abort::Canceled, "waiting for memory"));
             } else if Instant::now() >= self.deadline {
-                return Err(memory.exhausted(&ledgers[tier], self.tier));
+                return Err(memory.exhausted(&ledgers[tier as usize], tier));
             } else {
                 self.wait(&mut ledgers, wanted - self.bytes.load(Relaxed));
             }
@@ -311,13 +334,14 @@ impl Lease {
 
     /// Waits until the ledger changes, or until the deadline.
     fn wait(&self, ledgers: &mut MutexGuard<'_, [Ledger; 2]>, more_bytes: u64) {
-        let ledger = &mut ledgers[self.tier as usize];
+        let tier = self.tier();
+        let ledger = &mut ledgers[tier as usize];
         let waiter = (self.purpose, self.tenant.clone());
         ledger.waiting.push(waiter.clone());
         ledger.awaited_bytes += more_bytes;
         self.memory.report_to_budget(ledgers);
         self.memory.changed.wait_until(ledgers, self.deadline);
-        let ledger = &mut ledgers[self.tier as usize];
+        let ledger = &mut ledgers[tier as usize];
         ledger.awaited_bytes -= more_bytes;
         if let Some(at) = ledger.waiting.iter().position(|other| *other == waiter) {
             ledger.waiting.swap_remove(at);
@@ -336,7 +360,7 @@ impl Lease {
 
     fn set(&self, ledgers: &mut [Ledger; 2], purpose: Purpose, bytes: u64) {
         let tenant = self.tenant.clone();
-        ledgers[self.tier as usize].set(
+        ledgers[self.tier() as usize].set(
             self.id,
             Held {
                 purpose,
@@ -425,6 +449,18 @@ mod tests {
         let [largest, second] = [Tier::Local; 2].map(lease);
         largest.grow_to(40 * MIB).unwrap();
         second.grow_to(18 * MIB).unwrap();
+        let third = lease(Tier::Local);
+        assert!(third.grow_to(18 * MIB).is_err());
+        second.move_to_archive();
+        third.grow_to(18 * MIB).unwrap();
+        drop((archived, largest, second, third));
+        assert!(
+            memory
+                .ledgers
+                .lock()
+                .iter()
+                .all(|ledger| ledger.reserved_bytes == 0)
+        );
     }
 
     #[test]

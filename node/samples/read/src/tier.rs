@@ -9,7 +9,7 @@ const DAY_MS: i64 = 86_400_000;
 
 /// Where the data of a read may be. Each tier has its own queues and its own share of the memory for queries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Tier {
+pub(crate) enum Tier {
     /// All of it is on the nodes.
     Local,
     /// Some of it may be in the archive.

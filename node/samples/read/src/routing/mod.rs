@@ -300,6 +300,8 @@ impl Router {
         let mut balancer = self.balancer.lock();
         match error.map(|error| error.code) {
             None => balancer.succeeded(pick),
+            // The node still serves its local data.
+            Some(ErrorCode::ArchiveUnavailable) => balancer.inconclusive(pick),
             // A node from which one shard has moved still serves the others.
             Some(code) if code.retryable() && code != ErrorCode::StaleRing => {
                 balancer.failed(pick, self.now_ms(), rand::random());

@@ -82,6 +82,19 @@ async fn asked(holders: Holders) -> Vec<u64> {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_error_of_the_store_is_not_hidden_by_a_node_that_is_down() {
+    let router = Router::new(OWN, ReplicaPolicy::LocalFirst, false, 1);
+    let read_at = |target: Target| {
+        ready(failed(match target.node {
+            2 => ErrorCode::ArchiveUnavailable,
+            _ => ErrorCode::NoLeader,
+        }))
+    };
+    let found = read(&router, || on(&[OWN, 2, 3]), read_at).await;
+    assert_eq!(found, Err(ErrorCode::ArchiveUnavailable));
+}
+
+#[tokio::test(start_paused = true)]
 async fn joining_replicas_and_learners_are_never_asked() {
     let step = MoveStep::CatchingUp {
         joining: replicas(&[OWN]),
