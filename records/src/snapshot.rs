@@ -1,17 +1,18 @@
 //! Sends the durable state: each immutable file and then the manifest, each as a *section* of chunks.
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use quorate_archive::ItemRef;
 use quorate_series::varint::put_u64;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::entry::Position;
 use crate::error::{Result, StoreError};
-use crate::files::{CHUNK_BYTES, Chunks, Directory, Pinned};
-use crate::manifest::put_file;
-use crate::page::seal;
+use crate::files::{Chunks, Directory, FileId, Pinned};
+use crate::page::{CHUNK_BYTES, seal};
+use crate::signal::Signal;
 use crate::store::Store;
 
 pub(crate) const CHUNK: &[u8; 4] = b"QRSN";
@@ -32,18 +33,32 @@ pub(crate) fn hashes_in(description: &[u8]) -> HashSet<u128> {
         .collect()
 }
 
+/// The next chunk of a file. The archive holds blocks as these chunks, and `archived_file.rs` computes where their content is.
+pub(crate) fn file_chunk(signal: &Signal, chunks: &mut Chunks) -> Result<Vec<u8>> {
+    let mut out = signal.header(CHUNK);
+    out.push(FILE);
+    chunks.file.id.put(&mut out);
+    put_u64(&mut out, chunks.place.offset);
+    out.extend(chunks.next()?);
+    Ok(seal(out))
+}
+
 /// The durable state of a store. Its files stay until it is dropped.
 pub struct Snapshot {
     /// The last entry in it.
     pub position: Position,
     /// The membership at that entry; empty if there is none.
     pub membership: Bytes,
+    /// The items of the archive that it lists, as [`ItemRef::encode_all`] writes them. It has none of their bytes.
+    pub references: Vec<u8>,
     directory: Arc<Directory>,
     disk_bytes: u64,
     skipped_bytes: u64,
     kept: Vec<u8>,
     /// The files that are not sent in full.
     files: VecDeque<Arc<Pinned>>,
+    /// Where the small chunks of each block begin.
+    small_from: HashMap<FileId, u64>,
     /// Reads the first of them.
     reading: Option<Chunks>,
     /// What is not sent of it.
@@ -57,14 +72,19 @@ impl Store {
     pub fn snapshot(&self) -> Result<Snapshot, StoreError> {
         let manifest = self.state.lock().manifest.clone();
         let (position, encoded) = (manifest.progress.position, manifest.encode(self.signal()));
+        let blocks = manifest.blocks.iter().map(|listed| &listed.block);
         Ok(Snapshot {
             position: position.ok_or_else(|| StoreError::Snapshot("nothing has been flushed yet".into()))?,
             membership: manifest.progress.membership.clone().unwrap_or_default(),
+            references: ItemRef::encode_all(manifest.masks.archived.references()),
             directory: self.directory.clone(),
             disk_bytes: manifest.disk_bytes(),
             skipped_bytes: 0,
             kept: Vec::new(),
             files: manifest.files().cloned().collect(),
+            small_from: blocks
+                .map(|block| (block.id(), block.chunking().small_from))
+                .collect(),
             reading: None,
             manifest_hash: Some(xxh3_64(&encoded)),
             manifest: encoded.into(),
@@ -135,16 +155,17 @@ impl Snapshot {
         } else if let Some(file) = self.files.front() {
             let chunks = match &mut self.reading {
                 Some(chunks) => chunks,
-                none => none.insert(file.open()?.chunks()),
+                none => {
+                    let small_from = self.small_from.get(&file.id).copied().unwrap_or(u64::MAX);
+                    none.insert(file.open()?.chunks_with(small_from))
+                }
             };
-            out.push(FILE);
-            put_file(&mut out, file.id);
-            put_u64(&mut out, chunks.place.offset);
-            out.extend(chunks.next()?);
+            let chunk = file_chunk(self.directory.signal, chunks)?;
             if chunks.is_done() {
                 self.reading = None;
                 self.files.pop_front();
             }
+            return Ok(Some(chunk.into()));
         } else if !self.manifest.is_empty() {
             self.manifest_hash = None;
             out.push(MANIFEST);

@@ -14,6 +14,7 @@ use quorate_runtime::{at_low_priority, next_tick};
 use tokio_util::sync::CancellationToken;
 
 use crate::erasure::{self, NodeLogs};
+use crate::growth::borrowed_bytes;
 use crate::kind::log_bytes;
 use crate::node::Node;
 use crate::spec::SignalSpec;
@@ -175,7 +176,8 @@ pub(crate) fn max_group_bytes(node: &Node) -> u64 {
                 .for_each(|voter| *held.entry(voter.node).or_default() += 1);
         }
     }
-    given.unwrap_or_else(of_disk) / held.into_values().max().unwrap_or(1)
+    let share_bytes = given.unwrap_or_else(of_disk) / held.into_values().max().unwrap_or(1);
+    share_bytes.saturating_add(borrowed_bytes(node, share_bytes))
 }
 
 async fn expire(node: &Node) {
@@ -206,14 +208,16 @@ async fn cut_by_bytes(
     let Some(through_index) = store.watermark_for_bytes(max_bytes) else {
         return Ok(());
     };
-    node.propose(
-        replica,
-        &Command::Watermark {
+    // Archived records are older, but deleting them would free no disk space.
+    let cut = if store.uses_archive() {
+        Command::Evict(through_index)
+    } else {
+        Command::Watermark {
             tenant: None,
             through_index,
-        },
-    )
-    .await?;
+        }
+    };
+    node.propose(replica, &cut).await?;
     if node.metrics.disk_limit_cuts.inc() == 0 {
         let SignalSpec {
             record,
@@ -222,7 +226,7 @@ async fn cut_by_bytes(
             ..
         } = node.spec;
         tracing::warn!(
-            "{} have reached {disk_key}, so the oldest ones are deleted before {} ends; \
+            "{} have reached {disk_key}, so the oldest ones on the nodes' disks are deleted before {} ends; \
              quorate_{record}_disk_limit_deletions_total counts this from now on",
             node.records(),
             retention.name

@@ -1,7 +1,9 @@
 //! Backups, restores and recoveries, with real processes.
 
+mod added_groups;
 mod archive;
 mod archive_status;
+mod archived_records;
 mod bucket_faults;
 mod buckets;
 mod faults;

@@ -42,6 +42,7 @@ pub(crate) static NOTE_GROUPS: SignalSpec = SignalSpec {
     groups: 0x2_ff00..=0x2_ff0f,
     level: level::HIGHEST,
     retention: &SPAN_RETENTION,
+    local_retention: None,
     rate: &MAX_SPANS_PER_SECOND,
     disk_key: "notes.max_disk_bytes",
     config: |_| SignalConfig {
@@ -49,6 +50,7 @@ pub(crate) static NOTE_GROUPS: SignalSpec = SignalSpec {
         max_disk_bytes: 0,
         requests: QueueOptions::new("note_requests", "requests for notes"),
         replica_reads: QueueOptions::new("note_reads", "reads of notes"),
+        archive_reads: QueueOptions::new("archive_note_reads", "reads of archived notes"),
     },
 };
 
@@ -131,6 +133,10 @@ impl GroupSignal for Notes {
 
     fn placement_key(note: &Note) -> u128 {
         xxh3_128(note.stream.service().as_bytes())
+    }
+
+    fn time_ns(note: &Note) -> u64 {
+        note.time_ns
     }
 
     fn memory_bytes(note: &Note, _: Option<&Note>) -> usize {

@@ -116,11 +116,13 @@ impl Call {
             charge: self.budget.charge(&self.caller.tenant, 0)?,
         };
         let (wanted, mut total_bytes) = (ids.len(), 0);
-        let small = self
-            .apis
-            .traces
-            .small_traces(&self.caller, &ids, self.read)
-            .await?;
+        // Only a read of one trace asks the archive for a missing parent.
+        let small = if wanted == 1 {
+            vec![None]
+        } else {
+            let traces = &self.apis.traces;
+            traces.small_traces(&self.caller, &ids, self.read).await?
+        };
         let fetch = |(id, small): (TraceId, Option<Trace>)| async move {
             match small {
                 Some(trace) => (id, Ok(trace)),
@@ -237,8 +239,14 @@ pub(super) fn not_found(id: TraceId) -> ApiError {
 pub(super) fn trace_warning(trace: &Trace) -> Option<String> {
     let (id, returned) = (trace.spans.first()?.trace_id, trace.spans.len() as u64);
     let all = returned.saturating_add(trace.omitted);
-    (trace.omitted > 0)
-        .then(|| format!("trace {id} is too large: only {returned} of its {all} spans are returned"))
+    if trace.omitted > 0 {
+        return Some(format!(
+            "trace {id} is too large: only {returned} of its {all} spans are returned"
+        ));
+    }
+    trace.lacks_archive.then(|| {
+        format!("trace {id} may lack older spans: a parent is missing, and the archive can't be read")
+    })
 }
 
 /// Says what a search has left out.
