@@ -288,19 +288,22 @@ impl Reads {
             Arc::new(OnceLock::new()),
         );
         let (_ends_wait_when_dropped, refused) = (lease.cancel_on_drop(), refusal.clone());
+        let (admitting, ending, moving) = (admission.clone(), admission.clone(), lease.clone());
+        let admit = move |need: Need| {
+            let is_admitted = admitting.admit(need);
+            if is_admitted {
+                moving.move_to_archive();
+            }
+            is_admitted
+        };
         let reserve = move |bytes| lease.grow_to(bytes).map_err(|error| refused.set(error)).is_ok();
         let query_bytes = services
             .config
             .read
             .memory_bytes_per_query(services.memory.bytes());
-        let (admitting, ending) = (admission.clone(), admission.clone());
         let mut running = pin!(run_in_lane(Lane::Low, move || {
             let reader = store.reader(&read.tenant, stop).reserving(reserve);
-            let answered = S::execute(
-                reader.admitting(move |need| admitting.admit(need)),
-                &read.query,
-                query_bytes,
-            );
+            let answered = S::execute(reader.admitting(admit), &read.query, query_bytes);
             ending.end();
             // A search takes the refusal for the end of its time.
             refusal.get().cloned().map_or(answered, Err)
