@@ -3,7 +3,7 @@
 //! It relays bytes, because the signature of a request covers its headers. A client of HTTP/1.1 sends a request only after
 //! the last response, so each request begins a read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read as _, Write as _};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 
 const METHODS: [&str; 5] = ["GET", "HEAD", "PUT", "POST", "DELETE"];
+const RANGE: &[u8] = b"\r\nrange:";
 const BUFFER_BYTES: usize = 64 << 10;
 
 /// What has passed the proxy.
@@ -19,6 +20,8 @@ pub(super) struct Traffic {
     pub(super) requests: u64,
     /// The bytes of the responses to GET, with their headers, by the path of the request.
     pub(super) read_by_path: BTreeMap<String, u64>,
+    /// The paths of which a range was requested.
+    pub(super) ranged_paths: BTreeSet<String>,
 }
 
 impl Traffic {
@@ -101,6 +104,12 @@ impl Shared {
                 return;
             };
             lock(&self.traffic).requests += 1;
+            if bytes
+                .windows(RANGE.len())
+                .any(|window| window.eq_ignore_ascii_case(RANGE))
+            {
+                lock(&self.traffic).ranged_paths.insert(path.clone());
+            }
             *lock(&path_of_get) = (method == "GET").then_some(path);
             drop(self.gate.read());
             let delay = *lock(&self.delay);
@@ -171,6 +180,10 @@ mod tests {
         assert_eq!(Vec::from_iter(traffic.read_by_path.keys()), ["/object"]);
         assert!((600_000..601_000).contains(&traffic.read_bytes()), "{traffic:?}");
 
+        assert!(traffic.ranged_paths.is_empty());
+        read(agent.get(&url).header("Range", "bytes=0-9").call().unwrap());
+        assert_eq!(Vec::from_iter(proxy.take_traffic().ranged_paths), ["/object"]);
+
         proxy.set_delay(Duration::ZERO);
         std::thread::scope(|scope| {
             proxy.hold_during(|| {
@@ -182,9 +195,9 @@ mod tests {
                 until(Duration::from_secs(30), has_arrived).unwrap();
                 // This one goes past the proxy, and overtakes the one that is held.
                 read(ureq::get(server.url("/other")).call().unwrap());
-                assert_eq!(server.requests().len(), 4);
+                assert_eq!(server.requests().len(), 5);
             });
         });
-        assert_eq!(server.requests().len(), 5);
+        assert_eq!(server.requests().len(), 6);
     }
 }

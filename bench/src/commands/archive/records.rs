@@ -24,6 +24,8 @@ use crate::spans::{REQUEST_SPANS, TRACE_SPANS, Traces};
 
 const SIGNALS: [&str; 2] = ["spans", "lines"];
 const LOCAL_RETENTION: Duration = Duration::from_secs(1);
+/// The fingerprints of requests stay local, and are less than this share of an archived batch.
+const MAX_LOCAL_SHARE: f64 = 0.05;
 /// The repeats of the benchmarks whose ids are looked up: one early, one in the middle and one late.
 const LOOKUPS: [u64; 3] = [1, 5, 10];
 const MAX_LOOKUP_S: f64 = 2.0;
@@ -112,6 +114,10 @@ pub(super) fn measure(args: &RecordsArgs, setup: &Setup<'_>, report: &mut Report
     for (signal, (what, find)) in SIGNALS.into_iter().zip(lookups) {
         let archived_bytes = member.of_signal(ARCHIVED_BYTES, signal)?;
         report.note_bytes(&format!("archived {signal}"), archived_bytes as u64);
+        report.note_bytes(
+            &format!("local {signal}"),
+            member.of_signal(LOCAL_BYTES, signal)? as u64,
+        );
         let (mut before, mut after) = (Vec::new(), Vec::new());
         let (mut slowest_s, mut most_bytes, mut most_requests) = (0.0, None, None);
         for repeat in LOOKUPS {
@@ -163,7 +169,13 @@ impl Load<'_> {
         ))?;
         let spans = traces::requests(&self.traces);
         let line_requests = args.lines.div_ceil(REQUEST_LINES) as usize;
-        let mut archived_bytes = [0.0; 2];
+        let sizes = |signal| {
+            anyhow::Ok((
+                member.of_signal(ARCHIVED_BYTES, signal)?,
+                member.of_signal(LOCAL_BYTES, signal)?,
+            ))
+        };
+        let mut sizes_before = [(0.0, 0.0); 2];
         for batch in 0..args.batches {
             eprintln!("batch {} of {} ...", batch + 1, args.batches);
             let numbers = args.share(batch, line_requests);
@@ -180,18 +192,18 @@ impl Load<'_> {
             // A backup before then would archive only a part of the batch.
             std::thread::sleep(LOCAL_RETENTION.saturating_sub(sent.elapsed()));
             member.back_up_until(store, || {
-                for (signal, before) in SIGNALS.into_iter().zip(archived_bytes) {
+                for (signal, (archived_before, local_before)) in SIGNALS.into_iter().zip(sizes_before) {
+                    let (archived, local) = sizes(signal)?;
+                    let (archived, local) = (archived - archived_before, local - local_before);
                     ensure!(
-                        member.of_signal(ARCHIVED_BYTES, signal)? > before,
-                        "no more {signal} are archived"
+                        archived > 0.0 && local <= archived * MAX_LOCAL_SHARE,
+                        "of the batch's {signal}, {archived} bytes are archived and {local} are local"
                     );
-                    let bytes = member.of_signal(LOCAL_BYTES, signal)?;
-                    ensure!(bytes == 0.0, "{bytes} bytes of {signal} are still local");
                 }
                 Ok(())
             })?;
-            for (signal, bytes) in SIGNALS.into_iter().zip(&mut archived_bytes) {
-                *bytes = member.of_signal(ARCHIVED_BYTES, signal)?;
+            for (signal, before) in SIGNALS.into_iter().zip(&mut sizes_before) {
+                *before = sizes(signal)?;
             }
         }
         Ok(())

@@ -71,7 +71,8 @@ struct Run<'a> {
     questions: Vec<Question>,
     /// The answers before anything was archived.
     expected: Vec<Named>,
-    /// The paths that queries have read from the bucket.
+    /// The objects with archived samples, of which queries read ranges. The directories of days are read whole, and a
+    /// restore needs those to check that all objects exist.
     archived_paths: BTreeSet<String>,
 }
 
@@ -87,7 +88,7 @@ pub(super) fn measure(args: &SamplesArgs, setup: &Setup<'_>, report: &mut Report
         setup.new_store("store")?,
     );
     report.load = format!(
-        "One node with {SHARDS} shards has {} days of {} pods, and keeps {} days local.",
+        "One node with {SHARDS} shards has {} days of {} pods, with a local retention of {}d.",
         args.days, churn.pods, args.local_days
     );
     let own = [
@@ -247,9 +248,7 @@ impl Run<'_> {
                 ms: seconds * 1e3,
                 requests: requests(&traffic),
             });
-            let paths = traffic
-                .into_iter()
-                .flat_map(|traffic| traffic.read_by_path.into_keys());
+            let paths = traffic.into_iter().flat_map(|traffic| traffic.ranged_paths);
             self.archived_paths.extend(paths);
         }
         report.compare("after archiving, cold", &self.expected, &answers);
@@ -273,8 +272,8 @@ impl Run<'_> {
         report.at_most("requests of queries of local days", of_local_days, 0.0);
         let of_archived_days = requests_of(&|it| !self.is_local(it));
         ensure!(
-            of_archived_days != Some(0.0),
-            "queries of archived days have made no request, so they were not cold"
+            of_archived_days.is_none() || !self.archived_paths.is_empty(),
+            "queries of archived days have read no range of an object, so they were not cold"
         );
         report.note("requests of the other queries", of_archived_days);
         Ok(all)
@@ -352,7 +351,7 @@ impl Run<'_> {
             traffic.as_ref().map(Traffic::read_bytes),
         );
         report.at_most(
-            "of that, archived bytes",
+            "of that, bytes of archived samples",
             self.archived_bytes_in(traffic.as_ref()),
             0.0,
         );
@@ -383,7 +382,7 @@ impl Run<'_> {
         let sent = source.node.metric("quorate_snapshot_sent_bytes_total")?;
         report.note_bytes("snapshots of a move of all shards", sent as u64);
         report.at_most(
-            "archived bytes that it reads",
+            "bytes of archived samples that it reads",
             self.archived_bytes_in(traffic.as_ref()),
             0.0,
         );
