@@ -157,8 +157,7 @@ pub(crate) fn check(release: &Path) {
     ];
     let flags = flags.map(|(flag, name)| format!("--{flag}={}", store.path().join(name).display()));
     let [_, url, key] = flags.clone();
-    let restored = Nodes::new(&[&flags[..], &["--backup-interval=0s".into(), "--shards=8".into()]].concat())
-        .bootstrapped(1, 1);
+    let restored = Nodes::new(&[&flags[..], &["--backup-interval=0s".into()]].concat()).bootstrapped(1, 1);
     assert_eq!(
         answers(restored.http(1), time),
         expected["backup"],

@@ -9,8 +9,7 @@ use quorate_archive::ItemRef;
 use quorate_fault::mutant;
 use quorate_series::varint::{Reader, put_i64, put_u64};
 
-use crate::disk::block::{Block, Level};
-use crate::disk::row_group::BUCKET_MS;
+use crate::disk::block::{BUCKET_MS, Block, Level};
 use crate::disk::tombstones::{Tombstone, Tombstones};
 use crate::entry::{ArchivedDay, Listing};
 

@@ -1,5 +1,8 @@
 //! The description of a block, as the meta row lists it.
 
+/// Blocks never reach across a multiple of it, so that retention drops whole blocks.
+pub(crate) const BUCKET_MS: i64 = 24 * 3600 * 1000;
+
 /// The compaction level of a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Level {

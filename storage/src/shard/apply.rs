@@ -168,6 +168,7 @@ impl Shard {
         let mut outcomes = Vec::with_capacity(parts.len());
         for bytes in parts {
             let part = PartView::decode(bytes, &mut state.columns).map_err(unreadable)?;
+            state.note_backfill(&part);
             let mut outcome = PartOutcome::default();
             let registration = Registration::of(state, &part, &mut outcome).map_err(unreadable)?;
             state.columns.name_by_ids(&outcome.new_ids);
@@ -185,7 +186,6 @@ impl Shard {
     ) -> Result<PartOutcome, StorageError> {
         let part = registration.part;
         state.changes.begin_part(part.tenant, part.backfill);
-        state.note_backfill(part);
         let tenant = state.table.tenant(part.tenant);
         let mut run = PartRun {
             rules: Rules::new(state, part),

@@ -17,6 +17,7 @@ mod writer;
 use quorate_series::Labels;
 use xxhash_rust::xxh3::Xxh3;
 
+pub(crate) use super::block::BUCKET_MS;
 pub(crate) use archived::{ArchivedRows, name_of_day, unreadable};
 pub(crate) use layout::RowGroup;
 pub(crate) use reader::{RowGroupReader, Window, corrupt_series};
@@ -31,8 +32,6 @@ const ROW_GROUP_COLUMNS: usize = 256;
 const ROW_BYTES: usize = 32 * 1024;
 /// The most samples of one column.
 const COLUMN_SAMPLES: usize = 2048;
-/// Blocks never reach across a multiple of it, so that retention drops whole blocks.
-pub(crate) const BUCKET_MS: i64 = 24 * 3600 * 1000;
 
 /// Orders series on disk: a hash of tenant and metric name. A collision only interleaves the series of two metrics.
 pub(crate) fn metric_number(tenant: &str, labels: &Labels) -> u32 {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use quorate_api::ApiError;
+use quorate_archive::ItemRef;
 use quorate_cluster::groups::{GroupClient, GroupNetwork};
 use quorate_cluster::meta::META_GROUP;
 use quorate_proto::internal::WatchCallResponse;
@@ -17,6 +18,8 @@ use super::replica::Replicas;
 use crate::node::Node;
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+/// A status is shown without the groups that take longer.
+pub(super) const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The nodes of a group, reached through the meta group: shards take no requests of this kind, and every node has that one.
 struct ThroughMeta {
@@ -65,6 +68,14 @@ impl Calls<'_> {
         self.client(group)
             .call(&request, deadline, || self.local.respond(&request))
             .await
+    }
+
+    /// The items of a group with their names; `None` if no replica responds.
+    pub(super) async fn items(&self, group: GroupId) -> Option<Vec<(ItemRef, String)>> {
+        match self.ask(group, Step::Items, STATUS_TIMEOUT).await {
+            Ok(Reply::Items(items)) => Some(items),
+            _ => None,
+        }
     }
 
     /// Has the leader of a group commit an entry. Returns an index at or after it; `None` if the group needed none.

@@ -28,8 +28,8 @@ pub(super) enum Step {
     /// A replica does long work. The number is random, and the same in all requests for it.
     Job(u64, Work),
     Usage,
-    /// What messages call these items.
-    Names(Vec<ItemRef>),
+    /// The items that the group lists.
+    Items,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -59,8 +59,10 @@ pub(super) enum Reply {
     /// With the bytes that were uploaded; `None` if nothing is due.
     Prepared(Option<(Prepared, u64)>),
     Digest(Digest),
-    Usage(ArchiveUsage),
-    Names(Vec<(ItemRef, String)>),
+    /// With whether the group lists items of another, as after a restore into more shards.
+    Usage(ArchiveUsage, bool),
+    /// With what messages call them.
+    Items(Vec<(ItemRef, String)>),
 }
 
 impl GroupRequest for Request {

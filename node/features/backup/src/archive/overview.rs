@@ -1,7 +1,6 @@
 //! How much is archived, and giving up what is lost.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
+use std::collections::{BTreeMap, HashSet};
 
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
@@ -11,7 +10,7 @@ use quorate_cluster::groups::KindSpec;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 
-use super::calls::Calls;
+use super::calls::{Calls, STATUS_TIMEOUT};
 use super::document::{ArchiveState, Lost};
 use super::message::{Entry, Reply, Step};
 use crate::background;
@@ -20,7 +19,6 @@ use crate::node::Node;
 use crate::pinned::UploadError;
 use crate::stores::open_store;
 
-const USAGE_TIMEOUT: Duration = Duration::from_secs(2);
 const CONCURRENT_CHECKS: usize = 8;
 
 /// Where the data of one signal is.
@@ -79,12 +77,28 @@ fn by_signal(node: &Node, groups: &[(GroupId, Option<ArchiveUsage>)]) -> Vec<Sig
 /// The usage of one replica of each group.
 pub(crate) async fn cluster_usage(calls: Calls<'_>) -> Result<Vec<SignalUsage>, ApiError> {
     let ask = |group| async move {
-        match calls.ask(group, Step::Usage, USAGE_TIMEOUT).await {
-            Ok(Reply::Usage(usage)) => (group, Some(usage)),
-            _ => (group, None),
+        match calls.ask(group, Step::Usage, STATUS_TIMEOUT).await {
+            Ok(Reply::Usage(usage, shares_items)) => ((group, Some(usage)), shares_items),
+            _ => ((group, None), false),
         }
     };
-    let usages = join_all(calls.node.archivable_groups()?.into_iter().map(ask)).await;
+    let replies = join_all(calls.node.archivable_groups()?.into_iter().map(ask)).await;
+    let (mut usages, shares_items): (Vec<_>, Vec<bool>) = replies.into_iter().unzip();
+    // The parts of a split shard share its items, and each counts once.
+    if shares_items.contains(&true) {
+        let listed = join_all(usages.iter().map(|(group, _)| calls.items(*group))).await;
+        let mut counted = HashSet::new();
+        for ((_, usage), items) in usages.iter_mut().zip(listed) {
+            *usage = usage.zip(items).map(|(usage, mut items)| {
+                items.retain(|(item, _)| counted.insert(*item));
+                ArchiveUsage {
+                    archived_bytes: items.iter().map(|(item, _)| item.bytes).sum(),
+                    items: items.len() as u64,
+                    ..usage
+                }
+            });
+        }
+    }
     Ok(by_signal(calls.node, &usages))
 }
 

@@ -95,14 +95,11 @@ impl Replicas {
         let (replica, state) = self.open(*group)?;
         Ok(match step {
             Step::Commit(entry) => Reply::Committed(self.commit(&replica, &*state, entry).await?),
-            Step::Usage => Reply::Usage(state.usage(self.node.archived_before_ms(replica.spec()))),
-            Step::Names(items) => Reply::Names(
-                state
-                    .items()
-                    .into_iter()
-                    .filter(|(item, _)| items.contains(item))
-                    .collect(),
+            Step::Usage => Reply::Usage(
+                state.usage(self.node.archived_before_ms(replica.spec())),
+                state.items().iter().any(|(item, _)| item.group != *group),
             ),
+            Step::Items => Reply::Items(state.items()),
             Step::Job(number, work) => {
                 let (replicas, work) = (self.clone(), work.clone());
                 let ended = async move { replicas.work(replica, state, work).await };

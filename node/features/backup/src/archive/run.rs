@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use super::calls::Calls;
 use super::document::{ArchiveState, Lost, MAX_LOST, MAX_PROBLEM_CHARS};
-use super::message::{Entry, Reply, Step, Work};
+use super::message::{Entry, Reply, Work};
 use crate::documents::{Document as _, Queue};
 use crate::{background, outage};
 
@@ -27,7 +27,6 @@ const PREPARE_TIMEOUT: Duration = Duration::from_secs(1_800);
 /// Another replica gets this long for its digest, besides some times what preparing the item took.
 const DIGEST_TIMEOUT: Duration = Duration::from_secs(60);
 const DIGEST_SLOWNESS: u32 = 4;
-const NAMES_TIMEOUT: Duration = Duration::from_secs(2);
 /// An entry lists at most this many items.
 const ITEMS_PER_ENTRY: usize = 64;
 
@@ -281,11 +280,7 @@ impl<'a> Archiving<'a> {
         if lost.is_empty() {
             return Vec::new();
         }
-        let step = Step::Names(lost.iter().map(|lost| lost.item).collect());
-        let names = match self.calls.ask(group, step, NAMES_TIMEOUT).await {
-            Ok(Reply::Names(names)) => BTreeMap::from_iter(names),
-            _ => BTreeMap::new(),
-        };
+        let names = BTreeMap::from_iter(self.calls.items(group).await.unwrap_or_default());
         let of_group = self.calls.node.services.replicas.describe(group);
         let named = |LostItem { item, problem }| Lost {
             group,

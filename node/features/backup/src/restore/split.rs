@@ -21,7 +21,7 @@ pub enum AskedShards {
     /// From a file or the environment. These are written for new clusters too, so a number that doesn't fit
     /// must not keep a lost cluster from being restored.
     Configured(u32),
-    /// From `--shards`. It is used or refused.
+    /// From `--shards`. A higher number than the backup's is used or refused. A lower one asks for no split, and 0.6.0 takes it.
     Flag(u32),
 }
 
@@ -31,7 +31,7 @@ impl AskedShards {
         let asked = match self {
             AskedShards::None => None,
             AskedShards::Configured(asked) => check_split(present, asked).ok().map(|()| asked),
-            AskedShards::Flag(asked) => Some(asked),
+            AskedShards::Flag(asked) => Some(asked).filter(|asked| *asked > present),
         };
         asked.filter(|asked| *asked != present)
     }
@@ -44,7 +44,7 @@ impl AskedShards {
                 .split(asked)
                 .map_err(|why| RestoreError::Shards { backup, shards, why });
         }
-        if let AskedShards::Configured(asked) = self
+        if let AskedShards::Configured(asked) | AskedShards::Flag(asked) = self
             && asked != shards
         {
             tracing::warn!(
@@ -128,20 +128,21 @@ mod tests {
     }
 
     #[test]
-    fn a_multiple_splits_and_another_number_is_refused_only_as_a_flag() {
+    fn a_multiple_splits_and_another_higher_number_is_refused_only_as_a_flag() {
         let eight = ring(8);
         let after = |asked: AskedShards| asked.ring_after(eight.clone(), BackupId(0));
         for asked in [AskedShards::Flag(32), AskedShards::Configured(32)] {
             assert_eq!(after(asked).unwrap(), eight.split(32).unwrap());
         }
         let unchanged = [4, 8, 12].map(AskedShards::Configured);
-        for asked in unchanged
-            .into_iter()
-            .chain([AskedShards::None, AskedShards::Flag(8)])
+        for asked in
+            unchanged
+                .into_iter()
+                .chain([AskedShards::None, AskedShards::Flag(8), AskedShards::Flag(4)])
         {
             assert_eq!(after(asked).unwrap(), eight, "{asked:?}");
         }
-        for count in [4, 12] {
+        for count in [9, 12] {
             let refused = after(AskedShards::Flag(count)).unwrap_err().to_string();
             assert!(refused.contains("use a multiple of 8"), "{refused}");
         }
