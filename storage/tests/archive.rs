@@ -291,7 +291,10 @@ fn a_day_that_got_backfill_since_it_was_prepared_is_not_listed() {
     group.open();
     let items = group.prepare(0);
     assert_eq!(group.import(7, 30..31, 2.0).stored, 1);
+    let overdue_ms = |group: &Group| group.shard(0).archivable().usage(group.before_ms()).overdue_ms as i64;
+    assert_eq!(overdue_ms(&group), 60 * HOUR + 1);
     group.list(&items);
+    assert_eq!(overdue_ms(&group), 0);
     assert_eq!((group.shard(0).stats().archived_days, group.samples()), (2, 361));
     assert_eq!((group.back_up(), group.samples()), (1, 361));
 }

@@ -18,13 +18,12 @@ use quorate_fault::{crash_point, mutant};
 use quorate_raft_log::GroupId;
 use tokio::time::{Instant, sleep};
 
-use crate::archive::{ArchiveState, Archiving, Outcome};
+use crate::archive::{ArchiveState, Archiving, Outcome, Refusal, check_own, open_copy};
 use crate::background;
 use crate::documents::{Document as _, Progress};
 use crate::node::Node;
 use crate::outage::{self, Fault, MAX_OUTAGE};
 use crate::pinned::UploadError;
-use crate::stores::{self, Refusal};
 use crate::uploads::{UploadRequest, UploadStatus, Uploaded, Uploads};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -225,10 +224,10 @@ async fn open(node: &Node, order: &Order) -> Result<Opened, BackupError> {
         let url: StoreUrl = order.store.parse().map_err(StoreError::Config)?;
         let open = || async {
             let copy = match &archive {
-                Some(archive) if is_own => stores::check_own(&config, &url, archive, order.take_over)
+                Some(archive) if is_own => check_own(&config, &url, archive, order.take_over)
                     .await?
                     .map(|()| None),
-                Some(archive) => stores::open_copy(&config, &url, archive).await?.map(Some),
+                Some(archive) => open_copy(&config, &url, archive).await?.map(Some),
                 None => Ok(None),
             };
             let may_create = order.take_over || !order.was_used;

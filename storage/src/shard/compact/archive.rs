@@ -65,8 +65,12 @@ impl Shard {
 }
 
 /// The days with local blocks that have ended by `before_ms`. One that is expiring is not worth the upload.
-fn local_days(meta: &ShardMeta, before_ms: Option<i64>) -> impl Iterator<Item = i64> {
-    meta.blocks.iter().map(bucket_of).filter(move |day| {
+fn local_days<'a>(
+    meta: &'a ShardMeta,
+    blocks: &'a [Block],
+    before_ms: Option<i64>,
+) -> impl Iterator<Item = i64> + 'a {
+    blocks.iter().map(bucket_of).filter(move |day| {
         let (start_ms, end_ms) = window_of(*day);
         Some(end_ms) < before_ms && start_ms >= meta.clock.visible_ms()
     })
@@ -76,7 +80,7 @@ fn local_days(meta: &ShardMeta, before_ms: Option<i64>) -> impl Iterator<Item = 
 fn due(meta: &ShardMeta, before_ms: Option<i64>) -> BTreeSet<i64> {
     let (archived, watermarks) = (&meta.archived, Watermarks::of(meta));
     let is_closed = |day: &i64| window_of(*day).1 < archived.closed_ms;
-    let mut due = BTreeSet::from_iter(local_days(meta, before_ms).filter(is_closed));
+    let mut due = BTreeSet::from_iter(local_days(meta, &meta.blocks, before_ms).filter(is_closed));
     let blocks = Vec::from_iter(archived.days.values().map(block_of));
     for ((day, listed), has_deleted) in archived.days.iter().zip(archived.tombstones.affect(&blocks)) {
         let passed = watermarks.passed(&block_of(listed));
@@ -279,16 +283,26 @@ impl Archivable for Archiver {
     }
 
     fn usage(&self, before_ms: Option<i64>) -> ArchiveUsage {
-        let (flushed, archived) = {
+        let (flushed, tombstones, archived) = {
             let state = self.0.state.read();
-            (state.flushed.clone(), state.archived.clone())
+            (
+                state.flushed.clone(),
+                state.tombstones.clone(),
+                state.archived.clone(),
+            )
         };
+        // The blocks of listed days go with the next flush.
+        let mut blocks = flushed.blocks().to_vec();
+        tombstones.drop_hidden(&mut blocks);
         // Backfill is old when it arrives, and is not late before a backup has had a chance to move it.
         let is_late = |day: &i64| !archived.backfilled.contains_key(day);
-        let days = flushed.meta.iter().flat_map(|meta| local_days(meta, before_ms));
+        let days = flushed
+            .meta
+            .iter()
+            .flat_map(|meta| local_days(meta, &blocks, before_ms));
         let oldest = days.filter(is_late).min().zip(before_ms);
         ArchiveUsage {
-            local_bytes: flushed.blocks().iter().map(|block| block.bytes).sum(),
+            local_bytes: blocks.iter().map(|block| block.bytes).sum(),
             archived_bytes: archived.days.values().map(|day| day.item.bytes).sum(),
             items: archived.days.len() as u64,
             overdue_ms: oldest.map_or(0, |(day, before_ms)| before_ms.abs_diff(window_of(day).1)),

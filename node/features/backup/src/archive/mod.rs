@@ -2,6 +2,7 @@
 //! (`docs/internals/adr/0037-the-archive.md`).
 
 mod calls;
+mod destination;
 mod document;
 mod message;
 mod overview;
@@ -10,6 +11,7 @@ mod replica;
 mod run;
 
 pub(crate) use calls::Calls;
+pub(crate) use destination::{Refusal, check_own, open_copy};
 pub(crate) use document::ArchiveState;
 pub use document::Lost;
 pub(crate) use message::is_request;
