@@ -1,7 +1,12 @@
 //! Old samples move to the store, and stay readable through deletions, copies and restores.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
+use std::sync::{Arc, Mutex};
 
+use quorate_mocks::Response;
+
+use super::mock_bucket::MockBucket;
 use super::{SERIES, Store, delete, value};
 use crate::support::nodes::Nodes;
 use crate::support::{assert_contains, now_ms};
@@ -76,6 +81,49 @@ fn archived_samples_are_read_deleted_copied_and_restored() {
     assert_eq!(total(&restored), 120.0);
     restored.run("cluster resume");
     restored.assert_refused("backup create", "doesn't have the cluster's archive");
+    restored.assert_refused("backup create --take-over", &format!("which is in {}", copy.url));
     restored.run(&format!("backup copy --to {} {}", own.url, copy.flag()));
     restored.run("backup create");
+}
+
+#[derive(Default)]
+struct Proxy {
+    ignores_ranges: bool,
+    /// Whether the objects that were read by ranges are in a storage class that needs a restore.
+    is_cold: bool,
+    ranged: BTreeSet<String>,
+}
+
+#[test]
+fn a_store_without_ranges_gets_no_archive_and_an_unreadable_object_stops_no_backup() {
+    let proxy = Arc::new(Mutex::new(Proxy::default()));
+    let shared = proxy.clone();
+    let (_, store) = MockBucket::behind(move |request| {
+        let (mut proxy, has_range) = (shared.lock().unwrap(), !request.header("range").is_empty());
+        if has_range && proxy.ignores_ranges {
+            return Some(Response::new(200, "the whole object"));
+        }
+        proxy.ranged.extend(has_range.then(|| request.path().to_owned()));
+        let is_refused = proxy.is_cold && proxy.ranged.contains(request.path());
+        is_refused.then(|| Response::new(403, "<Error><Code>InvalidObjectState</Code></Error>"))
+    });
+    proxy.lock().unwrap().ignores_ranges = true;
+    let nodes = store.nodes(&LIMITS).bootstrapped(1, 1);
+    import(&nodes, "first");
+    let warnings = |line| {
+        let outcome = nodes.try_run(line);
+        assert!(outcome.is_success, "{}", outcome.stderr);
+        outcome.stderr
+    };
+    assert_contains!(warnings("backup create"), "range");
+    assert_eq!(total(&nodes), 120.0);
+
+    proxy.lock().unwrap().ignores_ranges = false;
+    nodes.run("backup create");
+    assert_eq!(total(&nodes), 120.0);
+    proxy.lock().unwrap().is_cold = true;
+    assert_contains!(
+        warnings("backup create --repair"),
+        "queries of some archived data may fail"
+    );
 }

@@ -2,7 +2,7 @@
 
 use std::ops::Deref;
 
-use quorate_mocks::{Bucket, MockServer};
+use quorate_mocks::{Bucket, MockServer, Response};
 pub(super) use quorate_mocks::{BucketRequest as Request, Refusal};
 use serde_json::json;
 
@@ -14,9 +14,18 @@ pub(super) struct MockBucket(Bucket);
 impl MockBucket {
     /// Starts a bucket that refuses nothing, and returns it with a store in it.
     pub(super) fn start() -> (MockBucket, Store) {
+        MockBucket::behind(|_| None)
+    }
+
+    /// Starts a bucket behind a proxy, which may respond itself.
+    pub(super) fn behind(
+        proxy: impl Fn(&quorate_mocks::Request) -> Option<Response> + Send + Sync + 'static,
+    ) -> (MockBucket, Store) {
         let bucket = Bucket::default();
         let served = bucket.clone();
-        let endpoint = MockServer::start(move |request| served.respond(request)).url("");
+        let server =
+            MockServer::start(move |request| proxy(request).unwrap_or_else(|| served.respond(request)));
+        let endpoint = server.url("");
         let dir = tempfile::tempdir().unwrap();
         let credentials = dir.path().join("credentials");
         std::fs::write(&credentials, Bucket::CREDENTIALS).unwrap();

@@ -203,7 +203,7 @@ async fn commit(
 struct Opened {
     store: BackupStore,
     is_own: bool,
-    /// The store with the archive, if this is another one.
+    /// Another store with the archive, from which this one gets what it lacks.
     source: Option<BackupStore>,
     /// Its newest manifest, unless that is damaged.
     previous: Option<Manifest>,
@@ -223,20 +223,18 @@ async fn open(node: &Node, order: &Order) -> Result<Opened, BackupError> {
     background::run(async move {
         let url: StoreUrl = order.store.parse().map_err(StoreError::Config)?;
         let open = || async {
-            let copy = match &archive {
-                Some(archive) if is_own => check_own(&config, &url, archive, order.take_over)
-                    .await?
-                    .map(|()| None),
-                Some(archive) => open_copy(&config, &url, archive).await?.map(Some),
-                None => Ok(None),
-            };
             let may_create = order.take_over || !order.was_used;
-            let (store, source) = match copy {
-                Ok(Some(copy)) => copy,
-                Ok(None) => (
-                    BackupStore::open_for_writing(&config.store, &url, may_create).await?,
-                    None,
-                ),
+            let plain = || BackupStore::open_for_writing(&config.store, &url, may_create);
+            let opened = match &archive {
+                Some(archive) if is_own => match check_own(&config, &url, archive, order.take_over).await? {
+                    Ok(source) => Ok((plain().await?, source)),
+                    Err(refusal) => Err(refusal),
+                },
+                Some(archive) => open_copy(&config, &url, archive).await?,
+                None => Ok((plain().await?, None)),
+            };
+            let (store, source) = match opened {
+                Ok(stores) => stores,
                 Err(refusal) => return Ok(Err(refusal)),
             };
             store
@@ -290,7 +288,7 @@ impl Coordinator<'_> {
         }
         let mut groups = Vec::from_iter(uploaded.into_iter().map(|group| group.entry));
         groups.sort_by_key(|entry| entry.group);
-        archiving.prepare(&groups, store.id(), &order.reason).await;
+        archiving.prepare(&groups, store, &order.reason).await;
         // If a group that was uploaded lists an item, this has the document.
         let state = ArchiveState::read(&*documents.latest().await?)?;
         let stores = (store, opened.source.as_ref());

@@ -4,6 +4,7 @@ use quorate_backup_store::{BackupStore, StoreError};
 use quorate_config::{Config, StoreUrl};
 
 use super::document::ArchiveState;
+use crate::outage::is_busy;
 use crate::stores::find_store;
 
 /// Why a backup can't go to a store.
@@ -39,23 +40,61 @@ impl Refusal {
     }
 }
 
-/// Refuses an own store that isn't the one with the archive, before anything is written there (ARC-7).
+/// Where the archive may be, besides the URL that the last backup has noted. A restored cluster finds it where its backup
+/// was, until `store.url` has a copy.
+pub(crate) fn configured_places(config: &Config) -> Vec<&StoreUrl> {
+    let mut urls = Vec::from_iter(config.store.url.iter().chain(&config.restore_from));
+    urls.dedup();
+    urls
+}
+
+/// A store with the archive other than `except`. It is an error if none is found and one can't be asked.
+async fn find_source(
+    config: &Config,
+    state: &ArchiveState,
+    except: &StoreUrl,
+) -> Result<Option<BackupStore>, StoreError> {
+    let noted: StoreUrl = state.store.parse().map_err(StoreError::Config)?;
+    let mut places = configured_places(config);
+    if !places.contains(&&noted) {
+        places.push(&noted);
+    }
+    let mut errors = Vec::new();
+    for place in places.into_iter().filter(|place| *place != except) {
+        match find_store(config, place, state.store_id).await {
+            Ok(None) => {}
+            Err(error) => errors.push(error),
+            found => return found,
+        }
+    }
+    errors.into_iter().max_by_key(is_busy).map_or(Ok(None), Err)
+}
+
+/// Refuses an own store that isn't one with the archive, before anything is written there (ARC-7). A store that is taken
+/// over may be an older copy, so this returns another one from which to fetch what it lacks.
 pub(crate) async fn check_own(
     config: &Config,
     url: &StoreUrl,
     state: &ArchiveState,
     take_over: bool,
-) -> Result<Result<(), Refusal>, StoreError> {
-    if find_store(config, url, state.store_id).await?.is_some() {
-        return Ok(Ok(()));
+) -> Result<Result<Option<BackupStore>, Refusal>, StoreError> {
+    let has_archive = find_store(config, url, state.store_id).await?.is_some();
+    if !take_over {
+        let refusal = || Refusal::of_own(&url.to_string(), state);
+        return Ok(has_archive.then_some(None).ok_or_else(refusal));
     }
-    let former: StoreUrl = state.store.parse().map_err(StoreError::Config)?;
-    // A store with another key could never take the archive in, so it begins only if that isn't to be found.
-    let may_begin = take_over && !matches!(find_store(config, &former, state.store_id).await, Ok(Some(_)));
-    Ok(if may_begin {
-        Ok(())
-    } else {
-        Err(Refusal::of_own(&url.to_string(), state))
+    let source = match find_source(config, state, url).await {
+        Err(error) if is_busy(&error) => return Err(error),
+        // The user says that it is gone, and a site that is gone refuses every request for good.
+        source => source.ok().flatten(),
+    };
+    Ok(match source {
+        // A store with another key could never take the archive in.
+        Some(source) if !has_archive => Err(Refusal::LacksArchive {
+            url: url.to_string(),
+            archive: source.url().into(),
+        }),
+        source => Ok(source),
     })
 }
 
@@ -66,12 +105,7 @@ pub(crate) async fn open_copy(
     url: &StoreUrl,
     state: &ArchiveState,
 ) -> Result<Result<(BackupStore, Option<BackupStore>), Refusal>, StoreError> {
-    let mut source = Ok(None);
-    for place in config.store.url.iter().chain(&config.restore_from) {
-        if !matches!(source, Ok(Some(_))) {
-            source = find_store(config, place, state.store_id).await;
-        }
-    }
+    let source = find_source(config, state, url).await;
     if let Ok(Some(source)) = source {
         return match source.open_copy(&config.store, url).await {
             Err(StoreError::OtherStore(url)) => Ok(Err(Refusal::NoCopy(url))),

@@ -45,7 +45,8 @@ pub(super) enum Work {
     Prepare {
         opened: u64,
         after: Option<i64>,
-        store_id: u128,
+        /// The coordinator's URL and id: during a move, the nodes differ in `store.url`.
+        store: (String, u128),
     },
     Digest(Draft),
 }

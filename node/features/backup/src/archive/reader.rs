@@ -7,6 +7,7 @@ use quorate_backup_store::{ArchiveReader, ArchiveStore, BackupStore, CacheSpace}
 use quorate_cluster::Gate;
 use quorate_config::Config;
 
+use super::destination::configured_places;
 use crate::background;
 
 /// By default, the cache may take this part of the disk.
@@ -16,10 +17,9 @@ const MAX_DEFAULT_CACHE_BYTES: u64 = 16 << 30;
 /// A command reads each frame about once.
 const COMMAND_CACHE_BYTES: u64 = 1 << 30;
 
-/// The reader of a node. A restored cluster finds its archive where its backup was, until `store.url` has a copy.
+/// The reader of a node.
 pub fn archive_reader(config: &Config, gate: Arc<Gate>) -> Arc<ArchiveReader> {
-    let mut urls = Vec::from_iter(config.store.url.iter().chain(&config.restore_from));
-    urls.dedup();
+    let urls = configured_places(config);
     let of_disk = || {
         // The disk monitor reports the error.
         let disk = rustix::fs::statvfs(&config.data_dir);

@@ -156,9 +156,7 @@ impl Replicas {
         let replicas = self.clone();
         background::run(async move {
             match work {
-                Work::Prepare { after, store_id, .. } => {
-                    replicas.prepare((replica, state), after, store_id).await
-                }
+                Work::Prepare { after, store, .. } => replicas.prepare((replica, state), after, store).await,
                 Work::Digest(draft) => digest(replica, state, draft).await,
             }
         })
@@ -169,11 +167,10 @@ impl Replicas {
         &self,
         (replica, state): (Arc<Replica>, Arc<dyn Archivable>),
         after: Option<i64>,
-        store_id: u128,
+        (url, store_id): (String, u128),
     ) -> Result<Reply, UploadError> {
         let (node, group) = (&self.node, replica.id());
         let before_ms = node.archived_before_ms(replica.spec());
-        let url = node.own_store().ok_or_else(|| failed("it has no store.url"))?;
         let mut upload = ItemUpload::new(&open_store(&node.context.config, &url, store_id).await?, group);
         let (full, mut objects) = mpsc::channel(1);
         let writing = spawn_blocking(move || {

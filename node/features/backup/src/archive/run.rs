@@ -97,7 +97,7 @@ impl<'a> Archiving<'a> {
 
     /// Has the replicas that were just uploaded prepare items, because the store has their blocks. A failure only leaves the
     /// data where it is.
-    pub(crate) async fn prepare(&self, entries: &[GroupEntry], store_id: u128, reason: &Reason) {
+    pub(crate) async fn prepare(&self, entries: &[GroupEntry], store: &BackupStore, reason: &Reason) {
         let half = Duration::from_millis(self.calls.node.interval_ms().unsigned_abs() / 2);
         let budget = if *reason == Reason::Schedule {
             half.max(MIN_BUDGET)
@@ -112,12 +112,12 @@ impl<'a> Archiving<'a> {
             by_node.entry(entry.node).or_default().push(entry.group);
         }
         let deadline = Instant::now() + budget;
-        let on_node = |(node, groups)| self.prepare_on(node, groups, store_id, deadline);
+        let on_node = |(node, groups)| self.prepare_on(node, groups, store, deadline);
         join_all(by_node.into_iter().map(on_node)).await;
     }
 
     /// The groups of a node take turns, and each has at least one.
-    async fn prepare_on(&self, node: u64, groups: Vec<GroupId>, store_id: u128, deadline: Instant) {
+    async fn prepare_on(&self, node: u64, groups: Vec<GroupId>, store: &BackupStore, deadline: Instant) {
         let mut turns = std::collections::VecDeque::from_iter(groups.into_iter().map(|group| (group, None)));
         while let Some((group, after)) = turns.pop_front() {
             if (after.is_some() && Instant::now() >= deadline) || self.is_change_waiting() {
@@ -126,7 +126,7 @@ impl<'a> Archiving<'a> {
             let work = Work::Prepare {
                 opened: self.opened[&group],
                 after,
-                store_id,
+                store: (store.url().into(), store.id()),
             };
             let began = Instant::now();
             let (prepared, uploaded_bytes) = match self.calls.run(node, group, work, PREPARE_TIMEOUT).await {
@@ -212,8 +212,8 @@ impl<'a> Archiving<'a> {
         verdict
     }
 
-    /// Makes the entries of a backup name every item, with those that were prepared, and checks their objects. `source` is
-    /// the store that has the archive, if the backup goes to another.
+    /// Makes the entries of a backup name every item, with those that were prepared, and checks their objects. What `store`
+    /// lacks is copied from `source`.
     pub(crate) async fn name_items(
         &self,
         (store, source): (&BackupStore, Option<&BackupStore>),
@@ -255,13 +255,21 @@ impl<'a> Archiving<'a> {
                 };
                 outage::retry(max_outage, outage::is_unavailable, name).await
             });
-            let (items, lost);
-            (*entry, (items, lost)) = naming.await?;
-            outcome.items += items;
-            // Its data is still on the nodes, or in the item that it would replace.
+            let named;
+            (*entry, named) = naming.await?;
+            outcome.items += named.items;
+            if let Some(error) = named.unreadable {
+                let warning = format!("queries of some archived data may fail: {error}");
+                self.warnings.lock().insert(warning);
+            }
+            let mut lost = named.lost;
+            // The data of an item that isn't listed yet is still on the nodes, or in the item that it would replace.
             if let Some(prepared) = outcome.prepared.get_mut(&group) {
-                let is_lost = |one: &Prepared| lost.iter().any(|lost| Some(lost.item) == one.item);
-                prepared.retain(|one| !is_lost(one));
+                let is_prepared =
+                    |lost: &mut LostItem| prepared.iter().any(|one| one.item == Some(lost.item));
+                let failed = Vec::from_iter(lost.extract_if(.., is_prepared));
+                prepared.retain(|one| failed.iter().all(|lost| Some(lost.item) != one.item));
+                failed.iter().for_each(|lost| self.warn(group, &lost.problem));
             }
             outcome.lost.extend(self.named(group, lost).await);
         }

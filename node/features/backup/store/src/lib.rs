@@ -25,7 +25,9 @@ mod verify;
 mod versions;
 mod writer;
 
-pub use archive::{ArchiveReader, ArchiveReads, ArchiveStore, CacheSpace, ItemCheck, ItemUpload, LostItem};
+pub use archive::{
+    ArchiveReader, ArchiveReads, ArchiveStore, CacheSpace, ItemCheck, ItemUpload, LostItem, NamedItems,
+};
 pub use collector::Collected;
 pub use copy::Copied;
 pub use error::StoreError;

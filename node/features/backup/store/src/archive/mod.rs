@@ -10,6 +10,6 @@ mod upload;
 pub use cache::CacheSpace;
 #[cfg(test)]
 pub(crate) use directory::StoredDirectory;
-pub use naming::{ItemCheck, LostItem};
+pub use naming::{ItemCheck, LostItem, NamedItems};
 pub use reader::{ArchiveReader, ArchiveReads, ArchiveStore};
 pub use upload::ItemUpload;

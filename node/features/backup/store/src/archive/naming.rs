@@ -22,6 +22,17 @@ pub struct LostItem {
     pub problem: String,
 }
 
+/// What naming the items of a group has found.
+#[derive(Debug, Default)]
+pub struct NamedItems {
+    /// How many items the index names.
+    pub items: usize,
+    /// Those that are lost.
+    pub lost: Vec<LostItem>,
+    /// Why an object that the store has can't be read, as in a storage class that needs a restore.
+    pub unreadable: Option<StoreError>,
+}
+
 /// How the objects of items are checked.
 pub struct ItemCheck<'a> {
     /// The objects that are read, besides those whose size is wrong.
@@ -36,24 +47,25 @@ pub struct ItemCheck<'a> {
 struct Found {
     section: SectionEntry,
     lost: Option<LostItem>,
+    unreadable: Option<StoreError>,
     copied_bytes: u64,
 }
 
 impl BackupStore {
     /// Replaces the index of a group by one that names every object of its items and of those that were `prepared`.
-    /// `previous` is its index in the last backup. Returns how many items it names, and those that are lost.
+    /// `previous` is its index in the last backup.
     pub async fn name_items(
         &self,
         entry: &mut GroupEntry,
         previous: Option<ObjectRef>,
         prepared: &[ItemRef],
         check: &ItemCheck<'_>,
-    ) -> Result<(usize, Vec<LostItem>), StoreError> {
+    ) -> Result<NamedItems, StoreError> {
         let mut index = self.index(&entry.index).await?;
         let mut items = BTreeSet::from_iter(index.sections.iter().filter_map(SectionEntry::item));
         items.extend(prepared);
         if items.is_empty() {
-            return Ok((0, Vec::new()));
+            return Ok(NamedItems::default());
         }
         let sections = self.previous_index(previous).await?.sections.into_iter();
         let mut known: HashMap<ItemRef, Vec<ObjectRef>> = sections
@@ -74,11 +86,15 @@ impl BackupStore {
             .await?;
 
         index = index.without_items();
-        let mut lost = Vec::new();
+        let mut named = NamedItems {
+            items: items.len(),
+            ..NamedItems::default()
+        };
         for one in found {
             entry.uploaded_bytes += one.copied_bytes;
             index.sections.push(one.section);
-            lost.extend(one.lost);
+            named.lost.extend(one.lost);
+            named.unreadable = named.unreadable.or(one.unreadable);
         }
         let written = self.clone().write_checked(entry.group, rows_of(&index)).await?;
         entry.index = written.object;
@@ -88,7 +104,7 @@ impl BackupStore {
             .chain([&entry.index])
             .map(|object| object.bytes)
             .sum();
-        Ok((items.len(), lost))
+        Ok(named)
     }
 
     /// Whether an object of an item is missing or damaged now. It reads all of them.
@@ -116,6 +132,7 @@ impl BackupStore {
         let mut found = Found {
             section: SectionEntry::of_item(&item),
             lost: None,
+            unreadable: None,
             copied_bytes: 0,
         };
         let mut problems = Vec::new();
@@ -124,12 +141,11 @@ impl BackupStore {
             found.section.objects = objects;
         } else {
             let path = directory_object(&item).path();
-            match check
-                .source
-                .unwrap_or(self)
-                .read_value::<StoredDirectory>(&path)
-                .await
-            {
+            let directory = match (self.read_value::<StoredDirectory>(&path).await, check.source) {
+                (Err(error), Some(source)) if error.is_damage() => source.read_value(&path).await,
+                (directory, _) => directory,
+            };
+            match directory {
                 Err(error) if error.is_damage() => problems.push(error),
                 directory => found
                     .section
@@ -138,14 +154,18 @@ impl BackupStore {
             }
         }
         for object in &found.section.objects {
-            let is_trusted = listed.get(&object.path()) == Some(&object.bytes)
-                && !check.recheck.has(object.name)
-                && !check.suspects.contains(&item);
-            if is_trusted {
+            let seems_intact =
+                listed.get(&object.path()) == Some(&object.bytes) && !check.suspects.contains(&item);
+            if seems_intact && !check.recheck.has(object.name) {
                 continue;
             }
             let checked = match (self.check(object).await, check.source) {
                 (Err(error), Some(source)) if error.is_damage() => source.copy_object(object, self).await,
+                // Every later backup would fail at the same object.
+                (Err(error @ StoreError::Request { .. }), _) if seems_intact => {
+                    found.unreadable = Some(error);
+                    continue;
+                }
                 (checked, _) => checked.map(|()| 0),
             };
             match checked {

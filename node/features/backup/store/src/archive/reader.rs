@@ -16,9 +16,9 @@ use tokio::sync::Semaphore;
 use super::cache::{CacheSpace, DiskCache};
 use super::directory::{FramePlace, OpenDirectory, StoredDirectory};
 use crate::error::StoreError;
-use crate::keys::Name;
+use crate::keys::{Name, Salt};
 use crate::manifest::directory_object;
-use crate::object::open_frame;
+use crate::object::{FIRST_FRAME_AT, open_frame};
 use crate::store::BackupStore;
 
 /// For a request with its retries. A query waits for it, and may then try another replica.
@@ -71,6 +71,21 @@ impl ArchiveStore {
             *open = Some(BackupStore::open_for_queries(config, url).await?);
         }
         open.clone().ok_or(StoreError::Interrupted)
+    }
+
+    /// A store that was unmounted or replaced since it was opened seems to have lost everything, so only a store that is
+    /// opened anew is believed.
+    async fn request<T, F>(&self, request: impl Fn(BackupStore) -> F) -> Result<T, StoreError>
+    where
+        F: Future<Output = Result<T, StoreError>>,
+    {
+        match (request(self.get().await?).await, &self.location) {
+            (Err(error), Some(_)) if error.is_damage() => {
+                *self.open.lock().await = None;
+                request(self.get().await?).await
+            }
+            (response, _) => response,
+        }
     }
 
     /// Its credentials or its key may have been replaced.
@@ -354,7 +369,7 @@ impl Shared {
         let mut errors = Vec::new();
         for store in &self.stores {
             self.counters.requests.fetch_add(1, Relaxed);
-            let response = tokio::time::timeout(READ_TIMEOUT, async { request(store.get().await?).await });
+            let response = tokio::time::timeout(READ_TIMEOUT, store.request(&request));
             let silent = |_| StoreError::Request {
                 action: "read",
                 place: format!("{}/{path}", store.url),
@@ -362,9 +377,10 @@ impl Shared {
             };
             match response.await.map_err(silent).flatten() {
                 Ok(response) => return Ok(response),
-                Err(error) if error.is_damage() => errors.push(error),
                 Err(error) => {
-                    store.close();
+                    if !error.is_damage() {
+                        store.close();
+                    }
                     errors.push(error);
                 }
             }
@@ -434,18 +450,28 @@ impl Shared {
         let range = first.sealed.start..last.sealed.end;
         let sealed = store.backend.get_range(path, range.clone()).await?;
         self.counters.read_bytes.fetch_add(sealed.len() as u64, Relaxed);
-        let cipher = store.keys.cipher(&run.directory.objects[first.object].1)?;
-        let open = |place: &FramePlace| {
-            let sealed = sealed.get(place.sealed.start - range.start..place.sealed.end - range.start)?;
-            let mut rows = vec![0; place.rows.len()];
-            open_frame(&cipher, (path, place.number), sealed, &mut rows).ok()?;
-            Some(Bytes::from(rows))
+        let open = |salt: &Salt| {
+            let cipher = store.keys.cipher(salt).ok()?;
+            let open = |place: &FramePlace| {
+                let sealed = sealed.get(place.sealed.start - range.start..place.sealed.end - range.start)?;
+                let mut rows = vec![0; place.rows.len()];
+                open_frame(&cipher, (path, place.number), sealed, &mut rows).ok()?;
+                Some(Bytes::from(rows))
+            };
+            places.iter().map(open).collect::<Option<Vec<Bytes>>>()
         };
-        if let Some(frames) = places.iter().map(open).collect() {
+        if let Some(frames) = open(&run.directory.objects[first.object].1) {
             return Ok(frames);
         }
-        // A repair writes the same rows with another salt. Reading all of the object tells that from damage.
+        // A repair, or a backup to another store, writes the same rows with another salt. The object's header ends with it.
+        let header = store.backend.get_range(path, 0..FIRST_FRAME_AT).await?;
+        if let Some(frames) = header.last_chunk().and_then(open) {
+            return Ok(frames);
+        }
+        // Another version may also compress them otherwise. Reading all of the object tells that from damage.
         let whole = store.read(path).await?;
+        let whole_bytes = run.directory.objects[first.object].0.bytes;
+        self.counters.read_bytes.fetch_add(whole_bytes, Relaxed);
         let cut = |place: &FramePlace| {
             whole
                 .as_bytes()

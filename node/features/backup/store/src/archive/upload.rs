@@ -74,7 +74,13 @@ impl ItemUpload {
         crash_point!("archive_before_directory");
         let directory = self
             .store
+            .clone()
             .write_checked(self.group, rows_of(&self.directory))
+            .await?;
+        // Queries read by ranges, so a server or a proxy that ignores them must not get an only copy.
+        self.store
+            .backend
+            .get_range(&directory.object.path(), 1..2)
             .await?;
         let objects = self.directory.objects.iter().map(|(object, _)| object);
         let item = ItemRef {

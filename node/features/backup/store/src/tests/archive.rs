@@ -44,7 +44,7 @@ async fn name(
     at_ms: i64,
     (listed, prepared): (&[ItemRef], &[ItemRef]),
     check: &ItemCheck<'_>,
-) -> Vec<LostItem> {
+) -> NamedItems {
     let previous = store
         .find(Choice::Newest)
         .await
@@ -55,12 +55,12 @@ async fn name(
         .unwrap();
     writer.note_items(listed);
     let mut manifest = manifest(at_ms, writer.finish(Vec::new()).await.unwrap().index);
-    let (_, lost) = store
+    let named = store
         .name_items(&mut manifest.groups[0], previous, prepared, check)
         .await
         .unwrap();
     store.commit(&manifest).await.unwrap();
-    lost
+    named
 }
 
 fn check(recheck: Recheck) -> ItemCheck<'static> {
@@ -183,7 +183,12 @@ async fn a_lost_object_is_reported_and_spoils_no_backup() {
     let fixture = Fixture::new();
     let store = fixture.writable().await;
     let item = upload(&store, &[rows(1), rows(2)]).await.0;
-    let lost = async |at_ms, check| name(&store, START_MS + at_ms, (&[item], &[]), &check).await.len();
+    let lost = async |at_ms, check| {
+        name(&store, START_MS + at_ms, (&[item], &[]), &check)
+            .await
+            .lost
+            .len()
+    };
     let file = file_of(&fixture, &store, &rows(2));
     flip(&file, 40 * 8);
     assert_eq!(
@@ -223,9 +228,45 @@ async fn a_backup_to_a_copy_brings_the_items_there() {
         source: Some(&store),
         ..check(Recheck::NONE)
     };
-    assert_eq!(name(&copy, START_MS, (&[item], &[]), &check).await, []);
+    assert_eq!(name(&copy, START_MS, (&[item], &[]), &check).await.lost, []);
     assert_eq!(
         reader(&other, &[&other.url], 0).frame(&item, 1).unwrap().0,
         rows(2).as_bytes()
     );
+    // An item that only the copy has is not looked for in the source.
+    let new = upload(&copy, &[rows(3)]).await.0;
+    assert_eq!(
+        name(&copy, START_MS + 1, (&[item], &[new]), &check).await.lost,
+        []
+    );
+}
+
+#[tokio::test]
+async fn an_object_that_was_written_again_is_still_read_by_ranges() {
+    let fixture = Fixture::new();
+    let store = fixture.writable().await;
+    let item = upload(&store, &[large_rows(1)]).await.0;
+    std::fs::remove_file(file_of(&fixture, &store, &large_rows(1))).unwrap();
+    assert_ne!(upload(&store, &[large_rows(1)]).await.0, item);
+    let reader = reader(&fixture, &[&fixture.url], 0);
+    assert_eq!(reader.frame(&item, 2).unwrap().rows().count(), 2);
+    assert!(reader.reads().read_bytes < item.bytes);
+}
+
+#[tokio::test]
+async fn a_reader_notices_that_its_store_was_unmounted_or_begun_anew() {
+    let fixture = Fixture::new();
+    let old = upload(&fixture.writable().await, &[rows(1)]).await.0;
+    let readers = [(); 2].map(|()| reader(&fixture, &[&fixture.url], 0));
+    assert!(readers.iter().all(|reader| reader.frame(&old, 0).is_ok()));
+    std::fs::remove_dir_all(fixture.dir.path().join("store")).unwrap();
+    assert!(matches!(
+        readers[0].frame(&old, 0),
+        Err(ArchiveError::Unavailable(_))
+    ));
+    let new = upload(&fixture.writable().await, &[rows(2)]).await.0;
+    for reader in &readers {
+        assert_eq!(reader.frame(&new, 0).unwrap().0, rows(2).as_bytes());
+        assert!(matches!(reader.frame(&old, 0), Err(ArchiveError::Lost(_))));
+    }
 }
