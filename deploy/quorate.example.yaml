@@ -81,7 +81,8 @@ restore_from: ""
 # finished by then.
 restore_at: ""
 
-# The number of shards. It is fixed when the cluster is formed.
+# The number of shards. It is fixed when the cluster is formed. With `restore_from`, the default is the
+# backup's number, and a multiple of that splits its shards.
 shards: 8
 
 # The number of replicas of each shard. A write is acknowledged once a majority of them has it on
@@ -458,6 +459,9 @@ limits:
   ooo_window: 30m
   # How long samples are kept. A tenant's own retention can only be shorter than that of the cluster.
   retention: 15d
+  # How long samples stay on the nodes' disks. Backups move older days to the archive in `store.url`, which then has
+  # their only copy. It is at least a day. With 0, nothing is moved.
+  local_retention: 0s
   # How far in the future the timestamp of a sample may be.
   max_ahead: 10m
   # Maximum number of active series on one shard. Samples of further series are refused.
@@ -487,6 +491,9 @@ limits:
   max_query_range: 0s
   # How long spans are kept after they have arrived.
   span_retention: 1w
+  # How long spans stay on the nodes' disks after they have arrived. Backups move older ones to the archive in
+  # `store.url`, which then has their only copy. With 0, nothing is moved.
+  span_local_retention: 0s
   # Maximum number of spans per second that one node accepts from a tenant. Beyond it, senders get 503 with the
   # time to wait. A burst may be ten times as large. 0 means no limit.
   max_spans_per_second: 0
@@ -500,6 +507,9 @@ limits:
   max_span_operations: 2000
   # How long log lines are kept after they have arrived.
   line_retention: 15d
+  # How long log lines stay on the nodes' disks after they have arrived. Backups move older ones to the archive in
+  # `store.url`, which then has their only copy. With 0, nothing is moved.
+  line_local_retention: 0s
   # Maximum bytes per second, in the texts and structured metadata of lines, that one node accepts from a tenant.
   # Beyond it, senders get 503 with the time to wait. A burst may be ten times as large. 0 means no limit.
   max_line_bytes_per_second: 0
@@ -545,6 +555,9 @@ store:
   http_config_file: ""
   # The rate at which this node reads its data for a backup. With 0, there is no limit.
   bytes_per_second: 128MiB
+  # The disk space in `data_dir` for what queries have read from the archive. With 0, it is a twentieth of the
+  # disk, and at most 16 GiB. The cache is empty after a start, and shrinks when the disk fills.
+  cache_bytes: 0
 
 # How often backups are made, and which are kept. Give all nodes the same values.
 backup:
@@ -561,7 +574,7 @@ backup:
 # How spans are stored and read. Give all nodes the same values.
 traces:
   # The number of Raft groups that store spans, from 1 to 64. It is used once, by the node that
-  # receives the first span of the cluster.
+  # receives the first span of the cluster. Later, `quorate cluster set span_groups=N` adds groups.
   groups: 3
   # The disk space that spans may take on a node. Beyond it, the oldest spans are deleted before their
   # retention ends. With 0, spans and lines share a quarter of the disk; set it if the nodes have disks of
@@ -579,7 +592,7 @@ traces:
 # How log lines are stored and read. Give all nodes the same values.
 logs:
   # The number of Raft groups that store lines, from 1 to 64. It is used once, by the node that
-  # receives the first line of the cluster.
+  # receives the first line of the cluster. Later, `quorate cluster set line_groups=N` adds groups.
   groups: 3
   # The disk space that lines may take on a node. Beyond it, the oldest lines are deleted before their
   # retention ends. With 0, lines and spans share a quarter of the disk.

@@ -1959,8 +1959,8 @@ paths:
   /api/v1/admin/tsdb/clean_tombstones:
     post:
       description: >-
-        If a node or a shard did not take part, the status is 200 and `warnings` names
-        it.
+        If a node or a shard did not take part, or if deleted samples may still be in
+        the archive, the status is 200 and `warnings` says so.
       operationId: post_api_v1_admin_tsdb_clean_tombstones
       parameters:
       - $ref: "#/components/parameters/tenant"
@@ -1998,8 +1998,8 @@ paths:
       x-role: admin@TENANT
     put:
       description: >-
-        If a node or a shard did not take part, the status is 200 and `warnings` names
-        it.
+        If a node or a shard did not take part, or if deleted samples may still be in
+        the archive, the status is 200 and `warnings` says so.
       operationId: put_api_v1_admin_tsdb_clean_tombstones
       parameters:
       - $ref: "#/components/parameters/tenant"
@@ -2039,7 +2039,8 @@ paths:
     post:
       description: >-
         If the cluster has a store, it makes a backup first, and deletes nothing if
-        that fails.
+        that fails. Archived samples are hidden at once, and leave the store when a backup
+        has rewritten their days and the older backups are gone.
       operationId: post_api_v1_admin_tsdb_delete_series
       parameters:
       - $ref: "#/components/parameters/tenant"
@@ -2093,7 +2094,8 @@ paths:
     put:
       description: >-
         If the cluster has a store, it makes a backup first, and deletes nothing if
-        that fails.
+        that fails. Archived samples are hidden at once, and leave the store when a backup
+        has rewritten their days and the older backups are gone.
       operationId: put_api_v1_admin_tsdb_delete_series
       parameters:
       - $ref: "#/components/parameters/tenant"
@@ -6733,6 +6735,48 @@ paths:
       tags:
       - Series and labels
       x-role: read@TENANT
+  /api/v1/status/archive:
+    get:
+      operationId: get_api_v1_status_archive
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/ArchiveStatus"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the local and archived bytes, the lost items and the reads of the archive
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the local and archived bytes, the lost items and the reads of the archive
+      tags:
+      - The cluster
+      x-role: read@*
   /api/v1/status/buildinfo:
     get:
       description: "`version` is the Prometheus version whose API the node implements. `revision` has Quorate's version."
@@ -22404,6 +22448,133 @@ components:
       - activeAlertmanagers
       - droppedAlertmanagers
       type: object
+    ArchiveReads:
+      description: What a node has read from the archive since its start.
+      properties:
+        cacheBytes:
+          description: The present size of the cache.
+          type: integer
+        cacheCapacityBytes:
+          description: The most that the cache may hold now.
+          type: integer
+        cacheHits:
+          type: integer
+        cacheMisses:
+          type: integer
+        failedRequests:
+          type: integer
+        lostReads:
+          description: The reads that met a missing or damaged object.
+          type: integer
+        node:
+          type: integer
+        readBytes:
+          type: integer
+        requests:
+          description: The requests to the store, including the failed ones.
+          type: integer
+      required:
+      - node
+      - requests
+      - failedRequests
+      - readBytes
+      - cacheHits
+      - cacheMisses
+      - cacheBytes
+      - lostReads
+      - cacheCapacityBytes
+      type: object
+    ArchiveStatus:
+      description: The archive has the only copy of data that is older than its local retention.
+      properties:
+        intervalMs:
+          description: The time between the backups that move data to the archive; 0 if there are none.
+          type: integer
+        isUsed:
+          description: >-
+            Whether a local retention is set, or the cluster has archived data. Otherwise
+            the lists are empty.
+          type: boolean
+        lost:
+          description: The first 100 items with a missing or damaged object.
+          items:
+            $ref: "#/components/schemas/LostItem"
+          type: array
+        lostBytes:
+          type: integer
+        lostItems:
+          description: >-
+            The number and the size of all such items that are known, which are at most
+            1,000 at a time.
+          type: integer
+        reads:
+          description: One for each node that has responded.
+          items:
+            $ref: "#/components/schemas/ArchiveReads"
+          type: array
+        signals:
+          items:
+            $ref: "#/components/schemas/ArchivedSignal"
+          type: array
+        store:
+          description: >-
+            The store from which the responding node reads the archive; empty if it has
+            none.
+          type: string
+      required:
+      - isUsed
+      - store
+      - intervalMs
+      - signals
+      - lost
+      - lostItems
+      - lostBytes
+      - reads
+      type: object
+    ArchivedSignal:
+      description: One copy of a signal's data, summed over its groups.
+      properties:
+        archivedBytes:
+          type: integer
+        isBehind:
+          description: Whether that is longer than two intervals between backups, and than ten minutes.
+          type: boolean
+        items:
+          description: An item is what a group archives at once, such as a shard's samples of one day.
+          type: integer
+        localBytes:
+          description: The flushed data on the disks of the nodes.
+          type: integer
+        localRetentionMs:
+          description: 0 if no further data is moved to the archive.
+          type: integer
+        missingGroups:
+          description: The groups of which no replica has responded. The figures lack them.
+          items:
+            type: integer
+          type: array
+        overdueMs:
+          description: For how long the oldest local data has been due for the archive.
+          type: integer
+        pendingDeletions:
+          description: >-
+            Deletions whose data is hidden, but stays in the store until a backup rewrites
+            it. Each counts once in each group.
+          type: integer
+        signal:
+          description: "`samples`, `spans` or `lines`."
+          type: string
+      required:
+      - signal
+      - localRetentionMs
+      - localBytes
+      - archivedBytes
+      - items
+      - overdueMs
+      - isBehind
+      - pendingDeletions
+      - missingGroups
+      type: object
     AuditedChange:
       properties:
         from:
@@ -22448,6 +22619,9 @@ components:
           type:
           - string
           - "null"
+        usesArchive:
+          description: Whether a local retention is set, or the cluster has archived data.
+          type: boolean
         warnings:
           items:
             type: string
@@ -22460,6 +22634,7 @@ components:
       - stopped
       - warnings
       - quietSince
+      - usesArchive
       type: object
     BlockedMove:
       description: A move that is needed and can't be made.
@@ -23670,6 +23845,25 @@ components:
       - result
       - stats
       type: object
+    LostItem:
+      description: An archived item with a missing or damaged object.
+      properties:
+        bytes:
+          type: integer
+        group:
+          type: integer
+        name:
+          description: What messages call the item, such as `2026-03-01 of shard 3`.
+          type: string
+        problem:
+          description: What is wrong with which object.
+          type: string
+      required:
+      - group
+      - name
+      - bytes
+      - problem
+      type: object
     Matcher:
       properties:
         isEqual:
@@ -23814,6 +24008,9 @@ components:
       type: object
     MembershipSettings:
       properties:
+        lineGroups:
+          description: The same for log lines.
+          type: integer
         rebalance:
           description: Whether replicas and leaders move to even out the nodes.
           type: boolean
@@ -23826,6 +24023,9 @@ components:
         scrubIntervalMs:
           description: "How often each replica verifies all its data. 0: never."
           type: integer
+        spanGroups:
+          description: "The number of groups that store spans, including those that are being added. 0: the first span decides it."
+          type: integer
         transferBytesPerSecond:
           description: "The rate at which each node sends and receives the snapshots of shards, and scrubs, all together. 0: no limit."
           type: integer
@@ -23835,6 +24035,8 @@ components:
       - rebalance
       - transferBytesPerSecond
       - scrubIntervalMs
+      - spanGroups
+      - lineGroups
       type: object
     Metadata:
       properties:
@@ -24179,6 +24381,7 @@ components:
         - cluster_quiet
         - backup
         - upgrade
+        - archive_lost
         type: string
       - const: unknown
         description: Something could not be checked.
