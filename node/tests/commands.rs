@@ -32,6 +32,16 @@ const ADVISED: &[(&str, &str, &str)] = &[
     ),
     ("cluster resume", "node/tests/backup/restore.rs", "cluster resume"),
     (
+        "cluster set line_groups",
+        "node/tests/backup/added_groups.rs",
+        "span_groups=5 line_groups=6",
+    ),
+    (
+        "cluster set span_groups",
+        "node/tests/backup/added_groups.rs",
+        "cluster set span_groups=5",
+    ),
+    (
         "cluster set rebalance=false",
         "node/tests/membership/advice.rs",
         "cluster set rebalance=false",
@@ -96,6 +106,18 @@ const ONLY_PARSED: &[(&str, &str)] = &[
     ("quorate cluster recover", "backup/runbooks.rs runs it"),
     ("quorate cluster resume", "backup/runbooks.rs runs it"),
     ("quorate backup", "needs a store; backup/ runs it"),
+    (
+        "quorate cluster limits set retention=2y local_retention",
+        "needs a store",
+    ),
+    (
+        "quorate cluster limits set line_retention=90d line_local_retention",
+        "the same",
+    ),
+    (
+        "quorate cluster limits set span_retention=30d span_local_retention",
+        "the same",
+    ),
     ("quorate cluster resize", "membership/mod.rs runs it"),
     ("quorate cluster maintenance", "membership/mod.rs runs it"),
     ("quorate cluster set", "membership/mod.rs runs it"),
@@ -165,6 +187,8 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     ("backup release {0}", "backup release 20261228T084500.123Z"),
     ("FILE...", "script.test"),
     ("FILE", "quorate.yaml"),
+    ("copy {archive} --to {url}", "copy s3://old --to s3://new"),
+    ("_groups=N", "_groups=6"),
     ("{name}=N", "max_series=7"),
     ("max_samples_per_second=N", "max_samples_per_second=7"),
     ("max_spans_per_second=N", "max_spans_per_second=7"),
@@ -302,6 +326,9 @@ fn shown_commands() -> Vec<String> {
     // Messages only name these, and the reader knows the paths.
     let named = [
         "quorate accept-rollback",
+        "quorate backup export",
+        "quorate cluster limits set",
+        "quorate import",
         "quorate logs",
         "quorate logs delete",
         "quorate rules apply",

@@ -101,7 +101,8 @@ fn a_store_without_ranges_gets_no_archive_and_an_unreadable_object_stops_no_back
     let (_, store) = MockBucket::behind(move |request| {
         let (mut proxy, has_range) = (shared.lock().unwrap(), !request.header("range").is_empty());
         if has_range && proxy.ignores_ranges {
-            return Some(Response::new(200, "the whole object"));
+            let whole = Response::new(200, "the whole object").header("etag", "1");
+            return Some(whole.header("last-modified", "Thu, 01 Jan 2026 00:00:00 GMT"));
         }
         proxy.ranged.extend(has_range.then(|| request.path().to_owned()));
         let is_refused = proxy.is_cold && proxy.ranged.contains(request.path());
@@ -115,7 +116,7 @@ fn a_store_without_ranges_gets_no_archive_and_an_unreadable_object_stops_no_back
         assert!(outcome.is_success, "{}", outcome.stderr);
         outcome.stderr
     };
-    assert_contains!(warnings("backup create"), "range");
+    assert_contains!(warnings("backup create"), "when range requested");
     assert_eq!(total(&nodes), 120.0);
 
     proxy.lock().unwrap().ignores_ranges = false;

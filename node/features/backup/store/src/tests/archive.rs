@@ -264,6 +264,7 @@ async fn a_reader_notices_that_its_store_was_unmounted_or_begun_anew() {
         readers[0].frame(&old, 0),
         Err(ArchiveError::Unavailable(_))
     ));
+    std::fs::create_dir(fixture.dir.path().join("store")).unwrap();
     let new = upload(&fixture.writable().await, &[rows(2)]).await.0;
     for reader in &readers {
         assert_eq!(reader.frame(&new, 0).unwrap().0, rows(2).as_bytes());
