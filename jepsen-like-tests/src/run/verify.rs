@@ -17,6 +17,8 @@ use crate::{readback, wait};
 
 /// How long a healed cluster may take until it is whole.
 const HEAL: Duration = Duration::from_secs(120);
+/// A read that has to fail is repeated for this long, in which the nodes elect their leaders.
+const ELECTED: Duration = Duration::from_secs(10);
 
 /// Undoes every fault once more, whatever state its end left, and waits until all nodes are ready.
 pub(crate) fn heal(testbed: &Testbed, context: &FaultContext<'_>) -> Result<()> {
@@ -100,7 +102,7 @@ pub(super) async fn read_all(nodes: &[Node], recorder: &Recorder) -> Result<Verd
 /// a read has failed and named the store. One that succeeds is recorded, so it has to be whole.
 pub(super) async fn needs_store(store: &Store, nodes: &[Node], recorder: &Recorder) -> Result<bool> {
     let read = async |node: &Node| {
-        let kept = read_kept(node, Level::Linearizable, Extent::All, HEAL, recorder).await?;
+        let kept = read_kept(node, Level::Linearizable, Extent::All, ELECTED, recorder).await?;
         recorder.record(Stage::Ok, Action::Kept(Box::new(kept)));
         anyhow::Ok(())
     };

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use serde::Deserialize;
+use serde_json::Value;
 
 use super::data::{Found, Kind};
 use super::site::{LIMIT, Site};
@@ -99,7 +100,7 @@ impl<'a> Player<'a> {
         Ok(match step {
             Step::Write => self.write().map(|()| true)?,
             Step::Delete { backs_up } => self.delete(backs_up)?,
-            Step::SetLocal(are_set) => self.set_local(are_set),
+            Step::SetLocal(are_set) => self.set_local(are_set)?,
             Step::BackUp(request) => self.back_up(request),
             Step::Archive => self.archive().map(|()| true)?,
             Step::ReadWithoutStore => self.read_without_store().map(|_| true)?,
@@ -234,13 +235,18 @@ impl Player<'_> {
         Ok(true)
     }
 
-    fn set_local(&self, are_set: [bool; 3]) -> bool {
+    /// Nodes accept it only with a schedule. The store is away meanwhile, so that every backup is a step of the sequence.
+    fn set_local(&mut self, are_set: [bool; 3]) -> Result<bool> {
         let changes = Kind::ALL.map(|kind| {
             let (limit, shortest) = kind.local_retention();
             format!("{limit}={}", if are_set[kind as usize] { shortest } else { "0" })
         });
         let line = format!("cluster limits set {} --yes", changes.join(" "));
-        self.site.run(&line).is_ok()
+        self.site.without_store(|site| {
+            site.restart_all(&["--backup-interval=1d".to_owned()])?;
+            wait::until_every(POLL, "a local retention", READABLE, || site.run(&line))?;
+            site.restart_all(&[]).map(|()| true)
+        })
     }
 }
 
@@ -301,16 +307,21 @@ impl Player<'_> {
 
     /// A sequence in which nothing was archived would prove nothing.
     fn archive(&mut self) -> Result<()> {
-        let archived = wait::until("each signal to need the store", LIMIT, || {
+        // A restart sets the removal time back, so no record would get old enough between restarts.
+        wait::until_every(POLL, "archived data of each signal", LIMIT, || {
             ensure!(self.back_up(Request::default()), "the backup was refused");
-            match self.read_without_store() {
-                Ok(failed) if failed.len() < Kind::ALL.len() && self.result.violations.is_empty() => {
-                    anyhow::bail!("only {failed:?} do")
-                }
-                ended => Ok(ended),
-            }
-        });
-        archived?.map(drop)
+            let status: Value = serde_json::from_str(&self.site.run("archive status --json")?)?;
+            let signals = status["signals"].as_array().into_iter().flatten();
+            let archived = signals.filter(|signal| signal["items"].as_u64() > Some(0));
+            ensure!(archived.count() == Kind::ALL.len(), "{status}");
+            Ok(())
+        })?;
+        let failed = self.read_without_store()?;
+        ensure!(
+            failed.len() == Kind::ALL.len() || !self.result.violations.is_empty(),
+            "only {failed:?} need the store"
+        );
+        Ok(())
     }
 
     fn delete_backups(&mut self) -> Result<bool> {

@@ -14,7 +14,7 @@ pub const ARCHIVE_SETTINGS: [(&str, &str); 4] = [
     ("flush.interval", "2s"),
     ("limits.max_series_per_shard", "250"),
     ("limits.retention", "15d"),
-    ("backup.interval", "0s"),
+    ("backup.interval", "1d"),
 ];
 /// The first samples that expire have been archived by then.
 const EXPIRES_IN_MS: i64 = 15_000;
