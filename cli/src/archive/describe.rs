@@ -158,7 +158,11 @@ fn reads(nodes: &[ArchiveReads]) -> String {
             node.failed_requests.to_string(),
             show_bytes(node.read_bytes),
             node.lost_reads.to_string(),
-            format!("{} of {}", show_bytes(node.cache_bytes), show_bytes(node.cache_capacity_bytes)),
+            format!(
+                "{} of {}",
+                show_bytes(node.cache_bytes),
+                show_bytes(node.cache_capacity_bytes)
+            ),
             hits.map_or_else(|| "-".to_owned(), |percent| format!("{percent} %")),
         ]);
     }
@@ -199,11 +203,12 @@ mod tests {
             cache_hits: 900,
             cache_misses: 100,
             cache_bytes: 700_000_000,
-            lost_reads: 2, cache_capacity_bytes: 16_000_000_000,
+            lost_reads: 2,
+            cache_capacity_bytes: 16_000_000_000,
         };
         let idle = ArchiveReads {
             node: 2,
-cache_capacity_bytes: 16_000_000_000,
+            cache_capacity_bytes: 16_000_000_000,
             ..ArchiveReads::default()
         };
         let found = ArchiveStatus {

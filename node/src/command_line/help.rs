@@ -9,7 +9,10 @@ pub(super) const GROUPS: &[(&str, &str)] = &[
     ("Analysis", "explain diagnose advise tsdb"),
     ("Ingestion", "write scrape cleaning import export"),
     ("Alerting", "rules alerts silence"),
-    ("Administration", "cluster backup archive access audit cert config"),
+    (
+        "Administration",
+        "cluster backup archive access audit cert config",
+    ),
     ("Offline", "storage raft-log accept-rollback"),
     ("Other", "stateful-set promqltest completions"),
 ];

@@ -188,7 +188,8 @@ pub fn report_to_proto(report: NodeReport) -> ReportResponse {
             cache_hits: r.cache_hits,
             cache_misses: r.cache_misses,
             cache_bytes: r.cache_bytes,
-            lost_reads: r.lost_reads, cache_capacity_bytes: r.cache_capacity_bytes,
+            lost_reads: r.lost_reads,
+            cache_capacity_bytes: r.cache_capacity_bytes,
         }),
     }
 }
@@ -225,7 +226,8 @@ fn report_from_proto(report: ReportResponse) -> NodeReport {
             cache_hits: r.cache_hits,
             cache_misses: r.cache_misses,
             cache_bytes: r.cache_bytes,
-            lost_reads: r.lost_reads, cache_capacity_bytes: r.cache_capacity_bytes,
+            lost_reads: r.lost_reads,
+            cache_capacity_bytes: r.cache_capacity_bytes,
         }),
     }
 }
@@ -266,7 +268,8 @@ mod tests {
                 cache_hits: 19,
                 cache_misses: 20,
                 cache_bytes: 21,
-                lost_reads: 22, cache_capacity_bytes: 23,
+                lost_reads: 22,
+                cache_capacity_bytes: 23,
             }),
         };
         assert_eq!(report_from_proto(report_to_proto(report.clone())), report);

@@ -63,7 +63,9 @@ fn encode_replicas(node: &Node, encoder: &mut DescriptorEncoder<'_>) -> Result<(
     let replicas = node.services.replicas.all().into_iter();
     let usages = Vec::from_iter(replicas.filter_map(|replica| {
         let signal = LocalRetention::named(replica.spec().local_retention?.name)?.signal;
-        let usage = replica.archivable()?.usage(node.archived_before_ms(replica.spec()));
+        let usage = replica
+            .archivable()?
+            .usage(node.archived_before_ms(replica.spec()));
         Some((signal, replica.id().to_string(), usage))
     }));
     if usages.is_empty() {
@@ -136,7 +138,12 @@ fn encode_node(node: &Node, encoder: &mut DescriptorEncoder<'_>) -> Result<(), f
         ConstGauge::new(value).encode(encoder.encode_descriptor(name, help, None, MetricType::Gauge)?)?;
     }
     for (name, help, value) in counters {
-        ConstCounter::new(value).encode(encoder.encode_descriptor(name, help, None, MetricType::Counter)?)?;
+        ConstCounter::new(value).encode(encoder.encode_descriptor(
+            name,
+            help,
+            None,
+            MetricType::Counter,
+        )?)?;
     }
     Ok(())
 }

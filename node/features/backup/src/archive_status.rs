@@ -19,8 +19,10 @@ const MIN_BEHIND_MS: u64 = 600_000;
 pub(crate) fn is_used(node: &Node) -> Result<bool, ApiError> {
     let view = node.services.view.known()?;
     let mut limits = local_retention::ALL.iter().map(|local| local.limit);
-    Ok(limits.any(|limit| view.tenants.limit(limit, None, &view.limits) > 0)
-        || ArchiveState::read(&view.documents)?.is_some_and(|state| state.has_items()))
+    Ok(
+        limits.any(|limit| view.tenants.limit(limit, None, &view.limits) > 0)
+            || ArchiveState::read(&view.documents)?.is_some_and(|state| state.has_items()),
+    )
 }
 
 /// The status of a cluster that uses the archive.
