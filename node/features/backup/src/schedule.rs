@@ -72,7 +72,13 @@ async fn step(node: &Node, local: &Uploads, counted_until: &mut Instant) -> Resu
     if has_holds && is_scheduled && Schedule::read(&documents.local())? != Some(Schedule { interval_ms }) {
         node.store(Some(Schedule { interval_ms }), None).await?;
     }
-    let (mut order, requests) = match next_order(&queue, node.own_store(), interval_ms, node.now_ms()) {
+    let next = |queue: &Queue| next_order(queue, node.own_store(), interval_ms, node.now_ms());
+    if let Err(idle) = next(&queue) {
+        return Ok(idle);
+    }
+    // A node that has just started may lead before it has applied the end of the last backup, and would repeat that one.
+    let queue = Queue::read(&*documents.latest().await?)?.unwrap_or_default();
+    let (mut order, requests) = match next(&queue) {
         Ok(next) => next,
         Err(idle) => return Ok(idle),
     };
