@@ -423,8 +423,7 @@ impl Player<'_> {
         let listed = self.list(store);
         let chosen = listed.iter().rev().take(age + 1).next_back();
         let name = &chosen.context("no backup is left")?.backup;
-        // A node that is killed right after a backup may still have its request, and then makes another.
-        let content = self.backups.entry(name.clone()).or_insert(self.content.clone());
+        let content = self.backups.get(name).context("nobody has made that backup")?;
         (self.content, self.site.own) = (content.clone(), store);
         let mut flags = vec![
             format!("--restore-from={}", self.site.url(store)),
