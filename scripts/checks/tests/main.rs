@@ -8,6 +8,7 @@ mod cycles;
 mod documentation;
 mod licences;
 mod modules;
+mod planted_bugs;
 mod repository;
 mod shared_target;
 mod sizes;
