@@ -34,6 +34,16 @@ pub fn until_every<T>(
 pub async fn until_async<T>(
     what: impl Display,
     limit: Duration,
+    check: impl AsyncFnMut() -> Result<T>,
+) -> Result<T> {
+    until_async_every(POLL, what, limit, check).await
+}
+
+/// As [`until_async`], with another polling interval.
+pub async fn until_async_every<T>(
+    interval: Duration,
+    what: impl Display,
+    limit: Duration,
     mut check: impl AsyncFnMut() -> Result<T>,
 ) -> Result<T> {
     let deadline = tokio::time::Instant::now() + limit;
@@ -47,7 +57,7 @@ pub async fn until_async<T>(
         if tokio::time::Instant::now() >= deadline {
             return Err(timed_out(&what, limit, &last));
         }
-        tokio::time::sleep(POLL).await;
+        tokio::time::sleep(interval).await;
     }
 }
 

@@ -113,12 +113,13 @@ impl Testbed {
         state.disk.wipe()
     }
 
-    /// Deletes the file that says to which cluster the data belongs, and leaves the rest. The node must be down.
+    /// Deletes the file that says to which cluster the data belongs and its copy, and leaves the rest. The node must be down.
     pub fn lose_identity(&self, id: u64) -> Result<()> {
         let host = self.host(id)?;
         let mut state = host.lock();
         state.ensure_down(id)?;
-        Ok(std::fs::remove_file(host.data(&state).join("IDENTITY"))?)
+        let remove = |file| std::fs::remove_file(host.data(&state).join(file));
+        Ok(["IDENTITY", "db/NODE"].into_iter().try_for_each(remove)?)
     }
 
     /// Leaves a part of a record at the end of the newest log, as if the rest had never reached the disk, and says what was done.

@@ -87,8 +87,7 @@ async fn back_up(client: &Client) -> Result<Vec<String>> {
         ..StartBackupRequest::default()
     };
     client.start_backup(&request).await?;
-    let outcome = wait::until_async("the outcome of a backup", FINISHED, async || {
-        tokio::time::sleep(POLL).await;
+    let outcome = wait::until_async_every(POLL, "the outcome of a backup", FINISHED, async || {
         let status = client.backup_status(request.request).await?;
         status.requested.context("it is running")
     });
