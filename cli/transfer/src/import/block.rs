@@ -43,6 +43,14 @@ pub(super) struct BlockMeta {
 struct ThanosMeta {
     /// The external labels of the server that wrote the block.
     labels: Option<BTreeMap<String, String>>,
+    downsample: Option<Downsample>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+struct Downsample {
+    /// It is 0 for raw samples.
+    resolution: i64,
 }
 
 impl BlockMeta {
@@ -88,6 +96,8 @@ pub(super) struct BlockListing {
     pub(super) blocks: Vec<(PathBuf, BlockMeta)>,
     /// Blocks whose `meta.json` can't be read, with the error.
     pub(super) damaged: Vec<(PathBuf, anyhow::Error)>,
+    /// Blocks of Thanos and Mimir that are not for an import, with the reason.
+    pub(super) left_out: Vec<(PathBuf, &'static str)>,
 }
 
 /// The blocks below a data directory. A directory that is a block itself counts as well.
@@ -120,6 +130,22 @@ pub(super) fn find(directory: &Path) -> anyhow::Result<BlockListing> {
 impl BlockListing {
     fn add(&mut self, path: PathBuf) {
         match read_meta(&path.join("meta.json")) {
+            Ok(meta)
+                if meta
+                    .thanos
+                    .downsample
+                    .as_ref()
+                    .is_some_and(|it| it.resolution > 0) =>
+            {
+                self.left_out
+                    .push((path, "it is downsampled, and only raw samples can be imported"));
+            }
+            Ok(_) if path.join("deletion-mark.json").exists() => {
+                self.left_out.push((
+                    path,
+                    "it is marked for deletion; remove its deletion-mark.json to import it",
+                ));
+            }
             Ok(meta) => self.blocks.push((path, meta)),
             Err(error) => self.damaged.push((path, error)),
         }
@@ -449,6 +475,30 @@ mod tests {
             damaged[0].ends_with("EMPTY0 its meta.json is empty"),
             "{damaged:?}"
         );
+    }
+
+    #[test]
+    fn downsampled_blocks_and_those_marked_for_deletion_are_left_out() {
+        let directory = tempfile::tempdir().unwrap();
+        for (number, resolution) in [0, 300_000, 0].into_iter().enumerate() {
+            let block = directory.path().join(format!("{number:026}"));
+            let thanos = serde_json::json!({"labels": {}, "downsample": {"resolution": resolution}});
+            let meta =
+                serde_json::json!({"ulid": number.to_string(), "minTime": 1, "maxTime": 2, "thanos": thanos});
+            std::fs::create_dir(&block).unwrap();
+            std::fs::write(block.join("meta.json"), meta.to_string()).unwrap();
+        }
+        std::fs::write(
+            directory.path().join(format!("{:026}/deletion-mark.json", 2)),
+            "{}",
+        )
+        .unwrap();
+        let found = find(directory.path()).unwrap();
+        assert_eq!(
+            Vec::from_iter(found.blocks.iter().map(|(_, meta)| &meta.ulid)),
+            ["0"]
+        );
+        assert_eq!((found.left_out.len(), found.damaged.len()), (2, 0));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Import of a Prometheus data directory, block by block.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{bail, ensure};
 use quorate_series::show_time_ms;
@@ -12,9 +12,20 @@ use super::{Import, SAVE_SAMPLES};
 impl Import {
     /// An unreadable block doesn't stop the import of the others, but makes it fail at the end.
     pub(super) async fn blocks(&mut self, directory: &Path) -> anyhow::Result<()> {
-        let block::BlockListing { blocks, mut damaged } = block::find(directory)?;
+        let block::BlockListing {
+            blocks,
+            mut damaged,
+            left_out,
+        } = block::find(directory)?;
+        let warning =
+            |(path, why): &(PathBuf, &str)| format!("{} is left out, because {why}", path.display());
+        print::warnings(&Vec::from_iter(left_out.iter().map(warning)));
         let all = blocks.len() + damaged.len();
-        ensure!(all > 0, "there is no block in {}", directory.display());
+        ensure!(
+            all > 0,
+            "there is no block in {} that can be imported",
+            directory.display()
+        );
         if directory.join("wal").is_dir()
             && let Some(newest) = blocks.iter().map(|(_, meta)| meta.max_time).max()
         {
