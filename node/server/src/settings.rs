@@ -94,14 +94,16 @@ pub(crate) fn ruler_options(config: &Config, http_scheme: &str) -> RulerOptions 
 
 /// Raft's intervals and timeouts.
 pub(crate) fn group_config(config: &Config) -> GroupConfig {
+    let (usual, election_timeout_max_ms) = (GroupConfig::default(), millis(config.raft.election_timeout_max));
     GroupConfig {
+        append_ack_timeout_ms: usual.append_ack_timeout_ms.max(election_timeout_max_ms),
         heartbeat_interval_ms: millis(config.raft.heartbeat_interval),
         election_timeout_min_ms: millis(config.raft.election_timeout_min),
-        election_timeout_max_ms: millis(config.raft.election_timeout_max),
+        election_timeout_max_ms,
         propose_timeout_ms: millis(config.write.request_timeout),
         quorum_timeout_ms: millis(config.raft.quorum_timeout),
         spare_lag_ms: millis(config.raft.spare_lag),
-        ..GroupConfig::default()
+        ..usual
     }
 }
 
@@ -222,4 +224,18 @@ fn millis(duration: Duration) -> u64 {
 
 fn signed_millis(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_longest_election_timeout_that_the_configuration_allows_suits_raft() {
+        let mut config = Config::default();
+        config.raft.election_timeout_max = Duration::from_secs(60);
+        config.raft.quorum_timeout = Duration::from_secs(120);
+        config.write.request_timeout = Duration::from_secs(3_600);
+        group_config(&config).validate().unwrap();
+    }
 }
