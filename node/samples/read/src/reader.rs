@@ -214,6 +214,11 @@ impl Reader {
             && !view.is_damaged(shard, self.peers.own())
     }
 
+    /// Whether a query that has failed with `error` may succeed at other replicas. Its session then reads only those.
+    pub(super) fn turns_to_others(&self, session: &Session, error: &ApiError) -> bool {
+        error.code == ErrorCode::ArchiveUnavailable && session.avoid_own(self.peers.own())
+    }
+
     /// Whether parts of a query over these shards are better evaluated where the shards are: not if all are here.
     pub(super) fn pushes_down(&self, view: &View, shards: &[u32]) -> bool {
         self.options.push_down && !shards.iter().all(|shard| self.reads_here(view, *shard))
@@ -330,8 +335,11 @@ impl Reader {
             deadline: session.deadline.into(),
         };
         let holders = || {
-            self.view()
-                .and_then(|view| Holders::of(&view, shard, &self.peers))
+            let mut holders = Holders::of(&*self.view()?, shard, &self.peers)?;
+            if session.avoids_own() {
+                holders.remove(self.peers.own());
+            }
+            Ok(holders)
         };
         let may_catch_up = || async move {
             match session.level_of(shard) {

@@ -2,6 +2,7 @@
 //! read in the end.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
@@ -67,6 +68,8 @@ pub struct Session {
     pub(super) tier: Tier,
     /// It reads no older samples. `None` if it reads none.
     pub(super) oldest_ms: Option<i64>,
+    /// Whether this node has failed to read the archive, so that only other replicas are asked.
+    avoids_own: AtomicBool,
     /// The tenant asked for.
     pub tenant: Arc<str>,
     /// The read level.
@@ -117,6 +120,7 @@ impl Session {
             is_rule: false,
             tier: Tier::Local,
             oldest_ms: None,
+            avoids_own: AtomicBool::new(false),
             tenant,
             level,
             deadline,
@@ -145,6 +149,7 @@ impl Session {
             is_rule: true,
             tier: self.tier,
             oldest_ms: self.oldest_ms,
+            avoids_own: AtomicBool::new(false),
             tenant: self.tenant.clone(),
             level: self.level,
             deadline,
@@ -156,6 +161,19 @@ impl Session {
             received: Mutex::default(),
             received_bytes: self.received_bytes.clone(),
         }
+    }
+
+    /// Has further reads leave out the replicas of this node, `own`, and says whether it has read one. A local read opens the
+    /// archive only during the evaluation, when the router can't try another replica any more.
+    pub(super) fn avoid_own(&self, own: u64) -> bool {
+        // A partial response would lack the shards that only this node can serve, and hide the store's error.
+        let is_worth = !self.partial && self.done.lock().keys().any(|(_, node)| *node == own);
+        self.avoids_own.store(is_worth, Relaxed);
+        is_worth
+    }
+
+    pub(super) fn avoids_own(&self) -> bool {
+        self.avoids_own.load(Relaxed)
     }
 
     /// The shards that the query may touch.
@@ -278,6 +296,7 @@ mod tests {
             is_rule: false,
             tier: Tier::Local,
             oldest_ms: None,
+            avoids_own: AtomicBool::new(false),
             tenant: "t".into(),
             level: Level::Bounded(Duration::from_secs(1)),
             deadline,

@@ -1,6 +1,8 @@
 //! Whether a read may wait for the store of the archive. It is decided from the read's times, before it takes a permit or
 //! memory, because such a read keeps both for as long as the store hangs.
 
+use quorate_api::ApiError;
+use quorate_proto::ErrorCode;
 use quorate_query::ast::{At, DurationValue, Expr};
 use quorate_query::parse::DurationContext;
 use quorate_statistics::history::{HOUR, LAG, POINT_MS, WEEK};
@@ -25,6 +27,15 @@ impl Tier {
         } else {
             Tier::Local
         }
+    }
+
+    /// Adds the likely reason to the timeout of a query.
+    pub(crate) fn explain(self, mut error: ApiError) -> ApiError {
+        if self == Tier::Archive && error.code == ErrorCode::Timeout {
+            error.message +=
+                "; it reads archived days, so the store may be slow. What it has read is cached for a retry";
+        }
+        error
     }
 }
 
@@ -103,6 +114,15 @@ mod tests {
         assert!(oldest_ms("vector(1)") > times.1);
         let history_ms = times.0 - oldest_ms("anomaly_score(a)");
         assert!((7 * DAY_MS + 1..8 * DAY_MS).contains(&history_ms), "{history_ms}");
+    }
+
+    #[test]
+    fn only_a_timeout_in_the_archive_names_the_store() {
+        let names_store = |tier: Tier, code| tier.explain(ApiError::new(code, "")).message.contains("store");
+        assert!(names_store(Tier::Archive, ErrorCode::Timeout));
+        assert!(
+            !names_store(Tier::Local, ErrorCode::Timeout) && !names_store(Tier::Archive, ErrorCode::BadData)
+        );
     }
 
     #[test]

@@ -251,7 +251,7 @@ impl Queries {
         read: ReadOptions,
         times: (i64, i64, i64),
         lookback_ms: Option<i64>,
-        evaluate: impl FnOnce(&ParsedQuery, &ClusterSource, &EvalOptions<'_>) -> Result<Evaluated, EvalError>
+        evaluate: impl Fn(&ParsedQuery, &ClusterSource, &EvalOptions<'_>) -> Result<Evaluated, EvalError>
         + Send
         + 'static,
     ) -> Result<QueryResponse<Value>, ApiError> {
@@ -309,7 +309,12 @@ impl Queries {
             };
             let prepared = arrived.elapsed().saturating_sub(queued);
             let started = Instant::now();
-            let evaluated = evaluate(&query, &source, &options).map_err(eval_error)?;
+            let evaluated = match evaluate(&query, &source, &options).map_err(eval_error) {
+                Err(error) if source.reader.turns_to_others(&source.session, &error) => {
+                    evaluate(&query, &source, &options).map_err(|_| error)?
+                }
+                evaluated => evaluated?,
+            };
             source
                 .memory
                 .keep_for_response(evaluated.value.memory_bytes() as u64);
@@ -336,6 +341,7 @@ impl Queries {
             })
         })
         .await
+        .map_err(|error| tier.explain(error))
     }
 
     /// What `read` finds of the series that match any selector: sorted, each once. `length` returns the bytes of one.
@@ -461,7 +467,7 @@ impl QueryApi for Queries {
             times,
             lookback_ms,
             move |query, source, options| {
-                let Some(cache) = cache else {
+                let Some(cache) = &cache else {
                     return eval_range(&query.expr, source, times, options);
                 };
                 let range_query = RangeQuery {

@@ -81,7 +81,7 @@ impl Holders {
     }
 
     /// Takes a node out, because it is being asked.
-    pub(super) fn remove(&mut self, node: u64) {
+    pub(crate) fn remove(&mut self, node: u64) {
         self.retain(|other| other != node);
     }
 }
