@@ -97,7 +97,11 @@ impl Archived {
 
 /// What messages call the records that have arrived within these times.
 pub(crate) fn name_of_arrivals(first_ms: i64, last_ms: i64) -> String {
-    format!("{} to {}", show_time_ms(first_ms), show_time_ms(last_ms))
+    format!(
+        "the arrivals from {} to {}",
+        show_time_ms(first_ms),
+        show_time_ms(last_ms)
+    )
 }
 
 /// Appends what stays in memory of an archived block.

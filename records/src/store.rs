@@ -25,8 +25,8 @@ use crate::reader::Reader;
 use crate::scan::{Scanner, View};
 use crate::signal::Signal;
 
-/// A leader proposes no deletion while [`Store::pending_deletions`] has reached this number, because every read evaluates
-/// them all. Apply can't refuse one, since replicas compact at different times.
+/// Once [`Store::pending_deletions`] has reached this number, a leader proposes only the first few of a tenant, because
+/// every read evaluates them all. Apply can't refuse one, since replicas compact at different times.
 pub const MAX_PENDING_DELETIONS: usize = 100;
 
 /// The most memory in which a flush decodes and sorts parts, apart from the last one that it takes.

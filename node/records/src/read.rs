@@ -30,7 +30,7 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 /// A search gets this share of the time that is left, so that what it has found can still be sent.
 const SEARCH_SHARE: f64 = 0.8;
 /// A read that still waits for the archive after this share fails, so that the client gets the reason and not a timeout.
-const ARCHIVE_SHARE: f64 = 0.9;
+pub(crate) const ARCHIVE_SHARE: f64 = 0.9;
 /// A read that can do without the archive waits at most this long for it.
 const WANTED_ARCHIVE_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -310,13 +310,7 @@ impl Reads {
         }));
         let ended = match tokio::time::timeout_at(attempt.after(ARCHIVE_SHARE).into(), &mut running).await {
             Ok(ended) => ended,
-            Err(_) if admission.has_read_archive() => {
-                let what = format!(
-                    "archived {} were not read within read.timeout; the store in store.url may hang",
-                    self.node.records()
-                );
-                return Err(ApiError::new(ErrorCode::ArchiveUnavailable, what));
-            }
+            Err(_) if admission.has_read_archive() => return Err(archive_hangs(&self.node, "read.timeout")),
             Err(_) => running.await,
         };
         let answered = ended.map_err(stopping)?;
@@ -373,4 +367,20 @@ pub fn read_error(signal: &Signal, error: &StoreError) -> ApiError {
         }
     };
     ApiError::new(code, error.to_string())
+}
+
+/// The error of a request that has waited for the archive for as long as the key `timeout` allows.
+pub(crate) fn archive_hangs(node: &Node, timeout: &str) -> ApiError {
+    let store = node
+        .services
+        .config
+        .store
+        .url
+        .as_ref()
+        .map_or("restore_from".into(), ToString::to_string);
+    let what = format!(
+        "archived {} were not read within {timeout}; check that the store ({store}) responds, and retry",
+        node.records()
+    );
+    ApiError::new(ErrorCode::ArchiveUnavailable, what)
 }

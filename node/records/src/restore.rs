@@ -22,7 +22,7 @@ use crate::maintenance::max_group_bytes;
 use crate::message::{Call, Purpose, Request, Restore};
 use crate::node::{blocking, stopping};
 use crate::placement::Placement;
-use crate::read::read_error;
+use crate::read::{ARCHIVE_SHARE, archive_hangs, read_error};
 use crate::signal::GroupSignal;
 use crate::write::{LONG_REQUEST_BYTES, PARTS_IN_FLIGHT, Writer};
 
@@ -121,7 +121,16 @@ impl Restorer {
                 }
                 Ok(())
             });
-            read.await?.map_err(|error| read_error(S::SPEC.signal, &error))?;
+            // The sender gets this reason before its request times out.
+            let timeout = node.services.config.write.request_timeout.mul_f64(ARCHIVE_SHARE);
+            let read = if purpose.is_live() {
+                tokio::time::timeout(timeout, read)
+                    .await
+                    .map_err(|_| archive_hangs(node, "write.request_timeout"))?
+            } else {
+                read.await
+            };
+            read?.map_err(|error| read_error(S::SPEC.signal, &error))?;
         }
         let _turn = self.lock_of(replica.id(), &restore.tenant).lock_owned().await;
         writer.submitted.ended(replica.id()).await;

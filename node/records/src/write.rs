@@ -27,6 +27,8 @@ use crate::submitted::Submitted;
 pub(crate) const LONG_REQUEST_BYTES: usize = 192 << 10;
 /// The parts of one request that are on their way at a time.
 pub(crate) const PARTS_IN_FLIGHT: usize = 6;
+/// A tenant can have this many deletions waiting even if others have used up [`MAX_PENDING_DELETIONS`].
+const ASSURED_DELETIONS: usize = 10;
 /// Writes are refused while a head exceeds the size at which it is flushed by this many such heads, because the disk doesn't
 /// keep up.
 const MAX_EXTRA_HEADS: u64 = 3;
@@ -196,6 +198,30 @@ impl Writer {
         ended.map_err(|error| self.node.explained(group, error))
     }
 
+    fn admit_deletion(&self, replica: &Replica, tenant: &str) -> Result<(), ApiError> {
+        let is_full = |store: Arc<Store>| {
+            store.pending_deletions() >= MAX_PENDING_DELETIONS
+                && store.unerased_deletions(tenant) >= ASSURED_DELETIONS
+        };
+        if !store_of(replica).is_some_and(is_full) {
+            return Ok(());
+        }
+        let what = format!(
+            "{MAX_PENDING_DELETIONS} deletions of {} are not erased yet",
+            self.node.records()
+        );
+        let of_archive = replica
+            .archivable()
+            .map_or(0, |state| state.usage(None).pending_deletions);
+        // Compaction erases local records within a client's retries, but the next backup may be an hour away.
+        Err(if of_archive < MAX_PENDING_DELETIONS as u64 {
+            ApiError::new(ErrorCode::Overloaded, format!("{what}; retry later"))
+        } else {
+            let advice = "they wait for a backup to rewrite the archive, so run `quorate backup create` and repeat this one";
+            ApiError::new(ErrorCode::Disabled, format!("{what}; {advice}"))
+        })
+    }
+
     /// Commits a change at a replica that leads.
     pub(crate) async fn commit<S: GroupSignal>(
         &self,
@@ -206,14 +232,7 @@ impl Writer {
             GroupChange::Write(Blob(part)) => self.commit_part(replica, part).await?,
             GroupChange::Delete { tenant, deletion } => {
                 let (filter, window) = S::condition(&deletion, self.node.services.view.known()?.level)?;
-                if store_of(replica).is_some_and(|store| store.pending_deletions() >= MAX_PENDING_DELETIONS) {
-                    let what = format!(
-                        "{MAX_PENDING_DELETIONS} deletions of {} are not erased yet; retry later, or if they \
-                         wait for the archive, run `quorate backup create` first",
-                        self.node.records()
-                    );
-                    return Err(ApiError::new(ErrorCode::Overloaded, what));
-                }
+                self.admit_deletion(replica, &tenant)?;
                 let command = Command::Delete {
                     tenant,
                     filter,
