@@ -120,6 +120,14 @@ impl<'a> Member<'a> {
             .figure_with(metric, &format!("signal=\"{signal}\""))
     }
 
+    /// The number of days or blocks that the archive has of a signal.
+    pub(super) fn archived_items(&self, signal: &str) -> Result<Option<f64>> {
+        let status: serde_json::Value = serde_json::from_slice(&self.node.run("archive status --json")?)?;
+        let mut signals = status["signals"].as_array().into_iter().flatten();
+        let of_signal = signals.find(|one| one["signal"] == signal);
+        Ok(of_signal.and_then(|one| one["items"].as_f64()))
+    }
+
     /// Sets the local retention of samples, and archives all older days.
     pub(super) fn archive_samples(&self, store: &Store, local_days: u32) -> Result<()> {
         eprintln!("archiving ...");

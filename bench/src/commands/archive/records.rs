@@ -1,7 +1,7 @@
 //! The spans and lines of `bench traces` and `bench logs`, archived in batches that stand for days.
 
 use std::ops::Range;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
@@ -35,17 +35,17 @@ const PRODUCT: Product = Product::QuorateServer;
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "The part records")]
 pub(super) struct RecordsArgs {
-    /// The spans of all batches. With --quick: 450000.
+    /// The spans of all batches. A batch of less than 8 MiB is joined with others, which a day is not. With --quick: 450000.
     #[arg(
         long,
-        default_value_t = 1_500_000,
+        default_value_t = 10_500_000,
         default_value_if("quick", "true", "450000")
     )]
     spans: u64,
     /// The lines of all batches. With --quick: 900000.
     #[arg(
         long,
-        default_value_t = 3_000_000,
+        default_value_t = 13_500_000,
         default_value_if("quick", "true", "900000")
     )]
     lines: u64,
@@ -114,6 +114,7 @@ pub(super) fn measure(args: &RecordsArgs, setup: &Setup<'_>, report: &mut Report
     for (signal, (what, find)) in SIGNALS.into_iter().zip(lookups) {
         let archived_bytes = member.of_signal(ARCHIVED_BYTES, signal)?;
         report.note_bytes(&format!("archived {signal}"), archived_bytes as u64);
+        report.note("in items", member.archived_items(signal)?);
         report.note_bytes(
             &format!("local {signal}"),
             member.of_signal(LOCAL_BYTES, signal)? as u64,
@@ -187,10 +188,7 @@ impl Load<'_> {
                 batches::send_all(&lines, &push_urls(PRODUCT, running))
             };
             send(member.running()?)?;
-            let sent = Instant::now();
             send(local.running()?)?;
-            // A backup before then would archive only a part of the batch.
-            std::thread::sleep(LOCAL_RETENTION.saturating_sub(sent.elapsed()));
             member.back_up_until(store, || {
                 for (signal, (archived_before, local_before)) in SIGNALS.into_iter().zip(sizes_before) {
                     let (archived, local) = sizes(signal)?;

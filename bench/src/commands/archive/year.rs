@@ -8,9 +8,10 @@ use super::proxy::Traffic;
 use super::report::Report;
 use super::store::Store;
 use crate::churn::{Churn, Player, SERIES_PER_POD};
+use crate::commands::months::mebibytes;
 use crate::commands::months::year::{RETENTION_DAYS, up_to_now};
-use crate::commands::months::{DAY_MS, mebibytes};
 use crate::differential::compare::Answer;
+use crate::large_node::DAY_MS;
 use crate::measure::{median, now_ms};
 use crate::servers::{Running, ask};
 

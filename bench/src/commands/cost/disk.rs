@@ -14,10 +14,10 @@ use super::report::{Column, Figures};
 use super::runs::{Runs, in_parallel};
 use super::server::{Server, is_quorate};
 use crate::exporters::{Recording, Replay, record_pages};
+use crate::large_node::DAY_MS;
 use crate::measure::now_ms;
 use crate::servers::{Product, until};
 
-const DAY_MS: i64 = 24 * 3_600_000;
 const VISIBLE: Duration = Duration::from_secs(60);
 const MERGED: Duration = Duration::from_secs(600);
 const QUIET_PERIOD: Duration = Duration::from_secs(2);

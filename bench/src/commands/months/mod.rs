@@ -5,8 +5,6 @@ pub(super) mod quarter;
 pub(super) mod queries;
 pub(super) mod year;
 
-pub(super) const DAY_MS: i64 = 86_400_000;
-
 pub(super) fn mebibytes(bytes: u64) -> f64 {
     bytes as f64 / f64::from(1 << 20)
 }

@@ -7,10 +7,11 @@ use anyhow::{Context as _, Result, bail, ensure};
 use serde::Serialize;
 
 use super::deletion::{self, Deletion};
+use super::mebibytes;
 use super::queries::{self, Comparison};
-use super::{DAY_MS, mebibytes};
 use crate::churn::{Churn, Player, REPLICAS, Targets};
 use crate::history::HistoryArgs;
+use crate::large_node::DAY_MS;
 use crate::measure::{disk_bytes, now_ms};
 use crate::peer::version;
 use crate::servers::{DataArgs, Product, Running, until};

@@ -6,9 +6,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail, ensure};
 use serde::Serialize;
 
-use super::{DAY_MS, mebibytes, yes_or_no};
+use super::{mebibytes, yes_or_no};
 use crate::churn::{Churn, Player, Refusals, SERIES_PER_POD, Targets};
 use crate::history::HistoryArgs;
+use crate::large_node::DAY_MS;
 use crate::measure::{disk_bytes, median, now_ms};
 use crate::servers::{DataArgs, Product, Running};
 use crate::table;
