@@ -59,7 +59,11 @@ async fn status(client: &Client, json: bool) -> anyhow::Result<()> {
     ensure!(status.lost_items == 0, "archived data is lost");
     for signal in &status.signals {
         let name = &signal.signal;
-        ensure!(!signal.is_behind, "the archiving of {name} is behind");
+        ensure!(
+            !signal.is_behind,
+            "the archiving of {name} is behind. After an import or a shorter local retention, that lasts until backups \
+             have moved the old data; otherwise `quorate backup status` says why"
+        );
         ensure!(
             signal.missing_groups.is_empty(),
             "the figures of {name} are incomplete"

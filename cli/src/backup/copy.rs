@@ -83,7 +83,8 @@ pub(super) async fn run(args: CopyArgs) -> anyhow::Result<()> {
     match problems.iter().min_by_key(|problem| problem.backups.is_empty()) {
         None => Ok(()),
         Some(problem) if damaged == 0 => bail!(
-            "the copy lacks archived data, because {}; `quorate backup verify` lists all damage",
+            "the source has lost archived data, because {}. The copy has it only if an earlier run has sent it; \
+             run `quorate backup verify` on each of them to see what they lack",
             problem.what
         ),
         Some(problem) => bail!(

@@ -91,6 +91,19 @@ pub(super) async fn release(args: BackupsArgs) -> anyhow::Result<()> {
         };
         print::line(format_args!("Backup {backup} {result}."))?;
     }
+    warn_of_archive(&store, &backups, "Hold the backup again").await
+}
+
+/// The collector of a store spares only what backups name, also if a cluster that has lost the store still reads it.
+async fn warn_of_archive(store: &BackupStore, backups: &[BackupId], remedy: &str) -> anyhow::Result<()> {
+    let items = store.items_of_other_clusters(backups).await? as u64;
+    if items > 0 {
+        print::warnings(&[format!(
+            "this concerns {} that only a former owner of the store uses. If that cluster still runs, it loses this data \
+             with its last backup here. {remedy}, or first give that cluster a copy of the store",
+            counted(items, "archived item")
+        )]);
+    }
     Ok(())
 }
 
@@ -116,6 +129,7 @@ pub(super) async fn delete(args: DeleteArgs) -> anyhow::Result<()> {
         "These can't be restored, exported or brought back afterwards, and a restore that is reading one fails. Samples, \
          spans, log lines and settings that no other backup has are lost, unless the cluster still has them.",
     )?;
+    warn_of_archive(&store, &backups, "Keep that backup").await?;
     if !args.yes {
         prompt::confirm_deletion(&what)?;
     }

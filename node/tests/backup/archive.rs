@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex};
 use quorate_mocks::Response;
 
 use super::mock_bucket::MockBucket;
-use super::{SERIES, Store, delete, value};
+use super::{SERIES, Store, delete, metric, value};
 use crate::support::nodes::Nodes;
-use crate::support::{assert_contains, now_ms};
+use crate::support::{assert_contains, get, now_ms};
 
 const ALL: &str = "sum(sum_over_time(old[10d]))";
 const RECENT: &str = "sum(count_over_time(old[1d]))";
@@ -35,6 +35,13 @@ pub(super) fn total(nodes: &Nodes) -> f64 {
     value(nodes, 1, ALL) / SERIES as f64
 }
 
+/// Why the archive can't be read. The command line would retry for half a minute.
+fn refusal(nodes: &Nodes) -> String {
+    let (status, text) = get(nodes.http(1), "/api/v1/query", &[("query", ALL)]);
+    assert_eq!(status, 503, "{text}");
+    text
+}
+
 #[test]
 fn archived_samples_are_read_deleted_copied_and_restored() {
     let store = Store::directory();
@@ -43,8 +50,8 @@ fn archived_samples_are_read_deleted_copied_and_restored() {
     nodes.run("backup create");
 
     // Nothing is cached yet.
-    std::fs::rename(&store.url, store.path("away")).unwrap();
-    nodes.assert_refused(&format!("query {ALL}"), "the archived samples of");
+    store.take_away(&nodes);
+    assert_contains!(refusal(&nodes), "the archived samples of");
     assert_eq!(value(&nodes, 1, RECENT), 24.0 * SERIES as f64);
     nodes.assert_refused("backup create", "create or mount this directory");
     std::fs::create_dir(&store.url).unwrap();
@@ -81,9 +88,98 @@ fn archived_samples_are_read_deleted_copied_and_restored() {
     assert_eq!(total(&restored), 120.0);
     restored.run("cluster resume");
     restored.assert_refused("backup create", "doesn't have the cluster's archive");
-    restored.assert_refused("backup create --take-over", &format!("which is in {}", copy.url));
+    restored.assert_refused(
+        "backup create --take-over",
+        &format!("is in {}. That store still exists", copy.url),
+    );
     restored.run(&format!("backup copy --to {} {}", own.url, copy.flag()));
     restored.run("backup create");
+}
+
+#[test]
+fn copies_repair_the_store_and_an_older_one_is_brought_up_to_date() {
+    let [store, older, whole] = [(); 3].map(|()| Store::directory());
+    let mut nodes = store.nodes(&LIMITS).bootstrapped(1, 1);
+    for (job, copy) in [("first", &older), ("second", &whole)] {
+        import(&nodes, job);
+        nodes.run("backup create");
+        nodes.run(&format!("backup copy --to {} {}", copy.url, store.flag()));
+    }
+    let (backups, newest) = (store.backups(&nodes), whole.newest(&nodes));
+    let oldest = backups[0]["backup"].as_str().unwrap();
+    nodes.run(&format!("backup delete {oldest} --yes {}", store.flag()));
+
+    nodes.kill(1);
+    store
+        .objects()
+        .iter()
+        .for_each(|object| std::fs::remove_file(object).unwrap());
+    nodes.restart(1);
+    assert_contains!(refusal(&nodes), "the archived samples of", "is missing");
+    nodes.run(&format!(
+        "backup copy --to {} --repair --at {newest} {}",
+        store.url,
+        whole.flag()
+    ));
+    assert_eq!(total(&nodes), 240.0);
+    // The deleted backup has not come back, and the restart has not repeated the last request.
+    nodes.run("backup create");
+    assert_eq!(store.backups(&nodes).len(), backups.len());
+
+    nodes.stop(1);
+    for header in ["store/store", "store/store.copy"] {
+        std::fs::remove_file(store.path(header)).unwrap();
+    }
+    nodes.restart(1);
+    assert_contains!(refusal(&nodes), "which writes them again");
+    assert_contains!(nodes.try_run("backup create").stderr, "were written again");
+    assert_eq!(total(&nodes), 240.0);
+    drop(nodes);
+
+    let mut restored = older
+        .nodes(&[&format!("--restore-from={}", store.url)])
+        .bootstrapped(1, 1);
+    restored.run("cluster resume");
+    restored.run("backup create --take-over");
+    restored.stop(1);
+    std::fs::rename(&store.url, store.path("away")).unwrap();
+    restored.restart(1);
+    assert_eq!(total(&restored), 240.0);
+}
+
+#[test]
+fn a_backup_while_only_some_nodes_have_the_new_store_reports_no_loss() {
+    let (store, new) = (Store::directory(), Store::directory());
+    let mut nodes = store.nodes(&LIMITS).bootstrapped(2, 1);
+    import(&nodes, "first");
+    import(&nodes, "second");
+    nodes.run("backup create");
+    // The next backup rewrites the archived days, whatever the local retention.
+    assert_eq!(delete(&nodes, "first", true).0, 204);
+    nodes.run(&format!("backup copy --to {} {}", new.url, store.flag()));
+    nodes.stop(2);
+    nodes.add_flag(2, format!("--store-url={}", new.url));
+    nodes.restart(2);
+    let outcome = nodes.try_run("backup create");
+    assert!(
+        outcome.is_success && !outcome.stderr.contains("missing"),
+        "{}",
+        outcome.stderr
+    );
+    nodes.run("archive status");
+}
+
+#[test]
+fn a_node_that_cannot_read_the_store_asks_other_replicas() {
+    let store = Store::directory();
+    let mut nodes = store.nodes(&LIMITS).bootstrapped(3, 3);
+    import(&nodes, "first");
+    nodes.run("backup create");
+    nodes.stop(1);
+    nodes.add_flag(1, format!("--store-url={}", store.path("unmounted").display()));
+    nodes.restart(1);
+    assert_eq!(total(&nodes), 120.0);
+    assert!(metric(&nodes, 1, "quorate_archive_failed_requests_total") > 0.0);
 }
 
 #[derive(Default)]
@@ -123,8 +219,10 @@ fn a_store_without_ranges_gets_no_archive_and_an_unreadable_object_stops_no_back
     nodes.run("backup create");
     assert_eq!(total(&nodes), 120.0);
     proxy.lock().unwrap().is_cold = true;
+    let said = warnings("backup create --repair");
+    assert_contains!(said, "queries of some archived data may fail");
     assert_contains!(
-        warnings("backup create --repair"),
-        "queries of some archived data may fail"
+        said,
+        ": 403 Forbidden, InvalidObjectState; move the object to a storage class"
     );
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{Store, metric};
 use crate::logs::{self, ALL, exported, push};
 use crate::support::nodes::Nodes;
-use crate::support::{assert_contains, get, now_ms, wait_until};
+use crate::support::{assert_contains, get, now_ms, post, wait_until};
 use crate::traces::{self, await_value, search, send};
 
 const FLAGS: [&str; 6] = [
@@ -54,15 +54,20 @@ fn archived_spans_and_lines_are_read_deleted_and_restored() {
     });
 
     // Nothing is cached yet. A recent trace is one that is more than an hour later than the archived ones.
-    std::fs::rename(&store.url, store.path("away")).unwrap();
+    store.take_away(&nodes);
     let (status, text) = trace(&nodes, 7);
     assert!(
         status == 503 && text.contains("the archive can't be read"),
         "{status} {text}"
     );
-    nodes.assert_refused(
-        &format!("logs search {ALL} --since 1d"),
-        "the archive can't be read",
+    let (status, text) = get(
+        nodes.http(1),
+        "/loki/api/v1/query_range",
+        &[("query", ALL), ("since", "24h")],
+    );
+    assert!(
+        status == 503 && text.contains("the archive can't be read"),
+        "{status} {text}"
     );
     push(&nodes, 2, &logs::body(now_ms() - 60_000, 500..501));
     assert_eq!(
@@ -104,4 +109,32 @@ fn archived_spans_and_lines_are_read_deleted_and_restored() {
     assert!(exported(&restored, "default") == kept);
     let found = search(&restored, 1, r#"{name="call"}"#);
     assert_eq!(found, Vec::from_iter((1..51).filter(|trace| *trace != 7)));
+}
+
+#[test]
+fn a_tenant_whose_deletions_wait_for_the_archive_is_refused_at_once_and_stops_no_other() {
+    let store = Store::directory();
+    let nodes = store.nodes(&FLAGS).bootstrapped(1, 1);
+    let body = logs::body(now_ms() - HOUR_MS, 0..100);
+    push(&nodes, 1, &body);
+    let headers = [("Content-Type", "application/json"), ("X-Scope-OrgID", "other")];
+    assert_eq!(post(nodes.http(1), "/loki/api/v1/push", &headers, &body).0, 204);
+    let stored = || metric(&nodes, 1, "quorate_stored_lines");
+    wait_until("the count of lines", || stored() == 200.0);
+    wait_until("archived lines", || {
+        nodes.run("backup create");
+        stored() == 0.0
+    });
+    let delete = |tenant: &str, order: u32| {
+        format!(r#"logs delete {ALL}|="order={order:05}" --tenant {tenant} --yes --no-backup"#)
+    };
+    for (tenant, allowed) in [("default", 100), ("other", 10)] {
+        (0..allowed).for_each(|order| drop(nodes.run(&delete(tenant, order))));
+        let refused = nodes.try_run(&delete(tenant, allowed)).stderr;
+        assert_contains!(refused, "100 deletions of lines", "they wait for a backup");
+        assert!(!refused.contains("attempt"), "{refused}");
+    }
+    nodes.run("backup create");
+    nodes.run(&delete("other", 10));
+    assert_eq!(exported(&nodes, "other").len(), 89);
 }

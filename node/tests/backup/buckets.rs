@@ -43,7 +43,7 @@ fn conda_a_backup_in_minio_outlasts_a_kill_and_a_move() {
 fn conda_a_bucket_that_cannot_be_used_says_why() {
     let (store, server) = minio();
     let nodes = store.nodes(&[]).bootstrapped(1, 1);
-    nodes.assert_refused("backup create --to s3://absent", "NoSuchBucket");
+    nodes.assert_refused("backup create --to s3://absent", "create the bucket");
     let credentials = fs::read_to_string(store.path("credentials")).unwrap();
     fs::write(store.path("credentials"), credentials.replace(SECRET, "mistyped")).unwrap();
     nodes.assert_refused("backup create", "403");

@@ -86,6 +86,14 @@ impl Store {
         newest["backup"].as_str().unwrap().to_owned()
     }
 
+    /// Moves a directory to `away`. The thinning after a backup would create it again, so this first waits for a backup
+    /// to another store, which comes after that thinning and has none.
+    fn take_away(&self, nodes: &Nodes) {
+        let other = Store::directory();
+        nodes.run(&format!("backup create --to {}", other.url));
+        std::fs::rename(&self.url, self.path("away")).unwrap();
+    }
+
     /// The objects of a directory.
     fn objects(&self) -> Vec<PathBuf> {
         let entries = |dir: &Path| std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());

@@ -195,6 +195,11 @@ impl Nodes {
         self.start(id, &flags);
     }
 
+    /// Gives a node a further flag from its next start on.
+    pub(crate) fn add_flag(&mut self, id: u64, flag: String) {
+        self.flags.get_mut(&id).unwrap().push(flag);
+    }
+
     /// The nodes that start from now on have clocks that are wrong by this many days.
     pub(crate) fn set_clock(&mut self, error_days: i64) {
         self.set_clock_minutes(error_days * 24 * 60);

@@ -21,12 +21,12 @@ use tokio::time::{Instant, sleep};
 use crate::archive::{ArchiveState, Archiving, Outcome, Refusal, check_own, open_copy};
 use crate::background;
 use crate::documents::{Document as _, Progress};
+use crate::jobs::{self, Status as _};
 use crate::node::Node;
 use crate::outage::{self, Fault, MAX_OUTAGE};
 use crate::pinned::UploadError;
 use crate::uploads::{UploadRequest, UploadStatus, Uploaded, Uploads};
 
-const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// For how long a group is tried again whose replicas are unavailable, as during an election.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
 /// For how long one replica is tried again before the next one.
@@ -162,22 +162,32 @@ pub(crate) async fn back_up(node: &Node, local: &Uploads, order: &Order) -> Resu
     if archived.has_prepared() {
         crash_point!("archive_before_manifest");
     }
-    let mut finished = commit(opened.store.clone(), manifest, order.max_outage()).await?;
+    let held = commit(opened.store.clone(), manifest.clone(), order.max_outage()).await?;
     if opened.is_own {
-        archiving
-            .list(&archived, &opened.store, finished.manifest.id)
-            .await;
+        archiving.list(&archived, &opened.store, manifest.id).await;
     }
-    finished.warnings = coordinator.warnings.into_inner();
-    finished.warnings.extend(archiving.take_warnings());
-    Ok(finished)
+    let mut warnings = coordinator.warnings.into_inner();
+    warnings.extend(archiving.take_warnings());
+    if opened.had_lost_header {
+        warnings.insert(format!(
+            "the objects `store` and `store.copy` of {} were missing, and were written again; check that no lifecycle \
+             rule deletes its objects",
+            order.store
+        ));
+    }
+    Ok(Finished {
+        manifest,
+        held,
+        warnings,
+    })
 }
 
+/// Writes the manifest. Returns the held backups of former histories, if a client waits that names them.
 async fn commit(
     store: BackupStore,
     manifest: Manifest,
     max_outage: Duration,
-) -> Result<Finished, BackupError> {
+) -> Result<Option<Vec<BackupId>>, BackupError> {
     background::run(async move {
         let commit = || async {
             // Another cluster may have taken the store over meanwhile.
@@ -186,14 +196,9 @@ async fn commit(
         };
         outage::retry(max_outage, outage::is_unavailable, commit).await?;
         // The backup is made, and the thinning after it reports an error of this listing.
-        let held = match manifest.reason {
+        Ok(match manifest.reason {
             Reason::Request => store.ends_of_histories().await.ok(),
             _ => None,
-        };
-        Ok(Finished {
-            manifest,
-            held,
-            warnings: BTreeSet::new(),
         })
     })
     .await
@@ -209,6 +214,7 @@ struct Opened {
     previous: Option<Manifest>,
     /// The name of that one.
     newest: Option<BackupId>,
+    had_lost_header: bool,
 }
 
 async fn open(node: &Node, order: &Order) -> Result<Opened, BackupError> {
@@ -225,6 +231,10 @@ async fn open(node: &Node, order: &Order) -> Result<Opened, BackupError> {
         let open = || async {
             let may_create = order.take_over || !order.was_used;
             let plain = || BackupStore::open_for_writing(&config.store, &url, may_create);
+            let had_lost_header = match archive.as_ref().filter(|_| is_own) {
+                Some(archive) => BackupStore::restore_header(&config.store, &url, &archive.header).await?,
+                None => false,
+            };
             let opened = match &archive {
                 Some(archive) if is_own => match check_own(&config, &url, archive, order.take_over).await? {
                     Ok(source) => Ok((plain().await?, source)),
@@ -252,6 +262,7 @@ async fn open(node: &Node, order: &Order) -> Result<Opened, BackupError> {
                 source,
                 previous,
                 newest,
+                had_lost_header,
             }))
         };
         match outage::retry(order.max_outage(), outage::is_busy, open).await {
@@ -332,13 +343,7 @@ impl Coordinator<'_> {
     /// the blocks that the store has.
     fn candidates(&self, group: GroupId) -> Result<Vec<u64>, ApiError> {
         let (view, peers) = (self.node.services.view.known()?, &self.node.context.peers);
-        let voters = view
-            .groups
-            .get(&group)
-            .into_iter()
-            .flat_map(|info| &info.replicas);
-        let mut nodes: Vec<u64> = voters.map(|voter| voter.node).collect();
-        nodes.sort_unstable();
+        let mut nodes = self.node.voters(group)?;
         let first = (group as usize).checked_rem(nodes.len()).unwrap_or_default();
         nodes.rotate_left(first);
         let last_time = self
@@ -455,34 +460,25 @@ impl Coordinator<'_> {
             recheck: self.order.recheck,
             is_urgent: self.order.is_urgent(),
         };
-        loop {
-            let status = if node == peers.own() {
-                Ok(self.local.poll(&request).await)
-            } else {
-                self.client
-                    .call_node(node, &request, Instant::now() + CALL_TIMEOUT)
-                    .await
-            };
-            let (share, uploaded_bytes, uploaded) = match status {
-                Err(failure) => return Err(UploadError::Unavailable(failure.error.message)),
-                Ok(UploadStatus::Running {
+        let report = |status: &UploadStatus| {
+            let (share, uploaded_bytes) = match status {
+                UploadStatus::Running {
                     share,
                     uploaded_bytes,
-                }) => (share, uploaded_bytes, None),
-                Ok(UploadStatus::Ended(ended)) => {
-                    ended.map(|group| (1.0, group.entry.uploaded_bytes, Some(group)))?
-                }
+                } => (*share, *uploaded_bytes),
+                UploadStatus::Ended(Ok(uploaded)) => (1.0, uploaded.entry.uploaded_bytes),
+                UploadStatus::Ended(Err(_)) => return,
             };
             let progress = GroupProgress {
                 share,
                 uploaded_bytes,
-                is_finished: uploaded.is_some(),
+                is_finished: status.has_ended(),
             };
             self.progress.lock().insert(group, progress);
-            if let Some(uploaded) = uploaded {
-                return Ok(uploaded);
-            }
-        }
+        };
+        let local = || async { Ok(self.local.poll(&request).await) };
+        let ended = jobs::run_at((&self.client, node), &request, local, report).await;
+        ended.map_err(|error| UploadError::Unavailable(error.message))?
     }
 
     fn progress(&self, started_ms: i64) -> Progress {

@@ -7,18 +7,27 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use quorate_api::ApiError;
+use quorate_cluster::groups::{CallError, GroupClient, GroupRequest};
 use tokio::sync::{Notify, watch};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// How long a request waits for the end of its job.
 const POLL: Duration = Duration::from_secs(1);
+/// How long the coordinator waits for the response to one request.
+pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 const ABANDONED_AFTER: Duration = Duration::from_secs(15);
 
 /// How far a job is.
 pub(crate) trait Status: Clone + Send + Sync + 'static {
+    /// What a job ends with.
+    type End;
     const BEGUN: Self;
 
     fn has_ended(&self) -> bool;
+
+    /// `None` while the job runs.
+    fn into_end(self) -> Option<Self::End>;
 }
 
 struct Job<S> {
@@ -74,5 +83,32 @@ impl<S: Status> Jobs<S> {
             jobs.0.lock().remove(&number);
         });
         begun
+    }
+}
+
+/// Repeats the request for a job of `node` until that has ended. `local` responds for this node, and `report` sees each status.
+pub(crate) async fn run_at<R, F>(
+    (client, node): (&GroupClient, u64),
+    request: &R,
+    local: impl Fn() -> F,
+    report: impl Fn(&R::Response),
+) -> Result<<R::Response as Status>::End, ApiError>
+where
+    R: GroupRequest<Response: Status>,
+    F: Future<Output = Result<R::Response, CallError>>,
+{
+    loop {
+        let status = if node == client.network().own() {
+            local().await
+        } else {
+            client
+                .call_node(node, request, Instant::now() + CALL_TIMEOUT)
+                .await
+        };
+        let status = status.map_err(|failure| failure.error)?;
+        report(&status);
+        if let Some(end) = status.into_end() {
+            return Ok(end);
+        }
     }
 }

@@ -65,6 +65,19 @@ impl Node {
         GroupClient::new(group, &self.services.replicas, peers, view)
     }
 
+    /// The nodes with a voting replica of a group, ascending.
+    pub(crate) fn voters(&self, group: GroupId) -> Result<Vec<u64>, ApiError> {
+        let view = self.services.view.known()?;
+        let replicas = view
+            .groups
+            .get(&group)
+            .into_iter()
+            .flat_map(|info| &info.replicas);
+        let mut nodes = Vec::from_iter(replicas.map(|voter| voter.node));
+        nodes.sort_unstable();
+        Ok(nodes)
+    }
+
     /// The data of a kind from before this time is due for the archive.
     pub(crate) fn archived_before_ms(&self, kind: &KindSpec) -> Option<i64> {
         kind.archived_before_ms(&*self.services.view.get()?, self.now_ms())

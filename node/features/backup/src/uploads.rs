@@ -67,6 +67,7 @@ impl GroupRequest for UploadRequest {
 }
 
 impl Status for UploadStatus {
+    type End = Result<Uploaded, UploadError>;
     const BEGUN: UploadStatus = UploadStatus::Running {
         share: 0.0,
         uploaded_bytes: 0,
@@ -74,6 +75,13 @@ impl Status for UploadStatus {
 
     fn has_ended(&self) -> bool {
         matches!(self, UploadStatus::Ended(_))
+    }
+
+    fn into_end(self) -> Option<Self::End> {
+        match self {
+            UploadStatus::Running { .. } => None,
+            UploadStatus::Ended(ended) => Some(ended),
+        }
     }
 }
 

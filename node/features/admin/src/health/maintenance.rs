@@ -152,6 +152,15 @@ fn backups(status: &BackupStatus) -> Vec<Problem> {
             ..warning(Kind::ClusterQuiet, &summary, detail, advice)
         }];
     }
+    if !status.stopped.is_empty() && status.uses_archive {
+        let advice = "Give all nodes the same sections store and backup. Without them, the archive can't be read or kept.";
+        return vec![warning(
+            Kind::Backup,
+            "Backups have stopped.",
+            &status.stopped,
+            advice,
+        )];
+    }
     if !status.stopped.is_empty() {
         let advice =
             "Give all nodes the same sections store and backup. If backups have stopped on purpose, run:";
@@ -190,4 +199,22 @@ fn upgrade(status: &ClusterStatus) -> Option<Problem> {
             ..problem::new(Kind::Upgrade, Severity::Info, summary, advice)
         }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn disabling_backups_is_not_advised_with_an_archive() {
+        let command = |uses_archive| {
+            let status = BackupStatus {
+                stopped: "no node has store.url".into(),
+                uses_archive,
+                ..BackupStatus::default()
+            };
+            backups(&status).remove(0).command
+        };
+        assert_eq!([command(false), command(true)], ["quorate backup disable", ""]);
+    }
 }

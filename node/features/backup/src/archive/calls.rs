@@ -15,9 +15,9 @@ use tokio::time::Instant;
 
 use super::message::{Entry, Reply, Request, Step, Work};
 use super::replica::Replicas;
+use crate::jobs::{self, CALL_TIMEOUT};
 use crate::node::Node;
 
-const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// A status is shown without the groups that take longer.
 pub(super) const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -98,24 +98,15 @@ impl Calls<'_> {
             group,
             step: Step::Job(rand::random(), work),
         };
-        let (client, deadline) = (self.client(group), Instant::now() + timeout);
-        while Instant::now() < deadline {
-            let reply = if node == self.node.context.peers.own() {
-                self.local.respond(&request).await
-            } else {
-                client
-                    .call_node(node, &request, Instant::now() + CALL_TIMEOUT)
-                    .await
-            };
-            match reply.map_err(|failure| format!("node {node}: {}", failure.error.message))? {
-                Reply::Running => {}
-                Reply::Failed(why) => return Err(format!("node {node}: {why}")),
-                ended => return Ok(ended),
-            }
+        let client = self.client(group);
+        let ended = jobs::run_at((&client, node), &request, || self.local.respond(&request), |_| {});
+        match tokio::time::timeout(timeout, ended).await {
+            Ok(Ok(Reply::Failed(why))) => Err(format!("node {node}: {why}")),
+            Ok(ended) => ended.map_err(|error| format!("node {node}: {}", error.message)),
+            Err(_) => Err(format!(
+                "node {node} has not finished within {} s",
+                timeout.as_secs()
+            )),
         }
-        Err(format!(
-            "node {node} has not finished within {} s",
-            timeout.as_secs()
-        ))
     }
 }

@@ -17,8 +17,14 @@ pub(crate) enum Refusal {
     )]
     LacksArchive { url: String, archive: String },
     #[error(
-        "{0} had the cluster's archive and doesn't have it now; check that it is mounted, or bring it back from a copy. If \
-         the archive is gone for good, run `quorate backup create --take-over`"
+        "{url} doesn't have the cluster's archive, which is in {archive}. That store still exists, so no new one is begun; \
+         run `quorate backup copy {archive} --to {url}` into an empty place, or set store.url back"
+    )]
+    ArchiveExists { url: String, archive: String },
+    #[error(
+        "{0} had the cluster's archive, and is empty or another store now; check that it is mounted, or bring it back \
+         from a copy. If the archive is gone for good, or if this is its store again after a take-over, run \
+         `quorate backup create --take-over`"
     )]
     LostArchive(String),
     #[error(
@@ -90,7 +96,7 @@ pub(crate) async fn check_own(
     };
     Ok(match source {
         // A store with another key could never take the archive in.
-        Some(source) if !has_archive => Err(Refusal::LacksArchive {
+        Some(source) if !has_archive => Err(Refusal::ArchiveExists {
             url: url.to_string(),
             archive: source.url().into(),
         }),

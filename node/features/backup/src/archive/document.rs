@@ -34,6 +34,8 @@ pub(crate) struct ArchiveState {
     /// This backup and all later ones name every item. `None` if there is no item.
     pub(crate) named_by: Option<BackupId>,
     pub(crate) lost: Vec<Lost>,
+    /// The store's key, wrapped by `store.key_file`. Its two headers are the oldest objects, which a lifecycle rule takes first.
+    pub(crate) header: Vec<u8>,
 }
 
 impl Document for ArchiveState {
@@ -75,6 +77,7 @@ mod tests {
             store_id: 6,
             named_by: Some(BackupId(7)),
             lost: vec![one; lost],
+            header: vec![8; 89],
         }
     }
 

@@ -6,7 +6,9 @@ use futures_util::future::join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_api::{ApiError, Change, Limit};
 use quorate_archive::ArchiveUsage;
+use quorate_backup_store::StoreError;
 use quorate_cluster::groups::KindSpec;
+use quorate_config::local_retention::LocalRetention;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 
@@ -16,8 +18,7 @@ use super::message::{Entry, Reply, Step};
 use crate::background;
 use crate::documents::{Document as _, update};
 use crate::node::Node;
-use crate::pinned::UploadError;
-use crate::stores::open_store;
+use crate::stores::find_store;
 
 const CONCURRENT_CHECKS: usize = 8;
 
@@ -41,11 +42,7 @@ fn by_signal(node: &Node, groups: &[(GroupId, Option<ArchiveUsage>)]) -> Vec<Sig
     let of_kind = |spec: &KindSpec| {
         let limit = spec.local_retention?;
         let mut signal = SignalUsage {
-            signal: if spec.records.is_empty() {
-                "samples"
-            } else {
-                spec.records
-            },
+            signal: LocalRetention::named(limit.name)?.signal,
             limit,
             local_retention_ms: view
                 .as_ref()
@@ -123,7 +120,11 @@ pub(crate) async fn discard_lost(
     }
     let (config, url, store_id) = (node.context.config.clone(), state.store.clone(), state.store_id);
     let lost = background::run(async move {
-        let store = &open_store(&config, &url, store_id).await?;
+        let found = find_store(&config, &url.parse().map_err(StoreError::Config)?, store_id).await?;
+        let other = || {
+            format!("{url} is not the store that the last backup has checked; run `quorate backup create`")
+        };
+        let store = &found.ok_or_else(|| StoreError::Config(other()))?;
         let check = |one: Lost| async move {
             store
                 .is_lost(one.item)
@@ -132,7 +133,7 @@ pub(crate) async fn discard_lost(
         };
         let checks = stream::iter(suspects).map(check).buffered(CONCURRENT_CHECKS);
         let lost: Vec<Option<Lost>> = checks.try_collect().await?;
-        Ok::<Vec<Lost>, UploadError>(lost.into_iter().flatten().collect())
+        Ok::<Vec<Lost>, StoreError>(lost.into_iter().flatten().collect())
     });
     let lost = lost
         .await

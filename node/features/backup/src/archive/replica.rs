@@ -26,10 +26,15 @@ use crate::stores::open_store;
 const MAX_RUNNING: usize = 2;
 
 impl Status for Reply {
+    type End = Reply;
     const BEGUN: Reply = Reply::Running;
 
     fn has_ended(&self) -> bool {
         !matches!(self, Reply::Running)
+    }
+
+    fn into_end(self) -> Option<Reply> {
+        Some(self).filter(Reply::has_ended)
     }
 }
 

@@ -172,12 +172,8 @@ impl<'a> Archiving<'a> {
             return Ok(true);
         };
         let view = node.services.view.known().map_err(|error| error.message)?;
-        let voters = view
-            .groups
-            .get(&group)
-            .into_iter()
-            .flat_map(|info| &info.replicas);
-        let others = Vec::from_iter(voters.map(|voter| voter.node).filter(|other| *other != uploader));
+        let mut others = node.voters(group).map_err(|error| error.message)?;
+        others.retain(|other| *other != uploader);
         let can_respond =
             |other: &&u64| node.context.peers.reachable(**other) && !view.is_damaged(group, **other);
         let ask = |other: &u64| {
@@ -314,6 +310,7 @@ impl<'a> Archiving<'a> {
             store_id: store.id(),
             named_by: Some(backup).filter(|_| outcome.items > 0),
             lost: outcome.lost.iter().take(MAX_LOST).cloned().collect(),
+            header: store.header().into(),
         };
         if let Err(error) = node.store(Some(next), None).await {
             self.warnings

@@ -148,7 +148,8 @@ impl Backend {
         if IMMUTABLE.iter().any(|words| lower_case.contains(words)) && !mutant!("immutability_unrecognized") {
             return StoreError::Immutable { action, place };
         }
-        let (detail, status) = (without_secrets(&text), status_of(error));
+        let status = status_of(error);
+        let detail = without_secrets(&status.and_then(|status| reason_in(&text, status)).unwrap_or(text));
         let is_unreachable = cause::<HttpError>(error)
             .is_some_and(|error| matches!(error.kind(), HttpErrorKind::Connect | HttpErrorKind::Request));
         if is_unreachable || status.is_some_and(is_transient) {
@@ -363,6 +364,20 @@ fn own_entries(folder: &std::path::Path) -> io::Result<Vec<(String, Metadata)>> 
         }
     }
     Ok(entries)
+}
+
+/// The status, the code and the message of an error in XML. The library's words before it guess at the cause from the status.
+fn reason_in(text: &str, status: StatusCode) -> Option<String> {
+    let element = |name: &str| {
+        let (_, rest) = text.split_once(&format!("<{name}>"))?;
+        Some(rest.split_once('<')?.0.trim().trim_end_matches('.'))
+    };
+    let message = element("Message").map(|message| format!(": {message}"));
+    Some(format!(
+        "{status}, {}{}",
+        element("Code")?,
+        message.unwrap_or_default()
+    ))
 }
 
 /// The text on one line. Azure's credentials may be in the parameters of URLs, and S3 repeats them after its message.

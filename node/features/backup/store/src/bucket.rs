@@ -24,6 +24,12 @@ const S3_SECRET: &str = "AWS_SECRET_ACCESS_KEY";
 const S3_TOKEN: &str = "AWS_SESSION_TOKEN";
 const S3_ENDPOINTS: [&str; 2] = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"];
 const S3_REGIONS: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
+/// What some buckets require of requests. The library's keys have the same names.
+const S3_OPTIONS: [&str; 3] = [
+    "AWS_SERVER_SIDE_ENCRYPTION",
+    "AWS_SSE_KMS_KEY_ID",
+    "AWS_VIRTUAL_HOSTED_STYLE_REQUEST",
+];
 const GCS_FILE: &str = "GOOGLE_APPLICATION_CREDENTIALS";
 const AZURE_ACCOUNT: &str = "AZURE_STORAGE_ACCOUNT_NAME";
 const AZURE_KEY: &str = "AZURE_STORAGE_ACCOUNT_KEY";
@@ -204,6 +210,11 @@ impl Settings<'_> {
         {
             client = client.with_config(AmazonS3ConfigKey::S3Endpoint, endpoint);
         }
+        for name in S3_OPTIONS {
+            if let Some((key, value)) = name.to_lowercase().parse().ok().zip(self.variable(name)) {
+                client = client.with_config(key, value);
+            }
+        }
         // A bucket with Object Lock takes no object without a checksum.
         let client = client.with_checksum_algorithm(Checksum::SHA256);
         let client = client.with_bucket_name(self.bucket).with_retry(self.retry);
@@ -297,8 +308,8 @@ mod tests {
     }
 
     #[test]
-    fn the_region_comes_from_either_variable() {
-        let region_with = |variables: &[(&str, &str)]| {
+    fn the_region_and_the_options_come_from_variables() {
+        let client_with = |variables: &[(&str, &str)]| {
             let all = [variables, &[(S3_KEY, "key"), (S3_SECRET, "secret")]].concat();
             let environment = |name: &str| Some(all.iter().find(|(set, _)| *set == name)?.1.to_owned());
             let client = connect(
@@ -310,8 +321,22 @@ mod tests {
             format!("{:?}", client.unwrap())
         };
         let default = ("AWS_DEFAULT_REGION", "eu-north-1");
-        assert!(region_with(&[default]).contains("s3.eu-north-1."));
-        assert!(region_with(&[default, ("AWS_REGION", "eu-west-3")]).contains("s3.eu-west-3."));
+        assert!(client_with(&[default]).contains("s3.eu-north-1."));
+        assert!(client_with(&[default, ("AWS_REGION", "eu-west-3")]).contains("s3.eu-west-3."));
+        let plain = client_with(&[]);
+        for (variables, expected) in [
+            (&[(S3_OPTIONS[0], "AES256")][..], "x-amz-server-side-encryption"),
+            (
+                &[(S3_OPTIONS[0], "aws:kms"), (S3_OPTIONS[1], "k")],
+                "aws-kms-key-id",
+            ),
+            (&[(S3_OPTIONS[2], "true")], "https://b.s3."),
+        ] {
+            assert!(
+                client_with(variables).contains(expected) && !plain.contains(expected),
+                "{expected}"
+            );
+        }
     }
 
     #[test]

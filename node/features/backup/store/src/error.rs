@@ -1,5 +1,45 @@
 //! Why the store can't be used.
 
+/// What to do if a store's reason has one of these words. They are codes of S3, GCS and Azure, and texts of the system.
+const ADVICE: [(&[&str], &str); 6] = [
+    (&["RequestTimeTooSkewed"], "correct the clock of this machine"),
+    (
+        &["NoSuchBucket", "ContainerNotFound"],
+        "create the bucket, or correct its name",
+    ),
+    (
+        &[
+            "InvalidAccessKeyId",
+            "SignatureDoesNotMatch",
+            "ExpiredToken",
+            "AuthenticationFailed",
+        ],
+        "check the credentials of the store",
+    ),
+    (
+        &["507 Insufficient Storage", "QuotaExceeded", "No space left"],
+        "the store has no space left, so enlarge it or keep fewer backups",
+    ),
+    (
+        &["InvalidObjectState", "BlobArchived"],
+        "move the object to a storage class that can be read without a restore",
+    ),
+    (
+        &["403 Forbidden"],
+        "check the credentials of the store, and that its policies allow this access",
+    ),
+];
+
+fn advice_for(detail: &str) -> &'static str {
+    let known = ADVICE
+        .iter()
+        .find(|(words, _)| words.iter().any(|word| detail.contains(word)));
+    known.map_or(
+        "check that the store is reachable, has space and allows this access",
+        |(_, advice)| advice,
+    )
+}
+
 /// An error of the store. Its text says what to do.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
@@ -7,9 +47,7 @@ pub enum StoreError {
     #[error("{0}")]
     Config(String),
     /// The directory or the bucket has refused a request, or hasn't responded.
-    #[error(
-        "can't {action} {place}: {detail}; check that the store is reachable, has space and allows this access"
-    )]
+    #[error("can't {action} {place}: {detail}; {}", advice_for(detail))]
     Request {
         /// What was tried.
         action: &'static str,
@@ -69,7 +107,9 @@ pub enum StoreError {
     Empty(String),
     /// The place has objects, but not the key to them.
     #[error(
-        "{0} has backups, but its objects `store` and `store.copy` are missing; bring one of them back, or use another place"
+        "{0} has backups, but its objects `store` and `store.copy` are missing, without which nothing there can be read. \
+         If a running cluster has its archive there, run `quorate backup create`, which writes them again. Otherwise bring \
+         one back from the bucket's versions, or copy a copy of the store there"
     )]
     KeyLost(String),
     /// No key in the file opens the store.

@@ -59,6 +59,7 @@ fn cipher_failed() -> StoreError {
 }
 
 /// The key of a store, and those that follow from it.
+#[derive(Clone)]
 pub(crate) struct Keys {
     store: [u8; 32],
     names: hmac::Key,

@@ -19,6 +19,8 @@ use crate::object::Rows;
 
 /// The header is stored twice, because no backup can be read without it.
 pub(crate) const HEADERS: [&str; 2] = ["store", "store.copy"];
+/// Keys that open none of this many newest backups are taken for those of another store.
+const MANIFESTS_TRIED: usize = 8;
 /// The key of the one row of an object that holds a value. It is the version of that value.
 const VALUE_V1: &[u8] = &[1];
 /// How many objects a reader has in memory besides the one that it works on.
@@ -31,6 +33,8 @@ pub(crate) const CONCURRENT_REQUESTS: usize = 8;
 pub struct BackupStore {
     pub(crate) backend: Backend,
     pub(crate) keys: Arc<Keys>,
+    /// The header that has opened it, or the one that was written in its place.
+    header: Bytes,
 }
 
 /// A place that may hold a store, and the keys that may open it.
@@ -76,8 +80,10 @@ impl StoreLocation {
         let (mut found, mut stale) = (Vec::new(), Vec::new());
         for path in HEADERS {
             let header = self.backend.find(path).await?;
-            let keys = header.map(|header| Keys::of_header(&header, &self.secrets));
-            if !matches!(keys, Some(Ok((_, 0)))) {
+            let open =
+                |header: Bytes| Keys::of_header(&header, &self.secrets).map(|(keys, at)| (keys, at, header));
+            let keys = header.map(open);
+            if !matches!(keys, Some(Ok((_, 0, _)))) {
                 stale.push(path);
             }
             found.extend(keys);
@@ -88,12 +94,27 @@ impl StoreLocation {
             Err(_) => 1,
         });
         let Some(keys) = clearest else { return Ok(None) };
-        let (keys, _) = keys.map_err(|error| self.explain(error))?;
-        let store = BackupStore {
+        let (keys, _, header) = keys.map_err(|error| self.explain(error))?;
+        Ok(Some((self.store_with(keys, header), stale)))
+    }
+
+    fn store_with(&self, keys: Keys, header: Bytes) -> BackupStore {
+        BackupStore {
             backend: self.backend.clone(),
             keys: Arc::new(keys),
-        };
-        Ok(Some((store, stale)))
+            header,
+        }
+    }
+
+    /// Whether these keys open one of its backups.
+    async fn is_opened_by(&self, keys: &Keys) -> Result<bool, StoreError> {
+        let store = self.store_with(keys.clone(), Bytes::new());
+        for backup in store.backups().await?.iter().rev().take(MANIFESTS_TRIED) {
+            if store.is_intact(&backup.path()).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     fn explain(&self, error: HeaderError) -> StoreError {
@@ -111,10 +132,10 @@ impl StoreLocation {
     }
 
     /// Opens the store, and writes its headers again if one is damaged or under an earlier key. If there is none and
-    /// `new_keys` are given, it is created.
+    /// `new_keys` are given, it is created, or gets its headers back if these are its keys.
     pub(crate) async fn open_for_writing(&self, new_keys: Option<&Keys>) -> Result<BackupStore, StoreError> {
         let empty = || StoreError::Empty(self.backend.url().into());
-        let (store, stale) = match self.open().await? {
+        let (mut store, stale) = match self.open().await? {
             Some(opened) => opened,
             None => {
                 self.create(new_keys.ok_or_else(empty)?).await?;
@@ -125,8 +146,9 @@ impl StoreLocation {
         for path in stale.into_iter().rev() {
             let header = Bytes::from(store.keys.header(self.secrets.first(), rand::random())?);
             if !self.backend.create(path, header.clone()).await? {
-                self.backend.put(path, header).await?;
+                self.backend.put(path, header.clone()).await?;
             }
+            store.header = header;
         }
         Ok(store)
     }
@@ -138,7 +160,7 @@ impl StoreLocation {
                 "a backup holds passwords, so set store.key_file on all nodes, or else store.encrypt to false".into(),
             ));
         }
-        if !backend.list(MANIFESTS).await?.is_empty() {
+        if !backend.list(MANIFESTS).await?.is_empty() && !self.is_opened_by(keys).await? {
             return Err(StoreError::KeyLost(url));
         }
         let probe = format!("probe-{:016x}", rand::random::<u64>());
@@ -216,6 +238,28 @@ impl BackupStore {
             .await?
             .open_for_writing(keys.as_ref())
             .await
+    }
+
+    /// Its key, wrapped as in the store. With it, [`BackupStore::restore_header`] mends a store that has lost both headers.
+    pub fn header(&self) -> &[u8] {
+        &self.header
+    }
+
+    /// Writes the headers of the store at `url` again if it has none, and `header` opens its backups. Says whether it did.
+    pub async fn restore_header(
+        config: &StoreConfig,
+        url: &StoreUrl,
+        header: &[u8],
+    ) -> Result<bool, StoreError> {
+        let place = StoreLocation::connect(config, url).await?;
+        let Ok((keys, _)) = Keys::of_header(header, &place.secrets) else {
+            return Ok(false);
+        };
+        let is_lost = place.open().await?.is_none() && place.is_opened_by(&keys).await?;
+        if is_lost {
+            place.open_for_writing(Some(&keys)).await?;
+        }
+        Ok(is_lost)
     }
 
     /// Has threads of the low lane pace their writes if the store is a directory on the file system of a node's `data_dir`.

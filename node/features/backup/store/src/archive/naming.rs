@@ -9,7 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use super::directory::StoredDirectory;
 use crate::error::StoreError;
-use crate::manifest::{GroupEntry, ObjectRef, SectionEntry, directory_object, folder_of};
+use crate::manifest::{
+    BackupId, GroupEntry, GroupIndex, ObjectRef, SectionEntry, directory_object, folder_of,
+};
 use crate::recheck::Recheck;
 use crate::store::{BackupStore, CONCURRENT_REQUESTS, rows_of};
 
@@ -105,6 +107,45 @@ impl BackupStore {
             .map(|object| object.bytes)
             .sum();
         Ok(named)
+    }
+
+    /// How many items these backups of other clusters name, and the newest backup doesn't. A damaged backup names none.
+    pub async fn items_of_other_clusters(&self, backups: &[BackupId]) -> Result<usize, StoreError> {
+        let Some(newest) = self.backups().await?.pop() else {
+            return Ok(0);
+        };
+        let (cluster, used) = self.items_of(newest).await?;
+        let mut foreign = BTreeSet::new();
+        for backup in backups {
+            let (its_cluster, items) = self.items_of(*backup).await?;
+            foreign.extend(
+                items
+                    .into_iter()
+                    .filter(|item| its_cluster != cluster && !used.contains(item)),
+            );
+        }
+        Ok(foreign.len())
+    }
+
+    /// The cluster that has made a backup, and its items.
+    async fn items_of(&self, backup: BackupId) -> Result<(String, BTreeSet<ItemRef>), StoreError> {
+        let manifest = match self.manifest(backup).await {
+            Err(error) if error.is_damage() => return Ok(Default::default()),
+            manifest => manifest?,
+        };
+        let indexes = manifest
+            .groups
+            .iter()
+            .map(|entry| self.previous_index(Some(entry.index)));
+        let indexes: Vec<GroupIndex> = stream::iter(Vec::from_iter(indexes))
+            .buffered(CONCURRENT_REQUESTS)
+            .try_collect()
+            .await?;
+        let sections = indexes.iter().flat_map(|index| &index.sections);
+        Ok((
+            manifest.cluster,
+            sections.filter_map(SectionEntry::item).collect(),
+        ))
     }
 
     /// Whether an object of an item is missing or damaged now. It reads all of them.

@@ -6,7 +6,7 @@ use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use parking_lot::Mutex;
 use quorate_archive::{Archive, ArchiveError, Directory, Frame, ItemRef};
 use quorate_config::{StoreConfig, StoreUrl};
@@ -183,7 +183,7 @@ struct Shared {
     stores: Vec<ArchiveStore>,
     cache: DiskCache,
     directories: Mutex<Directories>,
-    permits: Semaphore,
+    permits: Arc<Semaphore>,
     counters: Counters,
 }
 
@@ -213,7 +213,7 @@ impl ArchiveReader {
             stores,
             cache: DiskCache::new(space),
             directories: Mutex::default(),
-            permits: Semaphore::new(MAX_REQUESTS),
+            permits: Arc::new(Semaphore::new(MAX_REQUESTS)),
             counters: Counters::default(),
         };
         ArchiveReader {
@@ -252,12 +252,9 @@ impl ArchiveReader {
             .call_once(|| drop(runtime.spawn(shrink(Arc::downgrade(&self.shared)))));
         // A channel, because the caller may be a thread of another runtime.
         let (sender, receiver) = std::sync::mpsc::sync_channel(1);
+        let permits = self.shared.permits.clone();
         runtime.spawn(async move {
-            let all = stream::iter(requests)
-                .buffered(REQUESTS_PER_READER)
-                .try_collect()
-                .await;
-            let _ = sender.send(all);
+            let _ = sender.send(in_turns(permits, requests).await);
         });
         receiver
             .recv()
@@ -275,6 +272,22 @@ impl ArchiveReader {
             .filter_map(|cached| cached.or_else(|| fetched.next()))
             .collect())
     }
+}
+
+/// Runs the requests of one reader. It waits for one permit at a time, so readers take turns, however much each asks for.
+async fn in_turns<T, F>(permits: Arc<Semaphore>, requests: Vec<F>) -> Result<Vec<T>, StoreError>
+where
+    F: Future<Output = Result<T, StoreError>>,
+{
+    let admit = |request: F| {
+        let permit = permits.clone().acquire_owned();
+        permit.map(|permit| request.inspect(|_| drop(permit)))
+    };
+    stream::iter(requests)
+        .then(admit)
+        .buffered(REQUESTS_PER_READER)
+        .try_collect()
+        .await
 }
 
 fn explain(error: StoreError) -> ArchiveError {
@@ -365,7 +378,6 @@ impl Shared {
     where
         F: Future<Output = Result<T, StoreError>>,
     {
-        let _permit = self.permits.acquire().await;
         let mut errors = Vec::new();
         for store in &self.stores {
             self.counters.requests.fetch_add(1, Relaxed);
@@ -483,5 +495,26 @@ impl Shared {
             place: store.backend.place(path),
             why: "it lacks rows of its item",
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::{Instant, sleep};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_small_read_does_not_wait_for_all_requests_of_large_ones() {
+        let permits = Arc::new(Semaphore::new(MAX_REQUESTS));
+        let read = |count| {
+            let request = |_| async { sleep(Duration::from_secs(1)).map(Ok).await };
+            tokio::spawn(in_turns(permits.clone(), Vec::from_iter((0..count).map(request))))
+        };
+        let _large = Vec::from_iter((0..40).map(|_| read(1_000)));
+        sleep(Duration::from_millis(500)).await;
+        let began = Instant::now();
+        read(1).await.unwrap().unwrap();
+        assert!(began.elapsed() <= Duration::from_secs(2), "{:?}", began.elapsed());
     }
 }

@@ -107,6 +107,25 @@ async fn frames_are_read_by_ranges_and_then_from_the_cache() {
 }
 
 #[tokio::test]
+async fn the_items_that_only_a_former_owner_uses_are_counted() {
+    let fixture = Fixture::new();
+    let store = fixture.writable().await;
+    let (shared, _) = upload(&store, &[large_rows(1)]).await;
+    let (own, _) = upload(&store, &[large_rows(2)]).await;
+    let former = [BackupId(START_MS)];
+    name(&store, START_MS, (&[shared, own], &[]), &check(Recheck::NONE)).await;
+    name(&store, START_MS + 1, (&[shared], &[]), &check(Recheck::NONE)).await;
+    assert_eq!(store.items_of_other_clusters(&former).await, Ok(0));
+    let successor = Manifest {
+        id: BackupId(START_MS + 2),
+        cluster: "c/2".into(),
+        ..store.find(Choice::Newest).await.unwrap()
+    };
+    store.commit(&successor).await.unwrap();
+    assert_eq!(store.items_of_other_clusters(&former).await, Ok(1));
+}
+
+#[tokio::test]
 async fn a_prefetch_takes_only_what_the_cache_can_keep() {
     let fixture = Fixture::new();
     let (item, _) = upload(&fixture.writable().await, &[large_rows(1)]).await;

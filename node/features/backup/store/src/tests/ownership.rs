@@ -23,6 +23,40 @@ async fn a_store_has_one_owner() {
 }
 
 #[tokio::test]
+async fn lost_headers_come_back_only_from_the_stores_own_key() {
+    let (fixture, copy, other) = (Fixture::new(), Fixture::new(), Fixture::new());
+    let (store, foreign) = (fixture.writable().await, other.writable().await);
+    let restore = |header| BackupStore::restore_header(&fixture.config, &fixture.url, header);
+    let lose_headers = || {
+        for name in crate::store::HEADERS {
+            std::fs::remove_file(fixture.dir.path().join("store").join(name)).unwrap();
+        }
+    };
+    back_up(&store, START_MS, &[1], Recheck::NONE).await.unwrap();
+    assert_eq!(restore(store.header()).await, Ok(false));
+    lose_headers();
+    assert_eq!(restore(foreign.header()).await, Ok(false));
+    let refused = foreign.open_copy(&fixture.config, &fixture.url).await;
+    assert!(matches!(refused, Err(StoreError::KeyLost(_))));
+    assert_eq!(restore(store.header()).await, Ok(true));
+    assert_eq!(
+        restored(&fixture.open().await.unwrap(), Choice::Newest).await,
+        [rows(1)]
+    );
+
+    let copied = store.open_copy(&copy.config, &copy.url).await.unwrap();
+    lose_headers();
+    copied.open_copy(&fixture.config, &fixture.url).await.unwrap();
+    assert_eq!(fixture.open().await.unwrap().id(), store.id());
+    // An empty place may be a directory that isn't mounted.
+    let empty = Fixture::new();
+    assert_eq!(
+        BackupStore::restore_header(&empty.config, &empty.url, store.header()).await,
+        Ok(false)
+    );
+}
+
+#[tokio::test]
 async fn a_copy_sends_only_what_is_missing_and_refuses_another_store() {
     let (source, target, other) = (Fixture::new(), Fixture::new(), Fixture::new());
     let store = source.writable().await;
