@@ -1,12 +1,35 @@
 //! What the nodes did with the archive during a run. Their logs say it, because each kill resets their metrics.
 
 use std::fmt;
+use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
+use quorate_test_support::wait;
 use serde::Serialize;
 
 use crate::history::Signal;
 use crate::testbed::Testbed;
+
+const FIRST_ITEMS: Duration = Duration::from_secs(120);
+
+/// Waits until something of each signal is archived. Frequent restarts hold the removal time back, so that nothing more may
+/// become due once the faults have begun.
+pub(super) fn await_first_items(testbed: &Testbed) -> Result<()> {
+    wait::until_every(
+        Duration::from_secs(1),
+        "the first archived items",
+        FIRST_ITEMS,
+        || {
+            let mut archived = Archived::default();
+            archived.add_logs(testbed)?;
+            ensure!(
+                archived.by_signal().iter().all(|(_, items)| items.listed > 0),
+                "{archived}"
+            );
+            Ok(())
+        },
+    )
+}
 
 /// What was archived of one signal.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]

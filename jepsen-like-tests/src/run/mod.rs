@@ -193,6 +193,9 @@ fn inject_and_check(
         };
     let start = |signal| runtime.block_on(Records::start(signal, &nodes, pause, options.seed, recorder));
     let records = signals.map(start).collect::<Result<Vec<_>>>()?;
+    if options.mix.archive {
+        archived::await_first_items(testbed)?;
+    }
     let (over, injected, mut troubles) = run_faults(options, &context);
     let mut result = RunResult::new(options, &injected);
     // Whatever went wrong, the cluster has to come together now.
