@@ -238,7 +238,15 @@ pub(crate) async fn resume(client: &Client) -> anyhow::Result<()> {
          `quorate access user list` show them.\n\
          To go on with the store of the former cluster, run `quorate backup create --take-over`. That \
          cluster's last backup is then held until `quorate backup release BACKUP`.",
-    )
+    )?;
+    // The cluster is resumed, whether or not this can be asked.
+    if client.has_archive().await.unwrap_or(false) {
+        print::note(
+            "This cluster reads archived data from that store. If the former cluster goes on using the store, hold the \
+             restored backup with `quorate backup hold BACKUP`, or that data is deleted when the backup is thinned.",
+        );
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -86,7 +86,10 @@ fn archived_samples_are_read_deleted_copied_and_restored() {
         .nodes(&[&format!("--restore-from={}", copy.url)])
         .bootstrapped(1, 1);
     assert_eq!(total(&restored), 120.0);
-    restored.run("cluster resume");
+    assert_contains!(
+        restored.try_run("cluster resume").stderr,
+        "hold the restored backup"
+    );
     restored.assert_refused("backup create", "doesn't have the cluster's archive");
     restored.assert_refused(
         "backup create --take-over",

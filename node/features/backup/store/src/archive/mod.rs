@@ -5,6 +5,7 @@ mod cache;
 mod directory;
 mod naming;
 mod reader;
+mod recent;
 mod upload;
 
 pub use cache::CacheSpace;

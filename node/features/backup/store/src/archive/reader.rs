@@ -1,6 +1,6 @@
 //! Reads frames of items, by ranges of their objects and through the disk cache.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Once};
 use std::time::Duration;
@@ -13,8 +13,9 @@ use quorate_config::{StoreConfig, StoreUrl};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
-use super::cache::{CacheSpace, DiskCache};
+use super::cache::{CacheSpace, DiskCache, Key};
 use super::directory::{FramePlace, OpenDirectory, StoredDirectory};
+use super::recent::Recent;
 use crate::error::StoreError;
 use crate::keys::{Name, Salt};
 use crate::manifest::directory_object;
@@ -34,6 +35,9 @@ const MAX_PREFETCH_BYTES: u64 = 256 << 20;
 const CACHE_PER_PREFETCH_BYTE: u64 = 8;
 /// The memory of the directories that stay decoded.
 const DIRECTORIES_BYTES: usize = 16 << 20;
+/// The memory of the frames that were last read from the disk cache. Neighbouring series share a frame, and each would copy
+/// and check it again.
+const FRAMES_BYTES: usize = 16 << 20;
 /// The frame under whose number the disk cache has an item's directory.
 const DIRECTORY: usize = usize::MAX;
 const SHRINK_INTERVAL: Duration = Duration::from_secs(5);
@@ -127,28 +131,6 @@ struct Counters {
     cache_misses: AtomicU64,
 }
 
-/// The directories that were decoded last.
-#[derive(Default)]
-struct Directories {
-    by_name: HashMap<Name, Arc<OpenDirectory>>,
-    oldest_first: VecDeque<Name>,
-    bytes: usize,
-}
-
-impl Directories {
-    fn insert(&mut self, name: Name, directory: &Arc<OpenDirectory>) {
-        if self.by_name.insert(name, directory.clone()).is_none() {
-            self.oldest_first.push_back(name);
-            self.bytes += directory.memory_bytes();
-        }
-        while self.bytes > DIRECTORIES_BYTES
-            && let Some(oldest) = self.oldest_first.pop_front()
-        {
-            self.bytes -= self.by_name.remove(&oldest).map_or(0, |gone| gone.memory_bytes());
-        }
-    }
-}
-
 /// Neighbouring frames of one object.
 #[derive(Clone)]
 struct FrameRun {
@@ -182,7 +164,8 @@ impl FrameRun {
 struct Shared {
     stores: Vec<ArchiveStore>,
     cache: DiskCache,
-    directories: Mutex<Directories>,
+    directories: Mutex<Recent<Name, Arc<OpenDirectory>>>,
+    frames: Mutex<Recent<Key, Bytes>>,
     permits: Arc<Semaphore>,
     counters: Counters,
 }
@@ -212,7 +195,8 @@ impl ArchiveReader {
         let shared = Shared {
             stores,
             cache: DiskCache::new(space),
-            directories: Mutex::default(),
+            directories: Mutex::new(Recent::new(DIRECTORIES_BYTES)),
+            frames: Mutex::new(Recent::new(FRAMES_BYTES)),
             permits: Arc::new(Semaphore::new(MAX_REQUESTS)),
             counters: Counters::default(),
         };
@@ -314,7 +298,7 @@ impl Archive for ArchiveReader {
     }
 
     fn frame(&self, item: &ItemRef, frame: usize) -> Result<Frame, ArchiveError> {
-        if let Some((rows, was_read)) = self.shared.cache.get(&(item.name, frame)) {
+        if let Some((rows, was_read)) = self.shared.cached_frame((item.name, frame)) {
             self.shared
                 .counters
                 .cache_hits
@@ -409,14 +393,27 @@ impl Shared {
         Err(error)
     }
 
+    /// The rows of a frame, and whether they were read before.
+    fn cached_frame(&self, key: Key) -> Option<(Bytes, bool)> {
+        let in_memory = self.frames.lock().get(&key);
+        in_memory.map(|rows| (rows, true)).or_else(|| {
+            let (rows, was_read) = self.cache.get(&key)?;
+            self.frames.lock().insert(key, rows.clone(), rows.len());
+            Some((rows, was_read))
+        })
+    }
+
     fn keep_directory(&self, item: &ItemRef, stored: &StoredDirectory) -> Arc<OpenDirectory> {
         let directory = Arc::new(OpenDirectory::of(stored));
-        self.directories.lock().insert(item.name, &directory);
+        let bytes = directory.memory_bytes();
+        self.directories
+            .lock()
+            .insert(item.name, directory.clone(), bytes);
         directory
     }
 
     fn cached_directory(&self, item: &ItemRef) -> Option<Arc<OpenDirectory>> {
-        let decoded = self.directories.lock().by_name.get(&item.name).cloned();
+        let decoded = self.directories.lock().get(&item.name);
         decoded.or_else(|| {
             let (bytes, _) = self.cache.get(&(item.name, DIRECTORY))?;
             Some(self.keep_directory(item, &postcard::from_bytes(&bytes).ok()?))
