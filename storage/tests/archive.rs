@@ -418,6 +418,27 @@ fn replicas_agree_on_a_digest_unless_their_samples_differ() {
 }
 
 #[test]
+fn a_deletion_that_is_not_flushed_is_not_taken_for_different_data() {
+    let mut group = five_days(2);
+    let retentions = [(TENANT.to_owned(), 4 * DAY as u64)].into();
+    group.append(encode_retentions_entry(group.now_ms, &retentions));
+    group.pass(2 * HOUR);
+    group.open();
+    group.replicas.iter().for_each(|replica| replica.node.flush());
+    let items = group.prepare(0);
+    assert_eq!(items.len(), 3);
+    // Memory forgets the series, and with it that its flushed samples have expired for their tenant.
+    group.delete(0, 0..200);
+    for Prepared { draft, .. } in &items {
+        let (own, other) = (
+            draft.digest.unwrap(),
+            group.shard(1).archivable().digest(draft, &|| false).unwrap(),
+        );
+        assert!(own == other || own.basis != other.basis, "{}", draft.name);
+    }
+}
+
+#[test]
 fn a_clock_that_was_ahead_closes_no_current_day() {
     let mut group = five_days(1);
     group.pass(10 * DAY);

@@ -169,7 +169,7 @@ impl Archiver {
         stop: &dyn Fn() -> bool,
     ) -> Result<Option<Digest>, StorageError> {
         let blocks = blocks_of(&begun.meta, day);
-        let digest = digest::of_day(&begun.inputs(&self.0, &blocks), day, stop);
+        let digest = digest::of_day(&begun.inputs(&self.0, &blocks), day, &begun.retired, stop);
         digest.inspect_err(|error| self.0.damage.note(error))
     }
 

@@ -2,6 +2,7 @@
 
 use quorate_archive::Digest;
 use quorate_series::SampleColumns;
+use roaring::RoaringBitmap;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::merge::{Inputs, TIMES_BYTES_MAX};
@@ -11,8 +12,9 @@ use crate::disk::rows::RowGroupKind;
 use crate::error::StorageError;
 use crate::head::histogram_head::encoded;
 
-/// A hash of all that may have changed the day since the last opening entry.
-fn basis(inputs: &Inputs<'_>, day: i64) -> u64 {
+/// A hash of all that may have changed the day since the last opening entry. `retired` are its series whose tenant
+/// the replica has forgotten, so that it counts their expired samples too.
+fn basis(inputs: &Inputs<'_>, day: i64, retired: &RoaringBitmap) -> u64 {
     let (meta, window_ms) = (inputs.meta, window_of(day));
     let archived = &meta.archived;
     let watermarks = meta
@@ -21,7 +23,9 @@ fn basis(inputs: &Inputs<'_>, day: i64) -> u64 {
         .map(|(_, watermark_ms)| watermark_ms);
     let expiring = watermarks
         .chain([meta.clock.watermark_ms])
-        .filter(|ms| *ms > window_ms.0);
+        .filter(|ms| *ms > window_ms.0)
+        .count();
+    let unknown = retired.iter().filter(|_| expiring > 0);
     let facts = [
         archived.opened,
         archived.backfilled.get(&day).copied().unwrap_or(0),
@@ -30,7 +34,8 @@ fn basis(inputs: &Inputs<'_>, day: i64) -> u64 {
             .highest_bound(&[spanning(0, window_ms)])
             .max(archived.opened),
         archived.days.get(&day).map_or(0, |listed| listed.as_of),
-        expiring.count() as u64,
+        expiring as u64,
+        unknown.fold(0, |hash, id| xxh3_64_with_seed(&id.to_le_bytes(), hash)),
     ];
     xxh3_64(facts.map(u64::to_le_bytes).as_flattened())
 }
@@ -40,9 +45,11 @@ fn basis(inputs: &Inputs<'_>, day: i64) -> u64 {
 pub(super) fn of_day(
     inputs: &Inputs<'_>,
     day: i64,
+    retired: &RoaringBitmap,
     stop: &dyn Fn() -> bool,
 ) -> Result<Option<Digest>, StorageError> {
     let (shard, mut sum) = (inputs.shard, 0_u64);
+    let mut retired_here = RoaringBitmap::new();
     let (mut floats, mut histograms) = (SampleColumns::new(), Vec::new());
     for (block, kind) in inputs
         .blocks
@@ -63,6 +70,7 @@ pub(super) fn of_day(
                 scan.skip()?;
                 continue;
             }
+            retired_here.extend(u32::try_from(series).ok().filter(|id| retired.contains(*id)));
             floats.clear();
             match kind {
                 RowGroupKind::Values => scan.take(&mut floats)?,
@@ -83,7 +91,7 @@ pub(super) fn of_day(
         }
     }
     Ok(Some(Digest {
-        basis: basis(inputs, day),
+        basis: basis(inputs, day, &retired_here),
         sum,
     }))
 }

@@ -164,7 +164,11 @@ impl Shard {
         let is_listed = |number: &u64| meta.blocks.binary_search_by_key(number, |g| g.number).is_ok();
         expiries.0.retain(|number, _| is_listed(number));
         if let Some(tenants) = Watermarks::of(meta).passed(block) {
-            let until_flush = if begun.retires { meta.state_block } else { u64::MAX };
+            let until_flush = if begun.retired.is_empty() {
+                u64::MAX
+            } else {
+                meta.state_block
+            };
             expiries.0.insert(block.number, Expiry { tenants, until_flush });
         }
     }

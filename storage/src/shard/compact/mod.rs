@@ -103,8 +103,8 @@ struct Begun {
     flushed: Arc<Flushed>,
     /// The durable one, but with all tombstones.
     meta: ShardMeta,
-    /// Whether series were retired that `flushed` still has. Nothing says whose they were.
-    retires: bool,
+    /// The series that were retired and that `flushed` still has. Nothing says whose they were.
+    retired: RoaringBitmap,
     /// Series whose tenants keep samples for a shorter time than others, and from when on.
     shorter: Vec<(RoaringBitmap, i64)>,
 }
@@ -235,7 +235,7 @@ impl Shard {
         Some(Begun {
             number,
             now_ms: state.clock.now_ms,
-            retires: !state.retired.is_empty(),
+            retired: state.retired.clone(),
             flushed: state.flushed.clone(),
             shorter,
             meta,
