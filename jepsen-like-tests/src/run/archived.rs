@@ -53,6 +53,8 @@ pub struct Archived {
     pub collected: u64,
     /// Whether old samples could not be read without the store in the end.
     pub needs_store: bool,
+    /// How often a backup has found that replicas have different data.
+    pub disagreements: u64,
 }
 
 impl Archived {
@@ -73,6 +75,7 @@ impl Archived {
             line.split(' ').find_map(value)
         };
         self.collected += field("collected.objects").unwrap_or_default();
+        self.disagreements += u64::from(line.contains("have different data of"));
         let (Some(group), Some(listed), Some(rewritten)) =
             (field("group"), field("items"), field("rewritten"))
         else {
@@ -142,5 +145,7 @@ mod tests {
         archived.add("INFO deleted objects that no backup needs collected.objects=4 collected.bytes=90");
         archived.add(&format!("INFO archived group={lines} items=1 rewritten=1"));
         assert_eq!((archived.collected, archived.omissions().len()), (4, 0));
+        archived.add("WARN archiving shard 3 waits for the next backup: nodes 1 and 2 have different data of 2026-03-01");
+        assert_eq!(archived.disagreements, 1);
     }
 }

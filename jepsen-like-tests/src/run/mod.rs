@@ -225,6 +225,9 @@ fn inject_and_check(
     }
     if let Some(archived) = &mut result.archived {
         archived.add_logs(testbed)?;
+        let differing =
+            (archived.disagreements > 0).then_some("a backup has found replicas with different data");
+        result.troubles.extend(differing.map(str::to_owned));
     }
     result.measure(&recorder.operations());
     Ok(result)
