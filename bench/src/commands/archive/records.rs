@@ -91,16 +91,17 @@ pub(super) fn measure(args: &RecordsArgs, setup: &Setup<'_>, report: &mut Report
         },
     };
     report.load = format!(
-        "One node has {} spans and {} lines. They age by arrival, so the {2} days are {2} batches, each flushed and\n\
+        "One node has {} spans and {} lines, in one group each. They age by arrival, so the {2} days are {2} batches, each flushed and\n\
          archived on its own. Every search covers all batches. \"Before\" is a second node that got the same and archives nothing.",
         load.traces.count * TRACE_SPANS,
         args.lines,
         args.batches
     );
-    let (store, shards) = (setup.new_store("store")?, ["--shards=1".to_owned()]);
-    let flags = node::flags(&store, "store-url", &shards);
+    let store = setup.new_store("store")?;
+    let groups = ["--shards=1", "--traces-groups=1", "--logs-groups=1"].map(str::to_owned);
+    let flags = node::flags(&store, "store-url", &groups);
     let mut member = Member::alone(setup.program, &setup.directory.join("node"), &flags)?;
-    let local = Member::alone(setup.program, &setup.directory.join("local"), &shards)?;
+    let local = Member::alone(setup.program, &setup.directory.join("local"), &groups)?;
     load.store(args, (&member, &store), &local)?;
 
     eprintln!("asking ...");
