@@ -23,8 +23,18 @@ pub(super) struct Wanted {
 }
 
 impl Wanted {
-    fn lives_in(&self, min_ms: i64, max_ms: i64) -> bool {
-        min_ms <= self.life_ms.1 && max_ms >= self.life_ms.0
+    /// The positions of the ascending days in which it lives. `times` gives the first and the last time of one.
+    fn days_among<T>(&self, days: &[T], times: impl Fn(&T) -> (i64, i64)) -> Range<usize> {
+        let first = days.partition_point(|day| times(day).1 < self.life_ms.0);
+        first..first + days[first..].partition_point(|day| times(day).0 <= self.life_ms.1)
+    }
+
+    fn listed_days(&self, days: &[ArchivedDay]) -> Range<usize> {
+        self.days_among(days, |day| (day.min_ms, day.max_ms))
+    }
+
+    fn opened_days(&self, days: &[ArchivedRows]) -> Range<usize> {
+        self.days_among(days, |day| (day.block.min_ms, day.block.max_ms))
     }
 }
 
@@ -68,10 +78,7 @@ impl ArchivedView {
     }
 
     fn may_have(&self, series: &Wanted) -> bool {
-        let first = self.days.partition_point(|day| day.max_ms < series.life_ms.0);
-        self.days
-            .get(first)
-            .is_some_and(|day| series.lives_in(day.min_ms, day.max_ms))
+        !series.listed_days(&self.days).is_empty()
     }
 
     /// Notes a series of the selection.
@@ -94,11 +101,7 @@ impl ArchivedView {
             Err(_) if mutant!("archived_day_skipped_on_error") => return Ok(()),
             opened => opened.as_ref().map_err(Clone::clone)?,
         };
-        let first = opened
-            .days
-            .partition_point(|day| day.block.max_ms < series.life_ms.0);
-        let count = opened.days[first..].partition_point(|day| day.block.min_ms <= series.life_ms.1);
-        let days = &opened.days[first..first + count];
+        let days = &opened.days[series.opened_days(&opened.days)];
         if !opened.is_prefetched {
             self.prefetch(days, &[series])?;
         }
@@ -116,8 +119,16 @@ impl ArchivedView {
     fn open(&self) -> Result<Opened, StorageError> {
         let mut selected = std::mem::take(&mut *self.selected.lock());
         selected.sort_unstable_by_key(|series| (series.key.metric, series.key.series));
-        let is_needed = |day: &&ArchivedDay| selected.iter().any(|one| one.lives_in(day.min_ms, day.max_ms));
-        let needed = Vec::from_iter(self.days.iter().filter(is_needed).copied());
+        let mut is_needed = vec![false; self.days.len()];
+        selected
+            .iter()
+            .for_each(|one| is_needed[one.listed_days(&self.days)].fill(true));
+        let needed = self
+            .days
+            .iter()
+            .zip(is_needed)
+            .filter(|(_, is_needed)| *is_needed);
+        let needed = Vec::from_iter(needed.map(|(day, _)| *day));
         let days = ArchivedRows::open(&self.archive, self.key.shard, &needed)?;
         let is_prefetched = self.prefetch(&days, &selected)?;
         Ok(Opened { days, is_prefetched })
@@ -128,25 +139,30 @@ impl ArchivedView {
         let (Some(first), Some(last)) = (days.first(), days.last()) else {
             return Ok(true);
         };
-        let mut frames = Vec::new();
-        for day in days {
-            let mut next = 0;
-            let mut add = |range: Range<usize>| {
-                frames.extend((range.start.max(next)..range.end).map(|frame| (day.item, frame)));
-                next = next.max(range.end);
-            };
-            for kind in RowGroupKind::ALL {
-                let is_of_floats = kind == RowGroupKind::Values;
-                if is_of_floats || day.block.histogram_row_groups > 0 {
-                    let living = series
-                        .iter()
-                        .filter(|one| one.lives_in(day.block.min_ms, day.block.max_ms));
-                    let living = living.filter(|one| is_of_floats || one.with_histograms);
-                    living.for_each(|one| add(self.frames_of(day, kind, one.key)));
+        // Ascending for each day, so that neighbours share a request.
+        let mut by_day = vec![Vec::new(); days.len()];
+        let mut add = |at: usize, range: Range<usize>| {
+            let frames: &mut Vec<usize> = &mut by_day[at];
+            let next = frames.last().map_or(0, |last| last + 1);
+            frames.extend(range.start.max(next)..range.end);
+        };
+        for kind in RowGroupKind::ALL {
+            let is_of_floats = kind == RowGroupKind::Values;
+            for one in series.iter().filter(|one| is_of_floats || one.with_histograms) {
+                let has_kind = |at: &usize| is_of_floats || days[*at].block.histogram_row_groups > 0;
+                for at in one.opened_days(days).filter(has_kind) {
+                    add(at, self.frames_of(&days[at], kind, one.key));
                 }
             }
-            add(day.times_frames());
         }
+        days.iter()
+            .enumerate()
+            .for_each(|(at, day)| add(at, day.times_frames()));
+        let of_day = |(day, frames): (&ArchivedRows, Vec<usize>)| {
+            let item = day.item;
+            frames.into_iter().map(move |frame| (item, frame))
+        };
+        let frames = Vec::from_iter(days.iter().zip(by_day).flat_map(of_day));
         let failed = |error| unreadable(self.key.shard, (first.block.min_ms, last.block.max_ms), error);
         self.archive.prefetch(&frames).map_err(failed)
     }
