@@ -34,8 +34,8 @@ pub(super) struct YearArgs {
     /// Samples of each series.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=24))]
     samples_per_day: u32,
-    /// Orderly restarts, of which the median counts.
-    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..))]
+    /// Orderly restarts, of which the median counts. The memory of one node varies by a quarter between them.
+    #[arg(long, default_value_t = 21, value_parser = clap::value_parser!(u32).range(1..))]
     restarts: u32,
 }
 
