@@ -28,7 +28,7 @@ pub(super) struct Args {
     /// The parts to run.
     #[arg(value_enum, default_values = ["samples", "year", "records"])]
     parts: Vec<Part>,
-    /// Make the default sizes so small that all parts take less than ten minutes on two cores.
+    /// Make the default sizes so small that all parts take about a quarter of an hour on two cores.
     #[arg(long)]
     quick: bool,
     #[command(flatten)]
