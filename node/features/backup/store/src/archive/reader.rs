@@ -497,19 +497,31 @@ impl Shared {
 
 #[cfg(test)]
 mod tests {
-    use tokio::time::{Instant, sleep};
+    use tokio::sync::Notify;
+    use tokio::time::{Instant, sleep, timeout};
 
     use super::*;
 
     #[tokio::test(start_paused = true)]
     async fn a_small_read_does_not_wait_for_all_requests_of_large_ones() {
         let permits = Arc::new(Semaphore::new(MAX_REQUESTS));
+        let responded = Arc::new(Notify::new());
         let read = |count| {
-            let request = |_| async { sleep(Duration::from_secs(1)).map(Ok).await };
+            // The store takes a second of the paused clock for each request.
+            let request = |_| {
+                let responded = responded.clone();
+                async move {
+                    sleep(Duration::from_secs(1)).await;
+                    responded.notify_one();
+                    Ok(())
+                }
+            };
             tokio::spawn(in_turns(permits.clone(), Vec::from_iter((0..count).map(request))))
         };
         let _large = Vec::from_iter((0..40).map(|_| read(1_000)));
-        sleep(Duration::from_millis(500)).await;
+        timeout(Duration::from_secs(10), responded.notified())
+            .await
+            .unwrap();
         let began = Instant::now();
         read(1).await.unwrap().unwrap();
         assert!(began.elapsed() <= Duration::from_secs(2), "{:?}", began.elapsed());
