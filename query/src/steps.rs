@@ -2,7 +2,7 @@
 //! cache needs both to reuse results for other ranges.
 
 use quorate_series::{MatchOp, Matcher};
-use quorate_statistics::history::{DAY, HOUR, LAG, POINT_MS, WEEK};
+use quorate_statistics::history::REACH_MS;
 
 use crate::ast::functions::Results;
 use crate::ast::{
@@ -178,8 +178,7 @@ fn called(call: &Call, lookback_ms: i64) -> Option<Looks> {
         all = all.and(looks(argument, lookback_ms)?);
     }
     if call.func.has_baseline() {
-        // A history that reaches the end of the retention begins at the next full day.
-        let past = Reach::of((WEEK + HOUR + LAG + DAY) as i64 * POINT_MS, 0);
+        let past = Reach::of(REACH_MS, 0);
         all.reach = all.reach.map(|reach| reach.within(past));
     }
     match call.func.facts.results {

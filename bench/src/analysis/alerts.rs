@@ -2,8 +2,10 @@
 
 use std::ops::{AddAssign, RangeInclusive};
 
-use super::queries::{HOUR_S, WEEK_S};
+use super::queries::{HOUR_S, MINUTE_S, WEEK_S};
 
+/// The `for` of every rule.
+pub(super) const FOR_S: i64 = 15 * MINUTE_S;
 /// Alerts that are less than this apart count once.
 const SAME_ALERT_S: i64 = HOUR_S;
 

@@ -1,11 +1,11 @@
-//! Forecasts of NAB's series. Each is made from the samples before its time, and compared with what came later.
+//! Forecasts of real series. Each is made from the samples before its time, and compared with what came later.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Result, ensure};
 
-use super::labelled::{self, Labelled};
-use super::queries::{self, DAY_S, HOUR_S, Points, WEEK_S};
+use super::labelled::{self, Folder, Labelled};
+use super::queries::{self, DAY_S, HOUR_S, MINUTE_S, Points, WEEK_S};
 use super::report::{Report, row};
 use crate::measure::median;
 use crate::tenant::Tenant;
@@ -22,15 +22,19 @@ const RANGES: [&str; 4] = ["1h", "6h", "1d", "1w"];
 const FORECAST: usize = 0;
 const YESTERDAY: usize = 1;
 const LAST_VALUE: usize = 2;
-const FIRST_LINEAR: usize = 3;
+const LAST_WEEK: usize = 3;
+const FIRST_LINEAR: usize = 4;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// The same folder as for `nab`. The days after each series' first week are forecast.
-    folder: PathBuf,
-    /// The hours between two forecasts. The default reaches every hour of the day in turn.
-    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(i64).range(1..=168))]
-    every_hours: i64,
+    #[command(flatten)]
+    folder: Folder,
+    /// The days of each series that are not forecast.
+    #[arg(long, default_value_t = 15, value_parser = clap::value_parser!(i64).range(7..))]
+    history_days: i64,
+    /// The minutes between two forecasts. The default reaches every time of the day in turn.
+    #[arg(long, default_value_t = 305, value_parser = clap::value_parser!(i64).range(5..=10_080))]
+    every_minutes: i64,
 }
 
 /// The errors of all methods on one series.
@@ -44,13 +48,16 @@ struct Errors {
     missing: usize,
 }
 
-fn methods(x: &str, horizon_s: i64) -> Vec<String> {
+/// The queries of all methods, for a series that `at` gives at an offset.
+fn methods(at: impl Fn(i64) -> String, horizon_s: i64) -> Vec<String> {
     // Beyond a day, "yesterday" is the last day on which that time of day is known.
-    let yesterday = match (-horizon_s).rem_euclid(DAY_S) {
-        0 => x.to_owned(),
-        offset_s => x.replace("])", &format!("] offset {offset_s}s)")),
-    };
-    let mut methods = vec![format!("forecast({x}, {horizon_s})"), yesterday, x.to_owned()];
+    let (x, yesterday) = (at(0), at((-horizon_s).rem_euclid(DAY_S)));
+    let mut methods = vec![
+        format!("forecast({x}, {horizon_s})"),
+        yesterday,
+        at(0),
+        at(WEEK_S - horizon_s),
+    ];
     methods.extend(RANGES.map(|range| format!("predict_linear({x}[{range}:5m], {horizon_s})")));
     methods
 }
@@ -89,13 +96,13 @@ fn errors(predictions: &[Points], actual: &Points, horizon_s: i64, scale: f64) -
     })
 }
 
-fn measure(series: &Labelled, tenant: &Tenant, horizon_s: i64, step_s: i64) -> Result<Option<Errors>> {
-    let x = series.expression();
-    let start_s = (series.span.start() + WEEK_S) / HOUR_S * HOUR_S;
+fn measure(series: &Labelled, tenant: &Tenant, horizon_s: i64, args: &Args) -> Result<Option<Errors>> {
+    let (x, step_s) = (series.expression(), args.every_minutes * MINUTE_S);
+    let start_s = (series.span.start() + args.history_days * DAY_S) / HOUR_S * HOUR_S;
     let end_s = series.span.end() - horizon_s;
     let actual = queries::range(tenant, &x, start_s + horizon_s, end_s + horizon_s, step_s)?;
     let predict = |query: &String| queries::range(tenant, query, start_s, end_s, step_s);
-    let predictions: Vec<Points> = methods(&x, horizon_s)
+    let predictions: Vec<Points> = methods(|offset_s| series.expression_at(offset_s), horizon_s)
         .iter()
         .map(predict)
         .collect::<Result<_>>()?;
@@ -106,7 +113,7 @@ fn measure(series: &Labelled, tenant: &Tenant, horizon_s: i64, step_s: i64) -> R
 fn check_held_out(series: &Labelled, whole: &Tenant, truncated: &Tenant) -> Result<()> {
     let time_s = series.span.start().midpoint(*series.span.end());
     series.write(truncated, time_s)?;
-    let query = &methods(&series.expression(), HOUR_S)[FORECAST];
+    let query = &methods(|offset_s| series.expression_at(offset_s), HOUR_S)[FORECAST];
     let with = queries::range(whole, query, time_s, time_s + DAY_S, HOUR_S)?.remove(&time_s);
     let without = queries::range(truncated, query, time_s, time_s, HOUR_S)?.remove(&time_s);
     ensure!(
@@ -117,7 +124,7 @@ fn check_held_out(series: &Labelled, whole: &Tenant, truncated: &Tenant) -> Resu
 }
 
 pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
-    let all = labelled::read(&args.folder)?;
+    let all = args.folder.read()?;
     let (node, tenant) = labelled::start(&all, directory)?;
     let mut rows = vec![row![
         "mean scaled error",
@@ -129,26 +136,36 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
         "its range",
         "yesterday",
         "last value",
-        "series where it beats both",
+        "last week",
+        "series where it beats all",
+        "mean ratio to last week",
     ]];
     let mut bars = Vec::new();
     for (horizon, horizon_s) in HORIZONS {
         eprintln!("{horizon} ahead ...");
         let mut results = Vec::new();
         for series in &all {
-            results.extend(measure(series, &tenant, horizon_s, args.every_hours * HOUR_S)?);
+            results.extend(measure(series, &tenant, horizon_s, args)?);
         }
         ensure!(
             !results.is_empty(),
-            "no series is longer than a week and {horizon}"
+            "no series is longer than --history-days and {horizon}"
         );
         let mean = |method: usize| {
             results.iter().map(|errors| errors.scaled[method]).sum::<f64>() / results.len() as f64
         };
         let linear = (FIRST_LINEAR..FIRST_LINEAR + RANGES.len()).min_by(|a, b| mean(*a).total_cmp(&mean(*b)));
         let linear = linear.expect("there are ranges");
-        let wins =
-            |errors: &&Errors| errors.scaled[FORECAST] < errors.scaled[linear].min(errors.scaled[YESTERDAY]);
+        let others = [linear, YESTERDAY, LAST_WEEK];
+        let wins = |errors: &&Errors| {
+            others
+                .iter()
+                .all(|other| errors.scaled[FORECAST] < errors.scaled[*other])
+        };
+        let ratios = results
+            .iter()
+            .map(|errors| errors.scaled[FORECAST] / errors.scaled[LAST_WEEK]);
+        let ratios = Vec::from_iter(ratios.filter(|ratio| ratio.is_finite()));
         let cell = |method: usize| format!("{:.3}", mean(method));
         rows.push(row![
             horizon,
@@ -160,9 +177,11 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
             RANGES[linear - FIRST_LINEAR],
             cell(YESTERDAY),
             cell(LAST_VALUE),
+            cell(LAST_WEEK),
             results.iter().filter(wins).count(),
+            format!("{:.2}", ratios.iter().sum::<f64>() / ratios.len() as f64),
         ]);
-        let bar = mean(linear).min(mean(YESTERDAY));
+        let bar = others.map(mean).into_iter().fold(f64::INFINITY, f64::min);
         bars.push((
             horizon,
             cell(FORECAST),
@@ -187,10 +206,9 @@ mod tests {
 
     #[test]
     fn yesterday_is_never_in_the_future() {
-        let yesterday = |horizon_s| methods("f(x[1s])", horizon_s).swap_remove(YESTERDAY);
-        assert_eq!(yesterday(4 * HOUR_S), "f(x[1s] offset 72000s)");
-        assert_eq!(yesterday(DAY_S), "f(x[1s])");
-        assert_eq!(yesterday(3 * DAY_S), "f(x[1s])");
+        let yesterday =
+            |horizon_s| methods(|offset_s| offset_s.to_string(), horizon_s).swap_remove(YESTERDAY);
+        assert_eq!([4 * HOUR_S, DAY_S, 3 * DAY_S].map(yesterday), ["72000", "0", "0"]);
     }
 
     #[test]

@@ -1,16 +1,30 @@
-//! The series of the Numenta Anomaly Benchmark (NAB) with their labelled windows, and a node that has them.
+//! Real series, such as those of the Numenta Anomaly Benchmark (NAB) with their labelled windows, and a node that has them.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 
-use super::queries::{self, DAY_S, Points, WEEK_S};
+use super::queries::{self, DAY_S, MINUTE_S, Points, WEEK_S};
 use crate::measure::{median, now_ms};
 use crate::servers::{Product, Running};
 use crate::tenant::Tenant;
 use crate::wire::{encode_labels, put_series};
+
+/// The distance of interpolated samples.
+const DENSE_S: i64 = 5 * MINUTE_S;
+
+/// Where series come from.
+#[derive(Debug, clap::Args)]
+pub(super) struct Folder {
+    /// A folder of CSV files with a header, a time and a value. If it has a `windows.json` in the format of NAB's
+    /// `combined_windows.json`, that names the files and their anomalies.
+    folder: PathBuf,
+    /// Interpolate rare samples to one every five minutes.
+    #[arg(long)]
+    interpolate: bool,
+}
 
 /// A series that is moved by whole weeks, so that it ended between one and eight days ago.
 #[derive(Debug)]
@@ -54,11 +68,29 @@ impl Labelled {
     /// The expression that every method gets. A plain selector would show an hourly series for five minutes of each
     /// hour. This one bridges a single missing sample, and leaves longer gaps open.
     pub(super) fn expression(&self) -> String {
-        format!(
-            "last_over_time(nab{{series={:?}}}[{}s])",
-            self.name,
-            2 * self.interval_s
-        )
+        self.expression_at(0)
+    }
+
+    /// The same, for an earlier time.
+    pub(super) fn expression_at(&self, offset_s: i64) -> String {
+        let (name, range_s) = (&self.name, 2 * self.interval_s);
+        match offset_s {
+            0 => format!("last_over_time(nab{{series={name:?}}}[{range_s}s])"),
+            _ => format!("last_over_time(nab{{series={name:?}}}[{range_s}s] offset {offset_s}s)"),
+        }
+    }
+
+    /// Adds samples between those that the expression would bridge.
+    fn interpolate(&mut self) {
+        let samples = Vec::from_iter(self.samples.clone());
+        for ((from_s, from), (to_s, to)) in samples.iter().zip(&samples[1..]) {
+            if to_s - from_s <= 2 * self.interval_s {
+                let at = |time_s| from + (to - from) * (time_s - from_s) as f64 / (to_s - from_s) as f64;
+                let times = (*from_s..*to_s).step_by(DENSE_S as usize);
+                self.samples.extend(times.map(|time_s| (time_s, at(time_s))));
+            }
+        }
+        self.interval_s = self.interval_s.min(DENSE_S);
     }
 
     /// Writes the samples up to a time, and checks that the node has them all.
@@ -87,26 +119,43 @@ impl Labelled {
     }
 }
 
-/// NAB's times have no zone, and are taken as UTC.
+/// Times without a zone are taken as UTC.
 fn parse_time(text: &str) -> Result<i64> {
-    let time: jiff::civil::DateTime = text.parse().with_context(|| format!("{text:?} is no time"))?;
+    let time: jiff::civil::DateTime = text
+        .trim_end_matches('Z')
+        .parse()
+        .with_context(|| format!("{text:?} is no time"))?;
     Ok(jiff::tz::Offset::UTC.to_timestamp(time)?.as_second())
 }
 
-/// Reads every series that the folder's `windows.json` names.
-pub(super) fn read(folder: &Path) -> Result<Vec<Labelled>> {
-    let read = |name: &str| {
-        let path = folder.join(name);
-        std::fs::read_to_string(&path).with_context(|| path.display().to_string())
-    };
-    let windows: BTreeMap<String, Vec<[String; 2]>> =
-        serde_json::from_str(&read("windows.json")?).context("windows.json")?;
-    ensure!(!windows.is_empty(), "windows.json names no series");
-    let now_s = now_ms() / 1_000;
-    let parse = |(name, windows): (&String, &Vec<_>)| {
-        Labelled::parse(name, &read(name)?, windows, now_s).with_context(|| name.clone())
-    };
-    windows.iter().map(parse).collect()
+impl Folder {
+    /// Reads every series.
+    pub(super) fn read(&self) -> Result<Vec<Labelled>> {
+        let read = |name: &str| {
+            let path = self.folder.join(name);
+            std::fs::read_to_string(&path).with_context(|| path.display().to_string())
+        };
+        let mut windows = BTreeMap::<String, Vec<[String; 2]>>::new();
+        if self.folder.join("windows.json").exists() {
+            windows = serde_json::from_str(&read("windows.json")?).context("windows.json")?;
+        } else {
+            for entry in std::fs::read_dir(&self.folder).with_context(|| self.folder.display().to_string())? {
+                windows.insert(entry?.file_name().to_string_lossy().into_owned(), Vec::new());
+            }
+            windows.retain(|name, _| name.ends_with(".csv"));
+        }
+        ensure!(!windows.is_empty(), "{} has no series", self.folder.display());
+        let now_s = now_ms() / 1_000;
+        let parse = |(name, windows): (&String, &Vec<_>)| {
+            let mut series =
+                Labelled::parse(name, &read(name)?, windows, now_s).with_context(|| name.clone())?;
+            if self.interpolate {
+                series.interpolate();
+            }
+            Ok(series)
+        };
+        windows.iter().map(parse).collect()
+    }
 }
 
 /// Starts a node, and writes the series to the returned tenant.

@@ -13,6 +13,7 @@ mod queries;
 mod ranking;
 mod report;
 mod watch;
+mod weekly;
 
 use anyhow::Result;
 use serde_json::json;
@@ -35,7 +36,9 @@ pub struct Args {
 enum Command {
     /// The labelled anomalies of NAB that alerts find, and the false alerts, beside plain PromQL.
     Nab(nab::Args),
-    /// The error of `forecast` on NAB's series, beside `predict_linear` and "same as yesterday".
+    /// The outages, drops and rises that alerts find in series with a rhythm, and the false alerts, beside plain PromQL.
+    Weekly(weekly::Args),
+    /// The error of `forecast`, beside `predict_linear`, "same as yesterday" and "same as last week".
     Forecast(forecast::Args),
     /// How often a diagnosis lists the culprit of PetShop's faults.
     Petshop(petshop::Args),
@@ -60,6 +63,7 @@ impl Args {
         let directory = || self.data.directory();
         let (command, report) = match &self.command {
             Command::Nab(args) => ("nab", nab::run(args, directory()?.path())?),
+            Command::Weekly(args) => ("weekly", weekly::run(args, directory()?.path())?),
             Command::Forecast(args) => ("forecast", forecast::run(args, directory()?.path())?),
             Command::Petshop(args) => ("petshop", petshop::run(args, directory()?.path())?),
             Command::Faults(args) => ("faults", faults::run(args, directory()?.path())?),

@@ -1,26 +1,25 @@
 //! Alerts on NAB's series: `anomaly_score` beside plain PromQL.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::Result;
 
-use super::alerts::{Count, firing};
-use super::labelled::{self, Labelled};
+use super::alerts::{Count, FOR_S, firing};
+use super::labelled::{self, Folder, Labelled};
 use super::queries::{self, DAY_S, MINUTE_S};
 use super::report::{Report, percent, row};
 use crate::tenant::Tenant;
 
-const FOR_S: i64 = 15 * MINUTE_S;
 /// No method is evaluated on a series' first day, because none knows yet what is usual.
 const WARM_UP_S: i64 = DAY_S;
-const MIN_FOUND: f64 = 0.68;
+const MIN_FOUND: f64 = 0.75;
 const MAX_FALSE_RATE: f64 = 1.1;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// NAB's `data` folder, with a `windows.json` in the format of its `combined_windows.json`.
-    folder: PathBuf,
+    #[command(flatten)]
+    folder: Folder,
     /// The evaluation interval, in minutes. Most series have a sample every five.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(i64).range(1..=15))]
     step_minutes: i64,
@@ -30,7 +29,7 @@ pub(super) struct Args {
 }
 
 pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
-    let all = labelled::read(&args.folder)?;
+    let all = args.folder.read()?;
     let (node, tenant) = labelled::start(&all, directory)?;
     let step_s = args.step_minutes * MINUTE_S;
     let mut report = Report::default();

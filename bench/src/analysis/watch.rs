@@ -11,7 +11,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
 use super::gauges::{Gauges, UNUSUAL_ONE_IN};
-use super::queries::{self, HOUR_S, MINUTE_S, WEEK_S};
+use super::queries::{self, DAY_S, HOUR_S, MINUTE_S};
 use super::report::{Report, mebibytes, row};
 use crate::measure::{self, now_ms};
 use crate::servers::{Product, Running, until};
@@ -24,7 +24,7 @@ const PLAIN: &str = "watched > 5000";
 /// The bars are for this many series, and grow in proportion beyond.
 const BAR_SERIES: u32 = 10_000;
 const MAX_CORES: f64 = 0.01;
-const MAX_MIB: f64 = 64.0;
+const MAX_MIB: f64 = 96.0;
 const UNUSUAL_FOR_S: i64 = 5 * MINUTE_S;
 /// After this many failed evaluations in a row, the node counts as refusing.
 const MAX_FAILURES_IN_A_ROW: usize = 5;
@@ -35,12 +35,15 @@ pub(super) struct Args {
     /// The watched series.
     #[arg(long, default_value_t = BAR_SERIES, value_parser = clap::value_parser!(u32).range(1..))]
     series: u32,
-    /// The seconds between samples. Default: 15 for each 10,000 series, up to 240, which keeps the week at 400 million
+    /// The seconds between samples. Default: 15 for each 10,000 series, up to 240, which keeps a week at 400 million
     /// samples.
     #[arg(long, value_parser = clap::value_parser!(i64).range(1..300))]
     interval: Option<i64>,
-    /// The hours that are played with the function, and again without it.
-    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(i64).range(1..=24))]
+    /// The days of samples before that. The default retention keeps 15.
+    #[arg(long, default_value_t = 15, value_parser = clap::value_parser!(i64).range(2..=15))]
+    days: i64,
+    /// The hours that are played with the function, and again without it. A fit applies for two.
+    #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(i64).range(1..=24))]
     hours: i64,
     /// How long the node must have been idle after loading, in seconds.
     #[arg(long, default_value_t = 2)]
@@ -50,7 +53,9 @@ pub(super) struct Args {
 /// What the node used while an expression was evaluated each minute.
 #[derive(Debug, Default)]
 struct Played {
+    /// The time until the first result. Queries that time out before it keep their fits, and are repeated at once.
     first_s: f64,
+    first_attempts: usize,
     first_cpu_s: f64,
     /// The share of a core after the first evaluation, with the writes.
     cores: f64,
@@ -75,7 +80,13 @@ fn play(node: &Running, tenant: &Tenant, gauges: &Gauges, query: &str, span: Ran
             gauges.write(tenant, time_s - MINUTE_S, time_s)?;
         }
         let began = Instant::now();
-        match queries::instant(tenant, query, time_s) {
+        let mut result = queries::instant(tenant, query, time_s);
+        played.first_attempts += usize::from(time_s == span.start);
+        while time_s == span.start && result.is_err() && played.first_attempts < MAX_FAILURES_IN_A_ROW {
+            played.first_attempts += 1;
+            result = queries::instant(tenant, query, time_s);
+        }
+        match result {
             Ok(series) => (played.results, failures_in_a_row) = (series.len(), 0),
             Err(error) => {
                 played.failures.push(format!("{error:#}"));
@@ -126,11 +137,11 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
     let gauges = Gauges::new(args.series, interval_s, end_s - UNUSUAL_FOR_S);
 
     eprintln!(
-        "writing a week of {} series, with a sample every {interval_s} s ...",
-        args.series
+        "writing {} days of {} series, with a sample every {interval_s} s ...",
+        args.days, args.series
     );
     let began = Instant::now();
-    // The node compacts at full speed, so that it is soon in the state of one that got the week in a week.
+    // The node compacts at full speed, so that it is soon in the state of one that got those days one by one.
     let node = Product::QuorateServer.start_with(directory, |command| {
         command.env("QUORATE_FLUSH_COMPACTION_RATE", "1GiB");
         // The last flush has days of samples.
@@ -138,14 +149,14 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
     })?;
     gauges.write(
         &Tenant::new("watch", node.targets.clone()),
-        plain_s - WEEK_S - HOUR_S,
+        end_s + HOUR_S - args.days * DAY_S,
         plain_s,
     )?;
     node.await_quiet(Duration::from_secs(args.quiet_seconds))?;
     let loading_cpu_s = node.cpu_seconds()?;
     // Without a restart, the function could hide in the memory that the writes have freed.
     node.stop()?;
-    let node = Product::QuorateServer.start_again(directory)?;
+    let mut node = Product::QuorateServer.start_again(directory)?;
     node.await_quiet(Duration::from_secs(args.quiet_seconds))?;
     eprintln!(
         "written in {:.0?}, with {loading_cpu_s:.0} s of the node's CPU",
@@ -178,7 +189,15 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
         let scored = queries::instant(&tenant, "count(anomaly_score(watched))", end_s)?;
         let scored = scored.first().map_or(0.0, |(_, count)| *count);
         gauges.write(&tenant, end_s, now_ms() / 1_000 + MINUTE_S)?;
-        let rule = evaluate_as_rule(&tenant).context("the real rule")?;
+        // The rule begins without fits, as it does after a failover.
+        node.stop()?;
+        node = Product::QuorateServer.start_again(directory)?;
+        let rule = evaluate_as_rule(&Tenant::new("watch", node.targets.clone())).context("the real rule")?;
+        let took_s = rule["evaluationTime"].as_f64().unwrap_or(f64::NAN);
+        report.print(vec![row![
+            "first evaluation of a real rule after a restart, s",
+            format!("{took_s:.1}")
+        ]]);
         print_bars(args, &plain, &watching, scored, &rule, &mut report);
     }
     node.stop()?;
@@ -197,6 +216,9 @@ fn compare(title: &str, plain: &Played, watching: &Played) -> Vec<Vec<String>> {
     vec![
         row![title, PLAIN, WATCHING, "extra"],
         figures("first evaluation, s", 2, |played| played.first_s),
+        figures("first evaluation, attempts", 0, |played| {
+            played.first_attempts as f64
+        }),
         figures("first evaluation, s of CPU", 2, |played| played.first_cpu_s),
         figures("slowest later evaluation, s", 2, |played| played.slowest_s),
         figures("later CPU with writes, % of a core", 3, |played| {
@@ -204,7 +226,9 @@ fn compare(title: &str, plain: &Played, watching: &Played) -> Vec<Vec<String>> {
         }),
         figures("memory at the end, MiB", 0, |played| played.memory_mib),
         figures("peak memory, MiB", 0, |played| played.peak_mib),
-        figures("failed evaluations", 0, |played| played.failures.len() as f64),
+        figures("failed later evaluations", 0, |played| {
+            played.failures.len() as f64
+        }),
     ]
 }
 
@@ -242,7 +266,7 @@ fn print_bars(
             format!("at most {:.0}", MAX_MIB * size),
             mib <= MAX_MIB * size,
         ),
-        exactly("failed evaluations", watching.failures.len(), 0),
+        exactly("failed later evaluations", watching.failures.len(), 0),
         exactly("series with a score", scored as usize, args.series as usize),
         exactly("unusual series", watching.results, unusual),
         exactly("alerts of a real rule", alerts, unusual),

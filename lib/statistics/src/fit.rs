@@ -1,7 +1,7 @@
 //! What is kept of a series' history.
 
 use crate::band::Band;
-use crate::history::{History, WEEK, held};
+use crate::history::{History, held};
 use crate::trend::Trend;
 
 /// What a history is fitted for.
@@ -22,7 +22,7 @@ pub enum Fitted {
     Trend(Trend),
 }
 
-/// A model of one series for one hour.
+/// A model of one series for one [`PERIOD`](crate::history::PERIOD).
 #[derive(Clone, PartialEq, Debug)]
 pub struct Fit {
     /// The model.
@@ -31,10 +31,10 @@ pub struct Fit {
 }
 
 impl Fit {
-    /// Fits the [`WEEK`] of values before the point `end`, in which NaN marks a gap. `None` if there is too little
-    /// history, or if `week` has another length.
-    pub fn new(model: Model, week: &[f64], end: i64) -> Option<Fit> {
-        let history = History::new(<&[f64; WEEK]>::try_from(week).ok()?, end)?;
+    /// Fits the last [`HISTORY`](crate::history::HISTORY) values before the point `end`, in which NaN marks a gap. `None`
+    /// if there is too little history.
+    pub fn new(model: Model, values: &[f64], end: i64) -> Option<Fit> {
+        let history = History::new(values, end)?;
         let fitted = match model {
             Model::Band => Fitted::Band(Band::of(&history)),
             Model::Trend => Fitted::Trend(Trend::of(&history)),

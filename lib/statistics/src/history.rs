@@ -1,10 +1,10 @@
-//! The past that a series is compared with: a week of its values at multiples of five minutes.
+//! The past that a series is compared with: two weeks of its values at multiples of five minutes.
 //!
 //! Such a time is a *point*, numbered from the Unix epoch. Points don't depend on the steps of a query, so a value has the
 //! same score at every zoom level.
 
 use crate::is_usable;
-use crate::quantile::{median, present, quantile};
+use crate::quantile::{median, present};
 
 /// The distance of two points, milliseconds.
 pub const POINT_MS: i64 = 300_000;
@@ -12,11 +12,17 @@ pub const POINT_MS: i64 = 300_000;
 pub const HOUR: usize = 12;
 /// The points of a day.
 pub const DAY: usize = 24 * HOUR;
-/// The points of a history.
+/// The points of a week.
 pub const WEEK: usize = 7 * DAY;
-/// How many points before the full hour a history ends. Late samples have arrived by then, and the fit of the next hour
+/// The points of a history. It has each weekday twice, and is within the default retention.
+pub const HISTORY: usize = 2 * WEEK;
+/// The points for which one fit applies. Fits cost less the longer this is, but follow a new level later.
+pub const PERIOD: usize = 2 * HOUR;
+/// How many points before its period a history ends. Late samples have arrived by then, and the fit of the next period
 /// can be computed before it is needed.
-pub const LAG: usize = 8;
+pub const LAG: usize = 9;
+/// How far a history may begin before a time that it is used for, milliseconds.
+pub const REACH_MS: i64 = (HISTORY + LAG + PERIOD) as i64 * POINT_MS;
 /// The most points that one value of a sparse series stands for: an hour, and some jitter.
 const MAX_HOLD: usize = HOUR + 1;
 /// How many points up to a step are looked at besides the history.
@@ -29,18 +35,13 @@ pub fn point_at(time_ms: i64) -> i64 {
     time_ms.div_euclid(POINT_MS)
 }
 
-/// The point after the last one of the history for a time in Unix milliseconds. It moves once an hour.
+/// The point after the last one of the history for a time in Unix milliseconds. It moves once in a [`PERIOD`].
 pub fn end_at(time_ms: i64) -> i64 {
     let point = point_at(time_ms);
-    point - point.rem_euclid(HOUR as i64) - LAG as i64
+    point - point.rem_euclid(PERIOD as i64) - LAG as i64
 }
 
-/// The number of a point within its day in UTC.
-pub(crate) fn of_day(point: i64) -> usize {
-    point.rem_euclid(DAY as i64) as usize
-}
-
-/// A week of values, in which NaN marks a gap.
+/// Two weeks of values, in which NaN marks a gap. Its days and their parts are counted back from its end.
 pub(crate) struct History {
     pub(crate) values: Vec<f64>,
     /// The point after the last value.
@@ -51,19 +52,44 @@ pub(crate) struct History {
 
 impl History {
     /// `None` if there are too few values.
-    pub(crate) fn new(week: &[f64; WEEK], end: i64) -> Option<History> {
-        let known: Vec<usize> = (0..WEEK).filter(|at| is_usable(week[*at])).collect();
-        if known.len() < MIN_VALUES || WEEK - known[0] < DAY {
+    pub(crate) fn new(points: &[f64], end: i64) -> Option<History> {
+        let mut values = vec![f64::NAN; HISTORY];
+        for (value, point) in values.iter_mut().rev().zip(points.iter().rev()) {
+            *value = if is_usable(*point) { *point } else { f64::NAN };
+        }
+        let known = || (0..HISTORY).filter(|at| !values[*at].is_nan());
+        let first = known().next().filter(|first| HISTORY - first >= DAY)?;
+        let count = known().count();
+        if count < MIN_VALUES {
             return None;
         }
-        let mut gaps: Vec<f64> = known.windows(2).map(|pair| (pair[1] - pair[0]) as f64).collect();
-        let hold = (quantile(&mut gaps, 0.9) as usize).min(MAX_HOLD);
-        let mut values = vec![f64::NAN; WEEK];
-        for at in known {
-            values[at..WEEK.min(at + hold)].fill(week[at]);
+        let hold = if count == HISTORY - first {
+            1
+        } else {
+            hold(&Vec::from_iter(known()))
+        };
+        if hold > 1 {
+            for (at, value) in Vec::from_iter(known().map(|at| (at, values[at]))) {
+                values[at..HISTORY.min(at + hold)].fill(value);
+            }
         }
         Some(History { values, end, hold })
     }
+
+    /// Whether no value is below zero, as is the case for counts, rates and sizes.
+    pub(crate) fn is_never_negative(&self) -> bool {
+        !self.values.iter().any(|value| *value < 0.0)
+    }
+}
+
+/// For how many points a value stands, given the points that have one: nine of ten are followed by another within that time.
+fn hold(known: &[usize]) -> usize {
+    let mut distances = [0usize; MAX_HOLD + 1];
+    for pair in known.windows(2) {
+        distances[(pair[1] - pair[0]).min(MAX_HOLD)] += 1;
+    }
+    let is_enough = |hold: &usize| distances[..=*hold].iter().sum::<usize>() > (known.len() - 2) * 9 / 10;
+    (1..MAX_HOLD).find(is_enough).unwrap_or(MAX_HOLD)
 }
 
 /// The median of the last day's worth of values, however old they are.
@@ -76,44 +102,4 @@ pub(crate) fn level(values: &[f64]) -> f64 {
 pub(crate) fn held(recent: &[f64], hold: usize) -> Option<f64> {
     let mut latest = recent.iter().rev().take(hold).copied();
     latest.find(|value| is_usable(*value))
-}
-
-/// A number for each of `N` equal parts of the day. They are stored in single precision, relative to the largest.
-#[derive(Clone, PartialEq, Debug)]
-pub(crate) struct Profile<const N: usize> {
-    /// The size of the largest number.
-    pub(crate) scale: f64,
-    shares: [f32; N],
-}
-
-impl<const N: usize> Profile<N> {
-    /// The points of a part.
-    pub(crate) const WIDTH: usize = DAY / N;
-
-    /// The medians of a week that ends before the point `end`. A part that only one day has values for gets 0.
-    pub(crate) fn of(week: &[f64], end: i64) -> Profile<N> {
-        let mut part = Vec::with_capacity(WEEK / N);
-        let medians: [f64; N] = std::array::from_fn(|number| {
-            part.clear();
-            for point in number * Self::WIDTH..(number + 1) * Self::WIDTH {
-                let days = week[of_day(point as i64 - end)..].iter().step_by(DAY);
-                part.extend(days.filter(|value| !value.is_nan()));
-            }
-            if part.len() > Self::WIDTH {
-                median(&mut part)
-            } else {
-                0.0
-            }
-        });
-        let scale = medians
-            .iter()
-            .fold(0.0, |scale: f64, value| scale.max(value.abs()));
-        let shares = medians.map(|value| if value == 0.0 { 0.0 } else { (value / scale) as f32 });
-        Profile { scale, shares }
-    }
-
-    /// The number of a part. Parts are counted on into the next day.
-    pub(crate) fn get(&self, part: usize) -> f64 {
-        f64::from(self.shares[part % N]) * self.scale
-    }
 }

@@ -5,10 +5,15 @@
 pub mod band;
 pub mod correlation;
 pub mod fit;
+mod growth;
 pub mod history;
+mod limits;
 pub mod outliers;
+mod pattern;
+mod profile;
 pub mod quantile;
 pub mod random;
+mod rhythm;
 pub mod trend;
 
 /// Scores are cut off at this size, so that a departure from a past without any variation has a finite one.

@@ -28,6 +28,32 @@ pub fn median(values: &mut [f64]) -> f64 {
 /// The values that are not NaN.
 pub fn present(values: impl Iterator<Item = f64>) -> Vec<f64> {
     let mut all = Vec::with_capacity(values.size_hint().1.unwrap_or(0));
-    all.extend(values.filter(|value| !value.is_nan()));
+    all.extend(values);
+    all.retain(|value| !value.is_nan());
     all
+}
+
+/// The median of a few values, without those that are NaN. It allocates nothing, since a fit takes thousands of them.
+pub(crate) fn median_of<const N: usize>(values: [f64; N]) -> f64 {
+    if let [a, b, c] = values[..]
+        && !(a + b + c).is_nan()
+    {
+        return greater(lesser(c, greater(a, b)), lesser(a, b));
+    }
+    let (mut known, mut count) = ([0.0; N], 0);
+    for value in values.into_iter().filter(|value| !value.is_nan()) {
+        known[count] = value;
+        count += 1;
+    }
+    median(&mut known[..count])
+}
+
+/// The lesser of two values, or the first if one is NaN. Unlike `f64::min`, it is a single instruction.
+pub(crate) fn lesser(first: f64, second: f64) -> f64 {
+    if second < first { second } else { first }
+}
+
+/// The greater of two values, or the first if one is NaN.
+pub(crate) fn greater(first: f64, second: f64) -> f64 {
+    if second > first { second } else { first }
 }

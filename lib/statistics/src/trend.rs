@@ -1,10 +1,15 @@
-//! Forecasts: a level, a slope, a daily pattern, and as much of the present departure from them as usually persists.
+//! Forecasts: a level, a slope, a daily or weekly pattern, and as much of the present departure from them as usually persists.
 
-use crate::history::{DAY, HOUR, History, POINT_MS, Profile, WEEK, held, level, point_at};
-use crate::quantile::{median, present};
+use crate::history::{DAY, HOUR, History, POINT_MS, WEEK, held, level, point_at};
+use crate::pattern::{self, SimilarDays};
+use crate::profile::Profile;
+use crate::quantile::{median, median_of, present};
+use crate::{growth, rhythm};
 
-/// The daily pattern has a value for each half of an hour, and is interpolated between them.
-const PARTS: usize = 48;
+/// A pattern has a value for each half of an hour, and is interpolated between them.
+const WIDTH: usize = HOUR / 2;
+const DAY_PARTS: usize = DAY / WIDTH;
+const WEEK_PARTS: usize = WEEK / WIDTH;
 /// The slope is the median change from one day to the next over this many points. A jump, such as the cleanup of a disk,
 /// is in a quarter of these changes, so the median ignores it.
 const SLOPE_POINTS: usize = 4 * DAY;
@@ -28,52 +33,63 @@ pub struct Trend {
     level: f64,
     /// The change from one point to the next.
     slope: f64,
-    pattern: Profile<PARTS>,
+    daily: Profile<i16, DAY_PARTS>,
+    /// How the weekdays differ from the daily pattern.
+    weekly: Profile<i8, WEEK_PARTS>,
     /// The share of a departure that is left after each of the horizons.
-    persistence: [f64; HORIZONS.len()],
-    hold: usize,
+    persistence: [f32; HORIZONS.len()],
+    /// Whether forecasts may be below zero. Those of a declining series may, so that an alert can ask when it runs out.
+    may_be_negative: bool,
+    hold: u8,
 }
 
 impl Trend {
     pub(crate) fn of(history: &History) -> Trend {
-        let slope = slope(&history.values);
-        let ahead = |at: usize| at as f64 - WEEK as f64;
-        let values = history.values.iter().enumerate();
-        let flat: Vec<f64> = values.map(|(at, value)| value - slope * ahead(at)).collect();
-        // Each day is taken relative to its own median, so that a jump distorts the pattern of one day only.
-        let mut relative = flat.clone();
-        for day in relative.chunks_mut(DAY) {
-            let level = level(day);
-            day.iter_mut().for_each(|value| *value -= level);
-        }
+        let week = &history.values[WEEK..];
+        let Course {
+            slope,
+            pattern,
+            repeats_weekly,
+        } = Course::of(&history.values);
+        let of_days =
+            |part: usize| median_of::<7>(std::array::from_fn(|day| pattern[day * DAY_PARTS + part]));
+        let days: [f64; DAY_PARTS] = std::array::from_fn(of_days);
         let mut trend = Trend {
             end: history.end,
             level: 0.0,
             slope,
-            pattern: Profile::of(&relative, history.end),
+            daily: Profile::of(|part| days[part]),
+            weekly: Profile::of(|part| pattern[part] - days[part % DAY_PARTS]),
             persistence: [1.0; HORIZONS.len()],
-            hold: history.hold,
+            may_be_negative: slope < 0.0 || !history.is_never_negative(),
+            hold: history.hold as u8,
         };
-        let day: [f64; DAY] = std::array::from_fn(|at| trend.seasonal(at as f64));
-        let mut residuals: Vec<f64> = (0..WEEK).map(|at| flat[at] - day[at % DAY]).collect();
+        let usual = |at: usize| trend.usual(at as f64 - WEEK as f64);
+        let mut residuals = Vec::from_iter(week.iter().enumerate().map(|(at, value)| value - usual(at)));
         trend.level = level(&residuals);
+        if trend.level.is_nan() {
+            // The series was absent for the last week.
+            trend.level = level(&history.values);
+        } else if repeats_weekly {
+            // An unusual day is as often a holiday as the start of a new level.
+            trend.level = trend
+                .level
+                .midpoint(median(&mut present(residuals.iter().copied())));
+        }
         // What accumulates has no level to return to.
         if slope == 0.0 {
             residuals.iter_mut().for_each(|value| *value -= trend.level);
-            trend.persistence = persistence(&residuals);
+            trend.persistence = persistence(&residuals).map(|share| share as f32);
         }
         trend
     }
 
-    /// The daily pattern, some points after the end of the history.
+    /// The pattern, some points after the end of the history.
     fn seasonal(&self, ahead: f64) -> f64 {
-        let width = Profile::<PARTS>::WIDTH as f64;
-        let point = self.end.rem_euclid(DAY as i64) as f64 + ahead;
-        let place = (point - (width - 1.0) / 2.0).rem_euclid(DAY as f64) / width;
-        let (before, after) = (
-            self.pattern.get(place as usize),
-            self.pattern.get(place as usize + 1),
-        );
+        let width = WIDTH as f64;
+        let place = (ahead - (width - 1.0) / 2.0).rem_euclid(WEEK as f64) / width;
+        let of = |part: usize| self.daily.get(part) + self.weekly.get(part);
+        let (before, after) = (of(place as usize), of(place as usize + 1));
         before + (after - before) * place.fract()
     }
 
@@ -85,7 +101,7 @@ impl Trend {
     fn persisting(&self, points: f64) -> f64 {
         let mut before = (0.0, 1.0);
         for (horizon, share) in HORIZONS.into_iter().zip(self.persistence) {
-            let horizon = horizon as f64;
+            let (horizon, share) = (horizon as f64, f64::from(share));
             if points <= horizon {
                 return before.1 + (share - before.1) * (points - before.0) / (horizon - before.0);
             }
@@ -104,13 +120,85 @@ impl Trend {
         let last = (point_at(time_ms) - self.end) as f64;
         let now = last + time_ms.rem_euclid(POINT_MS) as f64 / POINT_MS as f64;
         let earlier = (1..PRESENT).filter_map(|back| {
-            let value = held(&recent[..recent.len().saturating_sub(back)], self.hold)?;
+            let value = held(&recent[..recent.len().saturating_sub(back)], self.hold.into())?;
             Some(value - self.usual(last - back as f64))
         });
         let departure = median(&mut present(earlier.chain([value - self.usual(now)])));
         let points = seconds * 1000.0 / POINT_MS as f64;
-        Some(self.usual(now + points) + departure * self.persisting(points.abs()))
+        let forecast = self.usual(now + points) + departure * self.persisting(points.abs());
+        Some(if self.may_be_negative || value < 0.0 {
+            forecast
+        } else {
+            forecast.clamp(0.0, f64::INFINITY)
+        })
     }
+}
+
+/// What is expected of a series, apart from its level.
+struct Course {
+    /// The change from one point to the next.
+    slope: f64,
+    /// What is added to that in each part of the coming week.
+    pattern: Vec<f64>,
+    /// Whether the series returns to the values of earlier weeks.
+    repeats_weekly: bool,
+}
+
+impl Course {
+    fn of(values: &[f64]) -> Course {
+        let (earlier, week) = values.split_at(WEEK);
+        let (slope, parts) = (slope(week), pattern::parts::<WIDTH>(values));
+        if let Some(mut grown) = growth::by_weekday(&parts, slope != 0.0) {
+            let each_part = grown[WEEK_PARTS - 1] / WEEK_PARTS as f64;
+            let numbered = grown.iter_mut().zip(1u32..);
+            numbered.for_each(|(grown, parts)| *grown -= each_part * f64::from(parts));
+            return Course {
+                slope: each_part / WIDTH as f64,
+                pattern: grown,
+                repeats_weekly: false,
+            };
+        }
+        // The days towards a weekend, or after it, look like a slope. But then the series is where it was a week ago.
+        let since_last_week = level(&Vec::from_iter(
+            week.iter().zip(earlier).map(|(now, then)| now - then),
+        ));
+        let is_level = slope == 0.0 || since_last_week.abs() < slope.abs() * (SLOPE_POINTS / 2) as f64;
+        if !since_last_week.is_nan() && is_level && rhythm::swing(values).is_some() {
+            return Course {
+                slope: 0.0,
+                pattern: weekly_pattern(week, &parts),
+                repeats_weekly: true,
+            };
+        }
+        Course {
+            slope,
+            pattern: daily_pattern(week, slope).repeat(7),
+            repeats_weekly: false,
+        }
+    }
+}
+
+/// The value of each part of the week, relative to the level.
+fn weekly_pattern(week: &[f64], parts: &[f64]) -> Vec<f64> {
+    let level = level(week);
+    let mut weekly = Vec::from_iter((0..WEEK_PARTS).map(|part| SimilarDays::of(parts, part).typical()));
+    if weekly.iter().any(|value| value.is_nan()) {
+        pattern::fill_gaps(&mut weekly, &pattern::daily(week, WIDTH, level));
+    }
+    weekly.iter_mut().for_each(|value| *value -= level);
+    weekly
+}
+
+/// The value of each part of the day, relative to a line with this slope.
+fn daily_pattern(week: &[f64], slope: f64) -> Vec<f64> {
+    let flat = |(at, value): (usize, &f64)| value - slope * at as f64;
+    let mut relative: Vec<f64> = week.iter().enumerate().map(flat).collect();
+    // Each day is taken relative to its own median, so that a jump distorts the pattern of one day only.
+    for day in relative.chunks_mut(DAY) {
+        let level = level(day);
+        day.iter_mut().for_each(|value| *value -= level);
+    }
+    pattern::daily(&relative, WIDTH, 0.0)
 }
 
 /// The change from one point to the next, or 0 if the days don't agree on one.
@@ -134,7 +222,10 @@ fn slope(week: &[f64]) -> f64 {
 
 /// For each horizon, the share of a departure that would have given the least absolute error over the week.
 fn persistence(residuals: &[f64]) -> [f64; HORIZONS.len()] {
-    let departures: Vec<f64> = residuals.windows(PRESENT).map(middle).collect();
+    let departures: Vec<f64> = residuals
+        .windows(PRESENT)
+        .map(|last| median_of::<PRESENT>(std::array::from_fn(|at| last[at])))
+        .collect();
     let mut max = 1.0;
     HORIZONS.map(|horizon| {
         let mut errors = [0.0; SHARES.len()];
@@ -148,14 +239,4 @@ fn persistence(residuals: &[f64]) -> [f64; HORIZONS.len()] {
         max = best.map_or(max, |(_, share)| share.min(max));
         max
     })
-}
-
-/// The median of three values, or the last one if another is missing.
-fn middle(three: &[f64]) -> f64 {
-    let (a, b, c) = (three[0], three[1], three[2]);
-    if (a + b).is_nan() {
-        c
-    } else {
-        c.clamp(a.min(b), a.max(b))
-    }
 }

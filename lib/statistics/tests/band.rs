@@ -5,9 +5,9 @@ use std::ops::Range;
 use quorate_statistics::MAX_SCORE;
 use quorate_statistics::band::Band;
 use quorate_statistics::fit::{Fitted, Model};
-use quorate_statistics::history::POINT_MS;
+use quorate_statistics::history::{PERIOD, POINT_MS};
 
-use crate::support::{D, cycle, fit, noise};
+use crate::support::{D, cycle, fit, noise, office, weekday};
 
 fn band(series: impl Fn(i64) -> f64, point: i64) -> Option<Band> {
     match fit(Model::Band, series, point)?.fitted {
@@ -19,9 +19,9 @@ fn band(series: impl Fn(i64) -> f64, point: i64) -> Option<Band> {
 /// The points at which an alert with `for: 15m` fires.
 fn firing(series: impl Fn(i64) -> f64, points: Range<i64>) -> Vec<i64> {
     let (mut firing, mut run) = (Vec::new(), 0);
-    for hour in points.step_by(12) {
-        let band = band(&series, hour).unwrap();
-        for point in hour..hour + 12 {
+    for start in points.step_by(PERIOD) {
+        let band = band(&series, start).unwrap();
+        for point in start..start + PERIOD as i64 {
             let score = band.score(point * POINT_MS, series(point)).unwrap();
             run = if score.abs() > 1.0 { run + 1 } else { 0 };
             firing.extend((run > 3).then_some(point));
@@ -44,7 +44,7 @@ fn only_an_incident_fires() {
 
 #[test]
 fn the_load_of_the_night_is_unusual_at_noon_and_the_reverse() {
-    let office = |point: i64| {
+    let shifts = |point: i64| {
         noise(point)
             + if (96..204).contains(&point.rem_euclid(D)) {
                 100.0
@@ -57,7 +57,7 @@ fn the_load_of_the_night_is_unusual_at_noon_and_the_reverse() {
             if (from..from + 6).contains(&point) {
                 value
             } else {
-                office(point)
+                shifts(point)
             }
         };
         assert_eq!(firing(series, 0..D), Vec::from_iter(from + 3..from + 6));
@@ -95,7 +95,7 @@ fn a_new_level_is_unusual_for_half_a_day() {
         |point| noise(point) + if point < 0 { 100.0 } else { 200.0 },
         0..2 * D,
     );
-    assert_eq!(firing, Vec::from_iter(3..13 * 12));
+    assert_eq!(firing, Vec::from_iter(3..14 * 12));
 }
 
 #[test]
@@ -127,7 +127,7 @@ fn a_fit_needs_a_day_and_twelve_values() {
         )
         .is_some()
     };
-    assert!(since(-8 - D, 1) && !since(-7 - D, 1));
+    assert!(since(-9 - D, 1) && !since(-8 - D, 1));
     assert!(since(-1200, 100) && !since(-1199, 100));
 }
 
@@ -147,4 +147,193 @@ fn gaps_and_extreme_values_leave_the_rest() {
     let huge = |point: i64| 1e300 * noise(point).signum();
     assert!(band(huge, 0).unwrap().upper(0).is_finite());
     assert!(fit(Model::Trend, huge, 0).is_some());
+}
+
+/// A series with two hours from each of some points multiplied by a factor.
+fn with_incidents(series: impl Fn(i64) -> f64, factor: f64, starts: &[i64]) -> impl Fn(i64) -> f64 {
+    move |point| {
+        let is_incident = starts.iter().any(|start| (*start..start + 24).contains(&point));
+        series(point) * if is_incident { factor } else { 1.0 }
+    }
+}
+
+#[test]
+fn a_quiet_weekend_is_usual_in_every_time_zone() {
+    for hours in [0, 9, -11] {
+        assert_eq!(
+            firing(|point| office(point + 12 * hours), 0..7 * D),
+            [],
+            "{hours}"
+        );
+    }
+}
+
+#[test]
+fn incidents_fire_on_every_day_of_the_week() {
+    for noon in (0..7).map(|day| day * D + 144) {
+        for factor in [0.0, 0.5, 2.0] {
+            let fired = firing(with_incidents(office, factor, &[noon]), noon..noon + 24);
+            assert_eq!(fired.first(), Some(&(noon + 3)), "{noon} {factor}");
+        }
+    }
+}
+
+#[test]
+fn the_load_of_a_weekend_is_unusual_on_a_working_day_and_the_reverse() {
+    for (day, like) in [(0, 6), (4, 5), (5, 4), (6, 0)] {
+        let noon = day * D + 144;
+        let series = |point| {
+            office(if point >= noon {
+                point + (like - day) * D
+            } else {
+                point
+            })
+        };
+        assert_eq!(firing(series, noon..noon + 24).len(), 21, "{day}");
+    }
+}
+
+#[test]
+fn an_incident_hides_no_later_one() {
+    let flat = |point| 100.0 + 10.0 * noise(point);
+    for series in [&office as &dyn Fn(i64) -> f64, &traffic, &flat] {
+        for (day, days_earlier, factor) in [
+            (2, 1, 0.0),
+            (2, 7, 0.0),
+            (0, 7, 0.0),
+            (5, 7, 0.0),
+            (2, 1, 3.0),
+            (2, 7, 3.0),
+        ] {
+            let noon = day * D + 144;
+            let starts = [noon, noon - days_earlier * D];
+            let fired = firing(with_incidents(series, factor, &starts), noon..noon + 24);
+            assert_eq!(fired.len(), 21, "{day} {days_earlier} {factor}");
+        }
+    }
+}
+
+#[test]
+fn a_holiday_fires_on_its_day_alone_and_hides_no_outage() {
+    for holiday in [0, 2, 4] {
+        let series = |point: i64| {
+            office(if point.div_euclid(D) == holiday {
+                6 * D + point % D
+            } else {
+                point
+            })
+        };
+        let fired = firing(series, 0..15 * D);
+        assert!(
+            !fired.is_empty() && fired.iter().all(|point| point / D == holiday),
+            "{holiday}: {fired:?}"
+        );
+        for noon in [1, 7].map(|later| (holiday + later) * D + 144) {
+            assert_eq!(
+                firing(with_incidents(series, 0.0, &[noon]), noon..noon + 24).len(),
+                21,
+                "{noon}"
+            );
+        }
+    }
+}
+
+#[test]
+fn daylight_saving_time_fires_nothing_for_two_weeks() {
+    for shift in [12, -12] {
+        assert_eq!(
+            firing(
+                |point| office(point + if point >= -D { shift } else { 0 }),
+                -D..15 * D
+            ),
+            [],
+            "{shift}"
+        );
+    }
+}
+
+#[test]
+fn a_weekly_job_is_usual_at_its_time_alone() {
+    let with_job = |day: i64| {
+        move |point: i64| {
+            let (today, time) = weekday(point);
+            let runs = today == if point < 0 { 6 } else { day } && (24..48).contains(&time);
+            100.0 + 10.0 * noise(point) + if runs { 150.0 } else { 0.0 }
+        }
+    };
+    assert_eq!(firing(with_job(6), 0..7 * D), []);
+    assert_eq!(
+        firing(with_job(3), 0..7 * D),
+        Vec::from_iter(3 * D + 27..3 * D + 48)
+    );
+}
+
+#[test]
+fn daily_bursts_widen_the_band_above_only() {
+    let bursty = |point: i64| {
+        let start = 100 + (60.0 * noise(point.div_euclid(D))).abs() as i64;
+        100.0
+            + noise(point)
+            + if (start..start + 6).contains(&point.rem_euclid(D)) {
+                400.0
+            } else {
+                0.0
+            }
+    };
+    let band = band(bursty, 0).unwrap();
+    assert!(band.lower(0) > 90.0 && band.upper(0) > 500.0, "{band:?}");
+}
+
+#[test]
+fn a_series_with_negative_values_has_a_weekly_pattern_too() {
+    let series = |point| office(point) - 500.0;
+    assert_eq!(firing(series, 0..7 * D), []);
+    let noon = 2 * D + 144;
+    assert_eq!(
+        firing(with_incidents(series, 0.0, &[noon]), noon..noon + 24).len(),
+        21
+    );
+}
+
+#[test]
+fn the_band_is_ordered_for_any_history() {
+    for seed in 0..300i64 {
+        let pick = |what: i64, count: f64| ((noise(seed * 10 + what) + 3.0) * 1e3 % count) as i64;
+        let scale = [1e-300, -1.0, 1.0, 1e9, 1e296][pick(0, 5.0) as usize];
+        let (first, gap, every) = (
+            -D - 13 - pick(1, 4_000.0),
+            -pick(2, 4_000.0),
+            1 + pick(3, 3.0) * pick(4, 9.0),
+        );
+        let series = |point: i64| match point {
+            _ if point < first || point % every != 0 || (gap..gap + pick(5, 2_500.0)).contains(&point) => {
+                f64::NAN
+            }
+            _ if seed % 3 == 0 => scale * noise(point).abs(),
+            _ => scale * office(point),
+        };
+        if let Some(band) = band(series, 0) {
+            let values = [band.lower(0), band.expected(0), band.upper(0)];
+            assert!(
+                values.is_sorted() && values.iter().all(|value| value.is_finite()),
+                "{seed}: {values:?}"
+            );
+        }
+        if let Some(Fitted::Trend(trend)) = fit(Model::Trend, series, 0).map(|fit| fit.fitted) {
+            let forecast = trend.forecast(0, scale, &[scale; 15], 86_400.0);
+            assert!(forecast.is_some_and(f64::is_finite), "{seed}: {forecast:?}");
+        }
+    }
+}
+
+#[test]
+fn a_value_that_repeats_exactly_has_a_score_of_zero() {
+    for level in 1..60 {
+        let series = |point| f64::from(level) * if weekday(point).0 < 5 { 0.1 } else { 0.01 };
+        assert_eq!(
+            band(series, 144).unwrap().score(144 * POINT_MS, series(144)),
+            Some(0.0),
+            "{level}"
+        );
+    }
 }

@@ -1,7 +1,7 @@
 //! Series as functions of the point.
 
 use quorate_statistics::fit::{Fit, Model};
-use quorate_statistics::history::{DAY, POINT_MS, WEEK, end_at};
+use quorate_statistics::history::{DAY, HISTORY, POINT_MS, end_at};
 use quorate_statistics::scattered;
 
 /// The points of a day.
@@ -19,8 +19,24 @@ pub(crate) fn cycle(point: i64) -> f64 {
     (point as f64 / D as f64 * std::f64::consts::TAU).sin()
 }
 
+/// The weekday of a point, in which 0 is a Monday, and the point within that day.
+pub(crate) fn weekday(point: i64) -> (i64, i64) {
+    (point.div_euclid(D).rem_euclid(7), point.rem_euclid(D))
+}
+
+/// A load of 100 at night, which rises to 1,000 at noon on working days and to 200 on weekends.
+pub(crate) fn office(point: i64) -> f64 {
+    let (day, time) = weekday(point);
+    let hump = cycle(time - D / 4).max(0.0);
+    (100.0 + hump * if day < 5 { 900.0 } else { 100.0 }) * (1.0 + 0.03 * noise(point))
+}
+
 /// The fit that applies at a point.
 pub(crate) fn fit(model: Model, series: impl Fn(i64) -> f64, point: i64) -> Option<Fit> {
     let end = end_at(point * POINT_MS);
-    Fit::new(model, &Vec::from_iter((end - WEEK as i64..end).map(series)), end)
+    Fit::new(
+        model,
+        &Vec::from_iter((end - HISTORY as i64..end).map(series)),
+        end,
+    )
 }

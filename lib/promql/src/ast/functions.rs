@@ -48,7 +48,7 @@ pub struct FunctionSpec {
 }
 
 impl FunctionSpec {
-    /// Whether it evaluates its first argument over the past week by itself.
+    /// Whether it evaluates its first argument over the past weeks by itself.
     pub fn has_baseline(&self) -> bool {
         matches!(self.evaluation, Evaluation::Baseline(_))
     }

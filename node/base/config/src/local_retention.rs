@@ -12,8 +12,8 @@ use crate::duration::format_ms;
 const DAY_MS: u64 = 86_400_000;
 /// Samples are archived by whole days, so the shortest `local_retention` is one.
 pub const MIN_SAMPLES_MS: u64 = DAY_MS;
-/// The history of `anomaly_score` and `forecast` is a week that ends up to two hours ago.
-const HISTORY_MS: u64 = 8 * DAY_MS;
+/// The history of `anomaly_score` and `forecast` is two weeks that end up to three hours ago.
+const HISTORY_MS: u64 = 15 * DAY_MS;
 
 /// The limits that say where the data of a signal is.
 #[derive(Debug, Clone, Copy)]
@@ -115,7 +115,7 @@ impl LocalRetention {
         }
         if self.is_of_samples() && local_ms < HISTORY_MS {
             warnings.push(format!(
-                "with {local}, anomaly_score and forecast read their week of history from the archive, and fail while \
+                "with {local}, anomaly_score and forecast read their two weeks of history from the archive, and fail while \
                  the store is unavailable; {} keeps it local",
                 format_ms(HISTORY_MS)
             ));
@@ -156,13 +156,13 @@ mod tests {
             })
         };
         assert!(warnings(samples, 0, HOUR_MS).is_empty());
-        assert!(warnings(samples, 8 * DAY_MS, 8 * DAY_MS).is_empty());
+        assert!(warnings(samples, 15 * DAY_MS, 15 * DAY_MS).is_empty());
         assert!(warnings(lines, 1_000, HOUR_MS).is_empty());
         for (found, expected) in [
             (warnings(samples, 30 * DAY_MS, HOUR_MS), "than retention=30d"),
             (warnings(lines, 31 * DAY_MS, HOUR_MS), "than line_retention=30d"),
-            (warnings(samples, 9 * DAY_MS, 10 * DAY_MS), "ooo_window=10d"),
-            (warnings(samples, 7 * DAY_MS, HOUR_MS), "anomaly_score"),
+            (warnings(samples, 16 * DAY_MS, 17 * DAY_MS), "ooo_window=17d"),
+            (warnings(samples, 14 * DAY_MS, HOUR_MS), "anomaly_score"),
         ] {
             assert!(found.len() == 1 && found[0].contains(expected), "{found:?}");
         }

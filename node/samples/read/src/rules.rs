@@ -10,11 +10,12 @@ use quorate_api::{
     ApiError, Caller, ParsedQuery, ReadLevel, ReadOptions, RuleQueries, RuleQuery, RuleQueryResult,
 };
 use quorate_proto::ErrorCode;
-use quorate_query::value::Abort;
+use quorate_query::value::{Abort, Value};
 use quorate_query::{Features, eval_instant};
 use tokio::runtime::Handle;
 
 use super::activity::{eval_error, until};
+use super::fits;
 use super::memory::Purpose;
 use super::queries::{Queries, QueryLimits};
 use super::source::ClusterSource;
@@ -22,6 +23,9 @@ use super::tier::{Tier, oldest_read_ms};
 
 /// How long the leaders may take for their read indexes, elections included.
 const READ_INDEX_WITHIN: Duration = Duration::from_secs(5);
+/// How long the rules of a group may go on fitting series after their time is up, as after a failover. It is the timeout of
+/// Prometheus's queries, and so what a slow rule may delay its group by there.
+const FIT_WITHIN: Duration = Duration::from_secs(120);
 
 impl RuleQueries for Queries {
     fn features(&self) -> Features {
@@ -59,8 +63,9 @@ impl RuleQueries for Queries {
             let (reader, limits, runtime) = (self.reader().clone(), self.limits(), Handle::current());
             let timeout = move |rule: &RuleQuery| rule.timeout.min(limits.timeout);
             let longest: Duration = queries.iter().map(timeout).sum();
-            until(deadline + longest, move |abort| {
-                let response = |rule: &RuleQuery| {
+            until(deadline + longest + FIT_WITHIN, move |abort| {
+                let fit_until = Instant::now() + FIT_WITHIN;
+                let attempt = |rule: &RuleQuery| {
                     let deadline = Instant::now() + timeout(rule);
                     let oldest_ms = oldest_ms(&rule.query, rule.time_ms, limits);
                     let tier = reader.tier(oldest_ms);
@@ -77,6 +82,22 @@ impl RuleQueries for Queries {
                     };
                     evaluate(rule, &source, limits, abort)
                 };
+                let response = |rule: &RuleQuery| {
+                    let started = Instant::now();
+                    loop {
+                        match attempt(rule)? {
+                            Err(error)
+                                if fits::may_continue(&error)
+                                    && Instant::now() + timeout(rule) < fit_until => {}
+                            value => {
+                                return Ok(RuleQueryResult {
+                                    value: value.map_err(|error| error.message),
+                                    took: started.elapsed(),
+                                });
+                            }
+                        }
+                    }
+                };
                 queries.iter().map(response).collect()
             })
             .await
@@ -89,27 +110,23 @@ fn oldest_ms(query: &ParsedQuery, time_ms: i64, limits: QueryLimits) -> i64 {
     oldest_read_ms(&query.expr, (time_ms, time_ms, 0), limits.lookback_ms)
 }
 
+/// The inner error is the rule's own. The outer one means that the cluster can't answer.
 fn evaluate(
     rule: &RuleQuery,
     source: &ClusterSource,
     limits: QueryLimits,
     abort: &(dyn Fn() -> Option<Abort> + Sync),
-) -> Result<RuleQueryResult, ApiError> {
-    let started = Instant::now();
+) -> Result<Result<Value, ApiError>, ApiError> {
     let is_late = || Instant::now() >= source.session.deadline;
     let abort = || abort().or_else(|| is_late().then_some(Abort::Timeout));
     let evaluated = eval_instant(&rule.query.expr, source, rule.time_ms, &limits.options(1, &abort));
-    let value = match evaluated.map_err(eval_error) {
-        Ok(evaluated) => Ok(evaluated.value),
-        Err(error) if error.code == ErrorCode::Canceled => return Err(error),
+    match evaluated.map_err(eval_error) {
+        Ok(evaluated) => Ok(Ok(evaluated.value)),
+        Err(error) if error.code == ErrorCode::Canceled => Err(error),
         // A retry would hold up the other rules of its group for as long as the store is away.
-        Err(error) if error.code == ErrorCode::ArchiveUnavailable => Err(error.message),
+        Err(error) if error.code == ErrorCode::ArchiveUnavailable => Ok(Err(error)),
         // A rule that timed out would do so again, and a retry would hold up its group for ever.
-        Err(error) if error.code.retryable() && !is_late() => return Err(error),
-        Err(error) => Err(error.message),
-    };
-    Ok(RuleQueryResult {
-        value,
-        took: started.elapsed(),
-    })
+        Err(error) if error.code.retryable() && !is_late() => Err(error),
+        Err(error) => Ok(Err(error)),
+    }
 }

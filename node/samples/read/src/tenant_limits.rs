@@ -111,6 +111,7 @@ pub(crate) fn longest_range_ms(expr: &Expr, query: DurationContext, lookback_ms:
                 steps_ms =
                     unless_pinned(steps_ms, subquery.at.is_some()).saturating_add(millis(&subquery.range));
             }
+            // It reads two weeks, but limits that were chosen for the one week of earlier releases must still admit it.
             Expr::Call(call) if call.func.has_baseline() => {
                 steps_ms = steps_ms.saturating_add(WEEK as i64 * POINT_MS);
             }

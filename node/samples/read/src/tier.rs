@@ -5,7 +5,7 @@ use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use quorate_query::ast::{At, DurationValue, Expr};
 use quorate_query::parse::DurationContext;
-use quorate_statistics::history::{HOUR, LAG, POINT_MS, WEEK};
+use quorate_statistics::history::REACH_MS;
 
 const DAY_MS: i64 = 86_400_000;
 
@@ -78,7 +78,7 @@ pub(crate) fn oldest_read_ms(expr: &Expr, times: (i64, i64, i64), lookback_ms: i
                 first_ms = end_ms.saturating_sub(millis(&subquery.range));
             }
             Expr::Call(call) if call.func.has_baseline() => {
-                first_ms = first_ms.saturating_sub((WEEK + HOUR + LAG) as i64 * POINT_MS);
+                first_ms = first_ms.saturating_sub(REACH_MS);
             }
             _ => {}
         }
@@ -113,7 +113,10 @@ mod tests {
         }
         assert!(oldest_ms("vector(1)") > times.1);
         let history_ms = times.0 - oldest_ms("anomaly_score(a)");
-        assert!((7 * DAY_MS + 1..8 * DAY_MS).contains(&history_ms), "{history_ms}");
+        assert!(
+            (14 * DAY_MS + 1..15 * DAY_MS).contains(&history_ms),
+            "{history_ms}"
+        );
     }
 
     #[test]

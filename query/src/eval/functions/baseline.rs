@@ -1,7 +1,7 @@
 //! The functions that compare each series with its own past: `anomaly_score` and its band, and `forecast`.
 //!
-//! The argument is evaluated at the steps, at the points just before them, and over the week before those. The source
-//! may provide the fits of that week, since it can cache them.
+//! The argument is evaluated at the steps, at the points just before them, and over the two weeks before those. The
+//! source may provide the fits of that history, since it can cache them.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use quorate_series::Labels;
 use quorate_statistics::fit::{Fit, Fitted, Model};
-use quorate_statistics::history::{MIN_VALUES, POINT_MS, RECENT, WEEK, end_at, point_at};
+use quorate_statistics::history::{HISTORY, MIN_VALUES, POINT_MS, RECENT, end_at, point_at};
 
 use crate::ast::functions::BaselineFunction;
 use crate::ast::{Call, Expr};
@@ -103,7 +103,7 @@ fn at_points<'a>(
         };
         match read() {
             Err(EvalError::Execution(_)) => {
-                ctx.work(WEEK + all.len())?;
+                ctx.work(HISTORY + all.len())?;
                 all.values_mut()
                     .for_each(|values| values[first..end].fill(f64::NAN));
                 if end - first > 1 {
@@ -257,16 +257,19 @@ fn fits(ctx: &Context<'_>, request: &FitRequest<'_>) -> Result<Fits, EvalError> 
     }
     // The annotations of the history are not those of the query.
     let ctx = &ctx.within(request.expr);
-    let (points, mut charge) = (ends[0] - WEEK as i64..ends[ends.len() - 1], ctx.memory.nothing());
+    let (points, mut charge) = (
+        ends[0] - HISTORY as i64..ends[ends.len() - 1],
+        ctx.memory.nothing(),
+    );
     let is_wanted = |labels: &Labels| series.binary_search(labels).is_ok();
     let histories = at_points(ctx, request.expr, is_wanted, points, &mut charge)?;
     let fit = |labels: &Labels, end: i64| {
-        ctx.work(WEEK)?;
-        let week = histories
+        ctx.work(HISTORY)?;
+        let history = histories
             .get(labels)
-            .map(|history| &history[(end - ends[0]) as usize..][..WEEK]);
-        Ok(week
-            .and_then(|week| Fit::new(request.model, week, end))
+            .map(|history| &history[(end - ends[0]) as usize..][..HISTORY]);
+        Ok(history
+            .and_then(|history| Fit::new(request.model, history, end))
             .map(Arc::new))
     };
     let at_end = |end: &i64| series.iter().map(|labels| fit(labels, *end)).collect();

@@ -132,7 +132,7 @@ fn sentence(found: &SeriesResult) -> String {
         return "There is no score, because it is a native histogram; apply histogram_quantile or histogram_count first.".into();
     }
     let [score, Some(expected), Some(lower), Some(upper)] = found.results else {
-        return "There is no score, because the expression has too little history. It needs 12 values, and 24 to 26 hours \
+        return "There is no score, because the expression has too little history. It needs 12 values, and 25 to 27 hours \
                 since the first. NaN and values beyond 1e300 don't count, nor do those that a filter such as == 0 removes."
             .into();
     };
@@ -150,7 +150,7 @@ fn sentence(found: &SeriesResult) -> String {
         format!("{value} is {verdict}: the series has been {expected} nearly all the time.")
     } else {
         format!(
-            "{value} is {verdict}: about {expected} is expected at this time of day, and the last days make {} to {} usual.",
+            "{value} is {verdict}: about {expected} is expected at this time, and its history makes {} to {} usual.",
             band[0], band[1]
         )
     }
@@ -207,7 +207,7 @@ mod tests {
             ),
             (
                 Some(-25.0),
-                "50 is unusually low: about 100 is expected at this time of day, and the last days make 98 to 102",
+                "50 is unusually low: about 100 is expected at this time, and its history makes 98 to 102",
             ),
             (Some((101.00001 - 100.0) / 2.0), "101 is usual"),
             (None, "NaN"),

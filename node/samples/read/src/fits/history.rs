@@ -55,13 +55,12 @@ pub(super) struct Histories {
 }
 
 impl Histories {
-    /// Evaluates the request's expression for some ascending `series`. Points before `retained` stay empty.
+    /// Evaluates the request's expression for some ascending `series`.
     pub(super) fn read(
         stored: &dyn Stored,
         request: &FitRequest<'_>,
         series: &[Labels],
         points: Range<i64>,
-        retained: i64,
     ) -> Result<Histories, EvalError> {
         let count = (points.end - points.start) as usize;
         stored.reserve((series.len() as u64).saturating_mul((count * size_of::<f64>()) as u64))?;
@@ -81,7 +80,7 @@ impl Histories {
         };
         let splitter = Splitter::new(request.expr, series.iter());
         let expr = splitter.restricted(&Vec::from_iter(series));
-        let (mut first, mut slice) = (points.start.max(retained), DAY as i64);
+        let (mut first, mut slice) = (points.start, DAY as i64);
         while first < points.end {
             // Storage keeps the samples of a day together.
             let end = points.end.min(first - first.rem_euclid(slice) + slice);
@@ -149,8 +148,9 @@ impl Histories {
             for (at, _) in &series.histograms {
                 series.values[*at] = f64::NAN;
             }
+            let (values, first_ms) = (&mut self.values[number], self.first * POINT_MS);
             for (time_ms, value) in series.timestamps_ms.iter().zip(series.values) {
-                let known = &mut self.values[number][(time_ms / POINT_MS - self.first) as usize];
+                let known = &mut values[((time_ms - first_ms).unsigned_abs() / POINT_MS as u64) as usize];
                 *known = known.max(value);
             }
         }
@@ -169,10 +169,12 @@ impl Histories {
                 .iter_mut()
                 .zip(self.of(series, points.clone()).chunks(HOUR))
             {
-                let bits = |value: &f64| if value.is_nan() { u64::MAX } else { value.to_bits() };
-                *digest = hour.iter().fold(*digest, |digest, value| {
-                    scattered(digest ^ bits(value)).wrapping_add(1)
-                });
+                let bits = |value: f64| if value.is_nan() { u64::MAX } else { value.to_bits() };
+                // The values of an hour are hashed independently of each other, which the CPU does in parallel.
+                let hashes = (0..)
+                    .zip(hour)
+                    .map(|(at, value)| scattered(bits(*value) ^ scattered(at)));
+                *digest = scattered(*digest ^ hashes.fold(1, u64::wrapping_add));
             }
         }
         digests

@@ -1,11 +1,12 @@
 //! Fits series to their history for `anomaly_score` and `forecast`, in batches, and caches the fits.
 //!
-//! A fit applies for an hour. It is used only after the replicas have confirmed that the week before it is unchanged, so
-//! the cache never changes a result. Replicas know when samples changed but not whose, so those hours are read again and
+//! A fit applies for a period of two hours. It is used only after the replicas have confirmed that its history is unchanged,
+//! so the cache never changes a result. Replicas know when samples changed but not whose, so those hours are read again and
 //! compared by a hash, and only fits whose input differs are dropped. What one evaluation can't compare in time is left
 //! for the next.
 //!
-//! A history ends well before its hour begins. A rule uses that time to fit the next hour, a few series at each evaluation.
+//! A history ends well before its period begins. A rule uses that time to fit the next period, a few series at each
+//! evaluation, and so does a query that is repeated, as that of a dashboard is.
 
 mod batch;
 mod history;
@@ -29,7 +30,7 @@ use quorate_query::steps::Reach;
 use quorate_query::value::{Abort, EvalError};
 use quorate_series::Labels;
 use quorate_statistics::fit::Fit;
-use quorate_statistics::history::{DAY, HOUR, POINT_MS, WEEK};
+use quorate_statistics::history::{DAY, HISTORY, HOUR, PERIOD, POINT_MS};
 
 use batch::Splitter;
 use history::Histories;
@@ -40,15 +41,18 @@ use store::{Block, Doubted, Entry, Key, Store, bytes_of};
 const BATCH_SAMPLES: u64 = 3_000_000;
 /// The maximum number of values in the histories of one batch, unless its series can't be split: 8 MiB.
 const BATCH_VALUES: usize = 1 << 20;
-/// A query that spans more hours doesn't keep its fits. The query cache keeps its results.
-const MAX_QUERY_HOURS: usize = 2;
-/// When a rule begins to fit the next hour, after the end of that history, so that late samples have arrived.
+/// A query that spans more periods doesn't keep its fits. The query cache keeps its results.
+const MAX_QUERY_PERIODS: usize = 2;
+/// When a rule begins to fit the next period, after the end of that history, so that late samples have arrived.
 const AHEAD_FROM_MS: i64 = 3 * 60_000;
 /// The time over which it spreads those fits. It is done some minutes before they are needed.
-const AHEAD_OVER_MS: i64 = 32 * 60_000;
-/// The points of an hour and of a week.
-const HOUR_POINTS: i64 = HOUR as i64;
-const WEEK_POINTS: i64 = WEEK as i64;
+const AHEAD_OVER_MS: i64 = 37 * 60_000;
+/// A query that has been asked for this long will probably be asked in the next period too.
+const REPEATED_MS: i64 = 5 * 60_000;
+/// A short retention shortens a history in steps of this many points, counted from its end. With a retention of whole days,
+/// a fit then has the same history when it is made ahead of time and for all of its period.
+const SHORTENING: i64 = DAY as i64 / 2;
+const PERIOD_POINTS: i64 = PERIOD as i64;
 
 /// The query or rule that requests fits.
 #[derive(Clone, Copy, Debug)]
@@ -92,7 +96,7 @@ impl FitCache {
         );
         registry.register(
             "quorate_fits",
-            "Fits that were computed. A series that a rule watches needs one an hour",
+            "Fits that were computed. A series that a rule watches needs one in two hours",
             self.fitted.clone(),
         );
         registry.register(
@@ -115,32 +119,36 @@ impl FitCache {
         request: &FitRequest<'_>,
     ) -> Result<Fits, EvalError> {
         let job = Job::new(self, stored, requester, request)?;
-        let next = request.ends[request.ends.len() - 1] + HOUR_POINTS;
+        let next = request.ends[request.ends.len() - 1] + PERIOD_POINTS;
         if requester.is_rule {
             job.pin(next)?;
         }
         // A rule leaves time for the rest of its expression, and goes on at its next evaluation.
         let until = job.after_share_of_time(if requester.is_rule { 0.5 } else { 1.0 });
-        let hours = request.ends.iter().map(|end| job.load(*end, until));
-        let mut hours = hours.collect::<Result<Vec<_>, _>>()?;
-        self.hits
-            .inc_by(hours.iter().map(|hour| hour.known() as u64).sum());
-        match job.fit(&mut hours, 1.0, until) {
+        let periods = request.ends.iter().map(|end| job.load(*end, until));
+        let mut periods = periods.collect::<Result<Vec<_>, _>>()?;
+        let progress = |periods: &[Period]| periods.iter().map(Period::known).sum::<usize>();
+        let cached = progress(&periods);
+        self.hits.inc_by(cached as u64);
+        match job.fit(&mut periods, 1.0, until) {
             Err(error) if !is_timeout(&error) => return Err(error),
             _ => {}
         }
-        let known = hours.iter().map(Hour::known).min().unwrap_or(0);
+        let known = periods.iter().map(Period::known).min().unwrap_or(0);
         if known < request.series.len() {
-            return Err(job.out_of_time(known, &hours));
+            let error = job.out_of_time(known, &periods);
+            let may_continue = requester.is_rule && progress(&periods) > cached;
+            return Err(refusal(if may_continue { error.retry_after(0) } else { error }));
         }
-        if requester.is_rule
+        let is_repeated = |period: &Period| request.last_ms - period.first_asked_ms >= REPEATED_MS;
+        if (requester.is_rule || periods.last().is_some_and(is_repeated))
             && let Err(error) = job.fit_ahead(next)
         {
             // The error is reported when these fits are needed, if it lasts.
-            tracing::debug!(%error, "can't fit the next hour ahead of time");
+            tracing::debug!(%error, "can't fit the next period ahead of time");
         }
-        let fits = |hour: Hour| hour.fits.into_iter().map(Option::flatten).collect();
-        Ok(hours.into_iter().map(fits).collect())
+        let fits = |period: Period| period.fits.into_iter().map(Option::flatten).collect();
+        Ok(periods.into_iter().map(fits).collect())
     }
 
     fn change<T>(&self, change: impl FnOnce(&mut Store) -> T) -> T {
@@ -160,19 +168,25 @@ fn is_timeout(error: &EvalError) -> bool {
     }
 }
 
-fn refusal(message: String) -> EvalError {
-    EvalError::Source(SourceError::new(ApiError::new(ErrorCode::QueryLimit, message)))
+fn refusal(error: ApiError) -> EvalError {
+    EvalError::Source(SourceError::new(error))
 }
 
-/// The fits of a request for one hour.
-struct Hour {
+/// Whether the query of a rule ran out of time while it fitted more series, so that another attempt goes on from there.
+pub(super) fn may_continue(error: &ApiError) -> bool {
+    error.code == ErrorCode::QueryLimit && error.retry_after_ms == Some(0)
+}
+
+/// The fits of a request for one period.
+struct Period {
     key: Key,
+    first_asked_ms: i64,
     blocks: Vec<(Arc<Block>, Doubted)>,
     /// For each series, its fit or that it has too little history, if that is known yet.
     fits: Vec<Option<Option<Arc<Fit>>>>,
 }
 
-impl Hour {
+impl Period {
     fn known(&self) -> usize {
         self.fits.iter().flatten().count()
     }
@@ -187,7 +201,7 @@ struct Job<'a> {
     text: Arc<str>,
     shards: Vec<u32>,
     reach: Reach,
-    /// The first point of any history. It is a full day, so that the retention doesn't change fits all the time.
+    /// The first point that the retention has left whole.
     retained: i64,
     is_cached: bool,
 }
@@ -215,19 +229,20 @@ impl<'a> Job<'a> {
             text: request.expr.to_string().into(),
             shards,
             reach,
-            retained: (oldest_ms.div_euclid(DAY as i64 * POINT_MS) + 1) * DAY as i64,
-            is_cached: requester.is_rule || request.ends.len() <= MAX_QUERY_HOURS,
+            retained: oldest_ms.div_euclid(POINT_MS) + 1,
+            is_cached: requester.is_rule || request.ends.len() <= MAX_QUERY_PERIODS,
         })
     }
 
     fn key(&self, end: i64) -> Key {
+        let available = end.saturating_sub(self.retained).clamp(0, HISTORY as i64);
         Key {
             tenant: self.requester.tenant.clone(),
             expr: self.text.clone(),
             model: self.request.model,
             lookback_ms: self.request.options.lookback_ms,
             ring_epoch: self.requester.ring_epoch,
-            first: self.retained.max(end - WEEK_POINTS),
+            first: end - available / SHORTENING * SHORTENING,
             end,
         }
     }
@@ -241,21 +256,20 @@ impl<'a> Job<'a> {
             .mul_f64(share)
     }
 
-    /// Reserves room for a rule's fits and for those of the `next` hour, before any work is done.
+    /// Reserves room for a rule's fits and for those of the `next` period, before any work is done.
     fn pin(&self, next: i64) -> Result<(), EvalError> {
         let ends = self.request.ends;
         let keys: Vec<Key> = ends.iter().chain([&next]).map(|end| self.key(*end)).collect();
         let bytes = bytes_of(self.request.series);
         let has_room = self.cache.change(|store| {
-            store.unpin(&self.key(ends[0] - HOUR_POINTS));
-            // The retention may have moved on by a day.
-            let earlier = |key: &Key| Key {
-                first: (self.retained - DAY as i64).max(key.end - WEEK_POINTS),
-                ..key.clone()
-            };
-            keys.iter()
-                .filter(|key| key.first == self.retained)
-                .for_each(|key| store.unpin(&earlier(key)));
+            store.unpin(&self.key(ends[0] - PERIOD_POINTS));
+            // The retention may have shortened these histories since they were pinned.
+            for key in &keys {
+                store.unpin(&Key {
+                    first: key.first - SHORTENING,
+                    ..key.clone()
+                });
+            }
             store.pin(&keys, bytes, Instant::now())
         });
         has_room
@@ -264,66 +278,79 @@ impl<'a> Job<'a> {
     }
 
     fn no_room(&self, bytes: u64) -> EvalError {
-        refusal(format!(
-            "the fits of {} series need {bytes} bytes, for which this tenant has no room in \
+        refusal(ApiError::new(
+            ErrorCode::QueryLimit,
+            format!(
+                "the fits of {} series need {bytes} bytes, for which this tenant has no room in \
              read.fit_cache_bytes={}; raise that limit, or watch fewer series",
-            self.request.series.len(),
-            self.cache.max_bytes
+                self.request.series.len(),
+                self.cache.max_bytes
+            ),
         ))
     }
 
-    fn out_of_time(&self, known: usize, hours: &[Hour]) -> EvalError {
-        let advice = if hours.iter().any(|hour| !hour.blocks.is_empty()) {
-            "evaluations in the same hour continue with the others, if read.fit_cache_bytes has room for them, so a \
-             rule needs an interval well below an hour"
+    fn out_of_time(&self, known: usize, periods: &[Period]) -> ApiError {
+        let advice = if periods.iter().any(|period| !period.blocks.is_empty()) {
+            "the next evaluations continue with the others, if read.fit_cache_bytes has room for them, so a rule \
+             needs an interval well below two hours"
         } else {
             "ask for fewer series or a shorter range, or store the argument with a recording rule"
         };
-        refusal(format!(
-            "only {known} of {} series were fitted to their history in the time that read.timeout or the rule's \
+        ApiError::new(
+            ErrorCode::QueryLimit,
+            format!(
+                "only {known} of {} series were fitted to their history in the time that read.timeout or the rule's \
              interval allows; {advice}",
-            self.request.series.len()
-        ))
+                self.request.series.len()
+            ),
+        )
     }
 
-    /// The cached fits for an hour that are still valid. Those that can't be checked in time are kept, but not used.
-    fn load(&self, end: i64, until: Instant) -> Result<Hour, EvalError> {
-        let mut hour = Hour {
+    /// The cached fits for a period that are still valid. Those that can't be checked in time are kept, but not used.
+    fn load(&self, end: i64, until: Instant) -> Result<Period, EvalError> {
+        let mut period = Period {
             key: self.key(end),
+            first_asked_ms: self.request.last_ms,
             blocks: Vec::new(),
             fits: vec![None; self.request.series.len()],
         };
         let entry = self
             .is_cached
-            .then(|| self.cache.store.lock().get(&hour.key))
+            .then(|| self.cache.store.lock().get(&period.key))
             .flatten();
         let Some(entry) = entry.filter(|entry| entry.applied.iter().map(|(shard, _)| shard).eq(&self.shards))
         else {
-            return Ok(hour);
+            return Ok(period);
         };
-        let changed = self.changed(&entry, &hour.key)?;
+        if !entry.blocks.is_empty() {
+            period.first_asked_ms = entry.first_asked_ms;
+        }
+        let changed = self.changed(&entry, &period.key)?;
         for (block, mut doubted) in entry.blocks {
             doubted
                 .iter_mut()
                 .zip(changed)
                 .for_each(|(is_doubted, is_changed)| *is_doubted |= is_changed);
-            match self.differs(&block, end, &mut doubted, until) {
+            match self.differs(&block, period.key.first, &mut doubted, until) {
                 Ok(true) => _ = self.cache.invalidated.inc_by(block.series.len() as u64),
                 Err(error) if !is_timeout(&error) => return Err(error),
-                _ => hour.blocks.push((block, doubted)),
+                _ => period.blocks.push((block, doubted)),
             }
         }
-        let valid = hour.blocks.iter().filter(|(_, doubted)| !doubted.contains(&true));
+        let valid = period
+            .blocks
+            .iter()
+            .filter(|(_, doubted)| !doubted.contains(&true));
         let cached = valid.flat_map(|(block, _)| block.series.iter().zip(&block.fits));
         let cached: HashMap<&Labels, &Option<Arc<Fit>>> = cached.collect();
-        for (fit, labels) in hour.fits.iter_mut().zip(self.request.series) {
+        for (fit, labels) in period.fits.iter_mut().zip(self.request.series) {
             *fit = cached.get(labels).map(|fit| (*fit).clone());
         }
-        self.keep(&hour)?;
-        Ok(hour)
+        self.keep(&period)?;
+        Ok(period)
     }
 
-    /// The hours of an entry's week whose values may have changed.
+    /// The hours of an entry's history whose values may have changed.
     fn changed(&self, entry: &Entry, key: &Key) -> Result<Doubted, EvalError> {
         let Reach { oldest_ms, newest_ms } = self.reach;
         let window_ms = (
@@ -331,10 +358,13 @@ impl<'a> Job<'a> {
             ((key.end - 1) * POINT_MS).saturating_add(newest_ms),
         );
         let hour_of = |time_ms: i64| {
-            let point = time_ms.div_euclid(POINT_MS) - (key.end - WEEK_POINTS);
-            point.clamp(0, WEEK_POINTS - 1) as usize / HOUR
+            let point = time_ms.div_euclid(POINT_MS).clamp(key.first, key.end - 1);
+            (point - key.first) as usize / HOUR
         };
-        let mut hours = [false; WEEK / HOUR];
+        let mut changed_hours = [false; HISTORY / HOUR];
+        if key.first == key.end {
+            return Ok(changed_hours);
+        }
         for ((_, applied), mut changed) in entry
             .applied
             .iter()
@@ -347,21 +377,21 @@ impl<'a> Job<'a> {
             for (first_ms, last_ms) in changed.stretches {
                 let touched =
                     hour_of(first_ms.saturating_sub(newest_ms))..=hour_of(last_ms.saturating_sub(oldest_ms));
-                touched.for_each(|hour| hours[hour] = true);
+                changed_hours[touched].fill(true);
             }
         }
-        Ok(hours)
+        Ok(changed_hours)
     }
 
     /// Reads a block's doubted hours again until the time is up, and says whether one of them has other values.
     fn differs(
         &self,
         block: &Block,
-        end: i64,
+        first_point: i64,
         doubted: &mut Doubted,
         until: Instant,
     ) -> Result<bool, EvalError> {
-        let point = |hour: usize| end - WEEK_POINTS + (hour * HOUR) as i64;
+        let point = |hour: usize| first_point + (hour * HOUR) as i64;
         while let Some(first) = doubted.iter().position(|is_doubted| *is_doubted)
             && Instant::now() < until
         {
@@ -372,13 +402,7 @@ impl<'a> Job<'a> {
                         .take_while(|is_doubted| **is_doubted)
                         .count();
             let points = point(run.start)..point(run.end);
-            let read = Histories::read(
-                self.stored,
-                self.request,
-                &block.series,
-                points.clone(),
-                self.retained,
-            )?;
+            let read = Histories::read(self.stored, self.request, &block.series, points.clone())?;
             if read.digests(0..block.series.len(), points) != block.digests[run.clone()] {
                 return Ok(true);
             }
@@ -387,17 +411,21 @@ impl<'a> Job<'a> {
         Ok(false)
     }
 
-    /// Stores the fits of an hour, unless a shard was missing from their histories.
-    fn keep(&self, hour: &Hour) -> Result<(), EvalError> {
+    /// Stores the fits of a period, unless a shard was missing from their histories.
+    fn keep(&self, period: &Period) -> Result<(), EvalError> {
         let Some(applied) = self.stored.applied(&self.shards) else {
             return Ok(());
         };
-        let (blocks, is_rule) = (hour.blocks.clone(), self.requester.is_rule);
-        let bytes = blocks.iter().map(|(block, _)| bytes_of(&block.series)).sum();
-        let entry = Entry { applied, blocks };
+        let (blocks, is_rule) = (period.blocks.clone(), self.requester.is_rule);
+        let bytes = blocks.iter().map(|(block, _)| block.bytes).sum();
+        let entry = Entry {
+            applied,
+            blocks,
+            first_asked_ms: period.first_asked_ms,
+        };
         if !self
             .cache
-            .change(|store| store.put(&hour.key, entry, bytes, is_rule, Instant::now()))
+            .change(|store| store.put(&period.key, entry, bytes, is_rule, Instant::now()))
             && is_rule
         {
             Err(self.no_room(bytes))
@@ -406,7 +434,7 @@ impl<'a> Job<'a> {
         }
     }
 
-    /// Fits the share of the hour before `end` that is due by now.
+    /// Makes the share of the fits for `end` that is due by now.
     fn fit_ahead(&self, end: i64) -> Result<(), EvalError> {
         let since_ms = self.request.last_ms - end * POINT_MS - AHEAD_FROM_MS;
         if since_ms <= 0 {
@@ -418,13 +446,13 @@ impl<'a> Job<'a> {
     }
 
     /// Fits missing series in batches, until this share of all series is known or the time is up.
-    fn fit(&self, hours: &mut [Hour], share: f64, until: Instant) -> Result<(), EvalError> {
+    fn fit(&self, periods: &mut [Period], share: f64, until: Instant) -> Result<(), EvalError> {
         let series = self.request.series;
-        let is_missing = |number: &usize| hours.iter().any(|hour| hour.fits[*number].is_none());
+        let is_missing = |number: &usize| periods.iter().any(|period| period.fits[*number].is_none());
         let missing: Vec<usize> = (0..series.len()).filter(is_missing).collect();
         let mut due = share * series.len() as f64 - (series.len() - missing.len()) as f64;
         // A block that is still doubted means that the time is up.
-        let mut blocks = hours.iter().flat_map(|hour| &hour.blocks);
+        let mut blocks = periods.iter().flat_map(|period| &period.blocks);
         if due <= 0.0 || blocks.any(|(_, doubted)| doubted.contains(&true)) {
             return Ok(());
         }
@@ -436,7 +464,7 @@ impl<'a> Job<'a> {
         // A group is fitted when this share of it is due, so that the single groups of many rules don't all come at once.
         let turn =
             BuildHasherDefault::<DefaultHasher>::default().hash_one(&self.text) as f64 / u64::MAX as f64;
-        let points = (hours[hours.len() - 1].key.end - hours[0].key.end) as usize + WEEK;
+        let points = (periods[periods.len() - 1].key.end - periods[0].key.end) as usize + HISTORY;
         let mut size = 1;
         while Instant::now() < until {
             let mut batch: Vec<usize> = Vec::new();
@@ -452,46 +480,50 @@ impl<'a> Job<'a> {
                 break;
             }
             batch.sort_unstable();
-            let samples = self.fit_batch(&batch, hours)?;
+            let samples = self.fit_batch(&batch, periods)?;
             let affordable = (BATCH_SAMPLES * batch.len() as u64 / samples.max(1)) as usize;
             size = affordable.min(4 * batch.len()).min(BATCH_VALUES / points).max(1);
         }
         Ok(())
     }
 
-    /// Fits the series of these numbers for the hours that lack them. Returns how many samples it read.
-    fn fit_batch(&self, batch: &[usize], hours: &mut [Hour]) -> Result<u64, EvalError> {
+    /// Fits the series of these numbers for the periods that lack them. Returns how many samples it read.
+    fn fit_batch(&self, batch: &[usize], periods: &mut [Period]) -> Result<u64, EvalError> {
         let series: Vec<Labels> = batch
             .iter()
             .map(|number| self.request.series[*number].clone())
             .collect();
-        let lacks = |hour: &&mut Hour| batch.iter().any(|number| hour.fits[*number].is_none());
-        let hours: Vec<&mut Hour> = hours.iter_mut().filter(lacks).collect();
-        let points = hours[0].key.end - WEEK_POINTS..hours[hours.len() - 1].key.end;
-        let read = Histories::read(self.stored, self.request, &series, points, self.retained)?;
-        for hour in hours {
-            let week = hour.key.end - WEEK_POINTS..hour.key.end;
+        let lacks = |period: &&mut Period| batch.iter().any(|number| period.fits[*number].is_none());
+        let periods: Vec<&mut Period> = periods.iter_mut().filter(lacks).collect();
+        let end = periods[periods.len() - 1].key.end;
+        let points = periods.iter().map(|period| period.key.first).fold(end, i64::min)..end;
+        let read = Histories::read(self.stored, self.request, &series, points)?;
+        for period in periods {
+            let history = period.key.first..period.key.end;
             let missing: Vec<usize> = (0..batch.len())
-                .filter(|at| hour.fits[batch[*at]].is_none())
+                .filter(|at| period.fits[batch[*at]].is_none())
                 .collect();
             let mut fits = Vec::with_capacity(missing.len());
             for at in &missing {
                 if let Some(abort) = (self.request.options.abort)() {
                     return Err(EvalError::Aborted(abort));
                 }
-                let fit = Fit::new(self.request.model, read.of(*at, week.clone()), week.end).map(Arc::new);
-                hour.fits[batch[*at]] = Some(fit.clone());
+                let fit =
+                    Fit::new(self.request.model, read.of(*at, history.clone()), history.end).map(Arc::new);
+                period.fits[batch[*at]] = Some(fit.clone());
                 fits.push(fit);
             }
             self.cache.fitted.inc_by(fits.len() as u64);
             if self.is_cached {
+                let series = Vec::from_iter(missing.iter().map(|at| series[*at].clone()));
                 let block = Block {
-                    series: missing.iter().map(|at| series[*at].clone()).collect(),
+                    bytes: bytes_of(&series),
+                    series,
                     fits,
-                    digests: read.digests(missing.into_iter(), week),
+                    digests: read.digests(missing.into_iter(), history),
                 };
-                hour.blocks.push((Arc::new(block), [false; WEEK / HOUR]));
-                self.keep(hour)?;
+                period.blocks.push((Arc::new(block), [false; HISTORY / HOUR]));
+                self.keep(period)?;
             }
         }
         Ok(read.samples_read)

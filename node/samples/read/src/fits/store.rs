@@ -11,16 +11,16 @@ use std::time::{Duration, Instant};
 use quorate_query::source::FIT_BYTES;
 use quorate_series::Labels;
 use quorate_statistics::fit::{Fit, Model};
-use quorate_statistics::history::{HOUR, WEEK};
+use quorate_statistics::history::{HISTORY, HOUR};
 
 /// Fits that weren't used for this long are dropped, unless they are pinned.
 const IDLE: Duration = Duration::from_secs(15 * 60);
-/// The same for pinned fits. A rule pins those of the next hour too, which can be needed two hours later.
-const PINNED_IDLE: Duration = Duration::from_secs(130 * 60);
+/// The same for pinned fits. A rule pins those of the next period too, which can be needed two periods later.
+const PINNED_IDLE: Duration = Duration::from_secs(250 * 60);
 /// How often they are looked for.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 /// About what a block takes besides its series, and an entry besides its blocks and its expression.
-const OVERHEAD_BYTES: usize = 256 + size_of::<Doubted>() + WEEK / HOUR * size_of::<u64>();
+const OVERHEAD_BYTES: usize = 256 + size_of::<Doubted>() + HISTORY / HOUR * size_of::<u64>();
 
 /// Everything that a fit depends on, except for the series and its samples.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -30,7 +30,7 @@ pub(super) struct Key {
     pub(super) model: Model,
     pub(super) lookback_ms: i64,
     pub(super) ring_epoch: u64,
-    /// The first point of the history that is within the retention.
+    /// The first point of the history, which the retention may have shortened.
     pub(super) first: i64,
     /// The point after its last.
     pub(super) end: i64,
@@ -42,19 +42,23 @@ pub(super) struct Block {
     /// Ascending.
     pub(super) series: Vec<Labels>,
     pub(super) fits: Vec<Option<Arc<Fit>>>,
-    /// A hash of their values for each hour of the week.
+    /// A hash of their values for each hour of the history.
     pub(super) digests: Vec<u64>,
+    /// What [`bytes_of`] says of its series.
+    pub(super) bytes: u64,
 }
 
-/// For each hour of the week, whether it may have changed and has yet to be compared with its digest.
-pub(super) type Doubted = [bool; WEEK / HOUR];
+/// For each hour of the history, whether it may have changed and has yet to be compared with its digest.
+pub(super) type Doubted = [bool; HISTORY / HOUR];
 
-/// The fits of one expression for one hour.
+/// The fits of one expression for one period.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Entry {
     /// For each shard, the entry of its log up to which all changes are in the fits or among the doubted hours.
     pub(super) applied: Vec<(u32, u64)>,
     pub(super) blocks: Vec<(Arc<Block>, Doubted)>,
+    /// The last step of the request that began these fits, Unix milliseconds.
+    pub(super) first_asked_ms: i64,
 }
 
 /// About what the fits of these series take.
@@ -100,7 +104,7 @@ impl Store {
             .map(|allocation| allocation.entry.clone())
     }
 
-    /// Lets other fits replace those of an hour that a rule has left behind.
+    /// Lets other fits replace those of a period that a rule has left behind.
     pub(super) fn unpin(&mut self, key: &Key) {
         if let Some(allocation) = self.allocations.get_mut(key) {
             allocation.is_pinned = false;

@@ -57,7 +57,7 @@ impl World {
             ..Limits::default()
         };
         world.apply(&encode_limits_entry(START_MS, &limits));
-        world.scrape(60 * HOUR_POINTS);
+        world.scrape(60 * HOUR as i64);
         world
     }
 
@@ -285,39 +285,66 @@ fn only_a_changed_history_is_fitted_again() {
 }
 
 #[test]
-fn a_rule_fits_the_next_hour_bit_by_bit() {
-    let (mut world, cache) = (World::new(), FitCache::new(1 << 20));
-    world.check(&cache, UPPER);
-    let fits = Vec::from_iter((0..13).map(|_| {
-        world.scrape(1);
-        world.check(&cache, UPPER)
-    }));
-    assert_eq!(fits.iter().sum::<u64>(), SERIES as u64, "{fits:?}");
-    assert!(
-        fits.iter().all(|fits| *fits <= 2) && fits[11..] == [0, 0],
-        "{fits:?}"
-    );
+fn a_rule_fits_the_next_period_bit_by_bit_and_so_does_a_repeated_query() {
+    for is_rule in [true, false] {
+        let (mut world, cache) = (World::new(), FitCache::new(1 << 20));
+        let fitted = |world: &World| {
+            let before = cache.fitted.get();
+            let seen = Seen {
+                is_rule,
+                ..world.seen(Some(&cache))
+            };
+            assert_eq!(seen.ask(UPPER), world.seen(None).ask(UPPER));
+            cache.fitted.get() - before
+        };
+        fitted(&world);
+        let fits = Vec::from_iter((0..=PERIOD).map(|_| {
+            world.scrape(1);
+            fitted(&world)
+        }));
+        assert_eq!(fits.iter().sum::<u64>(), SERIES as u64, "{fits:?}");
+        assert!(
+            fits.iter().all(|fits| *fits <= 2) && fits[PERIOD - 1..] == [0, 0],
+            "{fits:?}"
+        );
+    }
 }
 
 #[test]
-fn the_retention_shortens_histories_by_whole_days() {
+fn queries_of_one_moment_fit_nothing_ahead() {
     let (mut world, cache) = (World::new(), FitCache::new(1 << 20));
-    let whole = world.seen(Some(&cache)).ask(UPPER);
-    world.retain(50 * HOUR_MS);
-    for _ in 0..3 {
-        world.scrape(1);
+    world.scrape(PERIOD_POINTS - 1);
+    let query = Seen {
+        is_rule: false,
+        ..world.seen(Some(&cache))
+    };
+    assert!(query.ask(UPPER).is_ok() && query.ask("anomaly_lower(m)").is_ok());
+    assert_eq!(cache.fitted.get(), SERIES as u64);
+}
+
+#[test]
+fn a_short_retention_shortens_histories_and_causes_no_further_fits() {
+    let (mut world, cache) = (World::new(), FitCache::new(1 << 20));
+    let whole = world.seen(None).ask(UPPER);
+    world.retain(48 * HOUR_MS);
+    let first = world.seen(Some(&cache)).ask(UPPER);
+    assert!(first != whole && matches!(&first, Ok(Value::Vector(all)) if all.len() == SERIES));
+    // The retention passes a midnight in that time.
+    for _ in 0..7 * 4 {
+        let before = cache.fitted.get();
+        world.scrape(PERIOD_POINTS / 4);
         let fresh = world.seen(Some(&FitCache::new(1 << 20))).ask(UPPER);
-        assert!(fresh != whole && matches!(&fresh, Ok(Value::Vector(all)) if all.len() == SERIES));
         assert_eq!(world.seen(Some(&cache)).ask(UPPER), fresh);
+        assert!(cache.fitted.get() - before < SERIES as u64);
     }
-    assert_eq!(cache.fitted.get(), 2 * SERIES as u64);
+    assert_eq!(cache.fitted.get(), 8 * SERIES as u64);
 }
 
 #[test]
 fn fitting_continues_after_a_timeout() {
     let (world, cache) = (World::new(), FitCache::new(1 << 20));
     let hurried = Seen {
-        in_time: AtomicU64::new(20),
+        in_time: AtomicU64::new(35),
         ..world.seen(Some(&cache))
     };
     let error = hurried.ask(UPPER).unwrap_err();
@@ -326,6 +353,28 @@ fn fitting_continues_after_a_timeout() {
         "{error}"
     );
     assert_eq!(world.check(&cache, UPPER), 3);
+}
+
+#[test]
+fn a_rule_is_attempted_again_only_while_it_makes_progress() {
+    let (world, cache) = (World::new(), FitCache::new(1 << 20));
+    let may_continue_after = |is_rule, in_time| {
+        let seen = Seen {
+            is_rule,
+            in_time: AtomicU64::new(in_time),
+            ..world.seen(Some(&cache))
+        };
+        let evaluated = eval_instant(
+            &parse(UPPER).unwrap(),
+            &seen,
+            world.now_ms,
+            &EvalOptions::default(),
+        );
+        may_continue(&crate::activity::eval_error(evaluated.unwrap_err()))
+    };
+    assert!(!may_continue_after(true, 0));
+    assert!(!may_continue_after(false, 16));
+    assert!(may_continue_after(true, 16));
 }
 
 #[test]
@@ -347,7 +396,7 @@ fn a_failure_in_the_past_is_a_gap_for_its_group_alone() {
     let mut world = World::new();
     let since = |first_ms: i64, points: i64| (0..points).map(move |at| (first_ms + at * POINT_MS - 10, 0.0));
     for series in 0..SERIES {
-        world.write("info", series, since(START_MS + POINT_MS, 60 * HOUR_POINTS));
+        world.write("info", series, since(START_MS + POINT_MS, 60 * HOUR as i64));
     }
     let joined = r#"anomaly_upper(m + on (b) group_left () {__name__=~"info|twin"})"#;
     let cache = FitCache::new(1 << 20);
@@ -376,10 +425,10 @@ fn checking_continues_after_a_timeout() {
     let (mut world, cache) = (World::new(), FitCache::new(1 << 20));
     world.check(&cache, UPPER);
     world.delete(SERIES, START_MS, world.now_ms);
-    // The time suffices to read the week of one of the three blocks.
+    // The time suffices to read the history of one of the three blocks.
     let responses = Vec::from_iter((0..3).map(|_| {
         let hurried = Seen {
-            in_time: AtomicU64::new(9),
+            in_time: AtomicU64::new(16),
             ..world.seen(Some(&cache))
         };
         hurried.ask(UPPER)

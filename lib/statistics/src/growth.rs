@@ -1,0 +1,71 @@
+//! Growth that depends on the weekday, such as that of a disk which fills on working days.
+
+use crate::pattern::{self, SimilarDays};
+use crate::quantile::{median, present, quantile};
+
+/// A change of less than this share of another is none.
+const NO_CHANGE: f64 = 0.25;
+/// Growth depends on the weekday if that of one day is less than this share of the mean.
+const SLOW_DAY: f64 = 0.6;
+/// Growth has stopped if it failed to come on this many of its days. Two may be holidays.
+const LAST_DAYS: usize = 3;
+
+/// How far a series grows from the start of the coming week until each of its parts, given the parts of two weeks. `None`
+/// unless it moves in one direction, and much less on some weekdays. `has_slope` says that its last days grew alike.
+pub(crate) fn by_weekday(parts: &[f64], has_slope: bool) -> Option<Vec<f64>> {
+    let day = parts.len() / 14;
+    // Each day begins at zero, so that a cleanup distorts one day only.
+    let start = |part: usize| parts[(part - part % day).saturating_sub(1)];
+    let within_day = Vec::from_iter(parts.iter().enumerate().map(|(part, value)| value - start(part)));
+    let typical = |part: usize| SimilarDays::of(&within_day, part).typical();
+    let last_part = |number: usize| (number + 1) * day - 1;
+    let actual: [f64; 14] = std::array::from_fn(|number| within_day[last_part(number)]);
+    let typical_days: [f64; 7] = std::array::from_fn(|weekday| typical(last_part(weekday)));
+    let expected = without_holidays(typical_days, &actual);
+    let mean = typical_days.iter().sum::<f64>() / 7.0;
+    let slowest = |days: [f64; 7]| days.iter().fold(f64::NAN, |min, one| min.min(one / mean));
+    if !(slowest(typical_days) > -NO_CHANGE && slowest(expected) < SLOW_DAY) {
+        return None;
+    }
+    // A series without growth may end its days a little higher by chance, but it strays much further within them.
+    let errors = pattern::from_other_days(&within_day).into_iter().zip(&within_day);
+    let mut errors = present(errors.map(|(usual, value)| (value - usual).abs()));
+    if quantile(&mut errors, 0.75) >= mean.abs() {
+        return None;
+    }
+    let speeds = |days: std::ops::Range<usize>| {
+        let growing = days
+            .rev()
+            .filter(|number| expected[number % 7] / mean > NO_CHANGE);
+        present(growing.map(|number| actual[number] / expected[number % 7]))
+    };
+    let mut latest = speeds(7..14);
+    let goes_on = latest.iter().take(LAST_DAYS).any(|speed| *speed > NO_CHANGE);
+    latest.retain(|speed| *speed > NO_CHANGE);
+    let speed = if goes_on { median(&mut latest) } else { 0.0 };
+    // Without the week before, growth that began some days ago looks like growth that pauses.
+    let earlier = median(&mut speeds(0..7));
+    let has_repeated = earlier > NO_CHANGE || (earlier.is_nan() && !has_slope);
+    let grown = |part: usize| {
+        let (weekday, share) = (part / day, (part % day + 1) as f64 / day as f64);
+        let unevenly = typical(part) - share * typical_days[weekday];
+        let today = share * expected[weekday] + if unevenly.is_nan() { 0.0 } else { unevenly };
+        speed * (expected[..weekday].iter().sum::<f64>() + today)
+    };
+    (has_repeated && speed.is_finite()).then(|| (0..7 * day).map(grown).collect())
+}
+
+/// The change of each weekday. A slow one that grew in either week is expected to grow again, at most as others do.
+fn without_holidays(typical: [f64; 7], actual: &[f64; 14]) -> [f64; 7] {
+    let sign = typical.iter().sum::<f64>().signum();
+    let fastest = typical.iter().fold(0.0, |max: f64, one| max.max(sign * one));
+    std::array::from_fn(|weekday| {
+        let usual = sign * typical[weekday];
+        let grown = (sign * actual[weekday]).max(sign * actual[weekday + 7]);
+        sign * if usual < SLOW_DAY * fastest {
+            grown.clamp(usual, fastest)
+        } else {
+            usual
+        }
+    })
+}

@@ -1,0 +1,82 @@
+//! How far a series must leave the core of its band to be unusual, below it and above it.
+//!
+//! Each side has its own limit, which follows from the largest deviation of each day. An incident is the largest deviation
+//! of one day only, so it doesn't hide the next one.
+
+use crate::history::{DAY, HOUR, WEEK};
+use crate::quantile::{greater, lesser, median, nth, present, quantile};
+
+/// A deviation counts if it lasted this many points, as it must for an alert with `for: 15m`.
+const LASTING: usize = 3;
+/// The last points don't count, so that an incident doesn't become usual before it has become the level.
+const UNSETTLED: usize = 12 * HOUR;
+/// How far a limit is beyond the usual deviations. Without a margin, what happens every week would exceed it every
+/// other week.
+const MARGIN: f64 = 1.3;
+/// The least limit in median absolute deviations: two standard deviations of a normal distribution.
+const MIN_DEVIATIONS: f64 = 2.0 * 1.4826;
+/// The least limit of a series with a rhythm, as a share of its swing. Two calm weeks don't show how much its days vary.
+const MIN_SWING_SHARE: f64 = 0.2;
+/// The share of the last week in which the deviations of a series without a rhythm count as usual. Such a series often has
+/// bursts on few days, so this leaves out only 50 minutes.
+const USUAL_SHARE: f64 = 0.995;
+/// The further margin of such a series if its single samples last long enough for an alert.
+const SPARSE_MARGIN: f64 = 1.15;
+/// The greatest limit of such a series, as a multiple of what three of four days stayed within.
+const MAX_BURST: f64 = 4.0;
+
+/// The limits below and above the core. For each point of the history, `residuals` has the distance of its value from the
+/// pattern, and `deviations` that from the core. A series with a rhythm has a `swing`.
+pub(crate) fn of(values: &[f64], residuals: &[f64], deviations: &[f64], swing: Option<f64>) -> [f64; 2] {
+    let settled = deviations[..deviations.len() - UNSETTLED].windows(LASTING);
+    let lasting: Vec<f64> = settled.map(lasting).collect();
+    let usual = [-1.0, 1.0].map(|sign| of_most_days(&lasting, sign));
+    // `min` and `max` ignore what is NaN because there were no values for it.
+    let limits = match swing {
+        Some(swing) => usual.map(|usual| (MARGIN * usual).max(MIN_SWING_SHARE * swing)),
+        None => {
+            let mut sizes = present(lasting[WEEK..].iter().map(|deviation| deviation.abs()));
+            let margin = MARGIN * if is_sparse(values) { SPARSE_MARGIN } else { 1.0 };
+            let bursts = margin * quantile(&mut sizes, USUAL_SHARE);
+            usual.map(|usual| bursts.min(MAX_BURST * usual))
+        }
+    };
+    let noise = MIN_DEVIATIONS
+        * median(&mut present(
+            residuals[WEEK..].iter().map(|residual| residual.abs()),
+        ));
+    limits.map(|limit| limit.max(noise))
+}
+
+/// The deviation that all of these reach in one direction, with its sign. NaN if one is missing.
+fn lasting(deviations: &[f64]) -> f64 {
+    let others = deviations[1..].iter().copied();
+    let (least, most) = (
+        others.clone().fold(deviations[0], lesser),
+        others.fold(deviations[0], greater),
+    );
+    let sum: f64 = deviations.iter().sum();
+    if sum.is_nan() {
+        sum
+    } else {
+        greater(0.0, least) + lesser(0.0, most)
+    }
+}
+
+/// The size of the deviations in one direction that at least three of four days stayed within.
+fn of_most_days(lasting: &[f64], sign: f64) -> f64 {
+    let largest = |day: &[f64]| {
+        day.iter()
+            .fold(f64::NEG_INFINITY, |max, one| greater(max, sign * one))
+    };
+    let mut days = Vec::from_iter(lasting.rchunks(DAY).map(largest).filter(|day| day.is_finite()));
+    let rank = (3 * days.len()).div_ceil(4).saturating_sub(1);
+    nth(&mut days, rank).clamp(0.0, f64::INFINITY)
+}
+
+/// Whether a value lasts longer than [`LASTING`] points on average: because samples are rare, or because a function such as
+/// `last_over_time` repeats them.
+fn is_sparse(values: &[f64]) -> bool {
+    let known = present(values.iter().copied());
+    known.chunk_by(|one, next| one == next).count() * LASTING < known.len()
+}

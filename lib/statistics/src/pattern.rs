@@ -1,0 +1,106 @@
+//! What a series does at a time of the day, and at a time of the week.
+
+use crate::history::{DAY, WEEK};
+use crate::quantile::{median, median_of};
+
+/// The median of each `WIDTH` adjacent points, which are a *part* of the day.
+pub(crate) fn parts<const WIDTH: usize>(values: &[f64]) -> Vec<f64> {
+    let (parts, _) = values.as_chunks::<WIDTH>();
+    parts.iter().map(|part| median_of(*part)).collect()
+}
+
+/// The median of each part of the day over a week. A part that only one day has values for gets `otherwise`.
+pub(crate) fn daily(week: &[f64], width: usize, otherwise: f64) -> Vec<f64> {
+    let mut values = Vec::with_capacity(WEEK / DAY * width);
+    let of_part = |first: usize| {
+        values.clear();
+        let days = week.chunks(DAY).flat_map(|day| &day[first..first + width]);
+        values.extend(days.filter(|value| !value.is_nan()));
+        if values.len() > width {
+            median(&mut values)
+        } else {
+            otherwise
+        }
+    };
+    (0..DAY).step_by(width).map(of_part).collect()
+}
+
+/// Gives the parts of some days that are NaN the value of a daily pattern.
+pub(crate) fn fill_gaps(parts: &mut [f64], daily: &[f64]) {
+    let pairs = parts.iter_mut().zip(daily.iter().cycle());
+    pairs
+        .filter(|(part, _)| part.is_nan())
+        .for_each(|(part, daily)| *part = *daily);
+}
+
+/// The values that predict a time of the coming week: those of its weekday in both weeks, and those of the days before
+/// and after that. A working day has a working day beside it and a day of the weekend has another, so similar days are the
+/// majority in every time zone, and no single incident or holiday decides.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SimilarDays {
+    same_weekday: [f64; 2],
+    adjacent: [f64; 2],
+}
+
+impl SimilarDays {
+    /// For a part of the week, given the parts of two weeks. Parts are counted on into the next week.
+    pub(crate) fn of(parts: &[f64], part: usize) -> SimilarDays {
+        let (earlier, last) = parts.split_at(parts.len() / 2);
+        let part = part % last.len();
+        SimilarDays {
+            same_weekday: [earlier[part], last[part]],
+            adjacent: adjacent(last, part),
+        }
+    }
+
+    /// The best single prediction; NaN if the weekday has no value.
+    pub(crate) fn typical(self) -> f64 {
+        let ([one, other], [before, after]) = (self.same_weekday, self.adjacent);
+        match (one.is_nan(), other.is_nan()) {
+            (true, true) => f64::NAN,
+            (false, false) if !(before + after).is_nan() => {
+                // This is the median in which the weekday's own values count twice.
+                let within = |value: f64| median_of([one, other, value]);
+                (within(before) + within(after)) / 2.0
+            }
+            _ => median_of([one, other, before, after]),
+        }
+    }
+
+    /// The range of the values without the lowest and the highest, if none is missing.
+    pub(crate) fn middle(self) -> Option<(f64, f64)> {
+        let ([a, b], [c, d]) = (self.same_weekday, self.adjacent);
+        let (one, other) = (a.min(b).max(c.min(d)), a.max(b).min(c.max(d)));
+        (!(a + b + c + d).is_nan()).then_some((one.min(other), one.max(other)))
+    }
+
+    /// The range from a value to as far as the weekday went in both weeks.
+    pub(crate) fn reached_twice(self, from: f64) -> (f64, f64) {
+        let [one, other] = self.same_weekday;
+        let reached = if (one + other).is_nan() {
+            from
+        } else {
+            median_of([one, other, from])
+        };
+        (from.min(reached), from.max(reached))
+    }
+}
+
+/// Predicts each of the parts of two weeks from similar days, but not from itself. So its error is that of a prediction.
+pub(crate) fn from_other_days(parts: &[f64]) -> Vec<f64> {
+    let (earlier, last) = parts.split_at(parts.len() / 2);
+    let mut predicted = Vec::with_capacity(parts.len());
+    for (own, other) in [(earlier, last), (last, earlier)] {
+        predicted.extend(other.iter().enumerate().map(|(part, other)| {
+            let [before, after] = adjacent(own, part);
+            median_of([*other, before, after])
+        }));
+    }
+    predicted
+}
+
+/// The values of a day before and after a part, in a week that is joined to a circle.
+fn adjacent(week: &[f64], part: usize) -> [f64; 2] {
+    let (all, day) = (week.len(), week.len() / 7);
+    [part + all - day, part + day].map(|at| week[if at < all { at } else { at - all }])
+}

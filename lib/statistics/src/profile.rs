@@ -1,0 +1,29 @@
+//! A pattern in little memory, since the fit cache has two for each series of a rule.
+
+/// `N` numbers, each stored as an integer `T` in proportion to the largest.
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) struct Profile<T, const N: usize> {
+    unit: f64,
+    multiples: [T; N],
+}
+
+impl<T: Copy + Default + Into<f64> + TryFrom<i32>, const N: usize> Profile<T, N> {
+    const MAX: f64 = ((1u32 << (8 * size_of::<T>() - 1)) - 1) as f64;
+
+    /// Stores the number of each part.
+    pub(crate) fn of(number: impl Fn(usize) -> f64) -> Profile<T, N> {
+        let numbers: [f64; N] = std::array::from_fn(number);
+        let largest = numbers.iter().fold(0.0, |max: f64, value| max.max(value.abs()));
+        let multiple =
+            |value: f64| T::try_from((value / largest * Self::MAX).round() as i32).unwrap_or_default();
+        Profile {
+            unit: largest / Self::MAX,
+            multiples: numbers.map(multiple),
+        }
+    }
+
+    /// The number of a part. After the last part, the first one follows again.
+    pub(crate) fn get(&self, part: usize) -> f64 {
+        self.multiples[part % N].into() * self.unit
+    }
+}
