@@ -122,6 +122,21 @@ impl Cleaning {
         rules.any(|rule| rule.selectors.sets().is_empty() || rule.selectors.sets().iter().any(accepts))
     }
 
+    /// Whether a stored sample may be a result of aggregation, although no rule takes series of its name.
+    pub fn may_be_result(&self, metric: &str, time_ms: i64) -> bool {
+        let mut rules = self.aggregation.iter().flat_map(|aggregation| &aggregation.rules);
+        rules.any(|rule| rule.may_have_named(metric, time_ms))
+    }
+
+    /// Whether relabelling would drop a series with these labels, or take one of them away.
+    pub fn removes(&self, labels: &Labels) -> bool {
+        if self.relabelling.is_empty() {
+            return false;
+        }
+        let mut builder = LabelsBuilder::from(labels);
+        !self.relabelling.apply(&mut builder) || labels.iter().any(|(name, _)| builder.get(name).is_none())
+    }
+
     /// Whether the inputs of aggregation are stored as normal series too. `None` if nothing is aggregated.
     pub fn keeps_input(&self) -> Option<bool> {
         self.aggregation

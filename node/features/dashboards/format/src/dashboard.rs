@@ -5,6 +5,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::json::{list, shortened, text};
 use crate::panels::panels_of;
+use crate::queries::Queries;
 use crate::report::Report;
 
 /// The size of the largest file. Node Exporter Full has about a quarter of it.
@@ -120,6 +121,11 @@ impl Dashboard {
     /// Its tags.
     pub fn tags(&self) -> &[String] {
         &self.tags
+    }
+
+    /// Its queries and variables.
+    pub fn queries(&self) -> Queries<'_> {
+        Queries::of(&self.json)
     }
 
     /// Which of its panels the web UI shows.

@@ -1,12 +1,14 @@
 //! Grafana's dashboard files.
 //!
 //! Quorate stores a file as it is and interprets it in the web UI, so a later version can show more of the same file. This
-//! crate reads only what identifies a dashboard, and decides which of its panels the web UI shows.
+//! crate reads only what identifies a dashboard and the texts of its queries, and decides which of its panels the web UI
+//! shows.
 
 mod dashboard;
 mod display;
 mod json;
 mod panels;
+mod queries;
 mod report;
 mod sources;
 mod supported;
@@ -15,4 +17,5 @@ mod tests;
 mod transformations;
 
 pub use dashboard::{Dashboard, Error, MAX_BYTES, MAX_PANELS};
+pub use queries::{Queries, Query, Variable};
 pub use report::{Problem, Report};

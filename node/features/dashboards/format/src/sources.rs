@@ -34,9 +34,9 @@ const VARIABLE_TYPES: [&str; 8] = [
     "adhoc",
     "",
 ];
-const MIXED: &str = "-- Mixed --";
+pub(crate) const MIXED: &str = "-- Mixed --";
 const LOKI: &str = "loki";
-const TEMPO: &str = "tempo";
+pub(crate) const TEMPO: &str = "tempo";
 
 pub(crate) struct Sources<'a> {
     /// The type of data source for which a variable or an input of an exported file stands.
@@ -83,7 +83,7 @@ impl<'a> Sources<'a> {
     }
 
     /// The type or name of a data source, unless it can be a Prometheus.
-    fn foreign(&self, reference: &'a Value) -> Option<&'a str> {
+    pub(crate) fn foreign(&self, reference: &'a Value) -> Option<&'a str> {
         let name = name_of(reference);
         let of_variable = variables_in(name).find_map(|variable| self.types.get(variable).copied());
         match of_variable.unwrap_or(text(&reference["type"])) {
@@ -179,7 +179,7 @@ fn without_strings_and_comments(query: &str) -> String {
     code
 }
 
-fn name_of(reference: &Value) -> &str {
+pub(crate) fn name_of(reference: &Value) -> &str {
     reference.as_str().unwrap_or(text(&reference["uid"]))
 }
 

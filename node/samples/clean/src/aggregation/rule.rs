@@ -108,6 +108,13 @@ impl Rule {
         self.outputs.iter().map(|(output, _)| *output)
     }
 
+    /// Whether a sample may be a result that has another name than its inputs. Results have the time of a window's end.
+    pub(crate) fn may_have_named(&self, metric: &str, time_ms: i64) -> bool {
+        let relabels = !self.input_relabelling.is_empty() || !self.output_relabelling.is_empty();
+        let has_suffix = |(_, suffix): &(Output, String)| !suffix.is_empty() && metric.ends_with(suffix);
+        time_ms.checked_rem(self.interval_ms) == Some(0) && (relabels || self.outputs.iter().any(has_suffix))
+    }
+
     /// The labels of the group that an input is aggregated in, or `None` if the input is dropped.
     pub(crate) fn group_of(&self, input: &Labels) -> Option<Labels> {
         let listed = |names: &[String], name: &[u8]| names.iter().any(|listed| listed.as_bytes() == name);
