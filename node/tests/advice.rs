@@ -67,14 +67,14 @@ fn advise(nodes: &Nodes, history: &str) -> Option<Report> {
     serde_json::from_value(answer["data"].take()).ok()
 }
 
-fn subjects(report: &Report, kind: Kind) -> Vec<&str> {
+pub(crate) fn subjects(report: &Report, kind: Kind) -> Vec<&str> {
     let of_kind = report.advice.iter().filter(|line| line.kind == kind);
     let mut subjects: Vec<&str> = of_kind.map(|line| line.subject.as_str()).collect();
     subjects.sort_unstable();
     subjects
 }
 
-fn line<'a>(report: &'a Report, subject: &str) -> &'a Advice {
+pub(crate) fn line<'a>(report: &'a Report, subject: &str) -> &'a Advice {
     report.advice.iter().find(|line| line.subject == subject).unwrap()
 }
 

@@ -5,6 +5,7 @@
 mod access;
 mod addresses;
 mod advice;
+mod advice_drops;
 mod agent_logs;
 mod alerts;
 mod anomalies;

@@ -11,7 +11,7 @@ use quorate_query::ast::ValueType;
 use quorate_read::Read;
 
 use super::rules::{ParsedRule, Rules};
-use super::run::{AdviceRun, COMPLETE, DAY_MS, NAME, selector, show_second};
+use super::run::{AdviceRun, COMPLETE, DAY_MS, NAME, show_second};
 
 /// The usual names of alerts that are meant to fire always.
 const HEARTBEATS: [&str; 3] = ["Watchdog", "DeadMansSwitch", "InfoInhibitor"];
@@ -99,13 +99,14 @@ pub(super) async fn check_never_firing(run: &mut AdviceRun<'_>, rules: &Rules) -
         ));
         return Ok(());
     }
-    let mut too_new = Vec::new();
-    'rules: for (parsed, present, missing) in unfired.into_iter().take(RULES_PER_LINE * run.params.limit) {
+    let (mut too_new, examined) = (Vec::new(), RULES_PER_LINE * run.params.limit);
+    let left_out = unfired.len().saturating_sub(examined);
+    'rules: for (parsed, present, missing) in unfired.into_iter().take(examined) {
         if run.is_full(Kind::NeverFiring) {
             break;
         }
         for metric in &present {
-            if !run.is_old(&selector(&[(NAME, metric)])).await? {
+            if !run.is_old(metric, None).await? {
                 too_new.push(parsed.rule.name.clone());
                 continue 'rules;
             }
@@ -119,6 +120,11 @@ pub(super) async fn check_never_firing(run: &mut AdviceRun<'_>, rules: &Rules) -
         "These alerts read metrics with too little history to judge them",
         &too_new,
     );
+    if left_out > 0 && !run.is_full(Kind::NeverFiring) {
+        run.warn(format!(
+            "{left_out} more alerts have not fired, and were not examined. A higher limit examines more."
+        ));
+    }
     Ok(())
 }
 

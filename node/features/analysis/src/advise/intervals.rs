@@ -15,16 +15,17 @@ use quorate_read::Read;
 use quorate_runtime::off_worker;
 use quorate_series::SampleColumns;
 
-use super::rules::{ParsedRule, Rules};
+use super::inventory::Inventory;
+use super::rules::ParsedRule;
 use super::run::{AdviceRun, COMPLETE, DAY_MS, HOUR_MS, NAME, quoted, selector};
-use super::sources::Sources;
+use super::snippets;
+use super::uses::COUNTING;
 
 /// With a longer interval, the usual ranges of dashboards have too few samples.
 const MAX_INTERVAL_MS: i64 = 60_000;
 /// A range, and the lookback, must span this many intervals to survive a failed scrape.
 const INTERVALS_PER_RANGE: i64 = 4;
-/// The results of these functions depend on the number of samples.
-const COUNTING: [&str; 4] = ["count_over_time", "sum_over_time", "changes", "resets"];
+/// The jobs with the most samples that are examined.
 const MAX_JOBS: usize = 20;
 const TARGETS_PER_JOB: usize = 3;
 const MAX_SAMPLES_PER_TARGET: usize = 2_000_000;
@@ -34,13 +35,15 @@ const MIN_SPAN_MS: i64 = HOUR_MS * 3 / 4;
 const MAX_ERROR: f64 = 0.01;
 const MIN_SMOOTH_PERCENT: usize = 95;
 
-pub(super) async fn check(run: &mut AdviceRun<'_>, rules: &Rules, sources: &Sources) -> Result<(), ApiError> {
-    let lookback_ms = i64::try_from(run.context.config.read.lookback.as_millis()).unwrap_or(i64::MAX);
-    let longest_ms = MAX_INTERVAL_MS.min(lookback_ms / INTERVALS_PER_RANGE);
+pub(super) async fn check(run: &mut AdviceRun<'_>, inventory: &Inventory<'_>) -> Result<(), ApiError> {
+    let Inventory {
+        rules, sources, uses, ..
+    } = inventory;
+    let longest_ms = MAX_INTERVAL_MS.min(run.lookback_ms() / INTERVALS_PER_RANGE);
     let mut jobs: Vec<Job<'_>> = sources.jobs.iter().filter_map(Job::of).collect();
     jobs.retain(|job| 2 * job.interval_ms <= longest_ms);
     jobs.sort_by_key(|job| Reverse(job.saved_per_day()));
-    let mut too_new = Vec::new();
+    let (mut too_new, left_out) = (Vec::new(), jobs.len().saturating_sub(MAX_JOBS));
     for job in jobs.into_iter().take(MAX_JOBS) {
         if run.is_full(Kind::ScrapeInterval) {
             break;
@@ -69,11 +72,15 @@ pub(super) async fn check(run: &mut AdviceRun<'_>, rules: &Rules, sources: &Sour
                 .filter(reads_job)
                 .find(|rule| !tolerates(rule, longer_ms))
         });
-        if let Some(rule) = broken {
+        let range_ms = INTERVALS_PER_RANGE * longer_ms;
+        let of_dashboard = || {
+            metrics
+                .iter()
+                .find_map(|metric| uses.user_of_shorter_range(metric, range_ms))
+        };
+        if let Some(user) = (broken.map(ParsedRule::in_words)).or_else(|| of_dashboard().map(str::to_owned)) {
             run.warn(format!(
-                "The job {name} changes slowly enough for an interval of {longer}, but the rule {} in {} needs more samples.",
-                quoted(&rule.rule.name),
-                rule.place
+                "The job {name} changes slowly enough for an interval of {longer}, but {user} needs more samples."
             ));
             continue;
         }
@@ -82,19 +89,21 @@ pub(super) async fn check(run: &mut AdviceRun<'_>, rules: &Rules, sources: &Sour
             subject: job.name.to_owned(),
             evidence: format!(
                 "It is scraped every {interval}. In the last hour, {smooth} of {compared} sampled series only rose, or \
-                 every second sample gave the others to within 1 % of their range. No rule needs more samples."
+                 every second sample gave the others to within 1 % of their range. No rule or stored dashboard needs more \
+                 samples."
             ),
             saving: format!("{} samples a day", job.saved_per_day()),
             amount: job.saved_per_day(),
-            action: format!(
-                "# In the tenant's prometheus.yml, set this in the job {name}. Apply the whole file again.\n\
-                 # Ranges in dashboards must then be at least {}.\nscrape_interval: {longer}",
-                format_duration(INTERVALS_PER_RANGE * longer_ms)
-            ),
+            action: snippets::interval(sources, job.name, &longer, &format_duration(range_ms)),
         });
     }
     let what = "These jobs have too little history under their own labels to judge their scrape interval";
     run.warn_of(what, &too_new);
+    if left_out > 0 && !run.is_full(Kind::ScrapeInterval) {
+        run.warn(format!(
+            "Only the intervals of the {MAX_JOBS} largest jobs were examined."
+        ));
+    }
     Ok(())
 }
 
@@ -213,7 +222,7 @@ fn tolerates(rule: &ParsedRule, interval_ms: i64) -> bool {
         let range = match expr {
             Expr::MatrixSelector(matrix) => &matrix.range,
             Expr::Subquery(subquery) => &subquery.range,
-            Expr::Call(call) => return !COUNTING.contains(&call.func.name) && call.func.name != "timestamp",
+            Expr::Call(call) => return !COUNTING.contains(&call.func.name),
             _ => return true,
         };
         range

@@ -2,171 +2,276 @@
 //!
 //! The advice is never to drop such a label by relabeling, because the series that it distinguishes would collide.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
-use std::hash::{BuildHasher as _, RandomState};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Instant;
 
 use quorate_analysis_api::advise::{Advice, Kind};
 use quorate_api::{ApiError, Cardinality, MetadataParams};
+use quorate_proto::ErrorCode;
 use quorate_read::Read;
 use quorate_runtime::off_worker;
-use quorate_series::{Labels, Metadata, MetricType};
+use quorate_series::{Metadata, MetricType};
 
+use super::inventory::Inventory;
 use super::observed::Observed;
-use super::rules::Rules;
-use super::run::{AdviceRun, COMPLETE, DAY_MS, HOUR_MS, NAME, metrics_selector, quoted, show_second};
-use super::sources::Sources;
+use super::removal::{MIN_VALUES, Removal, SeriesSet, is_changing};
+use super::run::{AdviceRun, COMPLETE, DAY_MS, HOUR_MS, metrics_selector, quoted, show_second};
+use super::snippets::{self, AGGREGATION_MS};
+use super::sources::Origin;
 
-/// Labels that give a series its meaning or its target.
-const ESSENTIAL: [&str; 5] = [NAME, "le", "quantile", "job", "instance"];
-/// A smaller saving isn't worth a change.
-const MIN_SERIES: usize = 100;
-/// A label with fewer values is usually a deliberate dimension, such as a status code.
-const MIN_VALUES: usize = 50;
-/// The labels with the most values that are tried, alone and together.
-const MAX_TRIED_LABELS: usize = 4;
-/// The metrics that are examined for each line that is asked for.
-const METRICS_PER_LINE: usize = 3;
+/// The largest metrics that are examined for each kind of advice.
+const MAX_EXAMINED: usize = 1_000;
 
-/// What all metrics are checked against.
-struct Facts<'a> {
-    rules: &'a Rules,
-    sources: &'a Sources,
+/// Checks the metrics one by one.
+struct Checker<'a> {
+    inventory: &'a Inventory<'a>,
     observed: Option<&'a Observed>,
-    metadata: BTreeMap<String, Metadata>,
-    names: BTreeSet<String>,
+    /// A warning for each metric whose costly labels are in use.
+    needed: Vec<String>,
+}
+
+/// The series of a family that a kind of advice looks at.
+struct Measured {
+    origin: Origin,
+    series: SeriesSet,
+    /// For churn, `series` are those of the last day, and these those of the last hour.
+    of_hour: Option<SeriesSet>,
 }
 
 pub(super) async fn check(
     run: &mut AdviceRun<'_>,
     statistics: &Cardinality,
-    rules: &Rules,
-    sources: &Sources,
+    inventory: &Inventory<'_>,
     observed: Option<&Observed>,
 ) -> Result<(), ApiError> {
     let all = MetadataParams {
         family: None,
         read: COMPLETE,
     };
-    let facts = Facts {
-        rules,
-        sources,
+    let metadata = run.context.query.metadata(run.caller.clone(), all).await?.value;
+    // The statistics count a new metric as churn too.
+    let earlier = run
+        .metrics_between(run.now_ms - DAY_MS, run.now_ms - HOUR_MS)
+        .await?;
+    let mut checker = Checker {
+        inventory,
         observed,
-        metadata: run.context.query.metadata(run.caller.clone(), all).await?.value,
-        names: run.values(NAME, Vec::new(), run.now_ms - DAY_MS).await?,
+        needed: Vec::new(),
     };
-    let mut too_large = Vec::new();
-    for (kind, counts) in [
-        (Kind::Churn, &statistics.churn.series_by_metric),
-        (Kind::CostlyLabel, &statistics.head.series_by_metric),
+    let (sources, mut too_large) = (&inventory.sources, BTreeSet::new());
+    for (kind, what, counts) in [
+        (Kind::Churn, "churn", &statistics.churn.series_by_metric),
+        (
+            Kind::CostlyLabel,
+            "costly labels",
+            &statistics.head.series_by_metric,
+        ),
     ] {
-        let mut examined = BTreeSet::new();
-        for (metric, local_series) in counts {
-            let is_done = run.is_full(kind) || examined.len() >= METRICS_PER_LINE * run.params.limit;
-            if is_done || *local_series < MIN_VALUES as u64 {
+        let (mut examined, until) = (BTreeSet::new(), run.half_time());
+        let large = counts
+            .iter()
+            .take_while(|(_, series)| *series >= MIN_VALUES as u64);
+        for (metric, _) in large.filter(|(metric, _)| kind != Kind::Churn || earlier.contains(metric)) {
+            if run.is_full(kind) {
                 break;
             }
-            let family = Family::of(metric, &facts.names, &facts.metadata);
+            if examined.len() >= MAX_EXAMINED || Instant::now() >= until {
+                run.warn(format!(
+                    "Only the {} largest metrics were examined for {what}.",
+                    examined.len()
+                ));
+                break;
+            }
+            let family = Family::of(metric, &inventory.names, &metadata);
             let is_settled = |name: &String| {
                 run.advised.contains(name)
                     || sources.is_built_in(name)
                     || sources.is_recorded(name)
                     || sources.may_be_aggregated(name)
             };
-            if off_worker(true, || family.metrics.iter().any(is_settled))
-                || !examined.insert(family.metrics.clone())
+            if !examined.insert(family.metrics.clone())
+                || off_worker(true, || family.metrics.iter().any(is_settled))
             {
                 continue;
             }
-            if run.has_room(*local_series) {
-                check_family(run, &facts, kind, metric, family).await?
-            } else {
-                too_large.push(metric.clone())
+            match checker.measure(run, kind, &family).await {
+                Ok(Some(measured)) => {
+                    off_worker(true, || checker.advise(run, kind, metric, &family, &measured))
+                }
+                Ok(None) => {}
+                Err(error) if error.code == ErrorCode::QueryLimit => _ = too_large.insert(metric.clone()),
+                Err(error) => return Err(error),
             }
         }
     }
-    run.warn_of("These metrics have too many series for one report", &too_large);
+    let further = checker.needed.len().saturating_sub(run.params.limit);
+    run.report
+        .warnings
+        .extend(checker.needed.into_iter().take(run.params.limit));
+    if further > 0 {
+        run.warn(format!(
+            "{further} more metrics have costly labels that are in use."
+        ));
+    }
+    run.warn_of(
+        "These metrics have too many series to examine their labels",
+        &Vec::from_iter(too_large),
+    );
     Ok(())
 }
 
-async fn check_family(
-    run: &mut AdviceRun<'_>,
-    facts: &Facts<'_>,
-    kind: Kind,
-    metric: &str,
-    family: Family,
-) -> Result<(), ApiError> {
-    let selector = metrics_selector(&family.metrics);
-    let current = run.series(selector.clone(), run.now_ms - HOUR_MS).await?;
-    let of_day = match kind {
-        Kind::Churn => Some(run.series(selector.clone(), run.now_ms - DAY_MS).await?),
-        _ => None,
-    };
-    let (current, series) = (&current.value, &of_day.as_ref().unwrap_or(&current).value);
-    if kind == Kind::Churn && (current.is_empty() || series.len() < 2 * current.len()) {
-        return Ok(());
+impl Checker<'_> {
+    /// `None` if no change of the family's labels would save anything.
+    async fn measure(
+        &self,
+        run: &AdviceRun<'_>,
+        kind: Kind,
+        family: &Family,
+    ) -> Result<Option<Measured>, ApiError> {
+        let selector = metrics_selector(&family.metrics);
+        let (mut origin, mut series, mut of_hour) = (Origin::default(), SeriesSet::default(), None);
+        run.each_current(&selector, |one| {
+            if self.inventory.sources.note(&mut origin, one) && kind != Kind::Churn {
+                series.add(&one.labels)?;
+            }
+            Ok(())
+        })
+        .await?;
+        if origin.series == 0 || origin.may_be_aggregate {
+            return Ok(None);
+        }
+        if kind == Kind::Churn {
+            series = series_since(run, &selector, run.now_ms - DAY_MS).await?;
+            if series.series < 2 * origin.series {
+                return Ok(None);
+            }
+            let recent = series_since(run, &selector, run.now_ms - HOUR_MS).await?;
+            if series.series < 2 * recent.series {
+                return Ok(None);
+            }
+            of_hour = Some(recent);
+        }
+        Ok(Some(Measured {
+            origin,
+            series,
+            of_hour,
+        }))
     }
-    let removal = off_worker(true, || match kind {
-        Kind::Churn => Removal::of_changing(series, current),
-        _ => Removal::of_costly(series),
-    });
-    let Some(Removal { labels, values, left }) = removal else {
-        return Ok(());
-    };
-    let (all, named) = (series.len(), labels.join(", "));
-    run.advised.extend(family.metrics.iter().cloned());
-    if family
-        .metrics
-        .iter()
-        .any(|name| facts.rules.inputs.contains(name))
-    {
-        run.warn(format!(
-            "{metric} would have {left} instead of {all} series without {named}, but rules depend on it."
-        ));
-        return Ok(());
-    }
-    let (mut evidence, unit) = match kind {
-        Kind::Churn => (
-            format!(
-                "{all} series in the last day, but {} in the last hour",
-                current.len()
+
+    fn advise(
+        &mut self,
+        run: &mut AdviceRun<'_>,
+        kind: Kind,
+        metric: &str,
+        family: &Family,
+        measured: &Measured,
+    ) {
+        let Inventory { sources, .. } = self.inventory;
+        let Measured {
+            origin,
+            series,
+            of_hour,
+        } = measured;
+        let is_costly = |label: &str| {
+            of_hour
+                .as_ref()
+                .is_none_or(|current| is_changing(label, series, current))
+        };
+        let Some(mut removal) = series.removal(is_costly) else {
+            return;
+        };
+        run.advised.extend(family.metrics.iter().cloned());
+        let (all, is_summed) = (series.series, family.is_counter && sources.can_aggregate(origin));
+        let objection = |label: &str| self.objection(family, label, is_summed);
+        if let Some(why) = removal.labels.iter().find_map(|label| objection(label)) {
+            let Some(other) = series.removal(|label| is_costly(label) && objection(label).is_none()) else {
+                let (left, named) = (removal.left, removal.labels.join(", "));
+                let warning =
+                    format!("{metric} would have {left} instead of {all} series without {named}, but {why}.");
+                return self.needed.push(warning);
+            };
+            removal = other;
+        }
+        let Removal { labels, values, left } = removal;
+        let (mut evidence, unit) = match of_hour {
+            Some(current) => (
+                format!(
+                    "{all} series in the last day, but {} in the last hour",
+                    current.series
+                ),
+                "series a day",
             ),
-            "series a day",
-        ),
-        _ => (format!("{all} series"), "series"),
-    };
-    evidence += &format!(
-        ", with {values} values of {}. Without {named}, it would have {left}.",
-        labels[0]
-    );
-    let reads = family.metrics.iter().map(|name| Read::Metric(name.clone()));
-    evidence += &match reads.filter_map(|read| facts.observed?.reads.get(&read)).max() {
-        Some(time_ms) => format!(
-            " No rule uses the metric, but it was read at {}.",
-            show_second(*time_ms)
-        ),
-        None => " No rule uses the metric.".to_owned(),
-    };
-    evidence += " Queries that filter or group by what is removed will stop working.";
-    let origin = off_worker(true, || facts.sources.origin(current));
-    let action = if family.is_counter && facts.sources.can_aggregate(&origin) {
-        facts.sources.aggregation_snippet(&family.metrics, &labels)
-    } else {
-        let listing = format!("topk(10, count by ({}) ({selector}))", quoted(&labels[0]));
+            None => (format!("{all} series"), "series"),
+        };
+        let (first, named) = (&labels[0], labels.join(", "));
+        evidence += &format!(", with {values} values of {first}. Without {named}, it would have {left}.");
+        evidence += &self.readers(family);
+        let action = if is_summed {
+            snippets::aggregation(sources, &family.metrics, &labels)
+        } else {
+            let listing = format!(
+                "topk(10, count by ({}) ({}))",
+                quoted(first),
+                metrics_selector(&family.metrics)
+            );
+            format!(
+                "# Change the program that produces the metric: relabeling would make these series collide, and cleaning \
+                 can't add them up.\n# This lists the most frequent values:\n{}",
+                run.query_command(&listing)
+            )
+        };
+        run.add(Advice {
+            kind,
+            subject: format!("{named} of {metric}"),
+            evidence,
+            saving: format!("{} {unit}", all - left),
+            amount: (all - left) as u64,
+            action,
+        });
+    }
+
+    /// Why a label must stay. `is_summed` says that aggregation would remove it.
+    fn objection(&self, family: &Family, label: &str, is_summed: bool) -> Option<String> {
+        let Inventory { rules, uses, .. } = self.inventory;
+        family.metrics.iter().find_map(|metric| {
+            if rules.inputs.contains(metric) {
+                return Some("rules depend on it".to_owned());
+            }
+            let of_label = uses.user_of_label(metric, label);
+            of_label.map(|user| format!("{user} depends on it")).or_else(|| {
+                let user = uses
+                    .user_of_shorter_range(metric, 2 * AGGREGATION_MS)
+                    .filter(|_| is_summed)?;
+                Some(format!("{user} needs more samples than aggregation leaves"))
+            })
+        })
+    }
+
+    /// The sentences on who else might notice the change.
+    fn readers(&self, family: &Family) -> String {
+        let uses = &self.inventory.uses;
+        let mut text = match family.metrics.iter().find_map(|metric| uses.of_metric(metric)) {
+            Some(known) => format!(
+                " No rule uses the metric, and {} only adds its series up",
+                known.user
+            ),
+            None => " No rule or stored dashboard uses the metric".to_owned(),
+        };
+        let reads = family.metrics.iter().map(|name| Read::Metric(name.clone()));
+        if let Some(time_ms) = reads.filter_map(|read| self.observed?.reads.get(&read)).max() {
+            text += &format!(", but it was read at {}", show_second(*time_ms));
+        }
         format!(
-            "# Change the program that produces the metric: relabeling would make these series collide, and cleaning \
-             can't add them up.\n# This lists the most frequent values:\n{}",
-            run.query_command(&listing)
+            "{text}. Queries that filter or group by what is removed will stop working.{}",
+            uses.doubt()
         )
-    };
-    run.add(Advice {
-        kind,
-        subject: format!("{named} of {metric}"),
-        evidence,
-        saving: format!("{} {unit}", all - left),
-        amount: (all - left) as u64,
-        action,
-    });
-    Ok(())
+    }
+}
+
+async fn series_since(run: &AdviceRun<'_>, selector: &str, start_ms: i64) -> Result<SeriesSet, ApiError> {
+    let (found, mut set) = (run.series(selector, start_ms).await?, SeriesSet::default());
+    off_worker(true, || found.value.iter().try_for_each(|labels| set.add(labels)))?;
+    Ok(set)
 }
 
 /// Metrics that must keep the same labels.
@@ -207,128 +312,9 @@ impl Family {
     }
 }
 
-/// Labels whose removal saves at least half of some series.
-#[derive(Debug, PartialEq, Eq)]
-struct Removal {
-    /// The one with the most values is first.
-    labels: Vec<String>,
-    /// The values of the first.
-    values: usize,
-    /// The series that remain.
-    left: usize,
-}
-
-impl Removal {
-    fn of_costly(series: &[Labels]) -> Option<Removal> {
-        Removal::of_fewest(series, value_counts(series))
-    }
-
-    /// The one of these labels that saves the most. If no single one saves enough, several may change together.
-    fn of_fewest(series: &[Labels], mut labels: Vec<(&str, usize)>) -> Option<Removal> {
-        labels.retain(|(_, values)| *values >= MIN_VALUES);
-        labels.truncate(MAX_TRIED_LABELS);
-        let single = labels.chunks(1).filter_map(|one| Removal::of(series, one));
-        let best = single.min_by_key(|removal| removal.left);
-        best.or_else(|| (2..=labels.len()).find_map(|count| Removal::of(series, &labels[..count])))
-    }
-
-    /// Chooses among the labels that had at least twice as many values in a day as they have now.
-    fn of_changing(of_day: &[Labels], current: &[Labels]) -> Option<Removal> {
-        let now: BTreeMap<&str, usize> = value_counts(current).into_iter().collect();
-        let mut labels = value_counts(of_day);
-        labels.retain(|(name, values)| now.get(name).is_some_and(|now| *values >= 2 * now));
-        Removal::of_fewest(of_day, labels)
-    }
-
-    fn of(series: &[Labels], labels: &[(&str, usize)]) -> Option<Removal> {
-        let (_, values) = *labels.first()?;
-        let state = RandomState::new();
-        let rest = |one: &Labels| {
-            let kept = one
-                .iter()
-                .filter(|(name, _)| labels.iter().all(|(removed, _)| removed != name));
-            kept.fold(0_u64, |sum, pair| sum.wrapping_add(state.hash_one(pair)))
-        };
-        let left = series.iter().map(rest).collect::<HashSet<u64>>().len();
-        (series.len() - left >= left.max(MIN_SERIES)).then(|| Removal {
-            labels: labels.iter().map(|(name, _)| (*name).to_owned()).collect(),
-            values,
-            left,
-        })
-    }
-}
-
-/// The labels that may be removed, with their numbers of values, the largest first.
-fn value_counts(series: &[Labels]) -> Vec<(&str, usize)> {
-    let mut values: BTreeMap<&str, HashSet<&str>> = BTreeMap::new();
-    for (name, value) in series
-        .iter()
-        .flatten()
-        .filter(|(name, _)| !ESSENTIAL.contains(name))
-    {
-        values.entry(name).or_default().insert(value);
-    }
-    let mut counts: Vec<_> = values
-        .into_iter()
-        .map(|(name, values)| (name, values.len()))
-        .collect();
-    counts.sort_by_key(|(_, values)| std::cmp::Reverse(*values));
-    counts
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    /// Series whose label of each name has the series' number modulo a count as its value.
-    fn series(count: usize, labels: &[(&str, usize)]) -> Vec<Labels> {
-        let one = |number: usize| {
-            labels
-                .iter()
-                .map(move |(name, values)| (name, (number % values).to_string()))
-        };
-        (0..count)
-            .map(|number| Labels::from_pairs(one(number)).unwrap())
-            .collect()
-    }
-
-    fn removed(removal: Option<Removal>) -> Option<(String, usize)> {
-        removal.map(|removal| (removal.labels.join(" "), removal.left))
-    }
-
-    #[test]
-    fn the_costly_labels_are_found_but_never_essential_ones() {
-        let costly = |labels: &[(&str, usize)]| removed(Removal::of_costly(&series(303, labels)));
-        assert_eq!(costly(&[("code", 3), ("user", 101)]), Some(("user".into(), 3)));
-        let together = [("code", 3), ("id", 101), ("user", 101)];
-        assert_eq!(costly(&together), Some(("id user".into(), 3)));
-        for essential in ESSENTIAL {
-            assert_eq!(costly(&[("code", 3), (essential, 101)]), None);
-        }
-        assert_eq!(costly(&[("instance", 303), ("pod", 303)]), None);
-    }
-
-    #[test]
-    fn churn_is_blamed_on_the_labels_that_change() {
-        let of_day = series(303, &[("code", 3), ("pod", 101)]);
-        let removal = Removal::of_changing(&of_day, &of_day[..6]);
-        assert_eq!(removed(removal), Some(("pod".into(), 3)));
-        assert_eq!(Removal::of_changing(&of_day, &of_day), None);
-    }
-
-    #[test]
-    fn churn_is_not_blamed_on_a_status_code_that_has_ceased() {
-        let changing = |labels: &[(&str, usize)]| {
-            let of_day = series(602, labels);
-            let current: Vec<Labels> = of_day.iter().step_by(2).take(10).cloned().collect();
-            removed(Removal::of_changing(&of_day, &current))
-        };
-        assert_eq!(changing(&[("code", 2), ("pod", 301)]), Some(("pod".into(), 2)));
-        // Here the code is the only label that halves the series by itself.
-        let together = [("code", 2), ("ip", 301), ("pod", 301)];
-        assert_eq!(changing(&together), Some(("ip pod".into(), 2)));
-        assert_eq!(changing(&[("code", 2), ("instance", 301)]), None);
-    }
 
     #[test]
     fn only_counters_and_classic_histograms_are_added_up() {

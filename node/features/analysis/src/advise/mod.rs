@@ -2,21 +2,25 @@
 
 mod alerts;
 mod intervals;
+mod inventory;
 mod labels;
 mod observed;
 mod observer;
+mod removal;
 mod rules;
 mod run;
 mod shards;
+mod snippets;
 mod sources;
 mod unused;
+mod uses;
 
 use std::cmp::Reverse;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use quorate_analysis_api::advise::{AdviseParams, Report};
-use quorate_api::{ApiError, Caller, LimitsInForce, RETENTION};
+use quorate_api::{ApiError, Caller, Cardinality, LimitsInForce, RETENTION};
 use quorate_backend::Apis;
 use quorate_cluster::Binding;
 use quorate_context::Context;
@@ -25,11 +29,12 @@ use quorate_query::parse::format_duration;
 use quorate_read::Usage;
 use quorate_runtime::{Bound, FairQueue, QueueOptions};
 
+use inventory::{Inventory, unreadable};
 use observed::Observed;
 use observer::Observer;
 use rules::Rules;
 use run::AdviceRun;
-use sources::Sources;
+use unused::MAX_METRICS;
 
 /// A tenant gets one of the two permits, so that its flood leaves the other free.
 const QUEUE: QueueOptions = QueueOptions {
@@ -40,8 +45,6 @@ const QUEUE: QueueOptions = QueueOptions {
 };
 /// How long a report waits for this node to store its latest reads. Most advice does without them.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Only this many of a tenant's metrics are considered, those with the most series.
-const MAX_METRICS: usize = 10_000;
 
 /// Gives advice, and stores what this node's queries read.
 pub struct Adviser {
@@ -93,8 +96,6 @@ impl Adviser {
         let run = &mut AdviceRun::new(&self.context, caller, params);
         run.check_readable().await?;
         let tenant = run.caller.tenant.clone();
-        let rules = Rules::read(run, &*apis.ruler).await?;
-        let sources = Sources::read(run, apis, &rules).await?;
         let beyond = beyond_retention(run.params.history_ms, &apis.cluster.limits(Some(&tenant))?);
         let has_history = beyond.is_none();
         run.report.warnings.extend(beyond);
@@ -108,34 +109,62 @@ impl Adviser {
             ));
         }
 
-        let observed = match stored {
-            Ok(()) => Observed::read(run).await,
-            Err(error) => Err(error),
+        let rules = Rules::read(run, &*apis.ruler).await;
+        let rules = rules.map_err(|error| unreadable("rules", &error));
+        let inventory = match &rules {
+            Ok(rules) => Inventory::read(run, apis, rules).await,
+            Err(error) => Err(error.clone()),
         };
-        if has_history {
-            let checked = match &observed {
-                Ok(observed) => unused::check(run, &statistics, &rules, &sources, observed).await,
-                Err(error) => Err(error.clone()),
-            };
-            run.finish("Unused metrics", checked);
+        match &inventory {
+            Ok(inventory) => check_metrics(run, &statistics, inventory, stored, has_history).await,
+            Err(error) => run.finish(
+                "Unused metrics, labels, churn and scrape intervals",
+                Err(error.clone()),
+            ),
         }
-        let checked = labels::check(run, &statistics, &rules, &sources, observed.ok().as_ref()).await;
-        run.finish("Labels and churn", checked);
         if run.params.reads_all {
             let checked = shards::check(run, &overview, &statistics).await;
             run.finish("Shards", checked);
         }
-        let checked = intervals::check(run, &rules, &sources).await;
-        run.finish("Scrape intervals", checked);
-        alerts::check_firing(run, &rules);
-        if has_history {
-            let checked = alerts::check_never_firing(run, &rules).await;
-            run.finish("Alerts that never fire", checked);
+        match &rules {
+            Ok(rules) => {
+                alerts::check_firing(run, rules);
+                if has_history {
+                    let checked = alerts::check_never_firing(run, rules).await;
+                    run.finish("Alerts that never fire", checked);
+                }
+            }
+            Err(_) => run.warn("Alerts can't be judged without the rules.".to_owned()),
         }
 
         let report = std::mem::take(&mut run.report);
         conclude(report, run.unanswered.take(), Instant::now() >= deadline)
     }
+}
+
+/// The parts that propose to store less. `stored` says whether this node has stored its reads.
+async fn check_metrics(
+    run: &mut AdviceRun<'_>,
+    statistics: &Cardinality,
+    inventory: &Inventory<'_>,
+    stored: Result<(), ApiError>,
+    has_history: bool,
+) {
+    let observed = match stored {
+        Ok(()) => Observed::read(run).await,
+        Err(error) => Err(error),
+    };
+    if has_history {
+        let checked = match &observed {
+            Ok(observed) => unused::check(run, statistics, inventory, observed).await,
+            Err(error) => Err(error.clone()),
+        };
+        run.finish("Unused metrics", checked);
+    }
+    let checked = labels::check(run, statistics, inventory, observed.ok().as_ref()).await;
+    run.finish("Labels and churn", checked);
+    let checked = intervals::check(run, inventory).await;
+    run.finish("Scrape intervals", checked);
 }
 
 fn timed_out() -> ApiError {

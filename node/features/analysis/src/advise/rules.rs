@@ -8,9 +8,9 @@ use quorate_proto::ErrorCode;
 use quorate_query::ast::Expr;
 use quorate_query::{Features, parse_with};
 use quorate_read::Read;
-use quorate_ruler_api::{LoadedGroup, LoadedRule, RulerApi, RulerRequest, RulerResponse};
+use quorate_ruler_api::{KUBERNETES_PREFIX, LoadedGroup, LoadedRule, RulerApi, RulerRequest, RulerResponse};
 
-use super::run::{AdviceRun, quoted};
+use super::run::{AdviceRun, Cycle, quoted};
 
 pub(super) struct ParsedRule {
     /// Its group and namespace, in words.
@@ -21,8 +21,20 @@ pub(super) struct ParsedRule {
     pub state: LoadedRule,
 }
 
+/// A recording rule in any language.
+pub(super) struct Recording {
+    pub metric: String,
+    /// Its group and namespace, in words.
+    pub place: String,
+    /// The times of its samples. `None` before its first evaluation.
+    pub cycle: Option<Cycle>,
+}
+
+#[derive(Default)]
 pub(super) struct Rules {
+    /// The rules in PromQL, whether or not they have been evaluated, and with success.
     pub all: Vec<ParsedRule>,
+    pub recordings: Vec<Recording>,
     /// The metrics that expressions or templates read.
     pub inputs: BTreeSet<String>,
 }
@@ -33,6 +45,7 @@ impl Rules {
         let RulerResponse::Rules(groups) = response.await? else {
             return Err(ApiError::new(ErrorCode::Internal, "the ruler sent no rules"));
         };
+        let recordings = groups.iter().flat_map(|loaded| recordings(run, loaded)).collect();
         let (all, reads) = parsing::parse_admitted(groups.is_empty(), move || {
             let all = parse(groups)?;
             let reads = all.iter().flat_map(ParsedRule::reads).collect();
@@ -40,7 +53,11 @@ impl Rules {
         })
         .await?;
         let inputs = run.metrics_of(reads).await?;
-        Ok(Rules { all, inputs })
+        Ok(Rules {
+            all,
+            recordings,
+            inputs,
+        })
     }
 
     pub(super) fn of_kind(&self, kind: RuleKind) -> impl Iterator<Item = &ParsedRule> {
@@ -49,6 +66,10 @@ impl Rules {
 }
 
 impl ParsedRule {
+    pub(super) fn in_words(&self) -> String {
+        format!("the rule {} in {}", quoted(&self.rule.name), self.place)
+    }
+
     /// A template builds its queries only when the alert fires, so each of its words counts as a metric.
     fn reads(&self) -> Vec<Read> {
         let templates = self.rule.labels.values().chain(self.rule.annotations.values());
@@ -71,6 +92,35 @@ impl ParsedRule {
     }
 }
 
+fn place_of(loaded: &LoadedGroup) -> String {
+    let group = quoted(&loaded.group.name);
+    match loaded.namespace.strip_prefix(KUBERNETES_PREFIX) {
+        Some(object) => format!("the group {group} of the PrometheusRule {}", quoted(object)),
+        None => format!("the group {group} of the namespace {}", quoted(&loaded.namespace)),
+    }
+}
+
+fn recordings(run: &AdviceRun<'_>, loaded: &LoadedGroup) -> Vec<Recording> {
+    let alerting = &run.context.config.alerting;
+    let usual = match loaded.group.language {
+        Language::PromQl => alerting.query_offset,
+        Language::LogQl => alerting.logql_query_offset,
+    };
+    let offset_ms = (loaded.group.query_offset_ms).unwrap_or(i64::try_from(usual.as_millis()).unwrap_or(0));
+    let cycle = Cycle::new(loaded.interval_ms, loaded.last_tick_ms.saturating_sub(offset_ms));
+    let rules = loaded
+        .group
+        .rules
+        .iter()
+        .filter(|rule| rule.kind == RuleKind::Recording);
+    let recording = |rule: &Rule| Recording {
+        metric: rule.name.clone(),
+        place: place_of(loaded),
+        cycle: (loaded.last_tick_ms != 0).then_some(cycle),
+    };
+    rules.map(recording).collect()
+}
+
 fn parse(groups: Vec<LoadedGroup>) -> Result<Vec<ParsedRule>, ApiError> {
     let mut all = Vec::new();
     // Rules in LogQL read no metric.
@@ -78,8 +128,7 @@ fn parse(groups: Vec<LoadedGroup>) -> Result<Vec<ParsedRule>, ApiError> {
         .into_iter()
         .filter(|loaded| loaded.group.language == Language::PromQl)
     {
-        let (group, namespace) = (quoted(&loaded.group.name), quoted(&loaded.namespace));
-        let place = format!("the group {group} of the namespace {namespace}");
+        let place = place_of(&loaded);
         let mut states = loaded.rules.into_iter();
         for mut rule in loaded.group.rules {
             let expr = parse_with(&rule.expr, Features::ALL).map_err(|error| {

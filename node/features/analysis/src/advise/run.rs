@@ -1,23 +1,28 @@
-//! One request for advice: its reads, their budget, and the report so far.
+//! One request for advice: its reads, and the report so far.
 
 use std::collections::BTreeSet;
+use std::time::Instant;
 
+use futures_util::TryStreamExt as _;
 use quorate_analysis_api::advise::{Advice, AdviseParams, Kind, Report};
-use quorate_api::{ApiError, Caller, InstantParams, MetaParams, QueryResponse, ReadLevel, ReadOptions};
+use quorate_api::{
+    ApiError, Caller, InstantParams, MetaParams, QueryResponse, RawParams, RawSeries, ReadLevel, ReadOptions,
+};
 use quorate_context::Context;
 use quorate_proto::{DEFAULT_TENANT, ErrorCode};
-use quorate_query::Value;
 use quorate_query::parse::{format_duration, quote};
+use quorate_query::{Value, parse_selector};
 use quorate_read::Read;
-use quorate_series::{Labels, show_time_ms};
+use quorate_runtime::off_worker;
+use quorate_series::{Labels, STALE_NAN_BITS, show_time_ms};
 
 pub(super) const NAME: &str = "__name__";
 pub(super) const HOUR_MS: i64 = 60 * 60 * 1_000;
 pub(super) const DAY_MS: i64 = 24 * HOUR_MS;
-/// The series whose labels one report looks at.
-const MAX_SERIES: usize = 1_000_000;
 /// The regular expressions of one request have a common limit.
 const SELECTORS_PER_READ: usize = 20;
+/// Looking at more series takes milliseconds, so it leaves the async worker.
+const QUICK_SERIES: usize = 500;
 /// The names that a warning lists.
 const MAX_LISTED: usize = 5;
 
@@ -40,7 +45,6 @@ pub(super) struct AdviceRun<'a> {
     pub advised: BTreeSet<String>,
     /// The first failure of a part because the cluster didn't respond in time.
     pub unanswered: Option<ApiError>,
-    series_left: usize,
 }
 
 impl<'a> AdviceRun<'a> {
@@ -53,7 +57,6 @@ impl<'a> AdviceRun<'a> {
             report: Report::default(),
             advised: BTreeSet::new(),
             unanswered: None,
-            series_left: MAX_SERIES,
         }
     }
 
@@ -72,12 +75,8 @@ impl<'a> AdviceRun<'a> {
 
     /// Warns of these names, if there are any.
     pub(super) fn warn_of(&mut self, what: &str, names: &[String]) {
-        let mut list = names[..names.len().min(MAX_LISTED)].join(", ");
-        if names.len() > MAX_LISTED {
-            list += &format!(" and {} more", names.len() - MAX_LISTED);
-        }
         if !names.is_empty() {
-            self.warn(format!("{what}: {list}."));
+            self.warn(format!("{what}: {}.", listed(names)));
         }
     }
 
@@ -138,28 +137,52 @@ impl<'a> AdviceRun<'a> {
         self.values(NAME, few, self.now_ms - HOUR_MS).await.map(drop)
     }
 
-    /// Whether the budget has room for this many series.
-    pub(super) fn has_room(&self, series: u64) -> bool {
-        series <= self.series_left as u64
+    /// When a part that looks at many metrics must end, so that the later parts have time too.
+    pub(super) fn half_time(&self) -> Instant {
+        let now = Instant::now();
+        now + self.caller.deadline.saturating_duration_since(now) / 2
     }
 
-    /// The series of the whole cluster that a selector matches. They count against the budget.
+    /// How far a query looks back for the latest sample of a series.
+    pub(super) fn lookback_ms(&self) -> i64 {
+        i64::try_from(self.context.config.read.lookback.as_millis()).unwrap_or(i64::MAX)
+    }
+
+    /// The series of the whole cluster that a selector matches.
     pub(super) async fn series(
-        &mut self,
-        selector: String,
+        &self,
+        selector: &str,
         start_ms: i64,
     ) -> Result<QueryResponse<Vec<Labels>>, ApiError> {
-        let params = MetaParams {
-            max_results: Some(self.series_left + 1),
-            ..self.since(vec![selector], start_ms)
+        let params = self.since(vec![selector.to_owned()], start_ms);
+        self.context.query.series(self.caller.clone(), params).await
+    }
+
+    /// Visits the series of a selector that a query finds now, with their samples within the lookback. Only these still
+    /// arrive. They are read shard by shard, and are neither sorted nor kept.
+    pub(super) async fn each_current(
+        &self,
+        selector: &str,
+        mut visit: impl FnMut(&RawSeries) -> Result<(), ApiError>,
+    ) -> Result<(), ApiError> {
+        let matchers = off_worker(selector.contains('~'), || parse_selector(selector));
+        let params = RawParams {
+            matchers: vec![matchers.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?],
+            start_ms: self.now_ms.saturating_sub(self.lookback_ms()),
+            end_ms: self.now_ms,
+            read: COMPLETE,
         };
-        let found = self.context.query.series(self.caller.clone(), params).await?;
-        let left = self.series_left.checked_sub(found.value.len());
-        self.series_left = left.unwrap_or(0);
-        left.map(|_| found).ok_or_else(|| {
-            let what = format!("one report looks at no more than {MAX_SERIES} series; lower its limit");
-            ApiError::new(ErrorCode::QueryLimit, what)
-        })
+        let is_current = |series: &&RawSeries| {
+            (series.samples.values.last()).is_some_and(|value| value.to_bits() != STALE_NAN_BITS)
+        };
+        let mut parts = self.context.query.raw_stream(self.caller.clone(), params);
+        while let Some(part) = parts.try_next().await? {
+            let mut current = part.series.iter().filter(is_current);
+            off_worker(part.series.len() > QUICK_SERIES, || {
+                current.try_for_each(&mut visit)
+            })?;
+        }
+        Ok(())
     }
 
     /// The values of a label in the series that any selector matches. It may include those of slightly older series.
@@ -200,18 +223,46 @@ impl<'a> AdviceRun<'a> {
         Ok((count, found.report.shards.iter().map(|read| read.shard).collect()))
     }
 
-    /// Whether a selector had samples in the hour before the history began.
-    pub(super) async fn is_old(&self, selector: &str) -> Result<bool, ApiError> {
-        let query = format!("count(last_over_time({selector}[1h]))");
-        let found = self.instant(query, self.history_start_ms()).await?;
-        Ok(matches!(found.value, Value::Vector(samples) if !samples.is_empty()))
+    /// Whether a metric had samples in the hour before the history began. `one` is any of its series.
+    pub(super) async fn is_old(&self, metric: &str, one: Option<&Labels>) -> Result<bool, ApiError> {
+        let of_one = one.map(|labels| {
+            let matchers = labels
+                .iter()
+                .map(|(name, value)| format!("{}={}", quoted(name), quoted(value)));
+            format!(
+                "count(last_over_time({{{}}}[1h]))",
+                Vec::from_iter(matchers).join(",")
+            )
+        });
+        // The last query reads an hour of all series, and the cheaper ones usually settle it.
+        let all = selector(&[(NAME, metric)]);
+        for query in of_one.into_iter().chain([
+            format!("count({all})"),
+            format!("count(last_over_time({all}[1h]))"),
+        ]) {
+            let found = self.instant(query, self.history_start_ms()).await?;
+            if matches!(found.value, Value::Vector(samples) if !samples.is_empty()) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// The metrics that may have had samples in that hour. Only the index is read.
     pub(super) async fn old_metrics(&self) -> Result<BTreeSet<String>, ApiError> {
+        self.metrics_between(self.history_start_ms() - HOUR_MS, self.history_start_ms())
+            .await
+    }
+
+    /// The metrics that may have had samples between two times.
+    pub(super) async fn metrics_between(
+        &self,
+        start_ms: i64,
+        end_ms: i64,
+    ) -> Result<BTreeSet<String>, ApiError> {
         let params = MetaParams {
-            end_ms: self.history_start_ms(),
-            ..self.since(Vec::new(), self.history_start_ms() - HOUR_MS)
+            end_ms,
+            ..self.since(Vec::new(), start_ms)
         };
         let found = self
             .context
@@ -229,6 +280,37 @@ impl<'a> AdviceRun<'a> {
         };
         self.context.query.instant(self.caller.clone(), params).await
     }
+}
+
+/// The times at which a target is scraped, or a rule group writes its results.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Cycle {
+    pub interval_ms: i64,
+    pub phase_ms: i64,
+}
+
+impl Cycle {
+    /// `time_ms` is any of the times.
+    pub(super) fn new(interval_ms: i64, time_ms: i64) -> Cycle {
+        let interval_ms = interval_ms.max(1);
+        Cycle {
+            interval_ms,
+            phase_ms: time_ms.rem_euclid(interval_ms),
+        }
+    }
+
+    pub(super) fn has(self, time_ms: i64) -> bool {
+        time_ms.rem_euclid(self.interval_ms) == self.phase_ms
+    }
+}
+
+/// The first few names, and how many others there are.
+pub(super) fn listed(names: &[String]) -> String {
+    let mut list = names[..names.len().min(MAX_LISTED)].join(", ");
+    if names.len() > MAX_LISTED {
+        list += &format!(" and {} more", names.len() - MAX_LISTED);
+    }
+    list
 }
 
 /// A string in PromQL.
@@ -264,8 +346,6 @@ fn shell_word(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use quorate_query::parse_selector;
-
     use super::*;
 
     #[test]

@@ -1,101 +1,154 @@
-//! Where the series of a metric come from, and the snippets that change them there.
+//! Where the series of a metric come from.
 //!
 //! Cleaning applies only to pushed samples, and `metric_relabel_configs` only to scraped ones. Neither applies to what
-//! the cluster computes itself.
+//! the cluster computes itself. Labels alone don't tell these apart, but timestamps do: a target, a rule group and a
+//! rule of aggregation each write at fixed times.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_alerting::rules::RuleKind;
-use quorate_api::ApiError;
+use quorate_api::{ApiError, RawSeries};
 use quorate_backend::Apis;
 use quorate_clean::Cleaning;
 use quorate_proto::v1::ScrapeJob;
 use quorate_proto::{DEFAULT_TENANT, ErrorCode};
 use quorate_runtime::off_worker;
 use quorate_series::Labels;
-use quorate_yaml::scalar;
+use quorate_yaml::{Node, Value};
 
 use super::rules::Rules;
-use super::run::{AdviceRun, HOUR_MS, NAME, metrics_selector, quoted, selector};
+use super::run::{AdviceRun, Cycle, HOUR_MS, NAME, selector};
 
 /// Metrics of scrapes and of alerts. Monitoring itself depends on them.
 const BUILT_IN: [&str; 3] = ["up", "ALERTS", "ALERTS_FOR_STATE"];
 const BUILT_IN_PREFIXES: [&str; 3] = ["scrape_", "traces_spanmetrics_", "traces_service_graph_"];
-const HOW_TO_ADD: &str = "# Don't repeat a key that is there already. Apply the whole file again.";
+/// How the names of their jobs begin, and the kinds of monitors.
+const MONITORS: [(&str, &str); 2] = [("serviceMonitor", "ServiceMonitor"), ("podMonitor", "PodMonitor")];
 
 #[derive(Default)]
 pub(super) struct Sources {
     pub jobs: Vec<ScrapeJob>,
-    /// The names of the scrape jobs, by the labels `job` and `instance` of their targets.
-    targets: BTreeMap<String, BTreeMap<String, BTreeSet<String>>>,
-    /// Whether some job keeps the labels that its targets expose, so that its series look like pushed ones.
-    honors_labels: bool,
-    cleaning: Cleaning,
+    pub cleaning: Cleaning,
+    /// The jobs of the tenant's scrape configuration, each with whether its series may get another label `job`.
+    configured: BTreeMap<String, bool>,
+    /// The targets by their label `job`.
+    targets: BTreeMap<String, Targets>,
+    /// The jobs whose series may lose the labels of their target, by the interval and the phase of their targets.
+    disguised: BTreeMap<i64, BTreeMap<i64, BTreeSet<String>>>,
     /// The nodes' own metrics.
     own: BTreeSet<String>,
-    recorded: BTreeSet<String>,
+    /// When the rules write each recorded metric.
+    recorded: BTreeMap<String, Vec<Cycle>>,
 }
 
-/// Where some series come from.
-#[derive(Debug, Default, PartialEq, Eq)]
+/// The targets that have one value of the label `job`.
+#[derive(Default)]
+struct Targets {
+    jobs: BTreeSet<String>,
+    /// The name of each one's job, and its cycle if it has been scraped.
+    by_instance: BTreeMap<String, Vec<(String, Option<Cycle>)>>,
+}
+
+/// Where the series come from that still arrive.
+#[derive(Debug, Default)]
 pub(super) struct Origin {
-    /// The scrape jobs that may have produced any of them.
+    /// How many they are.
+    pub series: usize,
+    /// The first of them.
+    pub first: Option<Labels>,
+    /// The scrape jobs that may produce any of them.
     pub jobs: BTreeSet<String>,
-    /// Whether any of them is of no current target.
+    /// Whether any has samples that no known scrape or rule explains.
     pub may_be_pushed: bool,
+    /// Whether any may be a result of aggregation, which passes no `relabel_configs`.
+    pub may_be_aggregate: bool,
+    pub has_native_histograms: bool,
+}
+
+/// The Kubernetes object from which a job comes.
+pub(super) struct Monitor<'a> {
+    pub kind: &'static str,
+    /// `NAMESPACE/NAME`.
+    pub name: &'a str,
+    /// The index of the job's endpoint.
+    pub endpoint: &'a str,
 }
 
 impl Sources {
     pub(super) async fn read(run: &AdviceRun<'_>, apis: &Apis, rules: &Rules) -> Result<Sources, ApiError> {
         let tenant = &*run.caller.tenant;
+        let unreadable =
+            |what| ApiError::new(ErrorCode::Internal, format!("this node can't read the {what}"));
         let file = apis.cleaning.describe(tenant)?.yaml;
         let cleaning = if file.is_empty() {
             Cleaning::default()
         } else {
-            off_worker(true, || Cleaning::read(&file))
-                .map_err(|_| ApiError::new(ErrorCode::Internal, "this node can't read the cleaning file"))?
+            off_worker(true, || Cleaning::read(&file)).map_err(|_| unreadable("cleaning file"))?
         };
         let mut own = BTreeSet::new();
         if tenant == DEFAULT_TENANT {
             let of_nodes = vec![selector(&[("job", "quorate")])];
             own = run.values(NAME, of_nodes, run.now_ms - HOUR_MS).await?;
         }
-        let recorded = rules.of_kind(RuleKind::Recording);
+        let mut recorded: BTreeMap<String, Vec<Cycle>> = BTreeMap::new();
+        for recording in &rules.recordings {
+            recorded
+                .entry(recording.metric.clone())
+                .or_default()
+                .extend(recording.cycle);
+        }
+        let (config, jobs) = (
+            apis.scrape.config(tenant)?,
+            apis.scrape.targets(tenant).await.jobs,
+        );
+        let scraped = off_worker(true, || Some(Sources::of_jobs(&Node::parse(&config).ok()?, jobs)));
         Ok(Sources {
-            honors_labels: apis.scrape.config(tenant)?.contains("honor_labels"),
             cleaning,
             own,
-            recorded: recorded.map(|parsed| parsed.rule.name.clone()).collect(),
-            ..Sources::of_jobs(apis.scrape.targets(tenant).await.jobs)
+            recorded,
+            ..scraped.ok_or_else(|| unreadable("scrape configuration"))?
         })
     }
 
-    fn of_jobs(jobs: Vec<ScrapeJob>) -> Sources {
-        let mut sources = Sources::default();
+    pub(super) fn of_jobs(config: &Node, jobs: Vec<ScrapeJob>) -> Sources {
+        let (mut sources, mut plain) = (Sources::default(), BTreeSet::new());
+        for job in items(config, "scrape_configs") {
+            let name = text(job, "job_name").unwrap_or_default();
+            let rules = items(job, "metric_relabel_configs");
+            let sets_job = rules.iter().any(|rule| text(rule, "target_label") == Some("job"));
+            let honors = field(job, "honor_labels")
+                .and_then(Node::scalar)
+                .is_some_and(|value| value != "false");
+            sources.configured.insert(name.to_owned(), honors || sets_job);
+            plain.extend((!honors && rules.is_empty()).then_some(name));
+        }
         for job in &jobs {
+            // The settings of monitors are not known here, so none of them is plain.
+            let may_disguise = !plain.contains(job.name.as_str());
             for target in &job.targets {
                 let label = |name: &str| target.labels.get(name).cloned().unwrap_or_default();
-                let instances = sources.targets.entry(label("job")).or_default();
-                instances
-                    .entry(label("instance"))
-                    .or_default()
-                    .insert(job.name.clone());
+                let cycle = (target.last.as_ref()).map(|last| Cycle::new(target.interval_ms, last.time_ms));
+                let targets = sources.targets.entry(label("job")).or_default();
+                targets.jobs.insert(job.name.clone());
+                let of_instance = targets.by_instance.entry(label("instance")).or_default();
+                of_instance.push((job.name.clone(), cycle));
+                if let Some(cycle) = cycle.filter(|_| may_disguise) {
+                    let phases = sources.disguised.entry(cycle.interval_ms).or_default();
+                    phases.entry(cycle.phase_ms).or_default().insert(job.name.clone());
+                }
             }
         }
         Sources { jobs, ..sources }
     }
 
-    /// Whether the cluster makes a metric itself, other than by a recording rule.
+    /// Whether the cluster makes a metric itself, other than by a recording rule or by aggregation.
     pub(super) fn is_built_in(&self, metric: &str) -> bool {
-        let may_be_aggregate = metric.contains(':') && self.cleaning.keeps_input().is_some();
         BUILT_IN.contains(&metric)
             || BUILT_IN_PREFIXES.iter().any(|prefix| metric.starts_with(prefix))
             || self.own.contains(metric)
-            || (may_be_aggregate && !self.is_recorded(metric))
     }
 
     pub(super) fn is_recorded(&self, metric: &str) -> bool {
-        self.recorded.contains(metric)
+        self.recorded.contains_key(metric)
     }
 
     /// Whether aggregation may read a metric, so that its results would end or count twice after a change. The stored
@@ -106,144 +159,195 @@ impl Sources {
 
     /// Whether a further rule of aggregation would replace its inputs.
     pub(super) fn can_aggregate(&self, origin: &Origin) -> bool {
-        origin.jobs.is_empty() && self.cleaning.keeps_input() != Some(true)
+        origin.jobs.is_empty() && !origin.has_native_histograms && self.cleaning.keeps_input() != Some(true)
     }
 
-    pub(super) fn origin(&self, series: &[Labels]) -> Origin {
-        let targets = series.iter().map(|labels| {
-            let label = |name| labels.get(name).unwrap_or_default();
-            (label("job"), label("instance"))
-        });
-        let (mut origin, mut without_target) = (Origin::default(), BTreeSet::new());
-        for (job, instance) in BTreeSet::from_iter(targets) {
-            match self
-                .targets
-                .get(job)
-                .and_then(|instances| instances.get(instance))
-            {
-                Some(jobs) => origin.jobs.extend(jobs.iter().cloned()),
-                None => _ = without_target.insert(job),
+    pub(super) fn monitor<'a>(&self, job: &'a str) -> Option<Monitor<'a>> {
+        let (prefix, rest) = job
+            .split_once('/')
+            .filter(|_| !self.configured.contains_key(job))?;
+        let (_, kind) = MONITORS.into_iter().find(|(known, _)| *known == prefix)?;
+        let (name, endpoint) = rest.rsplit_once('/')?;
+        Some(Monitor { kind, name, endpoint })
+    }
+
+    /// The configured jobs whose series look like pushed ones if the target exposes timestamps, as a federation does.
+    pub(super) fn jobs_like_senders(&self) -> impl Iterator<Item = &String> {
+        self.configured
+            .iter()
+            .filter(|(_, renames)| **renames)
+            .map(|(name, _)| name)
+    }
+
+    /// Adds a series with its latest samples to an origin. Returns `false` if the cleaning file has just ended it.
+    pub(super) fn note(&self, origin: &mut Origin, series: &RawSeries) -> bool {
+        let label = |name| series.labels.get(name).unwrap_or_default();
+        let times_ms = &series.samples.timestamps;
+        let Some(&newest_ms) = times_ms.last() else {
+            return false;
+        };
+        let recorded = self.recorded.get(label(NAME)).into_iter().flatten();
+        let of_job = self.targets.get(label("job"));
+        let own = of_job.and_then(|targets| targets.by_instance.get(label("instance")));
+        let scraped = own.into_iter().flatten().filter_map(|(_, cycle)| cycle.as_ref());
+        let is_explained = |time_ms: &&i64| {
+            recorded
+                .clone()
+                .chain(scraped.clone())
+                .any(|cycle| cycle.has(**time_ms))
+        };
+        // Samples from before the first scrape or evaluation are from a sender that it has replaced.
+        let mut since_first = times_ms
+            .iter()
+            .skip_while(|time_ms| !is_explained(time_ms))
+            .peekable();
+        let is_explained = since_first.peek().is_some() && since_first.all(|time_ms| is_explained(&time_ms));
+
+        let mut jobs: Vec<&String> = Vec::new();
+        if !is_explained || !recorded.clone().any(|cycle| cycle.has(newest_ms)) {
+            jobs.extend(own.into_iter().flatten().map(|(job, _)| job));
+        }
+        if !is_explained {
+            // The target may have been replaced by another of the same job.
+            jobs.extend(
+                of_job
+                    .filter(|_| own.is_none())
+                    .into_iter()
+                    .flat_map(|targets| &targets.jobs),
+            );
+            for (interval_ms, phases) in &self.disguised {
+                jobs.extend(
+                    phases
+                        .get(&newest_ms.rem_euclid(*interval_ms))
+                        .into_iter()
+                        .flatten(),
+                );
+            }
+            let is_pushed = !self.cleaning.removes(&series.labels);
+            if !is_pushed && jobs.is_empty() {
+                return false;
+            }
+            origin.may_be_pushed |= is_pushed;
+            origin.may_be_aggregate |= self.cleaning.may_be_result(label(NAME), newest_ms);
+        }
+        for job in jobs {
+            if !origin.jobs.contains(job) {
+                origin.jobs.insert(job.clone());
             }
         }
-        origin.may_be_pushed = !without_target.is_empty();
-        // The target may have been replaced by another of the same job.
-        for instances in without_target.into_iter().filter_map(|job| self.targets.get(job)) {
-            origin.jobs.extend(instances.values().flatten().cloned());
-        }
-        origin
+        origin.has_native_histograms |= !series.samples.histograms.is_empty();
+        origin.first.get_or_insert_with(|| series.labels.clone());
+        origin.series += 1;
+        true
     }
+}
 
-    /// The snippets that drop a metric.
-    pub(super) fn drop_snippet(&self, metric: &str, origin: &Origin) -> String {
-        let regex = scalar(&regex_syntax::escape(metric));
-        let rule = format!("  - source_labels: [{NAME}]\n    regex: {regex}\n    action: drop");
-        let mut parts = Vec::new();
-        let mut jobs: Vec<String> = origin
-            .jobs
-            .iter()
-            .map(|job| format!("the job {}", quoted(job)))
-            .collect();
-        if origin.may_be_pushed && self.honors_labels {
-            jobs.push("any job with honor_labels that scrapes this metric".to_owned());
-        }
-        if !jobs.is_empty() {
-            let jobs = jobs.join(" and ");
-            parts.push(format!(
-                "# In the tenant's prometheus.yml, add this item at the end of `metric_relabel_configs` of {jobs}.\n\
-                 {HOW_TO_ADD}\nmetric_relabel_configs:\n{rule}"
-            ));
-        }
-        if origin.may_be_pushed {
-            // Only the last rule sees the name under which the metric is stored.
-            let place = self.place_in_cleaning("`relabel_configs`");
-            parts.push(format!("{place}\nrelabel_configs:\n{rule}"));
-        }
-        parts.join("\n")
-    }
+fn field<'a>(node: &'a Node, name: &str) -> Option<&'a Node> {
+    let Value::Mapping(fields) = &node.value else {
+        return None;
+    };
+    fields
+        .iter()
+        .find(|(key, _)| key.name == name)
+        .map(|(_, value)| value)
+}
 
-    /// The snippet that replaces pushed counters by their sums without these labels.
-    pub(super) fn aggregation_snippet(&self, metrics: &[String], labels: &[String]) -> String {
-        let selector = scalar(&metrics_selector(metrics));
-        let labels = Vec::from_iter(labels.iter().map(|label| scalar(label))).join(", ");
-        let caveat = if self.honors_labels {
-            "# This has no effect on series that a job with honor_labels scrapes.\n"
-        } else {
-            ""
-        };
-        let place = self.place_in_cleaning("`rules` under `aggregation`");
-        format!(
-            "{place}\n{caveat}\
-             # The sums have one sample a minute. Samples that arrive later than aggregation's `delay` are rejected.\n\
-             aggregation:\n  rules:\n    - match: {selector}\n      interval: 1m\n      without: [{labels}]\n      \
-             outputs: [total]\n      keep_metric_names: true"
-        )
-    }
+fn text<'a>(node: &'a Node, name: &str) -> Option<&'a str> {
+    field(node, name)?.text()
+}
 
-    /// The comment that says where an item of this list goes.
-    fn place_in_cleaning(&self, list: &str) -> String {
-        let first = if self.cleaning.is_list() {
-            "# The cleaning file is a plain list. First move that list to `rules` under `aggregation`.\n"
-        } else {
-            ""
-        };
-        format!("{first}# In the tenant's cleaning file, add this item at the end of {list}.\n{HOW_TO_ADD}")
+fn items<'a>(node: &'a Node, name: &str) -> &'a [Node] {
+    match field(node, name).map(|list| &list.value) {
+        Some(Value::Sequence(items)) => items,
+        _ => &[],
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use quorate_proto::v1::ScrapeTarget;
+    use quorate_proto::v1::{LastScrape, ScrapeTarget};
+    use quorate_series::SampleColumns;
 
     use super::*;
 
-    fn series(job: &str, instance: &str) -> Labels {
-        Labels::from_pairs([(NAME, "m"), ("instance", instance), ("job", job)]).unwrap()
-    }
-
-    #[test]
-    fn series_are_scraped_pushed_or_possibly_both() {
+    /// A job whose target is scraped at `phase_ms` past every second.
+    fn job(name: &str, label: &str, phase_ms: i64) -> ScrapeJob {
         let target = ScrapeTarget {
-            labels: [("job".into(), "api".into()), ("instance".into(), "a".into())].into(),
+            labels: [("job".into(), label.into()), ("instance".into(), "a".into())].into(),
+            interval_ms: 1_000,
+            last: Some(LastScrape {
+                time_ms: 9_000 + phase_ms,
+                ..LastScrape::default()
+            }),
             ..ScrapeTarget::default()
         };
-        let sources = Sources::of_jobs(vec![ScrapeJob {
-            name: "pods".into(),
+        ScrapeJob {
+            name: name.into(),
             targets: vec![target],
             ..ScrapeJob::default()
-        }]);
-        for (job, instance, jobs, may_be_pushed) in [
-            ("api", "a", 1, false),
-            ("api", "b", 1, true),
-            ("batch", "a", 0, true),
-        ] {
-            let origin = sources.origin(&[series(job, instance)]);
-            assert_eq!((origin.jobs.len(), origin.may_be_pushed), (jobs, may_be_pushed));
-            let snippet = sources.drop_snippet("m", &origin);
-            assert_eq!(snippet.contains("the job \"pods\""), jobs == 1);
-            assert_eq!(snippet.contains("\nrelabel_configs:"), may_be_pushed);
-            assert_eq!(sources.can_aggregate(&origin), jobs == 0);
         }
     }
 
-    #[test]
-    fn snippets_change_only_the_metric_that_they_name() {
-        let odd = "a.b\n# 'x': \"|c";
-        let named = |name: &str| format!(r#"{{__name__={},"k, y"="1"}}"#, quoted(name));
-        let pushed = Origin {
-            may_be_pushed: true,
-            ..Origin::default()
+    fn origin(sources: &Sources, [name, job, instance]: [&str; 3], times_ms: &[i64]) -> String {
+        let mut series = RawSeries {
+            labels: Labels::from_pairs([(NAME, name), ("instance", instance), ("job", job)]).unwrap(),
+            samples: SampleColumns::new(),
         };
-        let dropping = Cleaning::read(&Sources::default().drop_snippet(odd, &pushed)).unwrap();
-        assert_eq!(dropping.explain(&named(odd)).unwrap(), ["is dropped"]);
-        let summing =
-            Cleaning::read(&Sources::default().aggregation_snippet(&[odd.into()], &["k, y".into()])).unwrap();
-        let summed = summing.explain(&named(odd)).unwrap();
-        assert!(summed.len() == 1 && summed[0].starts_with("counts in") && !summed[0].contains("k, y"));
-        for other in ["c", &odd.replace('.', "x")] {
-            for cleaning in [&dropping, &summing] {
-                assert!(cleaning.explain(&named(other)).unwrap()[0].starts_with("is stored"));
-            }
+        times_ms
+            .iter()
+            .for_each(|time_ms| series.samples.push(*time_ms, 1.0));
+        let mut origin = Origin::default();
+        let has_ended = !sources.note(&mut origin, &series);
+        let flags = [
+            ("pushed", origin.may_be_pushed),
+            ("aggregate", origin.may_be_aggregate),
+            ("ended", has_ended),
+        ];
+        let flags = flags
+            .into_iter()
+            .filter(|(_, is_set)| *is_set)
+            .map(|(flag, _)| flag);
+        Vec::from_iter(origin.jobs.iter().map(String::as_str).chain(flags)).join(" ")
+    }
+
+    #[test]
+    fn labels_and_times_tell_where_a_series_comes_from() {
+        let config =
+            "scrape_configs: [{job_name: pods, honor_labels: no}, {job_name: gateway, honor_labels: yes}]";
+        let jobs = vec![
+            job("pods", "api", 1),
+            job("gateway", "gateway", 2),
+            job("podMonitor/n/m/0", "m", 3),
+        ];
+        let cleaning = "relabel_configs: [{action: drop_metrics, regex: dropped}]\n\
+                        aggregation: {rules: [{match: x, interval: 1m, outputs: [total]}]}";
+        let sources = Sources {
+            cleaning: Cleaning::read(cleaning).unwrap(),
+            recorded: [("r".to_owned(), vec![Cycle::new(1_000, 4)])].into(),
+            ..Sources::of_jobs(&Node::parse(config).unwrap(), jobs)
+        };
+        for (labels, times_ms, expected) in [
+            (["m", "api", "a"], &[500, 1_001, 2_001][..], "pods"),
+            (["m", "api", "a"], &[1_001, 1_500, 2_001], "pods pushed"),
+            (["m", "api", "a"], &[500], "pods pushed"),
+            (["m", "api", "b"], &[1_001], "pods pushed"),
+            (["m", "batch", "a"], &[1_001], "pushed"),
+            (["m", "batch", "a"], &[1_002], "gateway pushed"),
+            (["m", "batch", "a"], &[1_003], "podMonitor/n/m/0 pushed"),
+            (["r", "api", "a"], &[1_004], ""),
+            (["r", "batch", "a"], &[500], "pushed"),
+            (["dropped", "batch", "a"], &[500], "ended"),
+            (["dropped", "api", "a"], &[1_001], "pods"),
+            (["x:1m_total", "batch", "a"], &[60_000], "pushed aggregate"),
+            (["job:x:rate", "batch", "a"], &[60_000], "pushed"),
+        ] {
+            assert_eq!(
+                origin(&sources, labels, times_ms),
+                expected,
+                "{labels:?} {times_ms:?}"
+            );
         }
+        assert!(sources.jobs_like_senders().eq(["gateway"]));
     }
 
     fn cleaned_by(file: &str) -> Sources {
@@ -270,28 +374,11 @@ mod tests {
     }
 
     #[test]
-    fn a_snippet_says_where_its_item_goes_and_works_there() {
-        let pushed = Origin {
-            may_be_pushed: true,
-            ..Origin::default()
-        };
-        let renaming = "relabel_configs:\n  - {source_labels: [__name__], regex: old, target_label: __name__, replacement: m}\n";
-        let snippet = cleaned_by(renaming).drop_snippet("m", &pushed);
-        let (comment, item) = snippet.split_once("relabel_configs:\n").unwrap();
-        assert!(comment.contains("at the end of `relabel_configs`") && !comment.contains("plain list"));
-        let merged = Cleaning::read(&format!("{renaming}{item}")).unwrap();
-        assert_eq!(merged.explain("old").unwrap(), ["is dropped"]);
-
-        let listing = cleaned_by("- {match: other, interval: 1m, outputs: [total]}");
-        assert!(listing.drop_snippet("m", &pushed).contains("plain list"));
-    }
-
-    #[test]
-    fn what_aggregation_reads_and_makes_is_left_alone() {
-        let file = "aggregation: {keep_input: true, rules: [{match: m, interval: 1m, outputs: [total]}]}";
-        let sources = cleaned_by(file);
-        assert!(sources.may_be_aggregated("m"));
+    fn a_relabeled_result_of_aggregation_may_have_any_name() {
+        let rule = "{match: x, interval: 1m, outputs: [total], output_relabel_configs: [{target_label: __name__, replacement: m}]}";
+        let sources = cleaned_by(&format!("aggregation: {{keep_input: true, rules: [{rule}]}}"));
+        assert_eq!(origin(&sources, ["m", "j", "a"], &[120_000]), "pushed aggregate");
+        assert_eq!(origin(&sources, ["m", "j", "a"], &[120_001]), "pushed");
         assert!(!sources.can_aggregate(&Origin::default()));
-        assert!(sources.is_built_in("m:1m_total") && sources.is_built_in("up") && !sources.is_built_in("m"));
     }
 }

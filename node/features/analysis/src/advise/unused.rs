@@ -1,26 +1,30 @@
-//! Metrics that nothing has read.
+//! Metrics that nothing uses, and that still arrive.
 
-use quorate_alerting::rules::RuleKind;
+use std::time::Instant;
+
 use quorate_analysis_api::advise::{Advice, Kind};
 use quorate_api::{ApiError, Cardinality};
+use quorate_proto::ErrorCode;
 use quorate_read::Read;
 use quorate_runtime::off_worker;
 
+use super::inventory::Inventory;
 use super::observed::{Observed, Period};
 use super::observer::INTERVAL;
-use super::rules::Rules;
-use super::run::{AdviceRun, HOUR_MS, NAME, quoted, selector, show_second};
-use super::sources::Sources;
+use super::run::{AdviceRun, NAME, selector, show_second};
+use super::snippets;
+use super::sources::{Origin, Sources};
+
+/// Only this many of a tenant's metrics are considered, those with the most series.
+pub(super) const MAX_METRICS: usize = 100_000;
 
 pub(super) async fn check(
     run: &mut AdviceRun<'_>,
     statistics: &Cardinality,
-    rules: &Rules,
-    sources: &Sources,
+    inventory: &Inventory<'_>,
     observed: &Observed,
 ) -> Result<(), ApiError> {
     let Period { since_ms, until_ms } = observed.period;
-    let (since, until) = (show_second(since_ms), show_second(until_ms));
     if until_ms - since_ms < run.params.history_ms {
         run.warn(too_short(observed.period, &run.history()));
         return Ok(());
@@ -33,62 +37,39 @@ pub(super) async fn check(
         ));
         return Ok(());
     }
-    let used = run.metrics_of(observed.reads.keys().cloned().collect()).await?;
-    let is_used = |metric: &str| used.contains(metric) || rules.inputs.contains(metric);
+    let Inventory {
+        rules, sources, uses, ..
+    } = inventory;
+    let read = run.metrics_of(observed.reads.keys().cloned().collect()).await?;
+    let is_used = |metric: &str| {
+        read.contains(metric) || rules.inputs.contains(metric) || uses.of_metric(metric).is_some()
+    };
     let is_aggregated = |metric: &str| sources.may_be_aggregated(metric);
-    let (mut too_large, mut aggregated) = (Vec::new(), Vec::new());
-    for (metric, local_series) in &statistics.head.series_by_metric {
-        if run.is_full(Kind::UnusedMetric) {
-            break;
-        }
-        if !old.contains(metric)
-            || sources.is_built_in(metric)
-            || is_used(metric)
-            || completes(metric, is_used)
-        {
-            continue;
-        }
-        if off_worker(true, || is_aggregated(metric) || completes(metric, is_aggregated)) {
-            aggregated.push(metric.clone());
-            continue;
-        }
-        if !run.has_room(*local_series) {
-            too_large.push(metric.clone());
-            continue;
-        }
-        let selector = selector(&[(NAME, metric)]);
-        if !run.is_old(&selector).await? {
-            continue;
-        }
-        let found = run.series(selector, run.now_ms - HOUR_MS).await?;
-        let series = &found.value;
-        let Some(action) = off_worker(true, || match sources.is_recorded(metric) {
-            _ if series.is_empty() => None,
-            true => Some(deletion_of_rules(metric, rules)),
-            false => Some(sources.drop_snippet(metric, &sources.origin(series))),
-        }) else {
-            continue;
-        };
-        run.advised.insert(metric.clone());
-        run.add(Advice {
-            kind: Kind::UnusedMetric,
-            subject: metric.clone(),
-            evidence: format!(
-                "No rule uses it, and nothing has read it on any node from {since} to {until}."
-            ),
-            saving: format!("{} series", series.len()),
-            amount: series.len() as u64,
-            action,
+    let all = &statistics.head.series_by_metric;
+    let (aggregated, unused) = off_worker(true, || {
+        let metrics = all.iter().map(|(metric, _)| metric);
+        let unused = metrics.filter(|metric| {
+            old.contains(*metric)
+                && !sources.is_built_in(metric)
+                && !is_used(metric)
+                && !completes(metric, is_used)
         });
+        unused
+            .cloned()
+            .partition(|metric| is_aggregated(metric) || completes(metric, is_aggregated))
+    });
+    let evidence = format!(
+        "No rule or stored dashboard uses it, and nothing has read it on any node from {} to {}.{}",
+        show_second(since_ms),
+        show_second(until_ms),
+        uses.doubt()
+    );
+    advise(run, inventory, unused, aggregated, &evidence).await?;
+    if all.len() >= MAX_METRICS && !run.is_full(Kind::UnusedMetric) {
+        run.warn(format!(
+            "Only the {MAX_METRICS} largest metrics were checked for uses."
+        ));
     }
-    run.warn_of(
-        "These metrics look unused, but have too many series for one report",
-        &too_large,
-    );
-    run.warn_of(
-        "Nothing has read these metrics, but aggregation may use them",
-        &aggregated,
-    );
     if let Some(time_ms) = observed.reads.get(&Read::Everything)
         && !run.advised.is_empty()
     {
@@ -99,6 +80,85 @@ pub(super) async fn check(
         ));
     }
     Ok(())
+}
+
+/// Proposes a drop for those of the unused metrics on which it has an effect, and warns of the others.
+async fn advise(
+    run: &mut AdviceRun<'_>,
+    Inventory { rules, sources, .. }: &Inventory<'_>,
+    unused: Vec<String>,
+    mut aggregated: Vec<String>,
+    evidence: &str,
+) -> Result<(), ApiError> {
+    let recent = run
+        .metrics_between(run.now_ms.saturating_sub(run.lookback_ms()), run.now_ms)
+        .await?;
+    let (unused, mut ended): (Vec<_>, Vec<_>) =
+        unused.into_iter().partition(|metric| recent.contains(metric));
+    let (mut too_large, until) = (Vec::new(), run.half_time());
+    for (at, metric) in unused.iter().enumerate() {
+        if run.is_full(Kind::UnusedMetric) {
+            break;
+        }
+        if Instant::now() >= until {
+            run.warn_of(
+                "These metrics look unused, but need a longer timeout to be examined",
+                &unused[at..],
+            );
+            break;
+        }
+        let origin = match origin_if_old(run, sources, metric).await {
+            Err(error) if error.code == ErrorCode::QueryLimit => {
+                too_large.push(metric.clone());
+                continue;
+            }
+            origin => origin?,
+        };
+        match origin {
+            None => {}
+            Some(Origin { series: 0, .. }) => ended.push(metric.clone()),
+            Some(origin) if origin.may_be_aggregate => aggregated.push(metric.clone()),
+            Some(origin) => {
+                run.advised.insert(metric.clone());
+                run.add(Advice {
+                    kind: Kind::UnusedMetric,
+                    subject: metric.clone(),
+                    evidence: evidence.to_owned(),
+                    saving: format!("{} series", origin.series),
+                    amount: origin.series as u64,
+                    action: snippets::drop(sources, rules, metric, &origin),
+                });
+            }
+        }
+    }
+    run.warn_of(
+        "These metrics look unused, but exceed the limits of a query",
+        &too_large,
+    );
+    run.warn_of(
+        "Nothing has read these metrics, but aggregation may use or make them",
+        &aggregated,
+    );
+    run.warn_of(
+        "Nothing uses these metrics, but they no longer arrive, so a drop would save nothing",
+        &ended,
+    );
+    Ok(())
+}
+
+/// `None` if the metric is younger than the history.
+async fn origin_if_old(
+    run: &AdviceRun<'_>,
+    sources: &Sources,
+    metric: &str,
+) -> Result<Option<Origin>, ApiError> {
+    let mut origin = Origin::default();
+    run.each_current(&selector(&[(NAME, metric)]), |series| {
+        sources.note(&mut origin, series);
+        Ok(())
+    })
+    .await?;
+    Ok((origin.series == 0 || run.is_old(metric, origin.first.as_ref()).await?).then_some(origin))
 }
 
 /// The warning of a period that is shorter than the history. It ends before now, so its start alone doesn't show that.
@@ -122,16 +182,6 @@ fn completes(metric: &str, is_used: impl Fn(&str) -> bool) -> bool {
             .iter()
             .any(|suffix| is_used(&format!("{family}{suffix}")))
     })
-}
-
-fn deletion_of_rules(metric: &str, rules: &Rules) -> String {
-    let recording = rules
-        .of_kind(RuleKind::Recording)
-        .filter(|parsed| parsed.rule.name == metric);
-    let mut places: Vec<&str> = recording.map(|parsed| parsed.place.as_str()).collect();
-    places.dedup();
-    let (metric, places) = (quoted(metric), places.join(" and from "));
-    format!("# Delete the recording rule {metric} from {places}. Apply the rule file again.")
 }
 
 #[cfg(test)]

@@ -1,0 +1,52 @@
+//! What a stored dashboard may read.
+
+use quorate_dashboard_format::Dashboard;
+use quorate_query::parse::quote;
+
+use super::query::{Reading, Selection};
+use super::variables::Variables;
+use crate::advise::run::NAME;
+
+/// The readings of its queries, and the labels that it needs in all of their metrics.
+pub(super) fn readings(dashboard: &Dashboard) -> (Vec<Reading>, Reading) {
+    let queries = dashboard.queries();
+    let variables = Variables::new(&queries.variables);
+    let (mut readings, mut shared) = (Vec::new(), Reading::default());
+    for label in &queries.added_labels {
+        shared.label(label, &variables);
+    }
+    if queries.lacks_library_panel {
+        shared.selections.insert((Selection::Unknown, false));
+    }
+    for query in &queries.all {
+        let mut reading = match call(query.text) {
+            Some(("label_values", inside)) => {
+                match inside.rsplit_once(',').filter(|(_, end)| !end.contains('}')) {
+                    Some((series, label)) => Reading::of(&format!("sum by ({label}) ({series})"), &variables),
+                    None if inside.contains('{') => Reading::of(inside, &variables),
+                    None => {
+                        shared.label(inside.trim(), &variables);
+                        continue;
+                    }
+                }
+            }
+            Some(("metrics", part)) => {
+                let pattern = quote(format!(".*(?:{}).*", part.trim()).as_bytes());
+                Reading::of(&format!("sum({{{NAME}=~{pattern}}})"), &variables)
+            }
+            _ => Reading::of(query.text, &variables),
+        };
+        if query.is_foreign {
+            // The braces of LogQL select no metrics. Names still count, as an unknown plugin may speak PromQL.
+            (reading.selections).retain(|(selection, _)| matches!(selection, Selection::Name(_)));
+        }
+        readings.push(reading);
+    }
+    (readings, shared)
+}
+
+/// The function and the arguments of a variable's query.
+fn call(query: &str) -> Option<(&str, &str)> {
+    let (function, rest) = query.split_once('(')?;
+    Some((function.trim(), rest.trim_end().strip_suffix(')')?))
+}

@@ -1,0 +1,97 @@
+//! Splits a query into tokens, whatever variables and errors it has.
+
+use quorate_query::ast::Expr;
+use quorate_query::parse;
+use quorate_series::MatchOp;
+
+use super::variables::{ANY, reference_at};
+
+#[derive(Debug, PartialEq)]
+pub(super) enum Token<'q> {
+    /// A name, a keyword or a number, which may have references to variables.
+    Word(&'q str),
+    /// The value of a string.
+    Text(String),
+    /// What stands between square brackets.
+    Range(&'q str),
+    Match(MatchOp),
+    Sign(char),
+    /// A quote that nothing closes. Any earlier string may have been meant as code.
+    StrayQuote,
+}
+
+pub(super) fn tokens(mut query: &str) -> Vec<Token<'_>> {
+    const MATCHES: [MatchOp; 4] = [MatchOp::Re, MatchOp::Nre, MatchOp::Ne, MatchOp::Eq];
+    let (mut tokens, mut has_strings) = (Vec::new(), true);
+    loop {
+        query = query.trim_start();
+        let Some(first) = query.chars().next() else {
+            return tokens;
+        };
+        let word = length_of(query, |sign| {
+            sign.is_alphanumeric() || ['_', ':', '.', ANY].contains(&sign)
+        });
+        let (token, length) = if word > 0 {
+            (Token::Word(&query[..word]), word)
+        } else if first == '#' {
+            query = query.split_once('\n').map_or("", |(_, rest)| rest);
+            continue;
+        } else if has_strings && is_quote(first) {
+            let string = string_at(query);
+            has_strings = string.is_some();
+            string.map_or((Token::StrayQuote, 1), |(text, length)| {
+                (Token::Text(text), length)
+            })
+        } else if let Some(range) = range_at(query) {
+            (Token::Range(range), range.len() + 2)
+        } else if let Some(op) = MATCHES.into_iter().find(|op| query.starts_with(op.as_str())) {
+            (Token::Match(op), op.as_str().len())
+        } else {
+            (Token::Sign(first), first.len_utf8())
+        };
+        tokens.push(token);
+        query = &query[length..];
+    }
+}
+
+pub(super) fn is_quote(sign: char) -> bool {
+    matches!(sign, '"' | '\'' | '`')
+}
+
+/// The bytes of the references and the accepted characters with which a text begins.
+fn length_of(text: &str, accepts: impl Fn(char) -> bool) -> usize {
+    let mut at = 0;
+    while let Some(sign) = text[at..].chars().next() {
+        at += match reference_at(&text[at..]) {
+            Some((_, length)) => length,
+            None if accepts(sign) => sign.len_utf8(),
+            None => break,
+        };
+    }
+    at
+}
+
+fn range_at(query: &str) -> Option<&str> {
+    let inside = query.strip_prefix('[')?;
+    let (range, rest) = inside.split_at(length_of(inside, |sign| !"[]{}".contains(sign)));
+    rest.starts_with(']').then_some(range)
+}
+
+/// The value and the length of the string with which a text begins. PromQL and Go write strings alike.
+pub(super) fn string_at(text: &str) -> Option<(String, usize)> {
+    let mut signs = text.char_indices();
+    let (_, quote) = signs.next().filter(|(_, sign)| is_quote(*sign))?;
+    let end = loop {
+        match signs.next()? {
+            (at, sign) if sign == quote => break at,
+            (_, '\\') if quote != '`' => _ = signs.next(),
+            _ => {}
+        }
+    };
+    let inside = &text[1..end];
+    let value = match inside.contains('\\').then(|| parse(&text[..=end])) {
+        Some(Ok(Expr::String(ref string))) => String::from_utf8_lossy(&string.value).into_owned(),
+        _ => inside.to_owned(),
+    };
+    Some((value, end + 1))
+}
