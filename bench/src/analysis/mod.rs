@@ -1,5 +1,6 @@
 //! The hit rates and the cost of the analyzer, measured through the HTTP API of real nodes.
 
+mod advise;
 mod alerts;
 mod diagnose;
 mod failover;
@@ -47,6 +48,8 @@ enum Command {
     Watch(watch::Args),
     /// The time and memory of a diagnosis over many series, on three nodes.
     Diagnose(diagnose::Args),
+    /// The time and memory of advice over many series, with another tenant beside it.
+    Advise(advise::Args),
     /// Whether all nodes give the same scores, also after a restart and a failover.
     Failover(failover::Args),
     /// One service of the application, which `faults` starts.
@@ -66,6 +69,7 @@ impl Args {
             Command::LogFaults(args) => ("log-faults", faults::logs::run(args, directory()?.path())?),
             Command::Watch(args) => ("watch", watch::run(args, directory()?.path())?),
             Command::Diagnose(args) => ("diagnose", diagnose::run(args, directory()?.path())?),
+            Command::Advise(args) => ("advise", advise::run(args, directory()?.path())?),
             Command::Failover(args) => ("failover", failover::run(args, directory()?.path())?),
             Command::Service(args) => return faults::service::run(args),
         };

@@ -1,0 +1,197 @@
+//! The time and memory of advice over many series, and what another tenant notices of it. Half of the series are those of
+//! hosts, and half are of one metric with a label for each user.
+
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, anyhow, ensure};
+use serde::Deserialize;
+use serde_json::json;
+
+use super::queries;
+use super::report::{Report, mebibytes, row};
+use crate::fleet::SERIES_PER_HOST;
+use crate::load::LoadOptions;
+use crate::measure::{self, now_ms};
+use crate::servers::{Product, Running, until};
+use crate::tenant::Tenant;
+use crate::wire::{encode_labels, put_series};
+
+const METRIC: &str = "cart_updates_total";
+const INSTANCES: usize = 50;
+const SCRAPES: u32 = 3;
+const INTERVAL_MS: i64 = 15_000;
+const SERIES_PER_REQUEST: usize = 5_000;
+const HISTORY: &str = "1s";
+/// The pause between two queries of the other tenant.
+const PAUSE: Duration = Duration::from_millis(20);
+
+#[derive(Debug, clap::Args)]
+pub(super) struct Args {
+    /// The series, rounded down to thousands. They must be written within four minutes, or they count as ended.
+    #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(10_000..))]
+    series: u32,
+    /// The reports of each kind.
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=20))]
+    times: u32,
+}
+
+#[derive(Debug, Deserialize)]
+struct Advised {
+    advice: Vec<Line>,
+    warnings: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Line {
+    subject: String,
+    amount: usize,
+}
+
+/// Writes `half` series of hosts, and as many of the one metric.
+fn write(cluster: &Running, tenant: &Tenant, half: usize) -> Result<()> {
+    let hosts = LoadOptions {
+        series: half,
+        scrapes: SCRAPES,
+        interval_ms: INTERVAL_MS,
+        batch: SERIES_PER_HOST,
+        scrapes_per_request: SCRAPES,
+        start_ms: now_ms() - i64::from(SCRAPES) * INTERVAL_MS,
+        ..LoadOptions::DEFAULT
+    };
+    cluster.send(&hosts)?;
+    for first in (0..half).step_by(SERIES_PER_REQUEST) {
+        let mut request = Vec::new();
+        for number in first..half.min(first + SERIES_PER_REQUEST) {
+            let (instance, user) = (
+                format!("pod-{}:8080", number % INSTANCES),
+                (number / INSTANCES).to_string(),
+            );
+            let labels = [
+                ("__name__", METRIC),
+                ("instance", &instance),
+                ("job", "shop"),
+                ("user", &user),
+            ];
+            let sample = |scrape: u32| {
+                (
+                    hosts.start_ms + i64::from(scrape) * INTERVAL_MS,
+                    f64::from(scrape),
+                )
+            };
+            put_series(&mut request, &encode_labels(labels), (0..SCRAPES).map(sample));
+        }
+        tenant.write(&request)?;
+    }
+    cluster.await_samples(&hosts)
+}
+
+fn advise(tenant: &Tenant) -> Result<Advised> {
+    tenant.get("analysis/advise", &[("history", HISTORY)])
+}
+
+/// Waits until the reads of all nodes are known for longer than the history. A node stores them when one is new.
+fn await_observation(cluster: &Running, other: &Tenant) -> Result<()> {
+    until(Duration::from_secs(60), || {
+        for target in &cluster.targets {
+            let of_node = Tenant::new("reader", vec![target.clone()]);
+            queries::instant(&of_node, &format!("new_{}", now_ms()), now_ms() / 1_000)?;
+        }
+        let advised = advise(other)?;
+        ensure!(
+            !advised.advice.is_empty(),
+            "no advice yet: {:?}",
+            advised.warnings
+        );
+        Ok(())
+    })
+}
+
+/// Does some work while the other tenant queries. Returns its result, its seconds, and those of the slowest query.
+fn beside<T>(other: &Tenant, work: impl FnOnce() -> Result<T>) -> Result<(T, f64, f64)> {
+    let is_done = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        let querying = scope.spawn(|| -> Result<f64> {
+            let mut slowest_s = 0.0_f64;
+            while !is_done.load(Ordering::Relaxed) {
+                let began = Instant::now();
+                queries::instant(other, "small", now_ms() / 1_000)?;
+                slowest_s = slowest_s.max(began.elapsed().as_secs_f64());
+                std::thread::sleep(PAUSE);
+            }
+            Ok(slowest_s)
+        });
+        let began = Instant::now();
+        let (result, took_s) = (work(), began.elapsed().as_secs_f64());
+        is_done.store(true, Ordering::Relaxed);
+        let slowest_s = querying
+            .join()
+            .map_err(|_| anyhow!("the other tenant's thread panicked"))??;
+        Ok((result?, took_s, slowest_s))
+    })
+}
+
+pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
+    let cluster = Product::Quorate.start_with(directory, |_| {})?;
+    let [tenant, other] = ["default", "other"].map(|name| Tenant::new(name, cluster.targets.clone()));
+    let half = args.series as usize / 1_000 * 500;
+    eprintln!("writing ...");
+    write(&cluster, &tenant, half)?;
+    let mut request = Vec::new();
+    put_series(
+        &mut request,
+        &encode_labels([("__name__", "small")]),
+        [(now_ms(), 1.0)].into_iter(),
+    );
+    other.write(&request)?;
+    await_observation(&cluster, &other)?;
+
+    // The first node is the one that is asked.
+    let pid = *cluster.pids.first().context("no node")?;
+    let before = measure::memory_bytes(pid)?;
+    let title = format!("{} series", 2 * half);
+    let mut rows = vec![row![
+        title,
+        "s",
+        "s of CPU",
+        "peak memory above the start, MiB",
+        "slowest query of the other, ms"
+    ]];
+    for (what, subject, saved) in [
+        ("the metric is unused", METRIC.to_owned(), half),
+        (
+            "a dashboard sums it",
+            format!("user of {METRIC}"),
+            half - INSTANCES,
+        ),
+    ] {
+        for _ in 0..args.times {
+            measure::reset_peak_memory(pid)?;
+            let before_cpu_s = cluster.cpu_seconds()?;
+            let (advised, took_s, slowest_s) = beside(&other, || advise(&tenant))?;
+            let is_right = |line: &Line| line.subject == subject && line.amount == saved;
+            ensure!(
+                advised.advice.iter().any(is_right),
+                "{subject} should save {saved} series: {advised:#?}"
+            );
+            rows.push(row![
+                what,
+                format!("{took_s:.2}"),
+                format!("{:.2}", cluster.cpu_seconds()? - before_cpu_s),
+                format!(
+                    "{:.0}",
+                    mebibytes(measure::peak_memory_bytes(pid)?.saturating_sub(before))
+                ),
+                format!("{:.0}", slowest_s * 1e3),
+            ]);
+        }
+        let targets = json!([{"expr": format!("sum(rate({METRIC}[5m]))")}]);
+        let dashboard = json!({"title": "Shop", "panels": [{"type": "timeseries", "targets": targets}]});
+        tenant.ask("POST", "/api/v1/dashboards", &dashboard.to_string())?;
+    }
+    cluster.stop()?;
+    let mut report = Report::default();
+    report.print(rows);
+    Ok(report)
+}
