@@ -70,6 +70,10 @@ fn the_command_and_the_notification_name_what_changed_with_an_alert() {
         CULPRIT
     );
 
+    assert!(!table.contains("Unsure"), "{table}");
+    let calm = cluster.run(r#"diagnose --query latency_seconds{job="other1"} --at now-3m"#);
+    assert_contains!(calm, "Unsure: the subject didn't change clearly", "lock_wait");
+
     let path = "/api/v1/analysis/diagnose";
     let time = (now_ms() / 1_000 - 180).to_string();
     let narrowed = data(

@@ -198,6 +198,17 @@ test('Explore leads to what changed with its query, and series that changed alik
   await assertAccessible(page, 'diagnosis');
 });
 
+test('a subject without a clear change is said to be unsure, once, and one with such a change is not', async () => {
+  await visit('changes', { at: ago(INCIDENT_MS), q: 'room_celsius' });
+  const text = await page.locator('.findings').innerText();
+  assert.match(text, /^Unsure: the subject didn't change clearly at the given time/);
+  assert.equal(text.match(/didn't change clearly/g).length, 1);
+  assert.match(await textOf('Changed at that time'), /checkout_errors_total/);
+  await assertAccessible(page, 'unsure-diagnosis');
+  await visit('changes', { at: ago(INCIDENT_MS), q: 'checkout_wait_seconds' });
+  assert.doesNotMatch(await page.locator('.findings').innerText(), /Unsure/);
+});
+
 test('an alert is diagnosed by its labels, and its link outlasts it', async () => {
   // The rule looks far back, so that it holds on a slow machine too.
   applyRule('rush', '- {alert: Rush, expr: "last_over_time(orders[1h]) > 200"}');

@@ -79,7 +79,7 @@ pub async fn run(args: DiagnoseArgs) -> anyhow::Result<()> {
     if let Some(logs) = &diagnosis.logs {
         print::line(describe_logs(logs, diagnosis.time))?;
     }
-    print::warnings(&diagnosis.warnings);
+    print::warnings(&diagnosis.other_warnings());
     Ok(())
 }
 
@@ -95,6 +95,10 @@ fn describe(diagnosis: &Diagnosis, is_alert: bool) -> String {
         "\n{} series were compared from {start} to {end}.\n\n",
         diagnosis.compared
     );
+    // They are part of the result, so they must not get lost with the standard error.
+    for doubt in diagnosis.show_doubts() {
+        text += &format!("{}\n\n", one_line(&doubt));
+    }
     if let Some(subject) = &diagnosis.subject {
         let [series, change, _, onset, chart] = cells(subject, diagnosis.time);
         text += &format!("{series}\n{change}, onset {onset}  {chart}\n\n");

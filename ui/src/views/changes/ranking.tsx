@@ -113,15 +113,24 @@ function KindFilter({ changes, chosen }: { changes: Change[]; chosen: string | u
   );
 }
 
+/** The doubts come first. The warnings repeat them for clients that know no doubts. */
+function notesOf({ doubts = [], warnings }: Diagnosis): string[] {
+  const messages = doubts.map(({ message }) => message);
+  return [
+    ...messages.map((message) => `Unsure: ${message}.`),
+    ...warnings.filter((warning) => !messages.includes(warning)),
+  ];
+}
+
 export function Ranking({ diagnosis, utc }: { diagnosis: Diagnosis; utc: boolean }) {
-  const { subject, changes, compared, logs, warnings, start, end } = diagnosis;
+  const { subject, changes, compared, logs, start, end } = diagnosis;
   const given = useUrlState().params.get('kind');
   const chosen = Object.keys(KINDS).find((kind) => kind === given);
   const shown = changes.filter(({ kind }) => !chosen || kind === chosen);
   const title = subject ? 'Changed with it' : 'Changed at that time';
   return (
     <>
-      <Notes notes={warnings} />
+      <Notes notes={notesOf(diagnosis)} />
       {subject && (
         <section class="sheet" aria-label="Subject">
           <ul>

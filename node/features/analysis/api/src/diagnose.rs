@@ -88,8 +88,49 @@ pub struct Diagnosis {
     /// The patterns of log lines that are new or far more frequent. It is absent if no lines were compared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub logs: Option<LogChanges>,
-    /// For the user: what was left out.
+    /// For the user: what was left out, and the messages of the doubts.
     pub warnings: Vec<String>,
+    /// Why the changes may not explain the time that was asked for. The diagnosis is unsure if there is any.
+    #[serde(default)]
+    pub doubts: Vec<Doubt>,
+}
+
+impl Diagnosis {
+    /// A sentence for each doubt, as in `Unsure: no series stands out from chance.`
+    pub fn show_doubts(&self) -> impl Iterator<Item = String> {
+        self.doubts
+            .iter()
+            .map(|doubt| format!("Unsure: {}.", doubt.message))
+    }
+
+    /// The warnings that don't repeat a doubt.
+    pub fn other_warnings(&self) -> Vec<String> {
+        let is_other = |warning: &&String| self.doubts.iter().all(|doubt| doubt.message != **warning);
+        self.warnings.iter().filter(is_other).cloned().collect()
+    }
+}
+
+/// A reason not to rely on a diagnosis.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Doubt {
+    /// For programs.
+    pub kind: DoubtKind,
+    /// For the user.
+    pub message: String,
+}
+
+/// What a doubt is about.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum DoubtKind {
+    /// The subject has no change that differs from its noise.
+    UnclearChange,
+    /// The subject changed clearly, but far from the time that was asked for.
+    DistantChange,
+    /// There are too few samples from before the change.
+    ShortHistory,
+    /// No series stands out from what chance gives among as many series.
+    NoClearMatch,
 }
 
 /// What changed in the log lines.

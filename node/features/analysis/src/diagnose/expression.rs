@@ -1,7 +1,7 @@
 //! Finds the quantity in an alerting expression. `x > 5` has no values before it fires, so `x` is what is compared.
 
 use quorate_analysis_api::diagnose::Kind;
-use quorate_query::ast::{DurationValue, Expr, ValueType};
+use quorate_query::ast::{AggregateOp, DurationValue, Expr, ValueType};
 use quorate_series::{Labels, LabelsBuilder, MatchOp, Matcher};
 
 use super::meaning::{self, NAME};
@@ -18,6 +18,8 @@ pub(super) struct Quantity {
     pub(super) expr: Expr,
     /// Whether the alert is about the absence of `expr`, so that its series are counted.
     pub(super) is_counted: bool,
+    /// For how long it must have been absent before the alert notices that, in milliseconds.
+    pub(super) wait_ms: i64,
 }
 
 /// The quantities that an expression compares or combines, from left to right.
@@ -27,6 +29,7 @@ pub(super) fn quantities(expr: &Expr) -> Vec<Quantity> {
         && let Some(expr) = open.pop()
     {
         let expr = expr.without_parens();
+        let mut wait_ms = 0;
         let (expr, is_counted) = match (expr, call_of(expr)) {
             (Expr::Binary(binary), _) if binary.op.is_comparison() || binary.op.is_set() => {
                 let sides = [&binary.rhs, &binary.lhs];
@@ -50,11 +53,16 @@ pub(super) fn quantities(expr: &Expr) -> Vec<Quantity> {
             }
             (_, Some(("absent", inner))) => (inner.clone(), true),
             (_, Some(("absent_over_time", Expr::MatrixSelector(range)))) => {
+                wait_ms = millis(&range.range);
                 (Expr::VectorSelector(Box::new(range.selector.clone())), true)
             }
             _ => (expr.clone(), false),
         };
-        found.push(Quantity { expr, is_counted });
+        found.push(Quantity {
+            expr,
+            is_counted,
+            wait_ms,
+        });
     }
     found
 }
@@ -64,6 +72,14 @@ fn call_of(expr: &Expr) -> Option<(&str, &Expr)> {
     match expr.without_parens() {
         Expr::Call(call) => Some((call.func.name, call.args.first()?.without_parens())),
         _ => None,
+    }
+}
+
+/// 0 for a range that is computed.
+fn millis(range: &DurationValue) -> i64 {
+    match range {
+        DurationValue::Millis(millis) => *millis,
+        DurationValue::Expr(_) => 0,
     }
 }
 
@@ -89,6 +105,31 @@ impl Quantity {
         }
     }
 
+    /// Whether it counts series or events, so that having no value means 0.
+    pub(super) fn counts(&self) -> bool {
+        let mut expr = self.expr.without_parens();
+        loop {
+            match expr {
+                Expr::Aggregate(aggregate) if aggregate.op == AggregateOp::Sum => {
+                    expr = aggregate.expr.without_parens();
+                }
+                Expr::Aggregate(aggregate) => return aggregate.op == AggregateOp::Count,
+                _ => {
+                    return call_of(expr)
+                        .is_some_and(|(name, _)| ["rate", "irate", "increase"].contains(&name));
+                }
+            }
+        }
+    }
+
+    /// Whether it is bad news that it has a value, as with `count(up == 0)` or a ratio of errors.
+    pub(super) fn counts_failures(&self) -> bool {
+        let matchers = self.expr.selectors().flat_map(|selector| &selector.matchers);
+        let mut names = matchers.filter(|matcher| matcher.name() == NAME);
+        self.kind() == Kind::Errors
+            && (self.counts() || !names.any(|name| meaning::measures_success(name.value())))
+    }
+
     /// Whether one of its selectors asks for this metric by its name.
     pub(super) fn names(&self, metric: &str) -> bool {
         let mut matchers = self.expr.selectors().flat_map(|selector| &selector.matchers);
@@ -102,10 +143,6 @@ impl Quantity {
             Expr::Subquery(subquery) => Some(&subquery.range),
             _ => None,
         });
-        let millis = |range: &DurationValue| match range {
-            DurationValue::Millis(millis) => *millis,
-            DurationValue::Expr(_) => 0,
-        };
         ranges.map(millis).max().unwrap_or_default()
     }
 

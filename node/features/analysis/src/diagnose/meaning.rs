@@ -144,7 +144,12 @@ pub(super) fn kind_of_distribution(labels: &Labels) -> Kind {
 
 /// Whether it is bad news that a series with these labels exists.
 pub(super) fn counts_failures(labels: &Labels) -> bool {
-    kind(labels) == Kind::Errors && !has_word(labels.get(NAME).unwrap_or_default(), &GOOD_WORDS)
+    kind(labels) == Kind::Errors && !measures_success(labels.get(NAME).unwrap_or_default())
+}
+
+/// Whether a metric of [`Kind::Errors`] measures what goes well.
+pub(super) fn measures_success(name: &str) -> bool {
+    has_word(name, &GOOD_WORDS)
 }
 
 fn is_failure(status: &str) -> bool {

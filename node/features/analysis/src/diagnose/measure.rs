@@ -66,7 +66,7 @@ impl Measurer {
             {
                 emit(signal(
                     Measure::RateOrZero(window_ms),
-                    shape::or_zero(&rates),
+                    shape::zero_before_first(&rates),
                     window_ms,
                 ));
             }

@@ -2,12 +2,15 @@
 //!
 //! The subject is evaluated first, and its change decides the compared range (`subject`). All series in that range are
 //! then streamed (`scan`), turned into rates, quantiles and levels (`measure`), scored (`score`) and folded (`rank`).
-//! Meanwhile, the tenant's log lines are counted by pattern (`lines`).
+//! Meanwhile, the tenant's log lines are counted by pattern (`lines`). The result says when it is unsure (`doubt`).
 
 mod alert;
+mod doubt;
 mod expression;
+mod finding;
 mod grid;
 mod histograms;
+mod incident;
 mod lines;
 mod meaning;
 mod measure;
@@ -21,6 +24,7 @@ mod subject;
 mod summary;
 #[cfg(test)]
 mod tests;
+mod turnover;
 mod unusable;
 
 use std::sync::Arc;
@@ -39,6 +43,7 @@ use quorate_runtime::{Bound, Clock, FairQueue, QueueOptions};
 use quorate_series::{Labels, MatchOp, Matcher};
 
 use alert::Sought;
+use doubt::Missing;
 use expression::Quantity;
 use grid::{Grid, MAX_POINTS, seconds};
 use lines::Clues;
@@ -182,18 +187,17 @@ impl Diagnoser {
         let has_subject = !matches!(topic, Topic::Time(_));
         let wanted = self.wanted(&request, topic, &mut warnings).await?;
         let (time_ms, alert_labels) = (wanted.time_ms, wanted.labels.clone());
-        let (subject, grid) = match subject::find(&request, wanted, &mut warnings).await? {
-            Ok((subject, grid)) => (Some(subject), grid),
+        let (subject, grid, doubt) = match subject::find(&request, wanted, &mut warnings).await? {
+            Ok(found) => (Some(found.reference), found.grid, found.doubt),
             Err(missing) => {
-                if has_subject {
-                    warnings.push(format!(
-                        "{}, so these are the series that changed at that time",
-                        missing.why()
-                    ));
-                }
-                (None, grid_around(&request, &sets, time_ms).await?)
+                let mut doubt = has_subject.then(|| missing.doubt(time_ms));
+                // An alert from elsewhere is as good as a bare time.
+                let unremarkable = doubt.take_if(|_| missing == Missing::Expression);
+                warnings.extend(unremarkable.map(|doubt| doubt.message));
+                (None, grid_around(&request, &sets, time_ms).await?, doubt)
             }
         };
+        warnings.extend(doubt.iter().map(|doubt| doubt.message.clone()));
         let near = subject
             .as_ref()
             .map(|subject| subject.fixed.clone())
@@ -204,11 +208,7 @@ impl Diagnoser {
             near: near.clone(),
             limit: params.limit,
         };
-        let scorer = Scorer {
-            grid,
-            time_ms,
-            subject,
-        };
+        let scorer = Scorer::new(grid, time_ms, subject);
         let mut of_lines = Vec::new();
         let (scanned, counted) = try_join(
             scan::scan(&request, scorer, selection, self.limits, &mut warnings),
@@ -227,6 +227,13 @@ impl Diagnoser {
             (logs, of_lines) = blocking(rank).await?;
         }
         warnings.append(&mut of_lines);
+        let mut doubts = Vec::from_iter(doubt);
+        for doubt in scanned.doubts {
+            if doubts.iter().all(|known| known.kind != doubt.kind) {
+                warnings.push(doubt.message.clone());
+                doubts.push(doubt);
+            }
+        }
         Ok(Diagnosis {
             start: seconds(grid.start_ms),
             end: seconds(grid.end_ms()),
@@ -237,6 +244,7 @@ impl Diagnoser {
             compared: scanned.compared,
             logs,
             warnings,
+            doubts,
         })
     }
 

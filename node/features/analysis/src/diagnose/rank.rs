@@ -84,8 +84,9 @@ pub(super) struct Ranking {
 impl Ranking {
     pub(super) fn add(&mut self, head: Candidate, subject: Option<&Reference>) {
         let is_copy = subject.is_some_and(|subject| {
-            head.component.relation(&subject.fixed) == Relation::Same
-                && is_duplicate(&head, &subject.shift, &subject.values)
+            subject.is_computed_from(&head.signal)
+                || (head.component.relation(&subject.fixed) == Relation::Same
+                    && is_duplicate(&head, &subject.shift, &subject.values))
         });
         let is_subject = head.signal.measure == Measure::Level
             && subject.is_some_and(|subject| subject.labels == head.signal.labels);
@@ -106,6 +107,11 @@ impl Ranking {
     /// Forgets the candidates that `keep` refuses.
     pub(super) fn retain(&mut self, keep: impl Fn(&Candidate) -> bool) {
         self.lines.retain(|line| keep(&line.head));
+    }
+
+    /// The candidates so far, without those that are folded.
+    pub(super) fn candidates(&mut self) -> impl Iterator<Item = &mut Candidate> {
+        self.lines.iter_mut().map(|line| &mut line.head)
     }
 
     fn fold(&mut self) {

@@ -5,18 +5,21 @@ use std::sync::Arc;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use parking_lot::Mutex;
-use quorate_analysis_api::diagnose::Change;
+use quorate_analysis_api::diagnose::{Change, Doubt};
 use quorate_api::{ApiError, MetadataParams, RawSeries};
 use quorate_proto::ErrorCode;
 use quorate_series::{Labels, MatchOp, Matcher, MetricType, show_time_ms};
 
+use super::doubt;
 use super::histograms::{Families, MAX_FAMILY_BYTES};
+use super::incident::MIN_HISTORY;
 use super::meaning::NAME;
 use super::measure::Measurer;
 use super::rank::Ranking;
 use super::request::{Request, blocking};
 use super::score::{Candidate, Scorer};
 use super::signal::{Measure, Signal, matcher};
+use super::turnover::{Note, Turnover};
 use super::unusable::{self, Unusable};
 
 /// The labels that make a series near to the subject, the most significant first.
@@ -51,6 +54,7 @@ pub(super) struct Scanned {
     pub(super) subject: Option<Change>,
     pub(super) changes: Vec<Change>,
     pub(super) compared: usize,
+    pub(super) doubts: Vec<Doubt>,
 }
 
 /// What the threads of a scan share.
@@ -59,6 +63,7 @@ struct Comparison {
     scorer: Scorer,
     families: Mutex<Families>,
     ranking: Mutex<Ranking>,
+    turnover: Mutex<Turnover>,
     unusable: Mutex<Unusable>,
 }
 
@@ -97,6 +102,7 @@ pub(super) async fn scan(
         scorer,
         families: Mutex::new(Families::new(MAX_FAMILY_BYTES)),
         ranking: Mutex::default(),
+        turnover: Mutex::default(),
     });
     let progress = compare_series(request, &comparison, &selection, limits, warnings).await?;
     compare_families(&comparison, limits.threads, warnings).await?;
@@ -111,7 +117,12 @@ pub(super) async fn scan(
             show_time_ms(progress.last_ms)
         ));
     }
-    let (subject, changes) = blocking(move || {
+    let mut doubts = Vec::new();
+    let history_ms = comparison.scorer.time_ms - progress.first_ms.max(grid.start_ms);
+    if comparison.scorer.subject.is_none() && compared > 0 && history_ms < MIN_HISTORY as i64 * grid.step_ms {
+        doubts.push(doubt::short_history(history_ms));
+    }
+    let (stands_out, (subject, changes)) = blocking(move || {
         let (mut ranking, subject) = (
             std::mem::take(&mut *comparison.ranking.lock()),
             comparison.scorer.subject.as_ref(),
@@ -126,13 +137,25 @@ pub(super) async fn scan(
             );
             subject.is_some() || !(is_at_edge && is_of_presence)
         });
-        ranking.finish(subject, grid, selection.limit)
+        let turnover = comparison.turnover.lock();
+        let replaced = ranking
+            .candidates()
+            .filter(|candidate| turnover.explains(candidate));
+        replaced.for_each(Candidate::discount);
+        let stands_out = ranking
+            .candidates()
+            .any(|candidate| candidate.stands_out(compared));
+        (stands_out, ranking.finish(subject, grid, selection.limit))
     })
     .await?;
+    if !stands_out && !changes.is_empty() {
+        doubts.push(doubt::no_clear_match());
+    }
     Ok(Scanned {
         subject,
         changes,
         compared,
+        doubts,
     })
 }
 
@@ -303,8 +326,11 @@ impl Comparison {
                 self.unusable.lock().add(labels, first);
             }
         }
-        let mut candidates = Vec::new();
-        let mut score = |signal: Signal| candidates.extend(self.scorer.score(signal));
+        let (mut candidates, mut notes) = (Vec::new(), Vec::new());
+        let mut score = |signal: Signal| {
+            notes.extend(Note::of(&signal, self.scorer.focus));
+            candidates.extend(self.scorer.score(signal));
+        };
         let pieces: Vec<_> = series
             .iter()
             .filter_map(|series| self.measurer.measure(series, &mut score))
@@ -312,6 +338,9 @@ impl Comparison {
         let mut families = self.families.lock();
         pieces.into_iter().for_each(|piece| families.add(piece));
         drop(families);
+        let mut turnover = self.turnover.lock();
+        notes.into_iter().for_each(|note| turnover.add(note));
+        drop(turnover);
         self.keep(candidates);
     }
 

@@ -3,10 +3,14 @@
 //! A score is a correlation times weights of at most 1. The correlation needs no threshold and no unit. The weights
 //! decide among the many series that correlate about equally well in an incident.
 
+use std::ops::Range;
+
 use quorate_analysis_api::diagnose::{Change, Kind, Presence};
 use quorate_series::Labels;
 
+use super::finding::Basis;
 use super::grid::{Grid, seconds};
+use super::incident::{Focus, Incident, MIN_HISTORY};
 use super::meaning::{self, Component};
 use super::shape::{self, Shift};
 use super::signal::{Measure, Signal, Statistic};
@@ -21,6 +25,8 @@ const HALF_SURPRISE: f64 = 3.0;
 const NEW_WEIGHT: f64 = 0.5;
 /// A change by less than this share of its level loses up to half of its weight.
 const SLIGHT: f64 = 0.05;
+/// A signal that correlates this well changed with the subject, even if a gradual change has no common onset.
+const CLOSE_CORRELATION: f64 = 0.8;
 
 /// The subject on the grid.
 #[derive(Debug, Clone)]
@@ -30,6 +36,7 @@ pub(super) struct Reference {
     pub(super) fixed: Labels,
     pub(super) query: String,
     pub(super) kind: Kind,
+    pub(super) basis: Basis,
     pub(super) values: Vec<f64>,
     pub(super) shift: Shift,
     /// The longest range in its expression. It follows a change with up to this delay.
@@ -45,6 +52,10 @@ pub(super) struct Candidate {
     pub(super) shift: Shift,
     pub(super) correlation: f64,
     pub(super) score: f64,
+    /// Whether its onset is at that of the subject, or at the bare time.
+    pub(super) is_timely: bool,
+    /// Whether its change, unless it is noise, is one that a user should look at first.
+    is_lead: bool,
 }
 
 /// What signals are compared with.
@@ -53,6 +64,8 @@ pub(super) struct Scorer {
     pub(super) time_ms: i64,
     /// `None` for a bare time.
     pub(super) subject: Option<Reference>,
+    /// The onset of the subject, or the bare time.
+    pub(super) focus: Focus,
 }
 
 /// How a signal changed, before its labels are looked at.
@@ -60,11 +73,38 @@ struct Match {
     shift: Shift,
     correlation: f64,
     score: f64,
+    /// In points from the focus.
+    distance: usize,
 }
 
 impl Scorer {
+    pub(super) fn new(grid: Grid, time_ms: i64, subject: Option<Reference>) -> Scorer {
+        let focus = match &subject {
+            // A rate shows a step by the middle of its window.
+            Some(subject) => Focus::new(
+                grid,
+                grid.time_ms(subject.shift.during.start),
+                subject.window_ms / 2,
+            ),
+            None => Focus::new(grid, time_ms, 0),
+        };
+        Scorer {
+            grid,
+            time_ms,
+            subject,
+            focus,
+        }
+    }
+
     /// `None` if the signal did not change with the subject.
-    pub(super) fn score(&self, signal: Signal) -> Option<Candidate> {
+    pub(super) fn score(&self, mut signal: Signal) -> Option<Candidate> {
+        match (signal.measure, self.distant_beginning(&signal)) {
+            (_, None) => {}
+            // It may still vanish.
+            (Measure::Presence, Some(began)) => signal.values[..began].fill(f64::NAN),
+            // What the counter did since is another signal.
+            (_, Some(_)) => return None,
+        }
         if !shape::varies(&signal.values) {
             return None;
         }
@@ -72,6 +112,7 @@ impl Scorer {
             shift,
             correlation,
             score,
+            distance,
         } = match &self.subject {
             Some(subject) => self.with_subject(&signal, subject)?,
             None => self.with_time(&signal)?,
@@ -82,14 +123,42 @@ impl Scorer {
         }
         let kind = kind_of(&signal, &shift);
         let score = score * self.weight(signal.measure, kind, &shift, correlation);
-        (score >= MIN_SCORE).then(|| Candidate {
-            score: score * importance(&signal, kind, &shift),
+        if score < MIN_SCORE {
+            return None;
+        }
+        let importance = importance(&signal, kind, &shift);
+        let (is_timely, lasts) = (distance <= self.focus.exact, self.lasting(&signal, &shift) >= 0.5);
+        let (nearness, fits) = match self.subject {
+            Some(_) => (
+                1.0,
+                (is_timely && lasts) || correlation.abs() >= CLOSE_CORRELATION,
+            ),
+            // A distant change is moved down the list, and not off it, because the user's time may be wrong.
+            None => (shape::nearness(distance, self.focus.exact), is_timely && lasts),
+        };
+        Some(Candidate {
+            score: score * importance * nearness,
+            is_timely,
+            is_lead: fits
+                && importance >= 1.0
+                && shift.baseline >= MIN_HISTORY
+                && shift.surprise >= HALF_SURPRISE,
             component: Component::of(&signal.labels),
             signal,
             kind,
             shift,
             correlation,
         })
+    }
+
+    /// The point at which a signal shows that its series began, if that was at another time, and so explains nothing.
+    fn distant_beginning(&self, signal: &Signal) -> Option<usize> {
+        if !may_be_new(signal.measure) {
+            return None;
+        }
+        let began = signal.values.iter().position(|value| *value > 0.0)?;
+        let is_new = signal.values[..began].contains(&0.0);
+        (is_new && self.focus.distance(began) > self.focus.near).then_some(began)
     }
 
     fn with_subject(&self, signal: &Signal, subject: &Reference) -> Option<Match> {
@@ -112,10 +181,11 @@ impl Scorer {
         } else {
             (direct, direct.abs())
         };
-        let apart = shift.during.start.abs_diff(during.start);
-        let timing = 0.6 + 0.4 * shape::nearness(apart, during.len().max(self.grid.len / 4));
-        let coverage = shape::coverage(values) * shape::coverage(&values[during]);
+        let distance = self.focus.distance(shift.during.start);
+        let timing = 0.6 + 0.4 * shape::nearness(distance, self.focus.exact);
+        let coverage = coverage(values, &subject.values, during);
         Some(Match {
+            distance,
             shift,
             correlation,
             score: score * timing * coverage.sqrt(),
@@ -123,12 +193,25 @@ impl Scorer {
     }
 
     fn with_time(&self, signal: &Signal) -> Option<Match> {
-        let (anchor, len) = (self.grid.index_of(self.time_ms), self.grid.len);
-        let shift = Shift::find(&signal.values, anchor, len / 8)?;
-        let correlation = shift.fit(&signal.values);
-        let nearness = shape::nearness(shift.during.start.abs_diff(anchor), len * 2 / 3);
+        let (values, len) = (&signal.values, self.grid.len);
+        // Most series have nothing but noise, and this is cheaper than the search.
+        let has_change = |slack| {
+            Shift::find(values, self.focus.anchor, slack).is_some_and(|shift| shift.is_beyond_noise(1))
+        };
+        if !has_change(self.focus.near) && !has_change(len) {
+            return None;
+        }
+        let focus = Focus {
+            delay: (signal.measure.rate_window_ms() / self.grid.step_ms) as usize,
+            ..self.focus
+        };
+        let Incident { shift, calm, .. } = Incident::find(values, focus)?;
+        let correlation = shift.fit(&shape::only(values, calm));
+        let history = (shift.baseline as f64 / MIN_HISTORY as f64).min(1.0);
         Some(Match {
-            score: correlation.abs() * nearness * self.lasting(signal, &shift),
+            score: correlation.abs() * history * self.lasting(signal, &shift),
+            // What has long been growing did not change at that time.
+            distance: focus.distance(shift.during.start),
             shift,
             correlation,
         })
@@ -177,10 +260,25 @@ impl Scorer {
     }
 }
 
+/// The share of the subject's points that a signal has before the subject's change, times that share during it. A young
+/// series lacks nothing if it has twice the least history.
+fn coverage(values: &[f64], subject: &[f64], during: Range<usize>) -> f64 {
+    let share = |part: Range<usize>| {
+        let pairs = values[part.clone()].iter().zip(&subject[part]);
+        let common = pairs.filter(|(_, subject)| !subject.is_nan());
+        shape::coverage(&Vec::from_iter(common.map(|(value, _)| *value)))
+    };
+    let first = values.iter().take_while(|value| value.is_nan()).count();
+    share(first.min(during.start.saturating_sub(2 * MIN_HISTORY))..during.start) * share(during)
+}
+
+fn may_be_new(measure: Measure) -> bool {
+    matches!(measure, Measure::Presence | Measure::RateOrZero(_))
+}
+
 /// The weight of changes that are clear but mostly harmless. It moves them down the list, and never off it.
 fn importance(signal: &Signal, kind: Kind, shift: &Shift) -> f64 {
-    let may_be_new = matches!(signal.measure, Measure::Presence | Measure::RateOrZero(_));
-    if may_be_new && shift.after > shift.before && !meaning::counts_failures(&signal.labels) {
+    if may_be_new(signal.measure) && shift.after > shift.before && !meaning::counts_failures(&signal.labels) {
         NEW_WEIGHT
     } else if kind == Kind::Errors {
         1.0
@@ -205,19 +303,39 @@ fn kind_of(signal: &Signal, shift: &Shift) -> Kind {
 }
 
 impl Reference {
+    /// Whether a signal is another view of the series that the subject is computed from. A gap in that series is not,
+    /// because it explains why a rate falls.
+    pub(super) fn is_computed_from(&self, signal: &Signal) -> bool {
+        signal.labels == self.fixed && (signal.measure != Measure::Presence || self.basis != Basis::Values)
+    }
+
     pub(super) fn change(&self, grid: Grid) -> Change {
-        change(
-            &self.labels,
-            self.query.clone(),
-            self.kind,
-            &self.shift,
-            &self.values,
-            grid,
-        )
+        Change {
+            presence: (self.basis == Basis::Presence).then(|| presence(&self.shift)),
+            ..change(
+                &self.labels,
+                self.query.clone(),
+                self.kind,
+                &self.shift,
+                &self.values,
+                grid,
+            )
+        }
     }
 }
 
 impl Candidate {
+    /// Whether it is more than what chance gives among this many series.
+    pub(super) fn stands_out(&self, among: usize) -> bool {
+        self.is_lead && self.shift.is_beyond_noise(among)
+    }
+
+    /// Moves it below the series that are merely new.
+    pub(super) fn discount(&mut self) {
+        self.score *= NEW_WEIGHT.powi(2);
+        self.is_lead = false;
+    }
+
     pub(super) fn change(&self, grid: Grid) -> Change {
         let Signal {
             labels,
@@ -225,16 +343,11 @@ impl Candidate {
             values,
             ..
         } = &self.signal;
-        let presence = if self.shift.after > self.shift.before {
-            Presence::Appeared
-        } else {
-            Presence::Vanished
-        };
         // A rate shows a step only when the step is well within its window.
         let onset_ms = grid.time_ms(self.shift.during.start) - measure.rate_window_ms() / 2;
         Change {
             onset: seconds(onset_ms.max(grid.start_ms)),
-            presence: (*measure == Measure::Presence).then_some(presence),
+            presence: (*measure == Measure::Presence).then(|| presence(&self.shift)),
             correlation: self.correlation,
             ..change(
                 labels,
@@ -245,6 +358,14 @@ impl Candidate {
                 grid,
             )
         }
+    }
+}
+
+fn presence(shift: &Shift) -> Presence {
+    if shift.after > shift.before {
+        Presence::Appeared
+    } else {
+        Presence::Vanished
     }
 }
 

@@ -16,12 +16,18 @@ const EDGE: f64 = 1.0 / 3.0;
 const GAP_POINTS: f64 = 3.0;
 /// Differences below this share of a value are rounding errors.
 const PRECISION: f64 = 1e-9;
+/// The noise of one series hardly has a change of this many standard errors anywhere.
+const BEYOND_NOISE: f64 = 4.5;
+/// Further points of a change add no certainty, because series also wander slowly.
+const MAX_COUNTED_POINTS: usize = 9;
 
 /// A stretch in which a series left its usual level.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Shift {
     /// The points from its onset until the series returned.
     pub(super) during: Range<usize>,
+    /// How many points with a value precede it.
+    pub(super) baseline: usize,
     /// The mean before it.
     pub(super) before: f64,
     /// The mean during it.
@@ -50,12 +56,41 @@ impl Shift {
         let (before, after) = (mean(baseline)?, mean(&values[during.clone()])?);
         let difference = after - before;
         let is_change = difference.abs() > PRECISION * before.abs();
-        (is_change && present(baseline).count() >= MIN_BASELINE).then(|| Shift {
+        let points_before = present(baseline).count();
+        (is_change && points_before >= MIN_BASELINE).then(|| Shift {
+            baseline: points_before,
             surprise: difference.abs() / noise(&baseline[..calm_len(baseline, difference)]),
             during,
             before,
             after,
         })
+    }
+
+    /// Whether noise would hardly have such a change in any of `among` series, though some change is found in any noise.
+    pub(super) fn is_beyond_noise(&self, among: usize) -> bool {
+        let [before, during] =
+            [self.baseline, self.during.len().min(MAX_COUNTED_POINTS)].map(|count| count as f64);
+        // This divides the probability by the number of series (Bonferroni).
+        let squared = BEYOND_NOISE.powi(2) + 2.0 * (among.max(1) as f64).ln();
+        // A short baseline may underestimate the noise. This is the first term by which Student's t exceeds the normal limit.
+        let limit = squared.sqrt() * (1.0 + (squared + 1.0) / (4.0 * (before - 1.0)));
+        self.surprise / (before.recip() + during.recip()).sqrt() >= limit
+    }
+
+    /// Whether the series keeps moving away from its level up to the point `at`, as that of a leak does.
+    pub(super) fn grows_until(&self, values: &[f64], at: usize) -> bool {
+        if !self.during.contains(&at) {
+            return false;
+        }
+        let part = &values[self.during.start..=at];
+        let third = part.len() / 3;
+        let means = [0, 1, 2].map(|nth| mean(&part[nth * third..(nth + 1) * third]));
+        let [Some(first), Some(second), Some(last)] = means else {
+            return false;
+        };
+        // In each third, a straight line from the onset gains a third of its mean height.
+        let gain = |from: f64, to: f64| (to - from) / (second - self.before);
+        third >= MIN_BASELINE && gain(first, second).min(gain(second, last)) > 1.0 / 6.0
     }
 
     /// The correlation of the series with a rectangle of this shift's extent.
@@ -77,7 +112,11 @@ impl Shift {
         let deviations: Vec<f64> = baseline.iter().map(|value| (value - level).abs()).collect();
         // Nine median deviations are six standard deviations of normal noise.
         let threshold = (9.0 * median(&deviations)?).max((self.after - level).abs() / 10.0);
-        let searched = calm_len(baseline, self.after - level).checked_sub(min_gap)?;
+        // A slow change is off the level long before its onset.
+        let leads_up = |value: &&f64| (**value - level) * (self.after - level).signum() > threshold;
+        let run_up = baseline.iter().rev().take_while(leads_up).count();
+        let calm_len = calm_len(baseline, self.after - level).min(baseline.len() - run_up);
+        let searched = calm_len.checked_sub(min_gap)?;
         let is_off = |run: &[f64]| run.iter().all(|deviation| *deviation > threshold);
         Some(deviations[..searched].windows(3).rposition(is_off)? + 2)
     }
@@ -227,12 +266,20 @@ pub(super) fn coverage(values: &[f64]) -> f64 {
     present(values).count() as f64 / values.len().max(1) as f64
 }
 
-/// The same values with 0 for the missing ones.
-pub(super) fn or_zero(values: &[f64]) -> Vec<f64> {
+/// The same values with 0 for the missing ones before the first. Later ones are gaps in the samples.
+pub(super) fn zero_before_first(values: &[f64]) -> Vec<f64> {
+    let mut values = values.to_vec();
+    let leading = values.iter_mut().take_while(|value| value.is_nan());
+    leading.for_each(|value| *value = 0.0);
     values
-        .iter()
-        .map(|value| if value.is_nan() { 0.0 } else { *value })
-        .collect()
+}
+
+/// The same values in `part`, and none outside of it.
+pub(super) fn only(values: &[f64], part: Range<usize>) -> Vec<f64> {
+    let mut values = values.to_vec();
+    values[..part.start].fill(f64::NAN);
+    values[part.end..].fill(f64::NAN);
+    values
 }
 
 fn or_lowest(value: f64) -> f64 {
@@ -243,7 +290,8 @@ fn present(values: &[f64]) -> impl Iterator<Item = f64> {
     values.iter().copied().filter(|value| !value.is_nan())
 }
 
-fn mean(values: &[f64]) -> Option<f64> {
+/// The mean of the points that have a value.
+pub(super) fn mean(values: &[f64]) -> Option<f64> {
     let (count, sum) = present(values).fold((0, 0.0), |(count, sum), value| (count + 1, sum + value));
     (count > 0).then(|| sum / f64::from(count))
 }

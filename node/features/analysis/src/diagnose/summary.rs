@@ -17,6 +17,8 @@ pub(super) fn summary(diagnosis: &Diagnosis) -> String {
         list if list.is_empty() => format!("None of {} series changed with it.", diagnosis.compared),
         list => format!("Changed with it:{list}"),
     };
+    // The doubts come first, because receivers cut long messages.
+    let of_series = Vec::from_iter(diagnosis.show_doubts().chain([of_series])).join("\n");
     let patterns = diagnosis.logs.iter().flat_map(|logs| &logs.patterns);
     match numbered(patterns.map(|change| pattern_line(change, diagnosis.time))) {
         list if list.is_empty() => of_series,

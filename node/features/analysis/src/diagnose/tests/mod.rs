@@ -1,9 +1,11 @@
 //! Diagnoses of made-up incidents.
 
+mod doubts;
 mod incidents;
 mod line_store;
 mod lines;
 mod properties;
 mod requests;
 mod store;
+mod times;
 mod world;

@@ -69,7 +69,7 @@ proptest! {
             world.store.series.push(RawSeries { labels: labels(name), samples });
         }
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-        for subject in [query("x"), Subject::Time(ONSET_MS)] {
+        for subject in [query("x"), query("rate(a_total[2m])"), Subject::Time(ONSET_MS)] {
             let diagnosis = runtime.block_on(world.ask(params(subject))).unwrap();
             for change in diagnosis.subject.iter().chain(&diagnosis.changes) {
                 let numbers = [change.before, change.after, change.correlation];

@@ -329,7 +329,7 @@ async fn the_samples_are_limited_to_four_times_those_of_a_query() {
     world.bystanders(120);
     let asked = || params(Subject::Time(ONSET_MS));
     world.max_samples = 3_000;
-    assert_eq!(world.ask(asked()).await.unwrap().warnings, [""; 0]);
+    assert_eq!(world.ask(asked()).await.unwrap().other_warnings(), [""; 0]);
     world.max_samples = 2_999;
     let warning = world.ask(asked()).await.unwrap().warnings.remove(0);
     assert!(

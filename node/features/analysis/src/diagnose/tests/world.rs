@@ -44,6 +44,11 @@ pub(super) fn step(before: f64, after: f64) -> impl Fn(i64) -> f64 + Copy {
     move |nth| if nth < 0 { before } else { after }
 }
 
+/// The same values from a sample on, and none before.
+pub(super) fn since(first: i64, value: impl Fn(i64) -> f64 + Copy) -> impl Fn(i64) -> f64 + Copy {
+    move |nth| if nth < first { f64::NAN } else { value(nth) }
+}
+
 pub(super) fn query(query: &str) -> Subject {
     let (query, time_ms) = (query.to_owned(), ONSET_MS);
     Subject::Query { query, time_ms }
@@ -152,6 +157,18 @@ impl World {
                 }),
             }
         }
+    }
+
+    /// Adds a pod that exists at these samples. It has some errors, and its memory fills in its first minutes.
+    pub(super) fn pod(&mut self, job: &str, pod: &str, life: std::ops::Range<i64>) {
+        let of = format!("{{job={job:?}, pod={pod:?}}}");
+        let alive = |nth, value| if life.contains(&nth) { value } else { f64::NAN };
+        self.gauge(&format!("up{of}"), 0.0, |nth| alive(nth, 1.0));
+        self.counter(&format!("requests_total{of}"), 0.1, |nth| alive(nth, 20.0));
+        self.counter(&format!("errors_total{of}"), 0.3, |nth| alive(nth, 0.4));
+        self.gauge(&format!("memory_bytes{of}"), 0.01, |nth| {
+            alive(nth, 1e7 * (1 + nth - life.start).min(10) as f64)
+        });
     }
 
     /// Adds a rule with a label of its own, and its firing alerts.

@@ -1,0 +1,239 @@
+//! Decides what is explained of one series of the subject: a change of its values, its beginning, or its end.
+
+use quorate_analysis_api::diagnose::Doubt;
+use quorate_query::value::MatrixSeries;
+
+use super::doubt::{self, Missing};
+use super::expression::Quantity;
+use super::grid::{Grid, usable};
+use super::incident::{Focus, Incident, MIN_HISTORY, MIN_SLACK};
+use super::{meaning, shape};
+
+/// What the compared values of the subject are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Basis {
+    Values,
+    /// Its values, and 0 where it has none: `count(up == 0)` and the rate of a new counter have none before an incident.
+    ValuesOrZero,
+    /// 1 where it exists, and 0 where it doesn't. A pod that doesn't exist has no latency of 0.
+    Presence,
+}
+
+/// How likely a change is the one that was meant. Of several series or quantities, the greatest counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Relevance {
+    Distant,
+    /// The series began or ended near the time, as those of every rollout do.
+    Turnover,
+    Near,
+}
+
+/// The change of one series of the subject.
+pub(super) struct Finding {
+    pub(super) values: Vec<f64>,
+    pub(super) basis: Basis,
+    pub(super) incident: Incident,
+    pub(super) relevance: Relevance,
+    pub(super) doubt: Option<Doubt>,
+}
+
+/// The values of a series at the points of the grid on which it was evaluated.
+pub(super) fn points(series: &MatrixSeries, grid: Grid) -> Vec<f64> {
+    let mut values = vec![f64::NAN; grid.len];
+    for (time_ms, value) in series.timestamps_ms.iter().zip(&series.values) {
+        values[grid.index_of(*time_ms)] = usable(*value);
+    }
+    values
+}
+
+/// Looks at the series of one quantity.
+pub(super) struct Finder {
+    grid: Grid,
+    time_ms: i64,
+    focus: Focus,
+    /// Whether the time is that of an alert, which notices a change only with the delay of its expression.
+    is_alert: bool,
+    counts: bool,
+    counts_failures: bool,
+}
+
+/// One series on the grid.
+struct Course {
+    values: Vec<f64>,
+    /// A value that is unusable is not missing, and `or vector(0)` would not replace it.
+    exists: Vec<bool>,
+    /// Whether having no value means that there is none of what it counts.
+    counts: bool,
+    counts_failures: bool,
+}
+
+impl Finder {
+    /// `among` series of the quantity could be meant.
+    pub(super) fn new(quantity: &Quantity, grid: Grid, time_ms: i64, among: usize, is_alert: bool) -> Finder {
+        Finder {
+            grid,
+            time_ms,
+            focus: Focus {
+                among,
+                ..Focus::new(grid, time_ms, quantity.window_ms().max(quantity.wait_ms))
+            },
+            is_alert,
+            counts: quantity.counts(),
+            counts_failures: quantity.counts_failures(),
+        }
+    }
+
+    pub(super) fn find(&self, series: &MatrixSeries) -> Result<Finding, Missing> {
+        let Finder { grid, focus, .. } = *self;
+        let mut exists = vec![false; grid.len];
+        for time_ms in series.timestamps_ms.iter() {
+            exists[grid.index_of(*time_ms)] = true;
+        }
+        let first = exists.iter().position(|exists| *exists).ok_or(Missing::Series)?;
+        let last = exists.iter().rposition(|exists| *exists).unwrap_or(first);
+        let counts_failures = self.counts_failures || meaning::counts_failures(&series.labels);
+        let course = Course {
+            values: points(series, grid),
+            exists,
+            counts: self.counts || counts_failures,
+            counts_failures,
+        };
+        let values = without_ramps(&course.values, (first, last), focus.delay);
+        let settled = values.iter().take_while(|value| value.is_nan()).count();
+        let own = Incident::find(&values, focus).filter(|_| settled < focus.anchor);
+        let is_near = |own: &&Incident| own.distance <= focus.near;
+        let own_apart = own.as_ref().filter(is_near);
+        let own_apart = own_apart.map(|own| own.shift.during.start.abs_diff(focus.anchor));
+        if let Some(beginning) = self.beginning(&course, own_apart) {
+            return Ok(beginning);
+        }
+        if own_apart.is_none() {
+            if let Some(end) = self.end(&course) {
+                return Ok(end);
+            }
+            if focus.distance(last + 1) > focus.near && last < focus.anchor {
+                return Err(Missing::Ended(grid.time_ms(last)));
+            }
+        }
+        let Some(incident) = own else {
+            return Err(match first {
+                _ if focus.anchor < settled + MIN_HISTORY => Missing::History(grid.time_ms(first)),
+                _ if !shape::varies(&course.values) => Missing::Change,
+                0 => Missing::ClearChange,
+                _ => Missing::ClearChangeSince(grid.time_ms(first)),
+            });
+        };
+        let onset_ms = grid.time_ms(incident.shift.during.start);
+        let (relevance, doubt) = if own_apart.is_some() {
+            let baseline = incident.shift.baseline;
+            // The points of a young rate overlap, and so they are fewer than they seem.
+            let is_short = baseline < MIN_HISTORY || (first > 0 && baseline < focus.delay);
+            let doubt = is_short.then(|| doubt::short_history(baseline as i64 * grid.step_ms));
+            (Relevance::Near, doubt)
+        } else if incident.lasts(focus) {
+            (Relevance::Distant, Some(doubt::distant(onset_ms, self.time_ms)))
+        } else {
+            return Err(Missing::NearChange(onset_ms));
+        };
+        Ok(Finding {
+            values,
+            basis: Basis::Values,
+            incident,
+            relevance,
+            doubt,
+        })
+    }
+
+    /// The beginning of the series, if that is at the time. Failures may have begun a little earlier. A change of its
+    /// values that is `own_apart` points from the time goes first, if it is nearer.
+    fn beginning(&self, course: &Course, own_apart: Option<usize>) -> Option<Finding> {
+        let focus = self.focus;
+        let at = self.nearest_edge(course, true)?;
+        let apart = at.abs_diff(focus.anchor);
+        let distance = if self.is_alert || course.counts_failures {
+            focus.distance(at)
+        } else {
+            apart
+        };
+        let is_new = course.exists[..at].iter().filter(|exists| **exists).count() * 3 < at;
+        let reach = if course.counts_failures {
+            focus.near
+        } else {
+            focus.exact
+        };
+        if !is_new || distance > reach || own_apart.is_some_and(|own| apart > own.max(focus.exact)) {
+            return None;
+        }
+        let filled = if course.counts { 0..self.grid.len } else { 0..at };
+        let mut found = self.filled(course, filled, at)?;
+        if course.counts_failures {
+            found.relevance = Relevance::Near;
+        }
+        let is_incident = course.counts && distance <= focus.exact;
+        found.doubt = (!is_incident).then(|| doubt::began(self.grid.time_ms(at), self.time_ms));
+        Some(found)
+    }
+
+    /// The end of the series, or a gap in it, if it is missing at the time and hasn't been so for long.
+    fn end(&self, course: &Course) -> Option<Finding> {
+        let (focus, len) = (self.focus, self.grid.len);
+        let at = self.nearest_edge(course, false)?;
+        let back = (at..len).find(|at| course.exists[*at]).unwrap_or(len);
+        // A range outlasts its samples, and the newest sample may just be late.
+        let is_at_time = at <= focus.anchor + focus.exact + focus.delay
+            && focus.anchor <= (back + focus.exact).min(at + focus.near);
+        if !is_at_time || back - at < 2 {
+            return None;
+        }
+        let mut found = self.filled(course, at..back, at)?;
+        found.doubt = (back < len).then(|| doubt::gap(self.grid.time_ms(at), self.time_ms));
+        Some(found)
+    }
+
+    /// The point nearest to the time at which the series begins to exist, or ceases to.
+    fn nearest_edge(&self, course: &Course, begins: bool) -> Option<usize> {
+        let edges = (1..self.grid.len).filter(|at| course.exists[at - 1..=*at] == [!begins, begins]);
+        edges.min_by_key(|at| at.abs_diff(self.focus.anchor))
+    }
+
+    /// The change at the point `at`, with 0 for the points in `part` at which the series is missing.
+    fn filled(&self, course: &Course, part: std::ops::Range<usize>, at: usize) -> Option<Finding> {
+        let value = |(at, value): (usize, &f64)| match course.exists[at] {
+            true if course.counts => *value,
+            true => 1.0,
+            false if part.contains(&at) => 0.0,
+            false => f64::NAN,
+        };
+        let values: Vec<f64> = course.values.iter().enumerate().map(value).collect();
+        Some(Finding {
+            incident: Incident::around(&values, 0..values.len(), (at, MIN_SLACK), self.focus)?,
+            values,
+            basis: if course.counts {
+                Basis::ValuesOrZero
+            } else {
+                Basis::Presence
+            },
+            relevance: Relevance::Turnover,
+            doubt: None,
+        })
+    }
+}
+
+/// A rate rises while its range fills with the first samples of a counter, and falls as the last ones leave it. Neither
+/// is a change of what is counted.
+fn without_ramps(values: &[f64], (first, last): (usize, usize), delay: usize) -> Vec<f64> {
+    let pairs = || values[first..=last].windows(2);
+    let rising = pairs().take(delay).take_while(|pair| pair[0] < pair[1]).count();
+    let falling = pairs()
+        .rev()
+        .take(delay)
+        .take_while(|pair| pair[0] > pair[1])
+        .count();
+    let start = if first > 0 { first + rising } else { 0 };
+    let end = if last + 1 < values.len() {
+        last + 1 - falling
+    } else {
+        last + 1
+    };
+    shape::only(values, start..end)
+}

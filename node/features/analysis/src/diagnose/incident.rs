@@ -1,0 +1,187 @@
+//! Finds the change of a series that is meant by a time, and the points around it that no other change disturbs.
+
+use std::ops::Range;
+
+use super::grid::Grid;
+use super::shape::{self, Shift};
+
+/// The distance in points within which a change is at a point.
+pub(super) const MIN_SLACK: usize = 3;
+/// Fewer points say little about what is usual. Two changes are also separate only with this many points between them.
+pub(super) const MIN_HISTORY: usize = 12;
+/// How exactly a user knows the time of a change.
+const EXACT_MS: i64 = 90_000;
+/// A change that is further from a time is not the one that was meant.
+const NEAR_MS: i64 = 300_000;
+/// Beyond this surprise, a change is not more certain than another one.
+const STRONG_SURPRISE: f64 = 6.0;
+/// The most earlier changes that are skipped.
+const MAX_EARLIER: usize = 4;
+
+/// The time that is to be explained. All fields but `among` are in points of a grid.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Focus {
+    pub(super) anchor: usize,
+    /// A change within this distance is at that time.
+    pub(super) exact: usize,
+    /// One within this distance may still be meant.
+    pub(super) near: usize,
+    /// How long the series takes to follow a change, such as the range of a rate.
+    pub(super) delay: usize,
+    /// How many series are searched. The more they are, the more their noise reaches by chance.
+    pub(super) among: usize,
+}
+
+impl Focus {
+    pub(super) fn new(grid: Grid, time_ms: i64, delay_ms: i64) -> Focus {
+        let points = |duration_ms: i64| ((duration_ms / grid.step_ms) as usize).min(grid.len);
+        Focus {
+            anchor: grid.index_of(time_ms),
+            exact: points(EXACT_MS).max(MIN_SLACK),
+            near: points(NEAR_MS).max(MIN_SLACK),
+            delay: points(delay_ms),
+            among: 1,
+        }
+    }
+
+    /// How far an onset is from the time, beyond what the delay explains.
+    pub(super) fn distance(&self, onset: usize) -> usize {
+        match self.anchor.checked_sub(onset) {
+            Some(earlier) => earlier.saturating_sub(self.delay),
+            None => onset - self.anchor,
+        }
+    }
+}
+
+/// A change of a series.
+pub(super) struct Incident {
+    pub(super) shift: Shift,
+    /// The points between an earlier change and a later, larger one. The series of those would correlate too.
+    pub(super) calm: Range<usize>,
+    /// How far it is from the time of its focus. It is 0 for a change that still grows then.
+    pub(super) distance: usize,
+}
+
+impl Incident {
+    /// The change beyond noise that is nearest to the time, however large others are.
+    pub(super) fn find(values: &[f64], focus: Focus) -> Option<Incident> {
+        let mut found = Incident::nearest(values, 0, focus)?;
+        // An earlier change makes the past look noisy, and so hides a smaller one.
+        for _ in 0..MAX_EARLIER {
+            match found.next(values, focus) {
+                Some(next) => found = next,
+                None => break,
+            }
+        }
+        // What is near the beginning of a series, and further from the time, is part of its start, like a cache that fills.
+        let is_start = values[0].is_nan()
+            && found.calm.start == 0
+            && found.shift.during.start < focus.anchor
+            && found.shift.baseline < found.distance.min(focus.near)
+            && found.distance > focus.exact;
+        (!is_start).then(|| found.before_larger(values, focus).unwrap_or(found))
+    }
+
+    /// The largest change near the point `at` of the points in `part`, whether or not it is beyond noise.
+    pub(super) fn around(
+        values: &[f64],
+        mut part: Range<usize>,
+        (at, slack): (usize, usize),
+        focus: Focus,
+    ) -> Option<Incident> {
+        let mut calm = shape::only(values, part.clone());
+        let mut shift = Shift::find(&calm, at, slack)?;
+        if let Some(previous) = shift.previous(&calm, MIN_HISTORY) {
+            // The other series may recover later than this one.
+            part.start = previous + (shift.during.start - previous) / 4;
+            calm[..part.start].fill(f64::NAN);
+            shift = Shift::find(&calm, shift.during.start, MIN_SLACK)?;
+        }
+        let onset = shift.during.start;
+        let distance = if shift.grows_until(&calm, focus.anchor) {
+            0
+        } else {
+            // A change within a gap may have begun at any of its points.
+            let gap = calm[..onset].iter().rev().take_while(|value| value.is_nan());
+            focus.distance(focus.anchor.clamp(onset - gap.count(), onset))
+        };
+        Some(Incident {
+            shift,
+            calm: part,
+            distance,
+        })
+    }
+
+    /// The nearest one of the largest changes at the time, around it, and anywhere from the point `from` on.
+    fn nearest(values: &[f64], from: usize, focus: Focus) -> Option<Incident> {
+        let found = [MIN_SLACK, focus.near, values.len()]
+            .into_iter()
+            .filter_map(|slack| Incident::around(values, from..values.len(), (focus.anchor, slack), focus))
+            .filter(|found| found.shift.is_beyond_noise(focus.among));
+        let remoteness = |found: &Incident| {
+            (
+                found.distance > focus.near,
+                found.is_outlier(values),
+                found.distance.max(focus.exact),
+            )
+        };
+        found.min_by(|a, b| (remoteness(a).cmp(&remoteness(b))).then(b.certainty().total_cmp(&a.certainty())))
+    }
+
+    /// A change after this one that is nearer to the time.
+    fn next(&self, values: &[f64], focus: Focus) -> Option<Incident> {
+        let Shift {
+            during,
+            before,
+            after,
+            ..
+        } = &self.shift;
+        if self.distance <= MIN_SLACK || during.start > focus.anchor {
+            return None;
+        }
+        let is_over = during.end <= focus.anchor;
+        let settled = if is_over { during.end } else { during.start } + focus.delay;
+        let next = Incident::nearest(values, settled.min(values.len()), focus)?;
+        let is_recovery = (next.shift.after - before).abs() < (after - before).abs() / 4.0 && !is_over;
+        // In a series that wanders, some short past is always calm. So only a clearer change may cut the past off.
+        let is_meant = next.distance < self.distance
+            && self.certainty() >= next.certainty()
+            && next.shift.baseline >= MIN_HISTORY.max(focus.delay)
+            && !next.is_outlier(values)
+            && !(is_recovery && self.distance <= focus.near);
+        is_meant.then_some(next)
+    }
+
+    /// The same change without a far larger one that follows after the time. `None` if there is no such one.
+    fn before_larger(&self, values: &[f64], focus: Focus) -> Option<Incident> {
+        let (onset, len) = (self.shift.during.start, values.len());
+        let settled = (onset + focus.delay).min(len);
+        let later = Shift::find(&shape::only(values, settled..len), settled + MIN_HISTORY, len)?;
+        let end = later.during.start.saturating_sub(focus.delay / 2 + MIN_SLACK);
+        let is_separate = end > focus.anchor.max(onset)
+            && later.baseline >= MIN_HISTORY
+            && later.surprise >= STRONG_SURPRISE
+            && (later.after - later.before).abs() > 2.0 * (later.before - self.shift.before).abs();
+        if !is_separate {
+            return None;
+        }
+        Incident::around(values, self.calm.start..end, (onset, MIN_SLACK), focus)
+            .filter(|found| found.shift.is_beyond_noise(focus.among))
+    }
+
+    fn certainty(&self) -> f64 {
+        self.shift.surprise.min(STRONG_SURPRISE)
+    }
+
+    /// Whether it is a single point, after which the series returned. An alert may fire at the first point of a change.
+    fn is_outlier(&self, values: &[f64]) -> bool {
+        let during = &self.shift.during;
+        during.len() == 1 && values[during.end..].iter().any(|value| !value.is_nan())
+    }
+
+    /// Whether the series is still changed at the time, or was so shortly before.
+    pub(super) fn lasts(&self, focus: Focus) -> bool {
+        let during = &self.shift.during;
+        (during.start..during.end + focus.near).contains(&focus.anchor)
+    }
+}
