@@ -152,21 +152,19 @@ fn backups(status: &BackupStatus) -> Vec<Problem> {
             ..warning(Kind::ClusterQuiet, &summary, detail, advice)
         }];
     }
-    if !status.stopped.is_empty() && status.uses_archive {
-        let advice = "Give all nodes the same sections store and backup. Without them, the archive can't be read or kept.";
-        return vec![warning(
-            Kind::Backup,
-            "Backups have stopped.",
-            &status.stopped,
-            advice,
-        )];
-    }
     if !status.stopped.is_empty() {
-        let advice =
-            "Give all nodes the same sections store and backup. If backups have stopped on purpose, run:";
+        let (advice, command) = if status.uses_archive {
+            ("Without them, the archive can't be read or kept.", "")
+        } else {
+            (
+                "If backups have stopped on purpose, run:",
+                "quorate backup disable",
+            )
+        };
+        let advice = format!("Give all nodes the same sections store and backup. {advice}");
         return vec![Problem {
-            command: "quorate backup disable".to_owned(),
-            ..warning(Kind::Backup, "Backups have stopped.", &status.stopped, advice)
+            command: command.to_owned(),
+            ..warning(Kind::Backup, "Backups have stopped.", &status.stopped, &advice)
         }];
     }
     let of_backup = |summary: &str, why: &str| Problem {
