@@ -231,15 +231,21 @@ async fn open(node: &Node, order: &Order) -> Result<Opened, BackupError> {
         let open = || async {
             let may_create = order.take_over || !order.was_used;
             let plain = || BackupStore::open_for_writing(&config.store, &url, may_create);
-            let had_lost_header = match archive.as_ref().filter(|_| is_own) {
-                Some(archive) => BackupStore::restore_header(&config.store, &url, &archive.header).await?,
-                None => false,
-            };
+            let mut had_lost_header = false;
             let opened = match &archive {
-                Some(archive) if is_own => match check_own(&config, &url, archive, order.take_over).await? {
-                    Ok(source) => Ok((plain().await?, source)),
-                    Err(refusal) => Err(refusal),
-                },
+                Some(archive) if is_own => {
+                    let check = || check_own(&config, &url, archive, order.take_over);
+                    let mut checked = check().await;
+                    if matches!(checked, Err(StoreError::KeyLost(_)))
+                        && BackupStore::restore_header(&config.store, &url, &archive.header).await?
+                    {
+                        (had_lost_header, checked) = (true, check().await);
+                    }
+                    match checked? {
+                        Ok(source) => Ok((plain().await?, source)),
+                        Err(refusal) => Err(refusal),
+                    }
+                }
                 Some(archive) => open_copy(&config, &url, archive).await?,
                 None => Ok((plain().await?, None)),
             };
