@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::directory::StoredDirectory;
 use crate::error::StoreError;
 use crate::manifest::{
-    BackupId, GroupEntry, GroupIndex, ObjectRef, SectionEntry, directory_object, folder_of,
+    BackupId, GroupEntry, GroupIndex, Manifest, ObjectRef, SectionEntry, directory_object, folder_of,
 };
 use crate::recheck::Recheck;
 use crate::store::{BackupStore, CONCURRENT_REQUESTS, rows_of};
@@ -114,25 +114,35 @@ impl BackupStore {
         let Some(newest) = self.backups().await?.pop() else {
             return Ok(0);
         };
-        let (cluster, used) = self.items_of(newest).await?;
+        let newest = self.intact_manifest(newest).await?;
         let mut foreign = BTreeSet::new();
         for backup in backups {
-            let (its_cluster, items) = self.items_of(*backup).await?;
-            foreign.extend(
-                items
-                    .into_iter()
-                    .filter(|item| its_cluster != cluster && !used.contains(item)),
-            );
+            if let Some(manifest) = self.intact_manifest(*backup).await?
+                && newest
+                    .as_ref()
+                    .is_none_or(|newest| newest.cluster != manifest.cluster)
+            {
+                foreign.append(&mut self.items_of(&manifest).await?);
+            }
         }
-        Ok(foreign.len())
+        match newest {
+            Some(newest) if !foreign.is_empty() => {
+                Ok(foreign.difference(&self.items_of(&newest).await?).count())
+            }
+            _ => Ok(foreign.len()),
+        }
     }
 
-    /// The cluster that has made a backup, and its items.
-    async fn items_of(&self, backup: BackupId) -> Result<(String, BTreeSet<ItemRef>), StoreError> {
-        let manifest = match self.manifest(backup).await {
-            Err(error) if error.is_damage() => return Ok(Default::default()),
-            manifest => manifest?,
-        };
+    /// `None` if it is missing or damaged.
+    async fn intact_manifest(&self, backup: BackupId) -> Result<Option<Manifest>, StoreError> {
+        match self.manifest(backup).await {
+            Err(error) if error.is_damage() => Ok(None),
+            manifest => manifest.map(Some),
+        }
+    }
+
+    /// The items of a backup. This reads the indexes of all its groups.
+    async fn items_of(&self, manifest: &Manifest) -> Result<BTreeSet<ItemRef>, StoreError> {
         let indexes = manifest
             .groups
             .iter()
@@ -142,10 +152,7 @@ impl BackupStore {
             .try_collect()
             .await?;
         let sections = indexes.iter().flat_map(|index| &index.sections);
-        Ok((
-            manifest.cluster,
-            sections.filter_map(SectionEntry::item).collect(),
-        ))
+        Ok(sections.filter_map(SectionEntry::item).collect())
     }
 
     /// Whether an object of an item is missing or damaged now. It reads all of them.
