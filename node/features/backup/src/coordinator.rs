@@ -478,7 +478,7 @@ impl Coordinator<'_> {
             let progress = GroupProgress {
                 share,
                 uploaded_bytes,
-                is_finished: status.has_ended(),
+                is_finished: status.end().is_some(),
             };
             self.progress.lock().insert(group, progress);
         };

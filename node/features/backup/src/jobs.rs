@@ -21,13 +21,11 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(15);
 /// How far a job is.
 pub(crate) trait Status: Clone + Send + Sync + 'static {
     /// What a job ends with.
-    type End;
+    type End: Clone;
     const BEGUN: Self;
 
-    fn has_ended(&self) -> bool;
-
     /// `None` while the job runs.
-    fn into_end(self) -> Option<Self::End>;
+    fn end(&self) -> Option<&Self::End>;
 }
 
 struct Job<S> {
@@ -57,7 +55,8 @@ impl<S: Status> Jobs<S> {
             .clone();
         job.polled.notify_one();
         let mut status = job.status.subscribe();
-        let _still_running = timeout(POLL, async { drop(status.wait_for(S::has_ended).await) }).await;
+        let ended = async { drop(status.wait_for(|status| status.end().is_some()).await) };
+        let _still_running = timeout(POLL, ended).await;
         job.status.borrow().clone()
     }
 
@@ -107,8 +106,8 @@ where
         };
         let status = status.map_err(|failure| failure.error)?;
         report(&status);
-        if let Some(end) = status.into_end() {
-            return Ok(end);
+        if let Some(end) = status.end() {
+            return Ok(end.clone());
         }
     }
 }

@@ -73,11 +73,7 @@ impl Status for UploadStatus {
         uploaded_bytes: 0,
     };
 
-    fn has_ended(&self) -> bool {
-        matches!(self, UploadStatus::Ended(_))
-    }
-
-    fn into_end(self) -> Option<Self::End> {
+    fn end(&self) -> Option<&Self::End> {
         match self {
             UploadStatus::Running { .. } => None,
             UploadStatus::Ended(ended) => Some(ended),

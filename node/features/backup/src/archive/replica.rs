@@ -29,12 +29,8 @@ impl Status for Reply {
     type End = Reply;
     const BEGUN: Reply = Reply::Running;
 
-    fn has_ended(&self) -> bool {
-        !matches!(self, Reply::Running)
-    }
-
-    fn into_end(self) -> Option<Reply> {
-        Some(self).filter(Reply::has_ended)
+    fn end(&self) -> Option<&Reply> {
+        (!matches!(self, Reply::Running)).then_some(self)
     }
 }
 
