@@ -1,11 +1,14 @@
 //! Old spans and lines move to the store, and stay readable through deletions and restores.
 
+use std::sync::mpsc;
+
 use serde_json::{Value, json};
 
+use super::mock_bucket::MockBucket;
 use super::{Store, metric};
 use crate::logs::{self, ALL, exported, push};
 use crate::support::nodes::Nodes;
-use crate::support::{assert_contains, get, now_ms, post, wait_until};
+use crate::support::{JSON, assert_contains, get, now_ms, post, wait_until};
 use crate::traces::{self, await_value, search, send};
 
 const FLAGS: [&str; 6] = [
@@ -137,4 +140,62 @@ fn a_tenant_whose_deletions_wait_for_the_archive_is_refused_at_once_and_stops_no
     nodes.run("backup create");
     nodes.run(&delete("other", 10));
     assert_eq!(exported(&nodes, "other").len(), 89);
+}
+
+#[test]
+fn a_write_names_the_store_that_hangs_and_a_successor_is_warned_of_the_archive() {
+    let (bucket, store) = MockBucket::start();
+    let flags = [&FLAGS[..], &["--write-request-timeout=3s"]].concat();
+    let former = store.nodes(&flags).bootstrapped(1, 1);
+    let body = logs::body(now_ms() - HOUR_MS, 0..100);
+    push(&former, 1, &body);
+    let stored = || metric(&former, 1, "quorate_stored_lines");
+    wait_until("the count of lines", || stored() == 100.0);
+    wait_until("archived lines", || {
+        former.run("backup create");
+        stored() == 0.0
+    });
+
+    let (release, released) = mpsc::channel::<()>();
+    bucket.set_rule(move |_| {
+        // This returns when the sender is dropped.
+        let _ = released.recv();
+        None
+    });
+    let resend = || {
+        post(
+            former.http(1),
+            "/loki/api/v1/push?only_missing=true",
+            &[JSON],
+            &body,
+        )
+    };
+    let (status, text) = resend();
+    drop(release);
+    assert_eq!(status, 503, "{text}");
+    assert_contains!(text, "were not read within write.request_timeout", &store.url);
+    assert_eq!(resend().0, 204);
+    assert_eq!(exported(&former, "default").len(), 100);
+    drop(former);
+
+    let successor = store.nodes(&FLAGS).bootstrapped(1, 1);
+    let last = store.newest(&successor);
+    successor.run("backup create --take-over");
+    let warnings = |line: String| {
+        let outcome = successor.try_run(&format!("{line} {}", store.flag()));
+        assert!(outcome.is_success, "{line}: {}", outcome.stderr);
+        outcome.stderr
+    };
+    let warning = "that only a former owner of the store uses";
+    assert!(!warnings(format!("backup release {}", store.newest(&successor))).contains(warning));
+    assert_contains!(
+        warnings(format!("backup release {last}")),
+        warning,
+        "Hold the backup again"
+    );
+    assert_contains!(
+        warnings(format!("backup delete {last} --yes")),
+        warning,
+        "Keep that backup"
+    );
 }
