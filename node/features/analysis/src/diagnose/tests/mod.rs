@@ -1,6 +1,7 @@
 //! Diagnoses of made-up incidents.
 
 mod doubts;
+mod generated;
 mod incidents;
 mod line_store;
 mod lines;
