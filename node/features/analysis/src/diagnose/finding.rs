@@ -198,11 +198,11 @@ impl Finder {
 
     /// The change at the point `at`, with 0 for the points in `part` at which the series is missing.
     fn filled(&self, course: &Course, part: std::ops::Range<usize>, at: usize) -> Option<Finding> {
-        let value = |(at, value): (usize, &f64)| match course.exists[at] {
-            true if course.counts => *value,
-            true => 1.0,
-            false if part.contains(&at) => 0.0,
-            false => f64::NAN,
+        let value = |(at, value): (usize, &f64)| match (course.exists[at], course.counts) {
+            (true, true) => *value,
+            (true, false) => 1.0,
+            (false, _) if part.contains(&at) => 0.0,
+            (false, _) => f64::NAN,
         };
         let values: Vec<f64> = course.values.iter().enumerate().map(value).collect();
         Some(Finding {
