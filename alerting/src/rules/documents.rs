@@ -1,16 +1,19 @@
-//! Rule files as repositories have them: several documents, manifests of Kubernetes, and the keys of other rulers.
+//! Rule files as repositories have them: several documents, manifests of Kubernetes, SLOs, and the keys of other rulers.
 
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node, Value};
 
 use super::file::{Reader, Reading, gather};
 use super::group::RuleGroup;
 use super::language::Language;
+use super::slo::{Slo, SloReader, read_open_slo, read_service_level, read_slos, read_sloth_file};
 
 /// What a file holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RuleFile {
     /// Its documents that have rules, in order.
     pub documents: Vec<RuleDocument>,
+    /// The SLOs that some of their groups were generated from.
+    pub slos: Vec<Slo>,
     /// Keys that have no effect.
     pub warnings: Vec<Diagnostic>,
     /// Documents that are something else, such as another manifest or tests of rules.
@@ -28,16 +31,18 @@ pub struct RuleDocument {
     pub groups: Vec<RuleGroup>,
 }
 
-/// Parses a rule file of Prometheus, Loki, Thanos or mimirtool, or `PrometheusRule` manifests, and reports all of its errors.
+/// Parses a rule file of Prometheus, Loki, Thanos or mimirtool, `PrometheusRule` manifests, or SLOs, and reports all of
+/// its errors.
 pub fn read_rule_file(text: &str, reading: Reading) -> Result<RuleFile, Vec<Diagnostic>> {
     gather(text, |roots, diagnostics| {
         let mut reader = Reader::lenient(diagnostics, reading);
+        let mut slos = SloReader::new(diagnostics, reading);
         let mut file = RuleFile {
             is_plain: true,
             ..RuleFile::default()
         };
         for root in roots {
-            file.add(root, &mut reader, None);
+            file.add(root, &mut reader, &mut slos, None);
         }
         if file.documents.is_empty() && roots.is_empty() {
             file.documents.push(RuleDocument {
@@ -46,6 +51,9 @@ pub fn read_rule_file(text: &str, reading: Reading) -> Result<RuleFile, Vec<Diag
             });
         }
         file.warnings = reader.into_warnings();
+        file.warnings.extend(slos.warnings);
+        file.warnings.sort();
+        file.slos = slos.slos;
         file.is_plain &= roots.len() <= 1 && file.warnings.is_empty();
         // The language may come from the caller, so the text alone may be read in another one.
         let mut groups = file.documents.iter().flat_map(|document| &document.groups);
@@ -56,26 +64,51 @@ pub fn read_rule_file(text: &str, reading: Reading) -> Result<RuleFile, Vec<Diag
 
 impl RuleFile {
     /// Adds a document. Items of a `PrometheusRuleList` may leave their kind out, so they have an `implied_kind`.
-    fn add(&mut self, node: &Node, reader: &mut Reader<'_>, implied_kind: Option<&str>) {
+    fn add(
+        &mut self,
+        node: &Node,
+        reader: &mut Reader<'_>,
+        slos: &mut SloReader<'_>,
+        implied_kind: Option<&str>,
+    ) {
         let diagnostics = reader.diagnostics;
         let entry = |name| entry(node, name);
         let kind = entry("kind").and_then(Node::text).or(implied_kind);
         // A misspelt rule file must be an error, or `--prune` would delete its rules.
         let has_groups = entry("groups").is_some();
-        self.is_plain &= kind.is_none() && entry("namespace").is_none();
+        self.is_plain &= kind.is_none() && entry("namespace").is_none() && entry("slos").is_none();
+        let spec_has = |key| entry("spec").and_then(|spec| self::entry(spec, key)).is_some();
         match kind.filter(|_| !has_groups) {
-            Some("PrometheusRule") => self.documents.push(manifest(node, reader)),
-            Some(list @ ("List" | "PrometheusRuleList")) => {
+            Some(kind @ "PrometheusRule") => {
+                let read =
+                    |spec: &Node, reader: &mut Reader<'_>| reader.groups(Fields::of(spec, diagnostics));
+                self.documents.push(manifest(node, kind, reader, read));
+            }
+            Some(kind @ "PrometheusServiceLevel") => {
+                let read = |spec: &Node, _: &mut Reader<'_>| read_service_level(spec, slos);
+                self.documents.push(manifest(node, kind, reader, read));
+            }
+            Some("SLO") if entry("apiVersion").and_then(Node::text) == Some("openslo/v1alpha") => {
+                self.add_groups(read_open_slo(node, slos));
+            }
+            Some("SLO") => self.skip(node, "of the kind SLO, only openslo/v1alpha is read".to_owned()),
+            Some("AlertWindows") => {
+                let what = "Sloth's AlertWindows are not read, so SLOs have the standard burn rates";
+                self.skip(node, what.to_owned());
+            }
+            Some(list @ ("List" | "PrometheusRuleList" | "PrometheusServiceLevelList")) => {
                 let implied_kind = list.strip_suffix("List").filter(|kind| !kind.is_empty());
                 for item in Fields::of(node, diagnostics).list("items") {
-                    self.add(item, reader, implied_kind);
+                    self.add(item, reader, slos, implied_kind);
                 }
             }
-            Some(kind)
-                if entry("spec")
-                    .and_then(|spec| self::entry(spec, "groups"))
-                    .is_some() =>
-            {
+            Some(kind) if spec_has("slos") => {
+                diagnostics.at(
+                    node,
+                    format!("a manifest with `slos` has the kind PrometheusServiceLevel, not {kind:?}"),
+                );
+            }
+            Some(kind) if spec_has("groups") => {
                 diagnostics.at(
                     node,
                     format!("a manifest with rule groups has the kind PrometheusRule, not {kind:?}"),
@@ -85,13 +118,27 @@ impl RuleFile {
             None if !has_groups && entry("tests").is_some() => {
                 self.skip(node, "these are tests, for `quorate rules test`".to_owned());
             }
+            None if !has_groups && entry("version").is_some() && entry("slos").is_some() => {
+                self.add_groups(read_sloth_file(node, slos));
+            }
             None => {
                 let mut fields = Fields::of(node, diagnostics);
                 let namespace = Some(fields.text("namespace")).filter(|name| !name.is_empty());
-                let groups = reader.groups(fields);
+                let generated = read_slos(fields.list("slos"), slos);
+                let mut groups = reader.groups(fields);
+                // An SLO may read what the groups beside it record.
+                groups.extend(generated);
                 self.documents.push(RuleDocument { namespace, groups });
             }
         }
+    }
+
+    /// Adds a document that names no namespace.
+    fn add_groups(&mut self, groups: Vec<RuleGroup>) {
+        self.documents.push(RuleDocument {
+            namespace: None,
+            groups,
+        });
     }
 
     fn skip(&mut self, node: &Node, what: String) {
@@ -112,17 +159,22 @@ fn entry<'a>(node: &'a Node, name: &str) -> Option<&'a Node> {
     found.map(|(_, value)| value)
 }
 
-fn manifest(node: &Node, reader: &mut Reader<'_>) -> RuleDocument {
+fn manifest(
+    node: &Node,
+    kind: &str,
+    reader: &mut Reader<'_>,
+    read_spec: impl FnOnce(&Node, &mut Reader<'_>) -> Vec<RuleGroup>,
+) -> RuleDocument {
     let diagnostics = reader.diagnostics;
     let mut fields = Fields::of(node, diagnostics);
     let namespace = manifest_name(fields.take("metadata"), diagnostics);
     if namespace.is_none() {
-        diagnostics.at(node, "a PrometheusRule needs `metadata.name`");
+        diagnostics.at(node, format!("a {kind} needs `metadata.name`"));
     }
     let groups = match fields.take("spec") {
-        Some(spec) => reader.groups(Fields::of(spec, diagnostics)),
+        Some(spec) => read_spec(spec, reader),
         None => {
-            diagnostics.at(node, "a PrometheusRule needs `spec`");
+            diagnostics.at(node, format!("a {kind} needs `spec`"));
             Vec::new()
         }
     };

@@ -52,9 +52,13 @@ pub fn read_rules(text: &str, reading: Reading) -> Result<Vec<RuleGroup>, Vec<Di
             );
         }
         let mut reader = Reader::strict(diagnostics, reading);
-        let groups = roots
-            .first()
-            .map(|root| reader.groups(Fields::of(root, diagnostics)));
+        let groups = roots.first().map(|root| {
+            let mut fields = Fields::of(root, diagnostics);
+            if let Some(slos) = fields.section("slos") {
+                diagnostics.at(slos, "these are SLOs; `quorate rules apply` takes such files");
+            }
+            reader.groups(fields)
+        });
         groups.unwrap_or_default()
     })
 }
@@ -319,7 +323,7 @@ fn read_rule<'n>(node: &'n Node, number: usize, reader: &Reader<'n>) -> RuleDraf
 }
 
 /// Checks the fields of a rule against each other.
-fn errors_of(rule: &Rule, language: Language) -> Vec<String> {
+pub(super) fn errors_of(rule: &Rule, language: Language) -> Vec<String> {
     let mut wrong = Vec::new();
     if rule.kind == RuleKind::Recording && !rule.name.is_empty() {
         for (field, is_set) in [

@@ -10,6 +10,7 @@ mod group;
 mod language;
 mod lines;
 mod schedule;
+pub mod slo;
 mod write;
 
 pub use difference::difference;
@@ -25,7 +26,7 @@ pub use group::{Rule, RuleGroup, RuleKind};
 pub use language::{Language, UnknownLanguage};
 pub use lines::{AlertLine, LinesBySeries, MAX_ALERT_LINES, inert};
 pub use schedule::{next_tick, offset_ms};
-pub use write::{write_rule_group, write_rules};
+pub use write::{write_rule_group, write_rules, write_rules_in_blocks};
 
 #[cfg(test)]
 mod tests;

@@ -10,16 +10,29 @@ use super::language::Language;
 
 /// The groups as a rule file.
 pub fn write_rules(groups: &[RuleGroup]) -> String {
+    write_file(groups, on_one_line)
+}
+
+/// The groups as a rule file for people to read: texts of several lines are blocks.
+pub fn write_rules_in_blocks(groups: &[RuleGroup]) -> String {
+    write_file(groups, as_block)
+}
+
+fn write_file(groups: &[RuleGroup], style: Style) -> String {
     let mut out = String::from("groups:\n");
     for group in groups {
         out.push_str("- ");
-        out.push_str(write_rule_group(group, 2).trim_start());
+        out.push_str(write_group(group, 2, style).trim_start());
     }
     out
 }
 
 /// The group with this indentation, as an item of a list.
 pub fn write_rule_group(group: &RuleGroup, indent: usize) -> String {
+    write_group(group, indent, on_one_line)
+}
+
+fn write_group(group: &RuleGroup, indent: usize, style: Style) -> String {
     let mut lines = group_lines(group);
     lines.push(
         if group.rules.is_empty() {
@@ -29,7 +42,7 @@ pub fn write_rule_group(group: &RuleGroup, indent: usize) -> String {
         }
         .to_owned(),
     );
-    lines.extend(group.rules.iter().flat_map(|rule| rule_lines(rule, on_one_line)));
+    lines.extend(group.rules.iter().flat_map(|rule| rule_lines(rule, style)));
     let pad = " ".repeat(indent);
     lines.iter().flat_map(|line| [&pad, line, "\n"]).collect()
 }

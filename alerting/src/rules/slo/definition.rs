@@ -1,0 +1,162 @@
+//! Reads SLOs in Quorate's own format.
+
+use std::collections::BTreeMap;
+
+use quorate_yaml::{Fields, Node, Value};
+
+use super::burn::Conditions;
+use super::events::Events;
+use super::generate::{Counted, Definition, groups};
+use super::query::QueryError;
+use super::{
+    DEFAULT_WINDOW_MS, SloReader, Texts, ValueError, has, parse_percentage, parse_window, read_name, require,
+    required,
+};
+use crate::rules::group::RuleGroup;
+
+/// Reads the items of the key `slos`, and returns their rule groups.
+pub(in crate::rules) fn read_slos(items: &[Node], reader: &mut SloReader<'_>) -> Vec<RuleGroup> {
+    let mut all = Vec::new();
+    for node in items {
+        if reader.is_full() {
+            break;
+        }
+        if has(node, "sli") {
+            let what = "this SLO is in Sloth's format, so its file needs `version: prometheus/v1`";
+            reader.diagnostics.at(node, what);
+        } else if let Some(slo) = read(node, reader) {
+            warn_of_silent_alerts(node, &slo, reader);
+            all.extend(reader.accept(node, &slo.id(), slo.window_ms, groups(&slo)));
+        }
+    }
+    all
+}
+
+fn read(node: &Node, reader: &SloReader<'_>) -> Option<Definition> {
+    let mut fields = Fields::of(node, reader.diagnostics);
+    let name = read_name(&mut fields, "name");
+    let service = has(node, "service").then(|| read_name(&mut fields, "service"));
+    let percent = required(&mut fields, "target", parse_target);
+    let window_ms = fields.read("window", parse_window).unwrap_or(DEFAULT_WINDOW_MS);
+    let (labels, annotations) = (fields.map("labels"), fields.map("annotations"));
+    let (page, ticket) = (read_alert(&mut fields, "page"), read_alert(&mut fields, "ticket"));
+    let given_by = has(node, "by").then(|| fields.one_or_more("by"));
+
+    let counted = match (has(node, "good"), has(node, "errors")) {
+        (true, false) => Some(Counted::Good),
+        (false, true) => Some(Counted::Errors),
+        _ => {
+            fields.error("an SLO needs either `good` or `errors`");
+            None
+        }
+    };
+    require(&fields, "total");
+    let [good, errors, total] = ["good", "errors", "total"].map(|key| {
+        let (node, text) = fields.scalar(key)?;
+        let place = Place { key, node, reader };
+        let events = place.or_report(Events::parse(text, reader.reading.features))?;
+        Some((place, events))
+    });
+    if !reader.reading.ignores_unknown_keys {
+        fields.finish();
+    }
+
+    let ((part_place, part), (total_place, total)) = good.or(errors).zip(total)?;
+    let wrong = |what: String| reader.diagnostics.at(node, what);
+    if part.is_increase() != total.is_increase() {
+        let key = part_place.key;
+        wrong(format!(
+            "only one of `{key}` and `total` uses `increase`, so their units differ; use `rate` in both"
+        ));
+    }
+    let by = match given_by {
+        Some(by) => by.into_iter().map(|(_, label)| label.to_owned()).collect(),
+        None => total.grouping(),
+    };
+    for label in by.iter().chain(labels.keys()) {
+        if label.is_empty() || label == "__name__" || label.starts_with("sloth_") {
+            wrong(format!("the label {label:?} is reserved; choose another name"));
+        }
+    }
+    for label in by.iter().filter(|label| labels.contains_key(*label)) {
+        wrong(format!(
+            "`labels` would overwrite {label:?}, which `by` needs to distinguish its series"
+        ));
+    }
+    let conditions = Conditions::of(window_ms);
+    let summands = |place: &Place<'_>, events: &Events| {
+        let ranges = conditions.ranges().into_iter();
+        let all = ranges.map(|range_ms| Ok((range_ms, events.summands(range_ms, &by)?)));
+        place.or_report(all.collect::<Result<BTreeMap<_, _>, QueryError>>())
+    };
+    let (part, total) = summands(&part_place, &part).zip(summands(&total_place, &total))?;
+    if part == total {
+        wrong(format!("`{}` and `total` are the same", part_place.key));
+    }
+    Some(Definition {
+        name: name?,
+        service: service.flatten(),
+        percent: percent?,
+        window_ms,
+        conditions,
+        counted: counted?,
+        part,
+        total,
+        by,
+        labels,
+        annotations,
+        page,
+        ticket,
+    })
+}
+
+/// Where a query is written.
+struct Place<'a> {
+    key: &'a str,
+    node: &'a Node,
+    reader: &'a SloReader<'a>,
+}
+
+impl Place<'_> {
+    fn or_report<T>(&self, result: Result<T, QueryError>) -> Option<T> {
+        let report = |error| {
+            self.reader
+                .diagnostics
+                .at(self.node, format!("`{}`: {error}", self.key))
+        };
+        result.map_err(report).ok()
+    }
+}
+
+fn parse_target(text: &str) -> Result<f64, ValueError> {
+    match parse_percentage(text)? {
+        100.0.. => Err(ValueError::NoBudget),
+        ..=1.0 if !text.contains('%') => Err(ValueError::Share(text.to_owned())),
+        percent => Ok(percent),
+    }
+}
+
+/// The labels of an alert, or `None` if it is turned off.
+fn read_alert(fields: &mut Fields<'_>, key: &str) -> Option<Texts> {
+    let is_flag = matches!(&fields.node.value, Value::Mapping(entries)
+        if entries.iter().any(|(name, value)| name.name == key && value.text().is_some()));
+    if is_flag {
+        fields.flag(key)?.then(Texts::new)
+    } else {
+        Some(fields.map(key))
+    }
+}
+
+/// With a low target, even a total outage doesn't reach the burn rates of a page.
+fn warn_of_silent_alerts(node: &Node, slo: &Definition, reader: &mut SloReader<'_>) {
+    let mut conditions = slo.conditions.page.iter();
+    if slo.page.is_some() && conditions.all(|condition| condition.rate * slo.budget() >= 1.0) {
+        let what = format!(
+            "SLO {:?} never pages, because even an outage burns the budget of {} % too slowly; raise the target, or \
+             write `page: false`",
+            slo.id(),
+            slo.percent
+        );
+        reader.warn(node.line, node.column, what);
+    }
+}

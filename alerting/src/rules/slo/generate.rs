@@ -1,0 +1,232 @@
+//! The rules of an SLO in Quorate's own format.
+//!
+//! Alerts read the user's counters, so they are exact from the first evaluation on. The budget reads two recorded
+//! series, so its cost doesn't depend on how many series count the events.
+
+use std::collections::BTreeMap;
+
+use quorate_go_template::go::format_significant;
+use quorate_promql::parse::{format_duration, quote};
+
+use super::burn::{Condition, Conditions, SHORTEST_MS, ranges};
+use super::series::{self, error_ratio, matchers, record, show_label, window_label};
+use super::{MINUTE_MS, Texts, merged, show_days, texts};
+use crate::rules::group::{Rule, RuleGroup, RuleKind};
+
+const ALERT: &str = "ErrorBudgetBurn";
+/// All events and the failed ones, per second.
+const EVENTS: &str = "slo:sli_events:rate5m";
+const ERRORS: &str = "slo:sli_errors:rate5m";
+
+/// The interval of the rules that read days of samples. It is below the five minutes after which queries miss a series.
+const SLOW_INTERVAL_MS: i64 = 4 * MINUTE_MS;
+
+/// Which events an SLO counts besides the total.
+#[derive(Clone, Copy)]
+pub(super) enum Counted {
+    Good,
+    Errors,
+}
+
+/// An SLO whose keys are checked.
+pub(super) struct Definition {
+    pub(super) name: String,
+    pub(super) service: Option<String>,
+    pub(super) percent: f64,
+    pub(super) window_ms: i64,
+    pub(super) conditions: Conditions,
+    pub(super) counted: Counted,
+    /// For each range of the conditions, the rates of the counted events.
+    pub(super) part: BTreeMap<i64, String>,
+    /// The same for all events.
+    pub(super) total: BTreeMap<i64, String>,
+    pub(super) by: Vec<String>,
+    pub(super) labels: Texts,
+    pub(super) annotations: Texts,
+    /// The labels of each alert, unless it is turned off.
+    pub(super) page: Option<Texts>,
+    pub(super) ticket: Option<Texts>,
+}
+
+/// What differs between the two alerts.
+struct Urgency {
+    kind: &'static str,
+    severity: &'static str,
+    pace: &'static str,
+}
+
+const PAGE: Urgency = Urgency {
+    kind: "page",
+    severity: "critical",
+    pace: "fast",
+};
+const TICKET: Urgency = Urgency {
+    kind: "ticket",
+    severity: "warning",
+    pace: "steadily",
+};
+
+/// A group with what a page needs, and one with the rules over long ranges, which must not delay it.
+pub(super) fn groups(slo: &Definition) -> Vec<RuleGroup> {
+    let (labels, budget) = (slo.series_labels(), slo.budget());
+    let plain = |name, expr| record(name, expr, labels.clone());
+    let quick_ranges = ranges(&slo.conditions.page);
+    let (current, period) = (error_ratio(SHORTEST_MS), error_ratio(slo.window_ms));
+
+    let mut quick = vec![plain(EVENTS, slo.sum(&slo.total[&SHORTEST_MS]))];
+    quick.extend(quick_ranges.iter().map(|range_ms| slo.ratio_rule(*range_ms)));
+    quick.extend(slo.alert(&PAGE, slo.page.as_ref(), &slo.conditions.page));
+    let target = format_significant(slo.percent / 100.0, 12);
+    quick.extend([
+        // From the ratio, so that it is 0 without a series of errors, and never more than the events.
+        plain(ERRORS, format!("{}\n* {}", slo.read(&current), slo.read(EVENTS))),
+        plain(
+            series::CURRENT_BURN_RATE,
+            format!("{} / {budget}", slo.read(&current)),
+        ),
+        plain(series::OBJECTIVE, format!("vector({target})")),
+        plain(series::ERROR_BUDGET, format!("vector({budget})")),
+        series::days_rule(slo.window_ms, &labels),
+        series::info_rule(&labels, slo.percent, "quorate", "quorate"),
+    ]);
+
+    let mut slow = Vec::new();
+    if slo.ticket.is_some() {
+        let ticket_ranges = ranges(&slo.conditions.ticket);
+        let missing = ticket_ranges.difference(&quick_ranges);
+        slow.extend(missing.map(|range_ms| slo.ratio_rule(*range_ms)));
+    }
+    slow.extend(slo.alert(&TICKET, slo.ticket.as_ref(), &slo.conditions.ticket));
+    slow.extend([
+        slo.period_rule(),
+        plain(
+            series::PERIOD_BURN_RATE,
+            format!("{} / {budget}", slo.read(&period)),
+        ),
+        plain(
+            series::REMAINING_BUDGET,
+            format!("1 - {}", slo.read(series::PERIOD_BURN_RATE)),
+        ),
+    ]);
+
+    let group = |part: &str, interval_ms, rules| RuleGroup {
+        name: format!("slo-{part}-{}", slo.id()),
+        interval_ms,
+        rules,
+        ..RuleGroup::default()
+    };
+    vec![group("burn", 0, quick), group("budget", SLOW_INTERVAL_MS, slow)]
+}
+
+impl Definition {
+    pub(super) fn id(&self) -> String {
+        match &self.service {
+            Some(service) => format!("{service}-{}", self.name),
+            None => self.name.clone(),
+        }
+    }
+
+    /// The share of events that may fail, without the rounding error of the subtraction.
+    pub(super) fn budget(&self) -> f64 {
+        let budget = (100.0 - self.percent) / 100.0;
+        format_significant(budget, 8).parse().unwrap_or(budget)
+    }
+
+    fn id_label(&self) -> Texts {
+        texts([(series::ID, &self.id())])
+    }
+
+    fn series_labels(&self) -> Texts {
+        let service = self.service.as_ref().unwrap_or(&self.name);
+        let names = texts([(series::SERVICE, service), (series::NAME, &self.name)]);
+        merged([&self.labels, &self.id_label(), &names])
+    }
+
+    fn selector(&self, metric: &str) -> String {
+        format!("{metric}{}", matchers(&self.id_label()))
+    }
+
+    fn aggregate(&self, operator: &str, expr: &str) -> String {
+        let by: Vec<String> = self.by.iter().map(|label| show_label(label)).collect();
+        match by.as_slice() {
+            [] => format!("{operator}({expr})"),
+            by => format!("{operator} by ({}) ({expr})", by.join(", ")),
+        }
+    }
+
+    fn sum(&self, expr: &str) -> String {
+        self.aggregate("sum", expr)
+    }
+
+    /// A recorded series with only the labels of `by`. Just after a change of `labels`, there are two of each.
+    fn read(&self, metric: &str) -> String {
+        self.aggregate("max", &self.selector(metric))
+    }
+
+    fn record_ratio(&self, range_ms: i64, expr: String) -> Rule {
+        let labels = merged([&self.series_labels(), &window_label(range_ms)]);
+        record(&error_ratio(range_ms), expr, labels)
+    }
+
+    /// The share of failed events: from 0 to 1, and 0 without traffic.
+    fn ratio_rule(&self, range_ms: i64) -> Rule {
+        let (part, total) = (self.sum(&self.part[&range_ms]), self.sum(&self.total[&range_ms]));
+        let expr = match self.counted {
+            // If there are events but no series of good ones, all have failed.
+            Counted::Good => format!("clamp_min(1 - {part}\n  / ({total} > 0), 0)\nor {total} > bool 0"),
+            Counted::Errors => {
+                let events = self.read(EVENTS);
+                format!("clamp_max({part}\n  / ({total} > 0), 1)\nor 0 * {events}")
+            }
+        };
+        self.record_ratio(range_ms, expr)
+    }
+
+    /// The failed events of the window over all its events. The sums join the series from before a change of `labels`.
+    fn period_rule(&self) -> Rule {
+        let window = format_duration(self.window_ms);
+        let [errors, events] = [ERRORS, EVENTS]
+            .map(|metric| self.sum(&format!("sum_over_time({}[{window}])", self.selector(metric))));
+        let expr = format!("{errors}\n  / ({events} > 0)\nor 0 * {}", self.read(EVENTS));
+        self.record_ratio(self.window_ms, expr)
+    }
+
+    fn alert(&self, urgency: &Urgency, own: Option<&Texts>, conditions: &[Condition; 2]) -> Option<Rule> {
+        let holds = |condition: Condition| {
+            let [long, short] = [condition.long_ms, condition.short_ms].map(|range_ms| {
+                let ratio = self.selector(&error_ratio(range_ms));
+                let (rate, budget) = (condition.rate, self.budget());
+                format!("max without ({}) ({ratio}) > {rate} * {budget}", series::WINDOW)
+            });
+            format!("(\n  {long}\n  and\n  {short}\n)")
+        };
+        let mut labels = merged([&self.id_label(), &texts([(series::SEVERITY, urgency.kind)])]);
+        // The alert has the SLO's labels from its series.
+        if !self.labels.contains_key("severity") {
+            labels.insert("severity".to_owned(), urgency.severity.to_owned());
+        }
+        let values = self.by.iter().map(|label| quote(label.as_bytes()));
+        let values: String = values
+            .map(|label| format!(" {{{{ index $labels {label} }}}}"))
+            .collect();
+        let summary = format!(
+            "{}{values} is burning its error budget {}",
+            self.id(),
+            urgency.pace
+        );
+        let description = format!(
+            "{{{{ $value | humanizePercentage }}}} of the recent events have failed. The target is {}% in {}.",
+            self.percent,
+            show_days(self.window_ms)
+        );
+        let usual = texts([("summary", &summary), ("description", &description)]);
+        Some(Rule {
+            kind: RuleKind::Alerting,
+            name: ALERT.to_owned(),
+            expr: conditions.map(holds).join(" or "),
+            labels: merged([&labels, own?]),
+            annotations: merged([&usual, &self.annotations]),
+            ..Rule::default()
+        })
+    }
+}
