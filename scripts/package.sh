@@ -36,7 +36,7 @@ put 644 deploy/systemd/quorate-agent.service usr/lib/systemd/system/quorate-agen
 put 644 deploy/debian/quorate.yaml etc/quorate/quorate.yaml
 put 644 deploy/quorate.example.yaml usr/share/doc/quorate/examples/quorate.example.yaml
 for example in prometheus.yml alerts.yml alertmanager.yml rules/forecasts.yml rules/hosts.yml rules/quorate.yml rules/watchdog.yml \
-    dashboards/hosts.json dashboards/quorate.json; do
+    dashboards/hosts.json dashboards/quorate.json dashboards/slos.json; do
     put 644 "deploy/$example" "usr/share/doc/quorate/examples/$example"
 done
 # The manual, with the runbooks that the standard alerts link to.

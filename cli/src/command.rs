@@ -76,6 +76,11 @@ pub enum Command {
     /// Check, test and apply recording and alerting rules.
     #[command(alias = "rule")]
     Rules(crate::rules::RulesArgs),
+    /// List SLOs with their error budgets, and print their rules.
+    ///
+    /// `quorate rules apply` applies the files of SLOs.
+    #[command(subcommand, alias = "slo")]
+    Slos(crate::slos::SlosCommand),
     /// List alerts, and configure notifications.
     #[command(alias = "alert")]
     Alerts(crate::alerts::AlertsArgs),
@@ -113,6 +118,7 @@ impl Command {
                 | Command::Explain(_)
                 | Command::Diagnose(_)
                 | Command::Advise(_)
+                | Command::Slos(_)
                 | Command::Logs(LogsCommand::Search(_) | LogsCommand::Export(_))
         );
         Box::pin(async move {
@@ -138,6 +144,7 @@ impl Command {
                 Command::Cleaning(args) => crate::cleaning::run(args).await,
                 Command::Agent(args) => crate::agent::run(args).await,
                 Command::Rules(args) => crate::rules::run(args).await,
+                Command::Slos(command) => crate::slos::run(command).await,
                 Command::Alerts(args) => crate::alerts::run(args).await,
                 Command::Silence(args) => crate::alerts::run_silence(args).await,
                 Command::Dashboards(args) => crate::dashboards::run(args).await,

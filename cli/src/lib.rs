@@ -54,6 +54,7 @@ mod ruler_health;
 pub mod rules;
 pub mod scrape;
 pub mod series;
+mod slos;
 mod span_batches;
 mod sparkline;
 mod table;

@@ -574,6 +574,8 @@ fn every_command_that_needs_only_a_node_succeeds() {
     let of_loki =
         r#"groups: [{name: shop, rules: [{alert: Errors, expr: 'rate({app="shop"} |= "error" [5m]) > 1'}]}]"#;
     std::fs::write(home.join("shop.yml"), of_loki).unwrap();
+    let slos = "slos: [{name: checkout, errors: failed_total, total: requests_total, target: 99.9}]";
+    std::fs::write(home.join("slos.yml"), slos).unwrap();
     let recording =
         "groups: [{name: slo, rules: [{record: 'slo:none', expr: none}, {alert: DiskFull, expr: none}]}]";
     for (folder, file, text) in [

@@ -409,7 +409,11 @@ fn the_package_holds_a_node_that_starts() {
 #[test]
 fn the_standard_dashboards_are_shown_whole_and_read_metrics_that_exist() {
     let reference = text("../docs/reference/metrics.md");
-    for name in ["dashboards/hosts.json", "dashboards/quorate.json"] {
+    for name in [
+        "dashboards/hosts.json",
+        "dashboards/quorate.json",
+        "dashboards/slos.json",
+    ] {
         let checked = quorate(&["dashboards", "check", "--json", deploy(name).to_str().unwrap()]);
         let report: Value = serde_json::from_slice(&checked.stdout).unwrap();
         assert!(

@@ -317,3 +317,67 @@ fn alerts_are_filtered_and_silenced() {
     let length_ms = silence["endsAtMs"].as_i64().unwrap() - silence["startsAtMs"].as_i64().unwrap();
     assert_eq!((length_ms, &silence["state"]), (150 * 60_000, &json!("pending")));
 }
+
+#[test]
+fn an_slo_is_applied_listed_shown_and_removed() {
+    let desk = Desk::start();
+    // For twenty minutes, 1 of 200 requests has failed: five times what the target allows.
+    let start = (now_ms() / 60_000 - 20) * 60;
+    let counter = |name: &'static str, step: i64| {
+        (0..=20).map(move |at| {
+            format!(
+                "{name}{{region=\"eu\"}} {} {}\n",
+                900 + step * at,
+                start + 60 * at
+            )
+        })
+    };
+    let samples: String = counter("all", 200).chain(counter("failed", 1)).collect();
+    desk.put("events.om", &(samples + "# EOF\n"));
+    desk.ok("import --openmetrics events.om");
+    let slo = "slos: [{name: shop, errors: failed, total: all, target: 99.9, by: region}]";
+    desk.put("slos.yml", slo);
+    desk.ok("rules backfill slos.yml --start -10m");
+    assert_contains!(
+        desk.ok("rules replay slos.yml --start -5m").0,
+        "sloth_severity=ticket"
+    );
+
+    let (_, notes) = desk.ok("rules apply slos.yml --prune");
+    assert_contains!(notes, "quorate cluster limits set retention=30d");
+    assert_eq!(desk.groups(), "slos.yml:slo-budget-shop slos.yml:slo-burn-shop");
+    let listed = &desk.json("slos list --json")[0];
+    assert_eq!(
+        (&listed["id"], &listed["by"]),
+        (&json!("shop"), &json!({"region": "eu"}))
+    );
+    for (key, expected) in [("burnRate", 5.0), ("remainingBudget", -4.0), ("target", 0.999)] {
+        assert!(
+            (listed[key].as_f64().unwrap() - expected).abs() < 1e-6,
+            "{listed}"
+        );
+    }
+    assert_contains!(desk.ok("slos list").0, "h of 30d");
+
+    let generated = desk.ok("slos generate slos.yml").0;
+    let dashboard = include_str!("../../deploy/dashboards/slos.json");
+    let words = dashboard.split(|c: char| !c.is_ascii_alphanumeric() && !"_:".contains(c));
+    for metric in words.filter(|word| word.starts_with("slo:")) {
+        assert_contains!(generated, &format!("record: \"{metric}\""));
+    }
+    desk.put("generated.yml", &generated);
+    assert_contains!(desk.ok("rules apply generated.yml").0, "18 rules");
+    desk.ok("cluster limits set retention=30d");
+    let (_, notes) = desk.ok("rules apply slos.yml");
+    assert!(
+        notes.contains("namespace generated.yml has the rules of the SLO shop")
+            && !notes.contains("retention")
+    );
+
+    desk.put("slos.yml", "slos: []");
+    assert_contains!(
+        desk.ok("rules apply slos.yml --prune").1,
+        "slos.yml: removed group slo-burn-shop"
+    );
+    assert_eq!(desk.groups(), "");
+}

@@ -5,6 +5,8 @@
 mod file;
 mod input;
 mod run;
+#[cfg(test)]
+mod slo_tests;
 
 pub use file::{Test, TestFile};
 use quorate_query::Features;

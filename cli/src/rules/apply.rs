@@ -19,8 +19,8 @@ use crate::print::{self, one_line};
 /// Flags of `quorate rules apply`.
 #[derive(Debug, Args)]
 pub(super) struct ApplyArgs {
-    /// Rule files, PrometheusRule manifests, directories, or quoted glob patterns. A file's namespace is its name, or
-    /// its relative path if it was found in a directory. A manifest's namespace is NAMESPACE/NAME.
+    /// Rule files, PrometheusRule manifests, SLOs, directories, or quoted glob patterns. A file's namespace is its name,
+    /// or its relative path if it was found in a directory. A manifest's namespace is NAMESPACE/NAME.
     #[arg(required = true)]
     files: Vec<PathBuf>,
     /// Use this namespace instead. Only for a single file.
@@ -114,6 +114,7 @@ pub(super) async fn run(args: ApplyArgs) -> anyhow::Result<()> {
             counted(response.kept_groups.into(), "group")
         ));
     }
+    crate::slos::warn_after_apply(&client, &args.connect, &set, args.prune).await;
     let changes = response.is_compared.then_some(response.changes);
     if args.dry_run {
         return print::text(describe_dry_run(&changes.unwrap_or_default()));

@@ -67,7 +67,7 @@ enum RulesCommand {
 /// Flags of `quorate rules check`.
 #[derive(Debug, Args)]
 pub struct CheckArgs {
-    /// Rule files, PrometheusRule manifests, directories, or quoted glob patterns.
+    /// Rule files, PrometheusRule manifests, SLOs, directories, or quoted glob patterns.
     #[arg(required = true)]
     files: Vec<PathBuf>,
     /// Fail if several rules of a file produce the same series or alert.

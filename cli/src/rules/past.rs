@@ -33,7 +33,7 @@ const MAX_FAILURES_IN_A_ROW: u32 = 1_000;
 /// Flags of the commands that run rules over the past.
 #[derive(Debug, Args)]
 pub(super) struct PastArgs {
-    /// Rule files, PrometheusRule manifests, directories, or quoted glob patterns.
+    /// Rule files, PrometheusRule manifests, SLOs, directories, or quoted glob patterns.
     #[arg(required = true)]
     files: Vec<PathBuf>,
     /// The start time: RFC 3339, Unix seconds, or relative, such as -7d.

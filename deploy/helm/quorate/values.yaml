@@ -80,6 +80,7 @@ rules:
 dashboards:
   quorate: true
   hosts: true
+  slos: true
 
 # A Prometheus configuration with more scrape jobs or external labels for the tenant `default`. If empty, the chart leaves
 # the cluster's own alone.

@@ -21,7 +21,7 @@ scrape: {global: {external_labels: {cluster: test}}}
 limits: {retention: 30d, max_series: 5000000, local_retention: 7d, span_local_retention: 1d, line_local_retention: 2d}
 secrets: [pager.v1, backup]
 scrapeSecrets: [etcd]
-dashboards: {quorate: false, hosts: false}
+dashboards: {quorate: false, hosts: false, slos: false}
 monitors: {namespaces: [default=shop], trustedNamespaces: [default], secretNamespaces: [default]}
 config: {shards: 16, store: {region: eu-central-1, cache_bytes: 20GiB}, read: {max_samples: 100000000}}
 env: [{name: HTTPS_PROXY, value: "http://proxy.example.com:3128"}]

@@ -7,6 +7,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
+use quorate_alerting::rules::slo::Slo;
 use quorate_alerting::rules::{MAX_RULE_BYTES, Reading, RuleGroup, read_rule_file};
 use quorate_config::file_errors;
 use quorate_config::patterns::{MAX_FILES, fixed_part, is_pattern, matching, names_in};
@@ -42,6 +43,8 @@ pub struct Namespace {
 pub struct RuleSet {
     /// Each file without errors, with its groups, in the order of the paths.
     pub files: Vec<(PathBuf, Vec<RuleGroup>)>,
+    /// The SLOs that some of these groups were generated from, each with its file.
+    pub slos: Vec<(PathBuf, Slo)>,
     /// The namespaces, by name.
     pub namespaces: BTreeMap<String, Namespace>,
     /// Warnings about what was skipped or has no effect.
@@ -90,7 +93,35 @@ impl RuleSet {
                 set.empty.push(format!("{} names no rule file", path.display()));
             }
         }
+        set.warn_of_repeated_slos();
         set
+    }
+
+    /// An SLO in two files would write each series twice. So would one beside the rules that were generated from it.
+    fn warn_of_repeated_slos(&mut self) {
+        let mut first_files = BTreeMap::new();
+        let mut files_by_group: BTreeMap<&str, Vec<&PathBuf>> = BTreeMap::new();
+        for (file, groups) in &self.files {
+            for group in groups {
+                files_by_group.entry(&group.name).or_default().push(file);
+            }
+        }
+        let mut pairs = BTreeMap::new();
+        for (file, slo) in &self.slos {
+            let first = *first_files.entry(&slo.id).or_insert(file);
+            let of_groups = slo
+                .groups
+                .iter()
+                .filter_map(|name| files_by_group.get(name.as_str()));
+            let mut files = of_groups.flatten().copied().chain([first]);
+            if let Some(other) = files.find(|other| *other != file) {
+                pairs.entry((file.min(other), file.max(other))).or_insert(&slo.id);
+            }
+        }
+        self.warnings.extend(pairs.into_iter().map(|((one, other), id)| {
+            let (one, other) = (one.display(), other.display());
+            format!("{one} and {other} both have the rules of the SLO {id}; give a tenant only one of them")
+        }));
     }
 
     /// Fails if a file has an error, or if rules would replace each other.
@@ -135,6 +166,8 @@ impl RuleSet {
         if file.documents.is_empty() {
             return Ok(false);
         }
+        self.slos
+            .extend(file.slos.into_iter().map(|slo| (path.clone(), slo)));
         let mut own: BTreeMap<String, Vec<RuleGroup>> = BTreeMap::new();
         let mut all = Vec::new();
         for document in file.documents {
@@ -377,6 +410,22 @@ mod tests {
         assert_eq!((set.namespaces.len(), set.warnings.len()), (1, 3), "{set:?}");
         let named = namespaces(tmp.path(), &["app.yaml"], &Naming::default());
         assert!(named.unwrap_err().contains("a Pod is no PrometheusRule"));
+    }
+
+    #[test]
+    fn an_slo_in_two_files_is_named() {
+        let slo = "slos: [{name: shop, errors: a, total: b, target: 99}]";
+        let generated = RULES.replace("name: g", "name: slo-burn-shop");
+        for (other, count) in [(slo, 1), (&generated, 1), (RULES, 0)] {
+            let tmp = folder(&[("a.yml", slo), ("b.yml", other)]);
+            let set = RuleSet::read(&[tmp.path().to_owned()], &Naming::default(), READING);
+            assert_eq!(set.warnings.len(), count, "{:?}", set.warnings);
+            assert!(
+                set.warnings
+                    .iter()
+                    .all(|warning| warning.contains("the SLO shop"))
+            );
+        }
     }
 
     #[test]

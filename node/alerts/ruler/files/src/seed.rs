@@ -1,6 +1,8 @@
 //! The rules and receivers that a new cluster begins with.
 
 use quorate_alerting::rules::Reading;
+use quorate_alerting::rules::slo::retention_warning;
+use quorate_api::RETENTION;
 use quorate_config::Config;
 use quorate_ruler_api::RulerRequest;
 
@@ -34,6 +36,9 @@ pub fn read_seed(config: &Config) -> anyhow::Result<(Vec<RulerRequest>, Vec<Stri
             language: None,
         };
         let rules = RuleSet::read(std::slice::from_ref(path), &Naming::default(), reading).checked()?;
+        let windows = rules.slos.iter().map(|(_, slo)| (slo.id.as_str(), slo.window_ms));
+        let retention_ms = i64::try_from(config.limits.get(&RETENTION)).unwrap_or(i64::MAX);
+        warnings.extend(retention_warning(windows, retention_ms));
         if !rules.namespaces.is_empty() {
             let namespaces = rules.namespaces.into_iter();
             seed.push(RulerRequest::ApplyRules {
@@ -51,6 +56,21 @@ pub fn read_seed(config: &Config) -> anyhow::Result<(Vec<RulerRequest>, Vec<Stri
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_new_cluster_begins_with_the_rules_of_slos() {
+        let tmp = tempfile::tempdir().unwrap();
+        let slos = "slos: [{name: shop, errors: a, total: b, target: 99}]";
+        std::fs::write(tmp.path().join("slos.yml"), slos).unwrap();
+        let mut config = Config::default();
+        config.alerting.rule_files = Some(tmp.path().to_owned());
+        let (seed, warnings) = read_seed(&config).unwrap();
+        let [RulerRequest::ApplyRules { namespaces, .. }] = seed.as_slice() else {
+            panic!("{seed:?}")
+        };
+        assert_eq!(namespaces["slos.yml"][0].name, "slo-burn-shop");
+        assert!(warnings[0].contains("samples are kept for 15d"), "{warnings:?}");
+    }
 
     #[test]
     fn a_new_cluster_begins_with_all_files_of_one_name() {
