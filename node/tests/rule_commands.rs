@@ -366,7 +366,7 @@ fn an_slo_is_applied_listed_shown_and_removed() {
         assert_contains!(generated, &format!("record: \"{metric}\""));
     }
     desk.put("generated.yml", &generated);
-    assert_contains!(desk.ok("rules apply generated.yml").0, "18 rules");
+    assert_contains!(desk.ok("rules apply generated.yml").0, "19 rules");
     desk.ok("cluster limits set retention=30d");
     let (_, notes) = desk.ok("rules apply slos.yml");
     assert!(

@@ -18,8 +18,9 @@ const ALERT: &str = "ErrorBudgetBurn";
 const EVENTS: &str = "slo:sli_events:rate5m";
 const ERRORS: &str = "slo:sli_errors:rate5m";
 
-/// The interval of the rules that read days of samples. It is below the five minutes after which queries miss a series.
-const SLOW_INTERVAL_MS: i64 = 4 * MINUTE_MS;
+/// The interval of the rules that read days of samples. Queries miss a series after five minutes, which must also
+/// allow for a query offset and for one skipped evaluation.
+const SLOW_INTERVAL_MS: i64 = 2 * MINUTE_MS;
 
 /// Which events an SLO counts besides the total.
 #[derive(Clone, Copy)]

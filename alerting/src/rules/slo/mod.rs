@@ -147,7 +147,7 @@ impl<'a> SloReader<'a> {
 /// Why a value of a definition is refused.
 #[derive(Debug, thiserror::Error)]
 enum ValueError {
-    #[error("expected letters and digits, with `-`, `_` or `.` between them, found {0:?}")]
+    #[error("expected ASCII letters and digits, with `-`, `_` or `.` between them, found {0:?}")]
     Name(String),
     #[error("expected whole days from 1d to {MAX_WINDOW_DAYS}d, found {0:?}")]
     Window(String),

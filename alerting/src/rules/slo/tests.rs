@@ -177,7 +177,7 @@ fn mistakes_are_reported_at_their_line() {
             "99.9\n    annotations: {a: '{{ x }}'}",
             "2:5: SLO \"shop\": annotation \"a\"",
         ),
-        ("shop", "a\"b", "2:11: `name`: expected letters"),
+        ("shop", "a\"b", "2:11: `name`: expected ASCII letters"),
         ("{code='500'}", "", "2:5: `errors` and `total` are the same"),
         (total, "total: a{", "4:12: `total`: could not parse"),
         (
