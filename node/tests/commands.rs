@@ -332,6 +332,7 @@ fn shown_commands() -> Vec<String> {
         "quorate logs",
         "quorate logs delete",
         "quorate rules apply",
+        "quorate rules backfill",
         "quorate rules test",
     ];
     found.retain(|command| !named.contains(&command.as_str()));

@@ -191,10 +191,10 @@ fn the_arithmetic_of_the_month() {
     assert_eq!(month().episodes(TICKET, 0), tickets);
 }
 
-/// With these ticks, the budget sees 4 of every 20 minutes, and misses the spike.
+/// With these ticks, the budget sees 4 of every 40 minutes, and misses the spike.
 #[test]
-fn a_month_in_ticks_of_twenty_minutes() {
-    month().check(OWN, 20, Some(0.06));
+fn a_month_in_ticks_of_forty_minutes() {
+    month().check(OWN, 40, Some(0.06));
 }
 
 #[test]
