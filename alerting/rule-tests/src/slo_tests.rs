@@ -123,7 +123,10 @@ impl Traffic {
             let mut all_ticks = 0;
             // A range leaves out the sample at its start, so it sees the events of one minute less.
             for episode in self.episodes(alert, 1) {
-                let ticks = episode.clone().filter(|minute| minute.is_multiple_of(tick)).count();
+                let ticks = episode
+                    .clone()
+                    .filter(|minute| minute.is_multiple_of(tick))
+                    .count();
                 all_ticks += ticks;
                 expect(episode, ticks);
             }
