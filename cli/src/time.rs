@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use quorate_config::time;
 use quorate_runtime::{Clock as _, SystemClock};
 
 use super::connect::parse_duration;
@@ -16,34 +17,9 @@ pub(super) fn now_ms() -> i64 {
     SystemClock.now_ms()
 }
 
-/// A time in RFC 3339 or Unix seconds, as milliseconds since the Unix epoch.
-pub(super) fn parse_timestamp(text: &str) -> Result<i64, String> {
-    let expected = || "expected a time like 2026-11-21T12:00:00Z or 1763726400.5 (Unix seconds)".to_owned();
-    if let Ok(seconds) = text.parse::<f64>() {
-        let ms = (seconds * 1_000.0).round();
-        // Beyond this a double can't tell milliseconds apart.
-        return if ms.abs() < 9e15 {
-            Ok(ms as i64)
-        } else {
-            Err(expected())
-        };
-    }
-    text.parse::<Timestamp>()
-        .map(|time| time.as_millisecond())
-        .map_err(|_| expected())
-}
-
-/// For clap: a time as [`parse_timestamp`] reads it, `now`, or a duration from now, such as `now-1h` or `-7d`.
+/// For clap: a time in RFC 3339 or Unix seconds, `now`, or a duration from now, such as `now-1h` or `-7d`.
 pub(super) fn parse_time(text: &str) -> Result<i64, String> {
-    let offset = text.strip_prefix("now").unwrap_or(text);
-    let duration = |sign| parse_duration(offset.strip_prefix(sign)?).ok().map(millis);
-    match (text, duration('-'), duration('+')) {
-        ("now", ..) => Ok(now_ms()),
-        (_, Some(before_ms), _) => Ok(now_ms().saturating_sub(before_ms)),
-        (_, _, Some(after_ms)) => Ok(now_ms().saturating_add(after_ms)),
-        _ => parse_timestamp(text)
-            .map_err(|expected| format!("{expected}, or one from now like now-1h or +2h")),
-    }
+    time::parse(text, now_ms())
 }
 
 /// A duration in milliseconds, saturating at `i64::MAX`.

@@ -21,7 +21,7 @@ use super::matchers;
 use crate::connect::{ConnectArgs, needs_newer_node};
 use crate::print::{self, one_line};
 use crate::table::show_labels;
-use crate::time::{now_ms, parse_time, parse_timestamp};
+use crate::time::{now_ms, parse_time};
 
 /// The size limit of a file with alerts.
 const MAX_ALERTS_BYTES: u64 = 16 << 20;
@@ -320,7 +320,7 @@ fn parse_alerts(text: &str) -> anyhow::Result<Examples> {
     };
     // Go writes an unset time as the year 1.
     let time_ms = |text: Option<String>| match text {
-        Some(text) => parse_timestamp(&text)
+        Some(text) => quorate_config::time::parse_timestamp(&text)
             .map(|time_ms| time_ms.max(0))
             .map_err(|error| anyhow!("{text:?}: {error}")),
         None => Ok(0),

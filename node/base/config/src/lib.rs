@@ -26,6 +26,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 pub mod text_input;
+pub mod time;
 mod traces;
 mod values;
 

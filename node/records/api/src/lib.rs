@@ -3,6 +3,7 @@
 mod lines;
 mod reply;
 mod traces;
+pub mod warnings;
 
 pub use lines::{
     Arrived, LineApi, LinePage, LineSearch, LineSelection, MAX_LINES, MAX_PAGE_BYTES, NoLines, PatternSearch,

@@ -6,6 +6,7 @@ mod acknowledge;
 pub mod alert_preview;
 mod counts;
 mod diagnoser;
+pub mod entries;
 mod external_alerting;
 mod kubernetes;
 mod requests;

@@ -4,7 +4,6 @@ mod acknowledge;
 mod alertmanager;
 mod call;
 mod dialect;
-mod entries;
 mod events;
 mod filters;
 mod json;

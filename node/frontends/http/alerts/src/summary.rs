@@ -11,6 +11,7 @@ use quorate_api::ApiError;
 use quorate_http_server::app::App;
 use quorate_http_server::params::{Params, invalid};
 use quorate_http_server::response::{Envelope, JsonResult};
+use quorate_ruler_api::entries::{Entry, Urgency, entries, most_urgent, sort_by_severity};
 use quorate_ruler_api::{
     AlertCounts, DispatchedAlert, LoadedGroup, RulerRequest, RulerResponse, Severity, parse_fingerprint,
 };
@@ -19,7 +20,6 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::call::{RulerCall, unexpected};
-use crate::entries::{Entry, Urgency, entries, most_urgent, sort_by_severity};
 use crate::filters::{ReceiverPattern, Search, matchers};
 use crate::json::{DeliveryJson, LabelSet, Time, exponent};
 

@@ -5,7 +5,6 @@ use std::future::Future;
 use axum::extract::{Path, Request, State};
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderValue, StatusCode};
-use quorate_api::parsing::parse_matches;
 use quorate_api::{
     ApiError, InstantParams, MetaParams, QueryCost, QueryResponse, RangeParams, ReadReport, Reserved,
 };
@@ -14,11 +13,10 @@ use quorate_http_server::body;
 use quorate_http_server::escape::unescape_label_name;
 use quorate_http_server::json::{self, Data, Success};
 use quorate_http_server::params::{MAX_TIME_MS, MIN_TIME_MS, Params};
-use quorate_http_server::query_call::{QueryCall, about, read_call};
+use quorate_http_server::query_call::{QueryCall, about, check_matches, read_call};
 use quorate_http_server::response::{failure, write_json};
 use quorate_promql::value::Value;
 use quorate_proto::ErrorCode;
-use quorate_series::Matcher;
 
 const TRUNCATED: &str = "results truncated due to limit";
 /// Response header: `limit` has cut the result, and the last warning says so.
@@ -228,13 +226,9 @@ async fn meta_params(
     );
     // An end before the start is not an error here: as in Prometheus, nothing is found then.
     let matches = params.all("match[]");
-    let sets = parse_matches(&caller.tenant, matches.clone())
+    check_matches(&caller.tenant, matches.clone())
         .await
-        .map_err(&explain)?;
-    if sets.iter().any(|set| set.iter().all(Matcher::matches_empty)) {
-        let message = "match[] must contain at least one non-empty matcher";
-        return Err(explain(ApiError::new(ErrorCode::BadData, message)));
-    }
+        .map_err(explain)?;
     let meta = MetaParams {
         matches,
         start_ms,

@@ -15,7 +15,7 @@ pub const MIN_TIME_MS: i64 = (i64::MIN / 1_000 + 62_135_596_801) * 1_000;
 /// The latest time there is, in milliseconds: Prometheus's `MaxTime`.
 pub const MAX_TIME_MS: i64 = (i64::MAX / 1_000 - 62_135_596_801) * 1_000 + 999;
 /// Most points of a series in one response.
-const MAX_POINTS: i64 = 11_000;
+pub const MAX_POINTS: i64 = 11_000;
 /// Most parameters of a request.
 const MAX_PARAMETERS: usize = 10_000;
 
@@ -255,7 +255,7 @@ fn date_ms(text: &str) -> Option<i64> {
 }
 
 /// Seconds as a float or a Prometheus duration, in milliseconds.
-fn parse_duration_ms(text: &str) -> Result<i64, String> {
+pub fn parse_duration_ms(text: &str) -> Result<i64, String> {
     let unreadable = || format!("cannot parse {text:?} to a valid duration");
     if let Ok(seconds) = text.parse::<f64>() {
         let ms = seconds * 1_000.0;

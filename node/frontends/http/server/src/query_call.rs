@@ -7,9 +7,11 @@ use axum::extract::Request;
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, Method};
+use quorate_api::parsing::parse_matches;
 use quorate_api::{ApiError, Caller, Charge};
 use quorate_backend::Apis;
 use quorate_proto::ErrorCode;
+use quorate_series::Matcher;
 
 use crate::app::{App, tenant};
 use crate::params::{Params, invalid};
@@ -95,6 +97,16 @@ async fn read_form(app: &App, headers: &HeaderMap, body: Body) -> Result<(Bytes,
     // As in Prometheus, any other body holds no parameters; those of the URL count nevertheless.
     let is_form = media.eq_ignore_ascii_case("application/x-www-form-urlencoded");
     Ok((if is_form { bytes } else { Bytes::new() }, charge))
+}
+
+/// Checks the selectors of a request for series or labels.
+pub async fn check_matches(tenant: &str, matches: Vec<String>) -> Result<(), ApiError> {
+    let sets = parse_matches(tenant, matches).await?;
+    if sets.iter().any(|set| set.iter().all(Matcher::matches_empty)) {
+        let message = "match[] must contain at least one non-empty matcher";
+        return Err(ApiError::new(ErrorCode::BadData, message));
+    }
+    Ok(())
 }
 
 /// Says which parameter could not be understood.

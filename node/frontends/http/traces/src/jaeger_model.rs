@@ -7,13 +7,13 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_records_api::Trace;
+use quorate_records_api::warnings::trace_warning;
 use quorate_span::{
     Attribute, Event, Kind, SERVICE_NAME, Span, SpanId, Status, Stream, TraceId, Value, find,
 };
 use serde::{Serialize, Serializer};
 use serde_json::{Value as Json, json};
 
-use super::call::trace_warning;
 use super::otlp::double;
 use super::response::{comma, enclosed};
 

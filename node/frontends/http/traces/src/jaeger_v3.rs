@@ -9,11 +9,12 @@ use quorate_http_server::app::App;
 use quorate_http_server::params::Params;
 use quorate_http_server::success::Success;
 use quorate_proto::ErrorCode;
+use quorate_records_api::warnings::{search_warnings, trace_warning};
 use quorate_search::{Query, Search, ServiceSummary, SimpleQuery, TraceSummary};
 use quorate_span::Kind;
 use serde_json::{Value, json};
 
-use super::call::{Call, Fetched, not_found, respond, search_warnings, trace_warning};
+use super::call::{Call, Fetched, not_found, respond};
 use super::jaeger::DEFAULT_TRACES;
 use super::otlp::resource_spans;
 use super::parameters::{TimeFormat, durations, json_tags, refuse, required, trace_id, trace_limit, window};

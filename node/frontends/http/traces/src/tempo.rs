@@ -14,12 +14,13 @@ use quorate_http_server::query_call::about;
 use quorate_http_server::success::Success;
 use quorate_ingest::spans::encode_protobuf;
 use quorate_proto::ErrorCode;
+use quorate_records_api::warnings::{reach_warning, search_warnings, trace_warning};
 use quorate_runtime::off_worker;
 use quorate_search::{Found, Query, Search, SpanSet};
 use quorate_span::{Attribute, SERVICE_NAME, Span, Stream, UNKNOWN_SERVICE, find};
 use serde_json::{Map, Value, json};
 
-use super::call::{Call, not_found, reach_warning, respond, search_warnings, trace_warning};
+use super::call::{Call, not_found, respond};
 use super::otlp::{in_protobuf_json, resource_spans};
 use super::parameters::{SECONDS, durations, refuse, trace_id, trace_limit, window};
 use super::response::{PROTOBUF, Protocol, enclosed, warnings_field};

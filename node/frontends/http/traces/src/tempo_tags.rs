@@ -10,12 +10,13 @@ use quorate_http_server::app::App;
 use quorate_http_server::params::invalid;
 use quorate_http_server::success::Success;
 use quorate_proto::ErrorCode;
+use quorate_records_api::warnings::list_warning;
 use quorate_records_api::{Listed, Reply, Selection};
 use quorate_search::{INTRINSICS, parse_field};
 use quorate_span::{Field, Scope, Value};
 use serde_json::json;
 
-use super::call::{Call, list_warning, respond};
+use super::call::{Call, respond};
 use super::parameters::{SECONDS, window};
 use super::response::Protocol;
 use super::unfinished_query::without_open_comparisons;

@@ -5,40 +5,48 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use quorate_alerting::notify::{Acknowledgement, DeliveryState};
 use quorate_alerting::rules::{ActiveAlert, AlertState, Rule, RuleGroup};
-use quorate_ruler_api::{DispatchedAlert, LoadedGroup, Severity};
 use quorate_series::Labels;
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::counts::Severity;
+use crate::requests::{DispatchedAlert, LoadedGroup};
+
 /// How much attention an alert needs, the most first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub(super) enum Urgency {
+pub enum Urgency {
     /// It fires with the severity `critical`, `page` or `error`.
     Critical,
+    /// It fires.
     Firing,
     /// It is silenced or inhibited.
     Suppressed,
+    /// Its condition holds, but not yet for as long as its rule demands.
     Pending,
     /// It has the severity `none`, as a Watchdog has: it is meant to fire.
     Expected,
 }
 
 /// An alert, with what its rule and what the routing know of it.
-pub(super) struct Entry<'a> {
-    pub(super) labels: &'a Labels,
-    pub(super) annotations: &'a BTreeMap<String, String>,
-    pub(super) since_ms: i64,
+pub struct Entry<'a> {
+    /// Its labels, with the external ones once it is routed.
+    pub labels: &'a Labels,
+    /// Its annotations, with their templates expanded.
+    pub annotations: &'a BTreeMap<String, String>,
+    /// When it became active, in Unix milliseconds.
+    pub since_ms: i64,
     /// Alerts that others post have none.
-    pub(super) rule: Option<(&'a Rule, &'a ActiveAlert)>,
+    pub rule: Option<(&'a Rule, &'a ActiveAlert)>,
     /// That of its rule, if it has one.
-    pub(super) group: Option<&'a RuleGroup>,
+    pub group: Option<&'a RuleGroup>,
     /// Pending alerts have none.
-    pub(super) routed: Option<&'a DispatchedAlert>,
+    pub routed: Option<&'a DispatchedAlert>,
 }
 
 impl Entry<'_> {
-    pub(super) fn urgency(&self) -> Urgency {
+    /// How much attention it needs.
+    pub fn urgency(&self) -> Urgency {
         match Severity::of(self.labels) {
             _ if self.is_pending() => Urgency::Pending,
             Severity::Expected => Urgency::Expected,
@@ -48,7 +56,8 @@ impl Entry<'_> {
         }
     }
 
-    pub(super) fn is_pending(&self) -> bool {
+    /// Whether it waits for the `for` of its rule.
+    pub fn is_pending(&self) -> bool {
         self.rule
             .is_some_and(|(_, alert)| alert.state == AlertState::Pending)
     }
@@ -57,27 +66,30 @@ impl Entry<'_> {
         self.routed.is_some_and(DispatchedAlert::is_suppressed)
     }
 
-    pub(super) fn acknowledgement(&self) -> Option<&Acknowledgement> {
+    /// Who handles it.
+    pub fn acknowledgement(&self) -> Option<&Acknowledgement> {
         self.routed?.acknowledgement.as_deref()
     }
 
     /// Whether it fires, isn't meant to, and is neither acknowledged nor suppressed.
-    pub(super) fn is_unhandled(&self) -> bool {
+    pub fn is_unhandled(&self) -> bool {
         matches!(self.urgency(), Urgency::Critical | Urgency::Firing) && self.acknowledgement().is_none()
     }
 
-    pub(super) fn is_retrying(&self) -> bool {
+    /// Whether one of its notifications has failed, and is tried again.
+    pub fn is_retrying(&self) -> bool {
         let mut deliveries = self.routed.iter().flat_map(|routed| &routed.deliveries);
         deliveries.any(|delivery| delivery.state == DeliveryState::Retrying)
     }
 
-    pub(super) fn receivers(&self) -> impl Iterator<Item = &str> {
+    /// The receivers that its routes name.
+    pub fn receivers(&self) -> impl Iterator<Item = &str> {
         let receivers = self.routed.iter().flat_map(|routed| &routed.receivers);
         receivers.map(|(name, _)| name.as_str())
     }
 
     /// The labels as a search sees them: `a=b, c=d`.
-    pub(super) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         let pairs = self.labels.iter().map(|(name, value)| format!("{name}={value}"));
         pairs.collect::<Vec<_>>().join(", ")
     }
@@ -88,7 +100,7 @@ fn name_of(labels: &Labels) -> &str {
 }
 
 /// Each alert once. A routed alert has the external labels besides those of its rule's alert.
-pub(super) fn entries<'a>(groups: &'a [LoadedGroup], routed: &'a [DispatchedAlert]) -> Vec<Entry<'a>> {
+pub fn entries<'a>(groups: &'a [LoadedGroup], routed: &'a [DispatchedAlert]) -> Vec<Entry<'a>> {
     let mut entries = Vec::new();
     let mut firing: HashMap<&Labels, usize> = HashMap::new();
     let mut label_names: HashMap<&str, BTreeSet<&str>> = HashMap::new();
@@ -142,7 +154,7 @@ pub(super) fn entries<'a>(groups: &'a [LoadedGroup], routed: &'a [DispatchedAler
 
 /// The most urgent alerts, the oldest first. Among equally urgent ones the names take turns, so that the storm of
 /// one rule hides no other.
-pub(super) fn most_urgent(mut entries: Vec<Entry<'_>>, limit: usize) -> Vec<Entry<'_>> {
+pub fn most_urgent(mut entries: Vec<Entry<'_>>, limit: usize) -> Vec<Entry<'_>> {
     entries.sort_by_key(|entry| entry.since_ms);
     let mut turns: HashMap<(Urgency, &str), usize> = HashMap::new();
     let mut ranked = Vec::with_capacity(entries.len());
@@ -157,7 +169,7 @@ pub(super) fn most_urgent(mut entries: Vec<Entry<'_>>, limit: usize) -> Vec<Entr
 }
 
 /// Firing alerts first, then by severity, then those that nobody handles, and then the newest.
-pub(super) fn sort_by_severity(entries: &mut [Entry<'_>]) {
+pub fn sort_by_severity(entries: &mut [Entry<'_>]) {
     entries.sort_by_cached_key(|entry| {
         let handling = (entry.is_suppressed(), entry.acknowledgement().is_some());
         // An alert with a long `for` has been active for long when it begins to fire.
