@@ -8,6 +8,7 @@ mod advice;
 mod agent_logs;
 mod alerts;
 mod anomalies;
+mod assistants;
 mod backup;
 mod chart;
 mod clients;

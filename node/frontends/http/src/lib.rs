@@ -24,6 +24,7 @@ fn sections() -> Vec<Section> {
         quorate_http_logs::sections(),
         quorate_http_alerts::sections(),
         quorate_http_admin::sections(),
+        quorate_http_mcp::sections(),
         vec![quorate_http_server::operation::section()],
     ];
     apis.into_iter().flatten().collect()

@@ -7,6 +7,7 @@ mod elasticsearch;
 mod endpoints;
 mod line_writes;
 mod logs;
+mod mcp;
 mod prefix;
 mod pushes;
 mod queries;

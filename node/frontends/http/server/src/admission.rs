@@ -13,7 +13,7 @@ use quorate_proto::ErrorCode;
 
 use super::app::{App, grant, tenant};
 use super::origins::OfWriteOrigin;
-use super::{body, response};
+use super::{body, response, rpc};
 
 /// The web UI sends it with every request. Pages of other origins can't: it isn't among the headers that
 /// CORS allows them.
@@ -44,8 +44,8 @@ pub(super) async fn admit(app: &App, mut need: Need, request: &mut Request) -> R
         }
     }
     let (access, headers) = (&app.access, request.headers());
-    let presented =
-        Presented::of(headers, request.extensions()).asking(request.method().as_str(), request.uri().path());
+    let path = rpc::audited_path(request.uri(), request.extensions());
+    let presented = Presented::of(headers, request.extensions()).asking(request.method().as_str(), &path);
     if need != Need::Nothing {
         access.learn(&presented).await?;
     }
@@ -110,6 +110,24 @@ pub fn check_websocket_origin(app: &App, head: &Parts) -> Result<(), ApiError> {
         "a page of another site may open a WebSocket only if it matches http_cors_origin and needs no login";
     let presented =
         Presented::of(&head.headers, &head.extensions).asking(head.method.as_str(), head.uri.path());
+    app.access.note_refusal(&presented, who, "foreign_page", why);
+    Err(ApiError::new(ErrorCode::Forbidden, why))
+}
+
+/// Refuses the pages that nobody has allowed by name, although the default of `http_cors_origin` lets them read other
+/// routes. `Host` proves nothing here, because a page whose name was pointed at this machine has the same one.
+pub fn check_listed_origin(app: &App, head: &Parts) -> Result<(), ApiError> {
+    let Some(origin) = head.headers.get(ORIGIN) else {
+        return Ok(());
+    };
+    if app.limits.proxy.is_own(origin.as_bytes()) || app.limits.origins.lists(origin) {
+        return Ok(());
+    }
+    let why = "a web page may use this route only if it is at alerting.external_url, or if http_cors_origin names it; \
+               with the default of that, only a page at localhost";
+    let path = rpc::audited_path(&head.uri, &head.extensions);
+    let presented = Presented::of(&head.headers, &head.extensions).asking(head.method.as_str(), &path);
+    let who = &grant(&head.extensions)?.who;
     app.access.note_refusal(&presented, who, "foreign_page", why);
     Err(ApiError::new(ErrorCode::Forbidden, why))
 }

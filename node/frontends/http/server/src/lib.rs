@@ -23,6 +23,7 @@ pub mod response;
 pub mod response_budget;
 mod router;
 pub mod routes;
+pub mod rpc;
 mod server;
 pub mod success;
 mod tenant_links;

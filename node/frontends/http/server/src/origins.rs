@@ -1,7 +1,7 @@
 //! CORS: which origins may read responses in a browser, and which may send spans and metrics.
 
 use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, VARY};
-use http::{HeaderMap, HeaderValue};
+use http::{HeaderMap, HeaderValue, Uri};
 use quorate_series::GoRegex;
 
 /// Marks a request of a page of `http_write_origin` to a route that is open to it.
@@ -49,6 +49,17 @@ impl Origins {
         !origin.is_empty() && self.allowed_origin(origin).is_some()
     }
 
+    /// Like [`Origins::contains`], but the pattern for all origins stands only for those of the browser's own machine.
+    pub(super) fn lists(&self, origin: &HeaderValue) -> bool {
+        match self {
+            Origins::All => {
+                let uri = Uri::try_from(origin.as_bytes()).unwrap_or_default();
+                matches!(uri.host(), Some("localhost" | "127.0.0.1" | "[::1]"))
+            }
+            Origins::Matching(_) => self.contains(origin),
+        }
+    }
+
     /// The value of `Access-Control-Allow-Origin` for this origin.
     fn allowed_origin(&self, origin: &HeaderValue) -> Option<HeaderValue> {
         match self {
@@ -74,7 +85,7 @@ impl Origins {
             ("access-control-allow-methods", "GET, POST, OPTIONS"),
             (
                 "access-control-allow-headers",
-                "Accept, Authorization, Content-Type, If-Match, If-None-Match, Origin, X-Scope-OrgID",
+                "Accept, Authorization, Content-Type, If-Match, If-None-Match, Mcp-Method, Mcp-Name, Mcp-Protocol-Version, Origin, X-Scope-OrgID",
             ),
             (
                 "access-control-expose-headers",

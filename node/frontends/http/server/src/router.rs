@@ -16,6 +16,7 @@ use tracing::Instrument as _;
 use crate::app::App;
 use crate::origins::{OfWriteOrigin, add_headers_for_writes};
 use crate::routes::route::{Route, Section, Service};
+use crate::rpc::{CountedAs, Rpc};
 use crate::{admission, fallback, paths};
 
 impl App {
@@ -57,9 +58,9 @@ impl App {
                 route.paths.iter().fold(Router::new(), add)
             }
         };
-        let (label, need) = (route.label, route.need);
+        let (label, need, rpc) = (route.label, route.need, route.rpc);
         let guard = move |State(app): State<App>, request: Request, next: Next| {
-            guard(app, label, need, request, next)
+            guard(app, label, need, rpc, request, next)
         };
         let router = router.route_layer(middleware::from_fn_with_state(self.clone(), guard));
         if route.takes_agent_tokens {
@@ -71,9 +72,19 @@ impl App {
 }
 
 /// Admits a request if its client has `need`, counts it under `label`, and makes a shutdown wait for it.
-async fn guard(app: App, label: &'static str, need: Need, mut request: Request, next: Next) -> Response {
+async fn guard(
+    app: App,
+    label: &'static str,
+    need: Need,
+    rpc: Option<Rpc>,
+    mut request: Request,
+    next: Next,
+) -> Response {
     let started = Instant::now();
     let _running = app.backend.running(label);
+    if let Some(rpc) = rpc {
+        request = rpc.name_operation(request).await;
+    }
     let response = match admission::admit(&app, need, &mut request).await {
         Ok(grant) => {
             let span = request_span(label, need, &grant, request.headers());
@@ -82,10 +93,16 @@ async fn guard(app: App, label: &'static str, need: Need, mut request: Request, 
             span.record("http.response.status_code", response.status().as_u16());
             response
         }
-        Err(error) => admission::refused(need, &error, request).await,
+        Err(error) => match rpc {
+            Some(rpc) => rpc.refused(&error, request).await,
+            None => admission::refused(need, &error, request).await,
+        },
     };
-    app.metrics
-        .count_request(label, response.status().as_u16(), started.elapsed());
+    let (label, status) = match response.extensions().get::<CountedAs>() {
+        Some(counted) => (counted.label, counted.status),
+        None => (label, response.status().as_u16()),
+    };
+    app.metrics.count_request(label, status, started.elapsed());
     response
 }
 

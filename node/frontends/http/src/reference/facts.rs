@@ -98,6 +98,7 @@ pub(crate) fn error_statuses(route: &Route) -> BTreeSet<u16> {
 /// The format of an error. Access control has formats of its own.
 pub(super) fn error_format(section: &Section, route: &Route, status: u16) -> ErrorFormat {
     match status {
+        401 | 403 if route.rpc.is_some() => ErrorFormat::OfProtocol,
         401 | 403 if route.need == Need::Tenant(Role::Write) => ErrorFormat::Text,
         401 | 403 => ErrorFormat::Prometheus,
         _ => route.description.error_format.unwrap_or(section.error_format),

@@ -68,6 +68,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("GET", "/api/v1/status/tsdb", Scope("read@a")),
     ("GET", "/api/v1/status/cardinality", Scope("read@a")),
     ("GET", "/api/v1/analysis/advise", Scope("read@a")),
+    ("POST", "/mcp", Scope("read@a")),
     ("GET", "/api/v1/alerts", Scope("read@a")),
     ("GET", "/api/v1/rules", Scope("read@a")),
     ("GET", "/api/v1/targets", Scope("read@a")),

@@ -10,6 +10,7 @@ use super::description::{Body, Description, ErrorFormat, Parameter};
 use super::schema::Schema;
 use crate::app::App;
 use crate::response::JsonResult;
+use crate::rpc::Rpc;
 
 /// The role `read` for the tenant of the request.
 pub const READ: Need = Need::Tenant(Role::Read);
@@ -82,6 +83,8 @@ pub struct Route {
     pub takes_agent_tokens: bool,
     /// Whether the web pages of `http_write_origin` may use it.
     pub is_for_write_origins: bool,
+    /// Set if its requests name their operation in the body.
+    pub rpc: Option<Rpc>,
     /// What the reference says about it.
     pub description: Description,
 }
@@ -200,6 +203,7 @@ impl<R> Undescribed<R> {
             label: self.label,
             takes_agent_tokens: false,
             is_for_write_origins: false,
+            rpc: None,
             description: Description {
                 summary,
                 details: "",
@@ -238,6 +242,12 @@ impl Route {
     /// Lets the web pages of `http_write_origin` use it. Its paths must have no parameters.
     pub fn for_write_origins(mut self) -> Route {
         self.is_for_write_origins = true;
+        self
+    }
+
+    /// Says that its requests name their operation in the body.
+    pub fn with_rpc(mut self, rpc: Rpc) -> Route {
+        self.rpc = Some(rpc);
         self
     }
 

@@ -1,0 +1,144 @@
+//! What all tools share: the node, the caller, and the reading of times, steps and words to search for.
+
+use quorate_api::{ApiError, Caller};
+use quorate_backend::Apis;
+use quorate_config::time;
+use quorate_http_server::params::{MAX_POINTS, invalid, parse_duration_ms};
+use quorate_series::show_time_ms;
+use quorate_span::Window;
+
+pub(crate) const NS_PER_MS: u64 = 1_000_000;
+const DEFAULT_RANGE_MS: i64 = 3_600_000;
+/// The year 2262, where nanoseconds end. Unix milliseconds that were meant as seconds are far beyond it.
+const LATEST_MS: i64 = i64::MAX / NS_PER_MS as i64;
+/// A range without a step has at most this many, so that a day has one for each minute.
+const DEFAULT_STEPS: i64 = 1_440;
+const ROUND_STEPS_S: [i64; 11] = [15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 21_600, 86_400];
+
+/// The call of a tool.
+pub(crate) struct Call {
+    pub(crate) apis: Apis,
+    pub(crate) caller: Caller,
+    pub(crate) now_ms: i64,
+}
+
+/// A time range in Unix milliseconds, with both ends.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Range {
+    pub(crate) start_ms: i64,
+    pub(crate) end_ms: i64,
+}
+
+/// The times at which a range query is evaluated.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Steps {
+    pub(crate) range: Range,
+    pub(crate) step_ms: i64,
+}
+
+impl Call {
+    /// The time of the argument `time`, if it is given.
+    pub(crate) fn time(&self, text: Option<&str>) -> Result<Option<i64>, ApiError> {
+        text.map(|text| read_time("time", text, self.now_ms)).transpose()
+    }
+
+    /// The range of the arguments `start` and `end`. By default it is the last hour.
+    pub(crate) fn range(&self, start: Option<&str>, end: Option<&str>) -> Result<Range, ApiError> {
+        // Whole seconds are shorter to read, and rounding up leaves out nothing that is stored.
+        let now_ms = (self.now_ms / 1_000 + 1) * 1_000;
+        let end_ms = read_time("end", end.unwrap_or("now"), now_ms)?;
+        let start_ms = match start {
+            Some(text) => read_time("start", text, now_ms)?,
+            None => (end_ms - DEFAULT_RANGE_MS).max(0),
+        };
+        if end_ms < start_ms {
+            let [start, end, now] = [start_ms, end_ms, now_ms].map(show_time_ms);
+            return Err(invalid(
+                "start",
+                &format!("{start} is after the end, {end}; it is now {now}"),
+            ));
+        }
+        Ok(Range { start_ms, end_ms })
+    }
+}
+
+fn read_time(name: &str, text: &str, now_ms: i64) -> Result<i64, ApiError> {
+    match time::parse(text, now_ms) {
+        Ok(time_ms @ 0..=LATEST_MS) => Ok(time_ms),
+        Ok(_) => Err(invalid(
+            name,
+            "it is out of range; a number is Unix seconds, not milliseconds",
+        )),
+        Err(expected) => Err(invalid(name, &expected)),
+    }
+}
+
+/// A duration above 0 in milliseconds, if it is given.
+pub(crate) fn duration_ms(name: &str, text: Option<&str>) -> Result<Option<i64>, ApiError> {
+    let read = |text| match parse_duration_ms(text) {
+        Ok(duration_ms @ 1..) => Ok(duration_ms),
+        _ => Err(invalid(name, "expected a duration like 15s, 5m or 1h30m")),
+    };
+    text.map(read).transpose()
+}
+
+impl Range {
+    /// The same times for spans and lines. The last millisecond is included as a whole.
+    pub(crate) fn window(self) -> Window {
+        Window {
+            start_ns: self.start_ms.unsigned_abs() * NS_PER_MS,
+            end_ns: (self.end_ms.unsigned_abs() + 1) * NS_PER_MS - 1,
+        }
+    }
+
+    /// The steps of the argument `step`. Without it, the last step is at the end, since the newest value matters most.
+    pub(crate) fn steps(self, step: Option<&str>) -> Result<Steps, ApiError> {
+        let length_ms = self.end_ms - self.start_ms;
+        let Some(step_ms) = duration_ms("step", step)? else {
+            let least_s = length_ms.unsigned_abs().div_ceil(DEFAULT_STEPS as u64 * 1_000) as i64;
+            let round_s = ROUND_STEPS_S.into_iter().find(|step_s| *step_s >= least_s);
+            let step_ms = round_s.unwrap_or(least_s) * 1_000;
+            let start_ms = self.start_ms + length_ms % step_ms;
+            let range = Range { start_ms, ..self };
+            return Ok(Steps { range, step_ms });
+        };
+        if length_ms / step_ms > MAX_POINTS {
+            let message =
+                format!("a range has at most {MAX_POINTS} steps; use a larger step, or leave it out");
+            return Err(invalid("step", &message));
+        }
+        Ok(Steps { range: self, step_ms })
+    }
+}
+
+/// The argument `search`: words that must all occur, whatever their case.
+pub(crate) struct Words(Vec<String>);
+
+impl Words {
+    /// More would make the search of a long list slow.
+    const MAX: usize = 10;
+
+    pub(crate) fn of(search: Option<&str>) -> Result<Words, ApiError> {
+        let words = Vec::from_iter(
+            search
+                .unwrap_or_default()
+                .split_whitespace()
+                .map(str::to_lowercase),
+        );
+        if words.len() > Words::MAX {
+            return Err(invalid(
+                "search",
+                &format!("expected at most {} words", Words::MAX),
+            ));
+        }
+        Ok(Words(words))
+    }
+
+    pub(crate) fn are_in(&self, texts: &[&str]) -> bool {
+        if self.0.is_empty() {
+            return true;
+        }
+        let text = texts.join(" ").to_lowercase();
+        self.0.iter().all(|word| text.contains(word))
+    }
+}

@@ -1,0 +1,20 @@
+//! The Model Context Protocol at `/mcp`: read-only tools with which an assistant reads a tenant's data.
+//!
+//! `endpoint` is the transport, `protocol` the messages and their revisions, and `tools` what is offered. There are no
+//! sessions, so any node serves any request. Each result is a `report`, which bounds its size.
+
+mod call;
+mod endpoint;
+mod protocol;
+mod report;
+mod schema;
+#[cfg(test)]
+mod tests;
+mod tools;
+
+use quorate_http_server::routes::route::Section;
+
+/// The routes of this crate, in the order of the reference.
+pub fn sections() -> Vec<Section> {
+    vec![endpoint::section()]
+}

@@ -1,0 +1,303 @@
+//! The result of a tool: a JSON object of at most [`MAX_RESULT_BYTES`], which says what it has left out.
+//!
+//! Everything that a tenant has stored passes through [`Report::field`] or [`Report::list`], which cut it and write it as
+//! JSON. The `notes` hold only Quorate's own sentences.
+
+use std::borrow::Cow;
+
+use quorate_series::number::non_finite;
+use quorate_series::show_time_ms;
+use serde_json::{Map, Value};
+
+use crate::call::{NS_PER_MS, Range};
+
+/// The largest result. It is about 10,000 tokens, from which clients begin to warn.
+pub(crate) const MAX_RESULT_BYTES: usize = 24 << 10;
+/// The part of it that is kept free for the notes.
+const NOTES_BYTES: usize = 2 << 10;
+/// The largest item of a list, unless even the last of [`CUTS`] leaves more.
+const MAX_ITEM_BYTES: usize = 8 << 10;
+/// The most entries of an array within an item.
+pub(crate) const MAX_ENTRIES: usize = 64;
+/// The longest texts and the most keys of an object, from the mildest cut to the hardest. An item is cut until it fits its
+/// share of the result, but beyond [`USUAL_CUTS`] only until it fits [`MAX_ITEM_BYTES`].
+const CUTS: [(usize, usize); 8] = [
+    (6_400, 64),
+    (3_200, 64),
+    (1_600, 64),
+    (800, 64),
+    (400, 64),
+    (200, 64),
+    (100, 32),
+    (30, 20),
+];
+const USUAL_CUTS: usize = 6;
+const MAX_WARNINGS: usize = 5;
+
+/// How a list is bounded.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct List {
+    name: &'static str,
+    limit: usize,
+    /// How to get what is left out.
+    advice: &'static str,
+    /// Whether there may be more items than were read.
+    is_open: bool,
+    /// It may take this part of the bytes that are left.
+    percent: usize,
+}
+
+impl List {
+    pub(crate) fn new(name: &'static str, limit: usize, advice: &'static str) -> List {
+        List {
+            name,
+            limit,
+            advice,
+            is_open: false,
+            percent: 100,
+        }
+    }
+
+    /// For items of which only a few more than the limit were read, so that their number says nothing.
+    pub(crate) fn uncounted(self) -> List {
+        List {
+            is_open: true,
+            ..self
+        }
+    }
+
+    /// Leaves room for the lists that follow.
+    pub(crate) fn within_percent(self, percent: usize) -> List {
+        List { percent, ..self }
+    }
+}
+
+/// A result that is being written.
+#[derive(Debug, Default)]
+pub(crate) struct Report {
+    /// The members of the object so far, each with a comma after it.
+    members: String,
+    notes: Vec<Cow<'static, str>>,
+}
+
+impl Report {
+    /// A result that begins with the range that was read, because a model knows no clock.
+    pub(crate) fn of_range(range: Range) -> Report {
+        let mut report = Report::default();
+        report.field("start", time(range.start_ms));
+        report.field("end", time(range.end_ms));
+        report
+    }
+
+    /// How many bytes the value of a member with this name may take.
+    fn room(&self, name: &str) -> usize {
+        (MAX_RESULT_BYTES - NOTES_BYTES).saturating_sub(self.members.len() + name.len() + r#""":,"#.len())
+    }
+
+    fn push(&mut self, name: &str, json: &str) {
+        self.members.push_str(&format!("\"{name}\":{json},"));
+    }
+
+    /// Adds a member, unless its value is null or empty.
+    pub(crate) fn field(&mut self, name: &str, value: impl Into<Value>) {
+        let value = value.into();
+        if is_nothing(&value) {
+            return;
+        }
+        let json = self.fit(&value, MAX_ITEM_BYTES / 2);
+        if json.len() <= self.room(name) {
+            self.push(name, &json);
+        } else {
+            self.note(format!("`{name}` is left out, because it is too large."));
+        }
+    }
+
+    /// Adds the first items, as far as the bounds allow, and returns their number.
+    pub(crate) fn list(&mut self, list: List, items: impl ExactSizeIterator<Item = Value>) -> usize {
+        let (total, room) = (items.len(), self.room(list.name) * list.percent / 100);
+        let wanted = total.min(list.limit);
+        let (mut json, mut shown) = (String::new(), 0);
+        for item in items.take(wanted) {
+            let item = self.fit(
+                &item,
+                room.saturating_sub(json.len() + "[,]".len()) / (wanted - shown),
+            );
+            if json.len() + item.len() + "[,]".len() > room {
+                break;
+            }
+            json.push_str(if shown > 0 { "," } else { "" });
+            json.push_str(&item);
+            shown += 1;
+        }
+        if room >= "[]".len() {
+            self.push(list.name, &format!("[{json}]"));
+        }
+        if shown < total {
+            let List { name, advice, .. } = list;
+            let part = if list.is_open {
+                format!("{shown}, and there are more")
+            } else {
+                format!("{shown} of {total}")
+            };
+            let why = if shown < wanted {
+                format!("; a result has at most {} KiB", MAX_RESULT_BYTES >> 10)
+            } else {
+                String::new()
+            };
+            self.note(format!("`{name}` has {part}{why}. {advice}"));
+        }
+        shown
+    }
+
+    /// Adds the warnings of the node. They are data, because they may quote labels.
+    pub(crate) fn warnings(&mut self, warnings: impl IntoIterator<Item = String>) {
+        let warnings = Vec::from_iter(warnings.into_iter().map(Value::from));
+        if !warnings.is_empty() {
+            let list = List::new("warnings", MAX_WARNINGS, "Correct these to see the others.");
+            self.list(list.within_percent(15), warnings.into_iter());
+        }
+    }
+
+    /// Adds a sentence for the model. It must hold nothing that a tenant has stored.
+    pub(crate) fn note(&mut self, note: impl Into<Cow<'static, str>>) {
+        let note = note.into();
+        if !self.notes.contains(&note) {
+            self.notes.push(note);
+        }
+    }
+
+    pub(crate) fn finish(mut self) -> String {
+        while !self.notes.is_empty() {
+            let notes = Value::from_iter(self.notes.iter().map(|note| &**note)).to_string();
+            if notes.len() + r#"{"notes":}"#.len() <= NOTES_BYTES {
+                self.push("notes", &notes);
+                break;
+            }
+            self.notes.pop();
+        }
+        format!("{{{}}}", self.members.trim_end_matches(','))
+    }
+
+    /// The JSON of a value, with the mildest cut that makes it fit.
+    fn fit(&mut self, value: &Value, share_bytes: usize) -> String {
+        let (mut json, mut is_cut) = (String::new(), false);
+        for (level, (text_bytes, keys)) in CUTS.into_iter().enumerate() {
+            let mut cut = Cut {
+                text_bytes,
+                keys,
+                is_used: false,
+            };
+            json = cut.apply(value).to_string();
+            is_cut = cut.is_used;
+            if json.len() <= MAX_ITEM_BYTES && (json.len() <= share_bytes || level + 1 >= USUAL_CUTS) {
+                break;
+            }
+        }
+        if is_cut {
+            self.note("What has the mark …[+N] was cut by N bytes or entries. With a lower `limit`, each item has more room.");
+        }
+        json
+    }
+}
+
+/// Shortens the texts, objects and arrays of a value, and leaves out the members that say nothing.
+struct Cut {
+    text_bytes: usize,
+    keys: usize,
+    is_used: bool,
+}
+
+impl Cut {
+    fn apply(&mut self, value: &Value) -> Value {
+        match value {
+            Value::String(text) => self.text(text).into(),
+            Value::Array(items) => {
+                let mut kept = Vec::from_iter(items.iter().take(MAX_ENTRIES).map(|item| self.apply(item)));
+                if kept.len() < items.len() {
+                    kept.push(self.mark(items.len() - kept.len()).into());
+                }
+                kept.into()
+            }
+            Value::Object(members) => {
+                let members = members.iter().filter(|(_, value)| !is_nothing(value));
+                let first = members.clone().take(self.keys);
+                let mut kept = Map::from_iter(first.map(|(key, value)| (self.text(key), self.apply(value))));
+                if let omitted @ 1.. = members.count() - kept.len() {
+                    kept.insert(self.mark(omitted), Value::Null);
+                }
+                kept.into()
+            }
+            other => other.clone(),
+        }
+    }
+
+    fn text(&mut self, text: &str) -> String {
+        let start = start_of(text, self.text_bytes);
+        match text.len() - start.len() {
+            0 => text.to_owned(),
+            omitted => format!("{start}{}", self.mark(omitted)),
+        }
+    }
+
+    fn mark(&mut self, omitted: usize) -> String {
+        self.is_used = true;
+        format!("…[+{omitted}]")
+    }
+}
+
+fn is_nothing(value: &Value) -> bool {
+    value.is_null()
+        || value.as_array().is_some_and(Vec::is_empty)
+        || value.as_object().is_some_and(Map::is_empty)
+}
+
+/// As much of a text as takes at most `max_bytes` in JSON.
+fn start_of(text: &str, max_bytes: usize) -> &str {
+    let mut bytes = 0;
+    let end = text.char_indices().find(|(_, sign)| {
+        bytes += match sign {
+            '"' | '\\' | '\n' | '\r' | '\t' => 2,
+            '\0'..' ' => 6,
+            _ => sign.len_utf8(),
+        };
+        bytes > max_bytes
+    });
+    end.map_or(text, |(at, _)| &text[..at])
+}
+
+/// The start of a client's text in quotes, for an error.
+pub(crate) fn quoted(text: &str) -> String {
+    format!("{:?}", start_of(text, 100))
+}
+
+/// A number, or a string for those that JSON lacks.
+pub(crate) fn exact(value: f64) -> Value {
+    match non_finite(value) {
+        Some(text) => text.into(),
+        None if value.fract() == 0.0 && value.abs() < 9e15 => (value as i64).into(),
+        None => value.into(),
+    }
+}
+
+/// A number with six significant digits, or with all before its point, so that counters and timestamps keep their changes.
+pub(crate) fn rounded(value: f64) -> Value {
+    if value.abs() >= 1e5 {
+        return exact(value.round());
+    }
+    exact(format!("{value:.5e}").parse().unwrap_or(value))
+}
+
+pub(crate) fn time(time_ms: i64) -> Value {
+    show_time_ms(time_ms).into()
+}
+
+/// The millisecond of a span's or a line's time.
+pub(crate) fn time_of_ns(time_ns: u64) -> Value {
+    time((time_ns / NS_PER_MS) as i64)
+}
+
+/// Labels or annotations as an object.
+pub(crate) fn object<N: AsRef<str>, V: AsRef<str>>(pairs: impl IntoIterator<Item = (N, V)>) -> Value {
+    let member = |(name, value): (N, V)| (name.as_ref().to_owned(), Value::from(value.as_ref()));
+    Map::from_iter(pairs.into_iter().map(member)).into()
+}

@@ -1,0 +1,293 @@
+//! `list_metrics`, `list_labels` and `list_series`: the names with which an assistant writes its queries.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::try_join;
+use quorate_api::{ApiError, MetaParams, MetadataParams, ReadOptions};
+use quorate_http_server::params::invalid;
+use quorate_http_server::query_call::{about, check_matches};
+use quorate_records_api::warnings::list_warning;
+use quorate_records_api::{LineSelection, Listed, Selection};
+use quorate_runtime::off_worker;
+use quorate_search::parse_field;
+use quorate_series::Metadata;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::Arguments;
+use crate::call::{Call, Range, Words};
+use crate::report::{List, Report, object};
+use crate::schema::number;
+
+/// Searching more names would delay the other tasks of a worker.
+const MANY_NAMES: usize = 1_000;
+/// What the series of a metric family add to its name, under which its metadata is stored.
+const SUFFIXES: [&str; 6] = ["_total", "_bucket", "_count", "_sum", "_created", "_info"];
+const SELECTOR_ADVICE: &str =
+    "`match` is one series selector without functions, such as up or {job=\"api\"}.";
+const NARROW: &str = "Narrow it with `search` or `match`, or raise `limit`.";
+const NOTHING: &str = "Nothing was found in this time range. Try an earlier `start`, or fewer conditions.";
+
+async fn meta_params(call: &Call, selector: Option<String>, range: Range) -> Result<MetaParams, ApiError> {
+    let matches = Vec::from_iter(selector);
+    let checked = check_matches(&call.caller.tenant, matches.clone()).await;
+    checked.map_err(|error| about(error, "match"))?;
+    Ok(MetaParams {
+        matches,
+        start_ms: range.start_ms,
+        end_ms: range.end_ms,
+        max_results: None,
+        read: ReadOptions::default(),
+    })
+}
+
+/// Lists the names of metrics, with their type, unit and help text where these are known. Call it before you write PromQL.
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct ListMetrics {
+    /// Words that must all occur in the name or the help text, such as `http duration`. It is no regular expression.
+    search: Option<String>,
+    /// Only the metrics of this series selector, such as `{job="api"}`.
+    r#match: Option<String>,
+    /// Only the metrics with samples since `now-1d`, RFC 3339 or Unix seconds. Default: an hour before `end`.
+    start: Option<String>,
+    /// Like `start`. Default: now.
+    end: Option<String>,
+    /// The most metrics to return.
+    #[serde(default = "number::<50>")]
+    #[schemars(range(min = 1, max = 500))]
+    limit: usize,
+}
+
+impl Arguments for ListMetrics {
+    const ADVICE: &'static str = SELECTOR_ADVICE;
+
+    async fn run(self, call: &Call) -> Result<Report, ApiError> {
+        let range = call.range(self.start.as_deref(), self.end.as_deref())?;
+        let words = Words::of(self.search.as_deref())?;
+        let params = meta_params(call, self.r#match, range).await?;
+        let all = MetadataParams {
+            family: None,
+            read: params.read,
+        };
+        let (query, caller) = (&call.apis.query, &call.caller);
+        let names = query.label_values(caller.clone(), "__name__".into(), params);
+        let (names, metadata) = try_join(names, query.metadata(caller.clone(), all)).await?;
+        let found = off_worker(names.value.len() > MANY_NAMES, || {
+            let described = names
+                .value
+                .iter()
+                .map(|name| (name.as_str(), metadata_of(&metadata.value, name)));
+            Vec::from_iter(described.filter(|(name, known)| {
+                words.are_in(&[*name, known.map_or("", |known| known.help.as_str())])
+            }))
+        });
+        let mut report = Report::of_range(range);
+        report.warnings(names.warnings.iter().chain(&metadata.warnings).cloned());
+        if found.is_empty() {
+            report.note(NOTHING);
+        }
+        let items = found.into_iter().map(|(name, known)| {
+            let text = |of: fn(&Metadata) -> &str| known.map(of).filter(|text| !text.is_empty());
+            json!({
+                "name": name,
+                "type": known.map(|known| known.kind.as_str()),
+                "unit": text(|known| known.unit.as_str()),
+                "help": text(|known| known.help.as_str()),
+            })
+        });
+        report.list(List::new("metrics", self.limit, NARROW), items);
+        Ok(report)
+    }
+}
+
+fn metadata_of<'a>(families: &'a BTreeMap<String, Metadata>, name: &str) -> Option<&'a Metadata> {
+    let of_family = || {
+        SUFFIXES
+            .iter()
+            .find_map(|suffix| families.get(name.strip_suffix(suffix)?))
+    };
+    families.get(name).or_else(of_family)
+}
+
+#[derive(Clone, Copy, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+enum Signal {
+    #[default]
+    Metrics,
+    Logs,
+    Traces,
+}
+
+/// Lists the label names of metrics or of log streams, or the attribute names of spans. With `label`, it lists the values of
+/// that one instead. Services are usually `job` in metrics, `service_name` in logs and `resource.service.name` in traces.
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct ListLabels {
+    /// Whose labels to list.
+    #[serde(default)]
+    signal: Signal,
+    /// The label whose values to list. For traces, an attribute with its scope, such as `span.http.route`, or `name`.
+    label: Option<String>,
+    /// Only those of this selector: `up{job="api"}` for metrics, `{service_name="api"}` for logs, `{ status = error }` for traces.
+    r#match: Option<String>,
+    /// Words that must all occur in the name or value. It is no regular expression.
+    search: Option<String>,
+    /// `now-1d`, RFC 3339 or Unix seconds. Default: an hour before `end`.
+    start: Option<String>,
+    /// Like `start`. Default: now.
+    end: Option<String>,
+    /// The most names or values to return.
+    #[serde(default = "number::<100>")]
+    #[schemars(range(min = 1, max = 1000))]
+    limit: usize,
+}
+
+/// Names or values, and the warnings about them.
+type Found = (Vec<String>, Vec<String>);
+
+impl Arguments for ListLabels {
+    const ADVICE: &'static str = "`match` is one selector in the language of `signal`: up{job=\"api\"} for metrics, \
+        {service_name=\"api\"} for logs, { resource.service.name = \"api\" } for traces.";
+
+    async fn run(self, call: &Call) -> Result<Report, ApiError> {
+        let range = call.range(self.start.as_deref(), self.end.as_deref())?;
+        let words = Words::of(self.search.as_deref())?;
+        let name = if self.label.is_some() { "values" } else { "labels" };
+        let (mut found, warnings) = match self.signal {
+            Signal::Metrics => of_metrics(call, self.label, self.r#match, range).await?,
+            Signal::Logs => of_logs(call, self.label, self.r#match, range).await?,
+            Signal::Traces => of_traces(call, self.label, self.r#match, range).await?,
+        };
+        off_worker(found.len() > MANY_NAMES, || {
+            found.retain(|text| words.are_in(&[text.as_str()]))
+        });
+        let mut report = Report::of_range(range);
+        report.warnings(warnings);
+        if found.is_empty() {
+            report.note(NOTHING);
+        }
+        report.list(
+            List::new(name, self.limit, NARROW),
+            found.into_iter().map(Value::from),
+        );
+        Ok(report)
+    }
+}
+
+async fn of_metrics(
+    call: &Call,
+    label: Option<String>,
+    selector: Option<String>,
+    range: Range,
+) -> Result<Found, ApiError> {
+    let (caller, params) = (call.caller.clone(), meta_params(call, selector, range).await?);
+    let response = match label {
+        Some(label) => call.apis.query.label_values(caller, label, params).await?,
+        None => call.apis.query.label_names(caller, params).await?,
+    };
+    Ok((response.value, response.warnings))
+}
+
+async fn of_logs(
+    call: &Call,
+    label: Option<String>,
+    selector: Option<String>,
+    range: Range,
+) -> Result<Found, ApiError> {
+    let selection = LineSelection {
+        query: selector.unwrap_or_else(|| "{}".into()),
+        window: range.window(),
+    };
+    let (lines, read) = (&call.apis.lines, ReadOptions::default());
+    let listed = match label {
+        Some(label) => lines.label_values(&call.caller, label, selection, read).await,
+        None => lines.label_names(&call.caller, selection, read).await,
+    };
+    Ok(texts(
+        &listed.map_err(|error| about(error, "match"))?,
+        ToString::to_string,
+    ))
+}
+
+async fn of_traces(
+    call: &Call,
+    label: Option<String>,
+    query: Option<String>,
+    range: Range,
+) -> Result<Found, ApiError> {
+    let selection = Selection {
+        window: range.window(),
+        query,
+    };
+    let (traces, read) = (&call.apis.traces, ReadOptions::default());
+    let Some(label) = label else {
+        let listed = traces.keys(&call.caller, selection, read).await;
+        let listed = listed.map_err(|error| about(error, "match"))?;
+        return Ok(texts(&listed, |(scope, key)| attribute_name(scope.name(), key)));
+    };
+    let expected =
+        "expected an attribute with its scope, such as resource.service.name, or name, kind or status";
+    let fields = parse_field(&label).ok().filter(|fields| !fields.is_empty());
+    let fields = fields.ok_or_else(|| invalid("label", expected))?;
+    let listed = traces.values(&call.caller, fields, selection, read).await;
+    Ok(texts(
+        &listed.map_err(|error| about(error, "match"))?,
+        ToString::to_string,
+    ))
+}
+
+/// An attribute as TraceQL needs it.
+fn attribute_name(scope: &str, key: &str) -> String {
+    if key
+        .chars()
+        .all(|sign| sign.is_ascii_alphanumeric() || "._".contains(sign))
+    {
+        return format!("{scope}.{key}");
+    }
+    format!("{scope}.\"{}\"", key.replace('\\', "\\\\").replace('"', "\\\""))
+}
+
+fn texts<T>(listed: &Listed<T>, show: impl Fn(&T) -> String) -> Found {
+    (
+        listed.entries.iter().map(show).collect(),
+        Vec::from_iter(list_warning(listed)),
+    )
+}
+
+/// Lists the label sets of the series that match a selector. Use it to see which labels a metric has, and how they combine.
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct ListSeries {
+    /// A series selector, such as `http_requests_total{job="api"}`.
+    r#match: String,
+    /// Only the series with samples since `now-1d`, RFC 3339 or Unix seconds. Default: an hour before `end`.
+    start: Option<String>,
+    /// Like `start`. Default: now.
+    end: Option<String>,
+    /// The most series to return.
+    #[serde(default = "number::<20>")]
+    #[schemars(range(min = 1, max = 200))]
+    limit: usize,
+}
+
+impl Arguments for ListSeries {
+    const ADVICE: &'static str = SELECTOR_ADVICE;
+
+    async fn run(self, call: &Call) -> Result<Report, ApiError> {
+        let range = call.range(self.start.as_deref(), self.end.as_deref())?;
+        let params = MetaParams {
+            max_results: Some(self.limit + 1),
+            ..meta_params(call, Some(self.r#match), range).await?
+        };
+        let response = call.apis.query.series(call.caller.clone(), params).await?;
+        let mut report = Report::of_range(range);
+        report.warnings(response.warnings);
+        if response.value.is_empty() {
+            report.note(NOTHING);
+        }
+        let advice =
+            "Select by more labels, count them with query, or list one label's values with list_labels.";
+        let items = response.value.iter().map(|labels| object(labels.iter()));
+        report.list(List::new("series", self.limit, advice).uncounted(), items);
+        Ok(report)
+    }
+}

@@ -1,0 +1,78 @@
+//! Routes whose requests name their operation in the body, so that the path says too little for the audit log and the
+//! request metrics.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::extract::Request;
+use axum::response::Response;
+use futures_util::{StreamExt as _, stream};
+use http::header::EXPECT;
+use http::{Extensions, HeaderMap, Uri};
+use quorate_api::ApiError;
+
+use crate::body;
+
+/// The largest body that is parsed before its sender is known.
+const MAX_NAMED_BYTES: usize = 16 << 10;
+/// How long admission waits for such a body.
+const BODY_WAIT: Duration = Duration::from_secs(1);
+
+/// What admission needs to know of such a protocol.
+#[derive(Clone, Copy)]
+pub struct Rpc {
+    /// The operation that a body asks for, if it is a known one.
+    pub operation: fn(&[u8]) -> Option<&'static str>,
+    /// The response to a request with these headers that was not admitted.
+    pub refusal: fn(&HeaderMap, &ApiError) -> Response,
+}
+
+/// An extension of a response, which the request metrics count in place of the route's label and the response's status.
+#[derive(Debug, Clone, Copy)]
+pub struct CountedAs {
+    /// The label `handler`.
+    pub label: &'static str,
+    /// The label `code`.
+    pub status: u16,
+}
+
+#[derive(Clone, Copy)]
+struct Operation(&'static str);
+
+impl Rpc {
+    /// Notes the operation in the request. It looks only at the first piece of the body, which the connection has buffered
+    /// anyway, so a client without a credential takes no memory from others.
+    pub(crate) async fn name_operation(self, request: Request) -> Request {
+        if request.headers().contains_key(EXPECT) {
+            return request;
+        }
+        let (mut head, body) = request.into_parts();
+        let mut pieces = body.into_data_stream().fuse();
+        let first = tokio::time::timeout(BODY_WAIT, pieces.next())
+            .await
+            .ok()
+            .flatten();
+        if let Some(Ok(bytes)) = &first
+            && bytes.len() <= MAX_NAMED_BYTES
+            && let Some(name) = (self.operation)(bytes)
+        {
+            head.extensions.insert(Operation(name));
+        }
+        Request::from_parts(head, Body::from_stream(stream::iter(first).chain(pieces)))
+    }
+
+    pub(crate) async fn refused(self, error: &ApiError, request: Request) -> Response {
+        let (head, body) = request.into_parts();
+        body::refuse(&head.headers, body).await;
+        (self.refusal)(&head.headers, error)
+    }
+}
+
+/// The path of a request for the record of a refusal, with its operation if it has one.
+pub(crate) fn audited_path<'a>(uri: &'a Uri, extensions: &Extensions) -> Cow<'a, str> {
+    match extensions.get::<Operation>() {
+        Some(Operation(name)) => format!("{} {name}", uri.path()).into(),
+        None => uri.path().into(),
+    }
+}
