@@ -18,6 +18,8 @@ const RULES: &str = "groups:\n- name: shop\n  interval: 1s\n  rules:\n  - alert:
 
 /// Stores an incident: for three minutes, the database has waited for locks, and the checkout has been slow.
 fn write_incident(nodes: &Nodes) {
+    // A busy machine stores spans slowly, and the samples must be recent afterwards.
+    traces::send(nodes, 1, &traces::body(1..13, 0));
     let end_ms = now_ms();
     let target = |name: &str, job: &str, before: f64, after: f64| {
         let value = |nth: i64| if nth > 0 { after } else { before } + (nth.pow(2) % 7) as f64 / 1e3;
@@ -45,7 +47,6 @@ fn write_incident(nodes: &Nodes) {
         );
         assert_eq!(status, 204, "{text}");
     }
-    traces::send(nodes, 1, &traces::body(1..13, 0));
     let line = |nth: i64| {
         json!([
             format!("{}000000", end_ms - nth * 1_000),

@@ -14,6 +14,7 @@ use quorate_span::{Attribute, Span, SpanId, Status};
 
 use super::*;
 use crate::report::{List, Report};
+use crate::tools::analysis::diagnosis_report;
 use crate::tools::trace::trace_report;
 
 /// The start of `now-1d`.
@@ -102,7 +103,9 @@ async fn a_range_query_hides_no_spike_dip_or_gap() {
         1_203 => Some(2.0),
         _ => Some(10.0),
     });
-    series[170] = day(170, |minute| Some(if minute == 77 { 0.0 } else { 10.0 }));
+    series[170] = day(170, |minute| {
+        (minute < 1_440).then_some(if minute == 77 { 0.0 } else { 10.0 })
+    });
     *node.fake.query_outcome.lock() = Some(Ok(QueryValue::Matrix(series)));
     for (limit, most_points) in [(1, 64), (10, 24), (50, 6)] {
         let result = node
@@ -133,6 +136,8 @@ async fn a_range_query_hides_no_spike_dip_or_gap() {
         )
         .await;
     assert_eq!(lowest["series"][0]["labels"]["instance"], "170");
+    assert_eq!(lowest["series"][0]["ended"], "2023-11-14T22:12:21Z");
+    assert!(lowest["series"][1]["ended"].is_null());
 }
 
 #[tokio::test]
@@ -340,4 +345,52 @@ async fn active_silences_come_before_the_expired_ones() {
         length(&node.call("list_silences", json!({"search": "ANN job123"})).await["silences"]),
         1
     );
+}
+
+#[tokio::test]
+async fn many_values_and_long_names_stay_within_the_bound() {
+    let node = node();
+    let lines = (0..3_000).map(|nth| entry(START_NS, &format!("service-{nth}"), ""));
+    node.lines.entries.lock().extend(lines);
+    let arguments = json!({"signal": "logs", "label": "service_name", "limit": 1_000});
+    let values = node.call("list_labels", arguments).await;
+    assert_says(&values["notes"], "`values` has 1000 of 3000");
+    let found = node
+        .call("search_traces", json!({"query": "large", "limit": 1}))
+        .await;
+    assert_says(&found["traces"][0]["root_name"], "x…[+2090752]");
+}
+
+#[test]
+fn a_diagnosis_has_no_points_and_leaves_room_for_its_lines() {
+    let long = "x".repeat(1_000);
+    let change = json!({
+        "metric": {"time": "1", "values": long}, "query": long, "kind": "errors", "correlation": 0.123_456_789, "before": 1,
+        "after": 2, "onset": 60.5, "values": vec![1; 500], "similarCount": 9, "similar": vec![&long; 9],
+    });
+    let pattern = json!({
+        "pattern": long, "service": "db", "level": "error", "query": long, "example": long, "before": 0, "after": 5,
+        "expected": 0, "onset": 60, "values": vec![1; 500], "similarCount": 0, "similar": [],
+    });
+    let diagnosis = json!({
+        "start": 0, "end": 120, "step": 15, "time": 60, "subject": change, "changes": vec![&change; 31], "compared": 99,
+        "logs": {"start": 0, "end": 120, "compared": 7, "patterns": vec![&pattern; 31]}, "warnings": ["incomplete"],
+    });
+    let result = parsed(&diagnosis_report(serde_json::from_value(diagnosis).unwrap(), 30).finish());
+    let first = &result["changes"][0];
+    assert_eq!(
+        [&first["onset"], &result["logs"]["end"]],
+        ["1970-01-01T00:01:00.5Z", "1970-01-01T00:02:00Z"]
+    );
+    assert_eq!(
+        (&first["correlation"], length(&first["similar"])),
+        (&json!(0.123_457), 3)
+    );
+    assert!(first["values"].is_null() && first["metric"]["values"].is_string());
+    assert!(
+        length(&result["changes"]) >= 8 && length(&result["log_patterns"]) >= 5,
+        "{result}"
+    );
+    assert_says(&result["notes"], "`log_patterns` has");
+    assert_eq!(result["warnings"], json!(["incomplete"]));
 }

@@ -21,6 +21,7 @@ const MAX_SIMILAR: usize = 3;
 /// Finds what else changed when an alert began, when an expression changed, or at a time. It compares all series and the
 /// patterns of log lines before and after, and ranks them. Give `alert`, or `query` with an optional `time`, or `time` alone.
 /// The results are correlations, not proven causes; check each one's `query` with query_range or query_logs.
+/// Pass its doubts and warnings on to the user.
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct Diagnose {
     /// The name of an active or recently resolved alert, or a selector such as `{alertname="HighLatency", job="api"}`.
@@ -61,7 +62,7 @@ impl Arguments for Diagnose {
     }
 }
 
-fn diagnosis_report(mut diagnosis: Diagnosis, limit: usize) -> Report {
+pub(crate) fn diagnosis_report(mut diagnosis: Diagnosis, limit: usize) -> Report {
     let mut report = Report::default();
     let subject = diagnosis.subject.take();
     let changes = std::mem::take(&mut diagnosis.changes);
@@ -148,6 +149,9 @@ impl Arguments for Explain {
         let mut report = Report::default();
         report.field("time", time(time_ms));
         report.field("total", found.total);
+        if found.total == 0 {
+            report.note("The query has no series at this time. Check it with query.");
+        }
         report.warnings(found.warnings);
         let list = List::new(
             "series",

@@ -2,7 +2,7 @@
 //! `docs/reference/mcp.md`. The documentation of the struct and of its fields is what the model reads.
 
 mod alerts;
-mod analysis;
+pub(crate) mod analysis;
 mod logs;
 mod names;
 mod promql;

@@ -108,11 +108,9 @@ fn write_matrix(
         (_, None) => f64::INFINITY,
     };
     ranked.sort_by(|one, other| rank(one).total_cmp(&rank(other)));
-    ranked.iter().take(limit).for_each(|(one, _)| {
-        if !one.histograms.is_empty() {
-            report.note(HISTOGRAMS);
-        }
-    });
+    if series.iter().any(|one| !one.histograms.is_empty()) {
+        report.note(HISTOGRAMS);
+    }
     let points = (POINTS / series.len().clamp(1, limit)).clamp(MIN_POINTS, MAX_ENTRIES);
     if ranked
         .iter()
@@ -193,12 +191,15 @@ fn summary(
         .windows(2)
         .filter(|pair| steps.is_some_and(|steps| pair[1] - pair[0] > steps.step_ms));
     let longest_gap = gaps.max_by_key(|pair| pair[1] - pair[0]);
+    // Its last value would pass for the current one.
+    let has_ended = |last_ms: &i64| steps.is_some_and(|steps| steps.range.end_ms - last_ms >= steps.step_ms);
     json!({
         "labels": object(series.labels.iter()),
         "min": extremes.map(|[min, _]| point(min, exact)),
         "max": extremes.map(|[_, max]| point(max, exact)),
         "mean": rounded(numbers.sum::<f64>() / count as f64),
         "last": values.last().copied().map(exact),
+        "ended": timestamps_ms.last().copied().filter(has_ended).map(time),
         "nan_values": Some(values.len() - count).filter(|nans| *nans > 0),
         "missing_steps": missing.filter(|missing| *missing > 0),
         "longest_gap": longest_gap.map(|pair| [time(pair[0]), time(pair[1])]),

@@ -166,7 +166,7 @@ impl<'a> Tree<'a> {
             (*turn, span)
         }));
         failed.sort_by_key(|(turn, _)| *turn);
-        let advice = "Each operation's first come first. Raise `limit`, or select others with search_traces.";
+        let advice = "Operations take turns in it. Raise `limit`, or select others with search_traces.";
         let list = List::new("failed_spans", limit, advice).within_percent(55);
         report.list(list, failed.into_iter().map(|(_, span)| self.failure(span)));
 
