@@ -9,6 +9,7 @@ mod advice_drops;
 mod agent_logs;
 mod alerts;
 mod anomalies;
+mod assistants;
 mod backup;
 mod chart;
 mod clients;
