@@ -47,6 +47,7 @@ const ONLY: &[(&str, &[&str])] = &[
             "http-admin",
             "http-alerts",
             "http-logs",
+            "http-mcp",
             "http-prometheus",
             "http-push",
             "http-server",
