@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use quorate_query::ast::Expr;
 use quorate_query::parse::series::{DescribedValue, parse_series};
 use quorate_query::parse::{format_duration, format_number};
 use quorate_query::promqltest::{Memory, TestStorage as _};
@@ -42,7 +43,7 @@ enum TestError {
 /// A rule, with the results of its last evaluation.
 struct Running<'a> {
     name: &'a str,
-    expr: &'a str,
+    expr: Result<Expr, ParseError>,
     kind: RuleKind,
     compiled: Compiled,
     alerts: Vec<ActiveAlert>,
@@ -89,7 +90,7 @@ pub(super) fn run(test: &Test, file: &TestFile, groups: &[RuleGroup], features: 
         .flat_map(|group| {
             group.rules.iter().map(|rule| Running {
                 name: &rule.name,
-                expr: &rule.expr,
+                expr: parse_with(&rule.expr, features),
                 kind: rule.kind,
                 compiled: Compiled::new(group, rule),
                 alerts: Vec::new(),
@@ -144,7 +145,7 @@ impl Harness<'_> {
     }
 
     fn evaluate(&mut self, time_ms: i64, rule: &mut Running<'_>) -> Result<(), TestError> {
-        let result = self.query(rule.expr, time_ms)?;
+        let result = self.value_of(rule.expr.as_ref().map_err(Clone::clone)?, time_ms)?;
         let query = |expr: &str| Ok(to_vector(self.query(expr, time_ms)?)?);
         let context = GroupContext {
             lines: None,
@@ -182,12 +183,15 @@ impl Harness<'_> {
     }
 
     fn query(&self, expr: &str, time_ms: i64) -> Result<Value, TestError> {
-        let parsed = parse_with(expr, self.features)?;
+        self.value_of(&parse_with(expr, self.features)?, time_ms)
+    }
+
+    fn value_of(&self, expr: &Expr, time_ms: i64) -> Result<Value, TestError> {
         let options = EvalOptions {
             default_subquery_step_ms: self.file.evaluation_interval_ms,
             ..EvalOptions::default()
         };
-        Ok(eval_instant(&parsed, &self.memory, time_ms, &options)?.value)
+        Ok(eval_instant(expr, &self.memory, time_ms, &options)?.value)
     }
 
     fn check_alerts(&self, case: &AlertCase, rules: &[Running<'_>]) -> Option<String> {

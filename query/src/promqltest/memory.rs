@@ -8,18 +8,65 @@ use quorate_series::{Histogram, Labels, SampleColumns};
 use super::{ScriptError, TestStorage, all_match};
 use crate::source::{SelectRequest, SeriesCursor, Source, SourceError};
 
-/// A stored value.
-#[derive(Clone, Debug)]
-enum Sample {
-    Number(f64),
-    Histogram(Arc<Histogram>),
+/// The samples of a series in columns, so that a rule over a month of them copies them quickly.
+#[derive(Default, Debug)]
+struct Series {
+    timestamps: Vec<i64>,
+    values: Vec<f64>,
+    /// By time, the starts of counters that are known.
+    starts: BTreeMap<i64, i64>,
+    histograms: BTreeMap<i64, Arc<Histogram>>,
+}
+
+impl Series {
+    /// Adds a sample of some columns, in place of any other of its time.
+    fn insert(&mut self, columns: &SampleColumns, index: usize) {
+        let (time_ms, value) = (columns.timestamps[index], columns.values[index]);
+        match self.timestamps.binary_search(&time_ms) {
+            Ok(at) => {
+                self.values[at] = value;
+                self.starts.remove(&time_ms);
+                self.histograms.remove(&time_ms);
+            }
+            Err(at) => {
+                self.timestamps.insert(at, time_ms);
+                self.values.insert(at, value);
+            }
+        }
+        let start_ms = columns.starts.get(index).filter(|start_ms| **start_ms != 0);
+        self.starts.extend(start_ms.map(|start_ms| (time_ms, *start_ms)));
+        let histogram = columns.histogram(index).cloned();
+        self.histograms
+            .extend(histogram.map(|histogram| (time_ms, histogram)));
+    }
+
+    fn between(&self, start_ms: i64, end_ms: i64) -> SampleColumns {
+        let first = self.timestamps.partition_point(|time_ms| *time_ms < start_ms);
+        let end = self.timestamps.partition_point(|time_ms| *time_ms <= end_ms);
+        let timestamps = self.timestamps[first..end].to_vec();
+        let index = |time_ms: &i64| timestamps.partition_point(|other| other < time_ms);
+        let mut starts = Vec::new();
+        for (time_ms, counter_start_ms) in self.starts.range(start_ms..=end_ms) {
+            starts.resize(timestamps.len(), 0);
+            starts[index(time_ms)] = *counter_start_ms;
+        }
+        let histograms = self.histograms.range(start_ms..=end_ms);
+        SampleColumns {
+            values: self.values[first..end].to_vec(),
+            histograms: histograms
+                .map(|(time_ms, one)| (index(time_ms), one.clone()))
+                .collect(),
+            lead: None,
+            starts,
+            timestamps,
+        }
+    }
 }
 
 /// Everything loaded so far.
 #[derive(Default, Debug)]
 pub struct Memory {
-    /// By time, each sample with the start of its counter.
-    series: BTreeMap<Labels, BTreeMap<i64, (Sample, i64)>>,
+    series: BTreeMap<Labels, Series>,
 }
 
 impl TestStorage for Memory {
@@ -31,14 +78,7 @@ impl TestStorage for Memory {
     fn append(&mut self, series: &[(Labels, SampleColumns)]) -> Result<(), ScriptError> {
         for (labels, columns) in series {
             let samples = self.series.entry(labels.clone()).or_default();
-            for (index, (time, value)) in columns.iter().enumerate() {
-                let sample = match columns.histogram(index) {
-                    None => Sample::Number(value),
-                    Some(histogram) => Sample::Histogram(Arc::clone(histogram)),
-                };
-                let start_ms = columns.starts.get(index).copied().unwrap_or_default();
-                samples.insert(time, (sample, start_ms));
-            }
+            (0..columns.len()).for_each(|index| samples.insert(columns, index));
         }
         Ok(())
     }
@@ -74,17 +114,7 @@ impl Source for Memory {
             if !all_match(labels, request.matchers) {
                 continue;
             }
-            let mut samples = SampleColumns::new();
-            for (time, (sample, start_ms)) in all.range(request.start_ms..=request.end_ms) {
-                samples.starts.push(*start_ms);
-                match sample {
-                    Sample::Number(value) => samples.push(*time, *value),
-                    Sample::Histogram(histogram) => samples.push_histogram(*time, Arc::clone(histogram)),
-                }
-            }
-            if samples.starts.iter().all(|start_ms| *start_ms == 0) {
-                samples.starts.clear();
-            }
+            let samples = all.between(request.start_ms, request.end_ms);
             if !samples.timestamps.is_empty() {
                 selected.push(Box::new(Cursor {
                     labels: labels.clone(),
