@@ -93,6 +93,8 @@ tags:
     These routes are Quorate's own, and only read. The `quorate` command changes
     credentials and limits.
   name: Access and limits
+- description: "[Assistants](../guides/assistants.md) read a tenant's data by the Model Context Protocol."
+  name: Assistants
 - description: Use `/-/healthy` as a liveness probe and `/-/ready` as a readiness probe.
   name: Health, metrics and the web UI
 paths:
@@ -19564,6 +19566,46 @@ paths:
       tags:
       - "Logs: Loki's API"
       x-role: read@TENANT
+  /mcp:
+    post:
+      description: >-
+        A notification gets 202. The [tools and their bounds](mcp.md) have a page of
+        their own.
+      operationId: post_mcp
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+        description: The body holds a request or a notification of JSON-RPC 2.0.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+          description: The body holds a response of JSON-RPC 2.0.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Protocol401"
+        "403":
+          $ref: "#/components/responses/Protocol403"
+        "404":
+          $ref: "#/components/responses/Protocol404"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Call a tool of the Model Context Protocol
+      tags:
+      - Assistants
+      x-role: read@TENANT
   /metrics:
     get:
       operationId: get_metrics
@@ -22059,6 +22101,14 @@ components:
       content:
         "*/*": {}
       description: A parameter or the body is invalid, or some samples were refused for good.
+    Protocol401:
+      content:
+        "*/*": {}
+      description: The request has no valid credential.
+    Protocol403:
+      content:
+        "*/*": {}
+      description: The credential lacks the role.
     Protocol404:
       content:
         "*/*": {}
@@ -22978,6 +23028,14 @@ components:
         compared:
           description: How many series were compared.
           type: integer
+        doubts:
+          default: []
+          description: >-
+            Why the changes may not explain the time that was asked for. The diagnosis is
+            unsure if there is any.
+          items:
+            $ref: "#/components/schemas/Doubt"
+          type: array
         end:
           description: Its end.
           type: number
@@ -23001,7 +23059,7 @@ components:
           description: When the alert became active, or the time that was asked for.
           type: number
         warnings:
-          description: "For the user: what was left out."
+          description: "For the user: what was left out, and the messages of the doubts."
           items:
             type: string
           type: array
@@ -23014,7 +23072,36 @@ components:
       - changes
       - compared
       - warnings
+      - doubts
       type: object
+    Doubt:
+      description: A reason not to rely on a diagnosis.
+      properties:
+        kind:
+          $ref: "#/components/schemas/DoubtKind"
+          description: For programs.
+        message:
+          description: For the user.
+          type: string
+      required:
+      - kind
+      - message
+      type: object
+    DoubtKind:
+      description: What a doubt is about.
+      oneOf:
+      - const: unclear_change
+        description: The subject has no change that differs from its noise.
+        type: string
+      - const: distant_change
+        description: The subject changed clearly, but far from the time that was asked for.
+        type: string
+      - const: short_history
+        description: There are too few samples from before the change.
+        type: string
+      - const: no_clear_match
+        description: No series stands out from what chance gives among as many series.
+        type: string
     DroppedTarget:
       properties:
         discoveredLabels:
@@ -25689,15 +25776,17 @@ components:
     Urgency:
       description: How much attention an alert needs, the most first.
       oneOf:
-      - enum:
-        - firing
-        - pending
-        type: string
       - const: critical
         description: It fires with the severity `critical`, `page` or `error`.
         type: string
+      - const: firing
+        description: It fires.
+        type: string
       - const: suppressed
         description: It is silenced or inhibited.
+        type: string
+      - const: pending
+        description: Its condition holds, but not yet for as long as its rule demands.
         type: string
       - const: expected
         description: "It has the severity `none`, as a Watchdog has: it is meant to fire."

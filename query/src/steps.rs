@@ -245,7 +245,7 @@ mod tests {
             of("max_over_time(rate(x[2m] offset 1m)[1h:30s] offset 5m)"),
             Some((-4080, -360))
         );
-        assert_eq!(of("anomaly_score(x offset 1m)"), Some((-697_560, -60)));
+        assert_eq!(of("anomaly_score(x offset 1m)"), Some((-1_219_860, -60)));
         assert_eq!(of("topk(scalar(y offset 1d), x)"), Some((-86_700, 0)));
         assert_eq!(
             of("histogram_quantile(0.9, sum by (le) (rate(x_bucket[5m]))) or vector(0)"),

@@ -89,7 +89,14 @@ impl RuleFile {
                 self.documents.push(manifest(node, kind, reader, read));
             }
             Some("SLO") if entry("apiVersion").and_then(Node::text) == Some("openslo/v1alpha") => {
-                self.add_groups(read_open_slo(node, slos));
+                if is_for_prometheus(node) {
+                    self.add_groups(read_open_slo(node, slos));
+                } else {
+                    self.skip(
+                        node,
+                        "of OpenSLO, only `ratioMetrics` from Prometheus are read".to_owned(),
+                    );
+                }
             }
             Some("SLO") => self.skip(node, "of the kind SLO, only openslo/v1alpha is read".to_owned()),
             Some("AlertWindows") => {
@@ -102,7 +109,8 @@ impl RuleFile {
                     self.add(item, reader, slos, implied_kind);
                 }
             }
-            Some(kind) if spec_has("slos") => {
+            // Other tools have such manifests too.
+            Some(kind) if spec_has("slos") && kind.starts_with("Prometheus") => {
                 diagnostics.at(
                     node,
                     format!("a manifest with `slos` has the kind PrometheusServiceLevel, not {kind:?}"),
@@ -157,6 +165,21 @@ fn entry<'a>(node: &'a Node, name: &str) -> Option<&'a Node> {
     };
     let found = entries.iter().find(|(key, _)| key.name == name);
     found.map(|(_, value)| value)
+}
+
+/// Whether a document of OpenSLO is meant for Sloth, and not only for other tools.
+fn is_for_prometheus(node: &Node) -> bool {
+    let objectives = entry(node, "spec").and_then(|spec| entry(spec, "objectives"));
+    let Some(Value::Sequence(objectives)) = objectives.map(|list| &list.value) else {
+        return true;
+    };
+    objectives.is_empty()
+        || objectives.iter().any(|objective| {
+            let source = ["ratioMetrics", "total", "source"]
+                .into_iter()
+                .try_fold(objective, entry);
+            matches!(source.and_then(Node::text), Some("prometheus" | "sloth"))
+        })
 }
 
 fn manifest(

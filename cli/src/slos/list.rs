@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
 use quorate_alerting::rules::slo::retention_warning;
-use quorate_alerting::rules::slo::series::{CURRENT_BURN_RATE, DAYS, ID, OBJECTIVE, REMAINING_BUDGET};
+use quorate_alerting::rules::slo::series::{self, CURRENT_BURN_RATE, DAYS, ID, OBJECTIVE, REMAINING_BUDGET};
 use quorate_client::{Client, ClientError, LabelSet, QueryOptions};
 use serde_json::{Value, json};
 
@@ -118,7 +118,7 @@ fn rows_of(id: &str, samples: &[&(LabelSet, f64)]) -> Option<Vec<Row>> {
     let by = |labels: &LabelSet| -> BTreeMap<String, String> {
         let others = labels
             .iter()
-            .filter(|(name, _)| own_labels.get(name).is_none() && *name != "sloth_window");
+            .filter(|(name, _)| own_labels.get(name).is_none() && *name != series::WINDOW);
         others
             .map(|(name, value)| (name.to_owned(), value.to_owned()))
             .collect()
@@ -140,7 +140,7 @@ fn rows_of(id: &str, samples: &[&(LabelSet, f64)]) -> Option<Vec<Row>> {
         };
         let firing = named("ALERTS").map(|(labels, _)| labels).filter(is_own);
         let alerts = firing
-            .filter_map(|labels| labels.get("sloth_severity").map(str::to_owned))
+            .filter_map(|labels| labels.get(series::SEVERITY).map(str::to_owned))
             .collect();
         Row { by, alerts, ..row }
     };

@@ -17,7 +17,18 @@ pub(crate) fn by_weekday(parts: &[f64], has_slope: bool) -> Option<Vec<f64>> {
     // Each day begins at zero, so that a cleanup distorts one day only.
     let start = |part: usize| parts[(part - part % day).saturating_sub(1)];
     let within_day = Vec::from_iter(parts.iter().enumerate().map(|(part, value)| value - start(part)));
-    let typical = |part: usize| SimilarDays::of(&within_day, part).typical();
+    let typical = |part: usize| {
+        let (typical, last) = (
+            SimilarDays::of(&within_day, part).typical(),
+            within_day[7 * day + part],
+        );
+        // The days around a weekday that is known only once would outvote its pause.
+        if within_day[part].is_nan() && last.abs() < typical.abs() {
+            last
+        } else {
+            typical
+        }
+    };
     let last_part = |number: usize| (number + 1) * day - 1;
     let actual: [f64; 14] = std::array::from_fn(|number| within_day[last_part(number)]);
     let typical_days: [f64; 7] = std::array::from_fn(|weekday| typical(last_part(weekday)));
@@ -27,10 +38,7 @@ pub(crate) fn by_weekday(parts: &[f64], has_slope: bool) -> Option<Vec<f64>> {
     if !(slowest(typical_days) > -NO_CHANGE && slowest(expected) < SLOW_DAY) {
         return None;
     }
-    // A series without growth may end its days a little higher by chance, but it strays much further within them.
-    let errors = pattern::from_other_days(&within_day).into_iter().zip(&within_day);
-    let mut errors = present(errors.map(|(usual, value)| (value - usual).abs()));
-    if quantile(&mut errors, 0.75) >= mean.abs() {
+    if !stands_out(mean, &within_day) {
         return None;
     }
     let speeds = |days: std::ops::Range<usize>| {
@@ -44,8 +52,10 @@ pub(crate) fn by_weekday(parts: &[f64], has_slope: bool) -> Option<Vec<f64>> {
     latest.retain(|speed| *speed > NO_CHANGE);
     let speed = if goes_on { median(&mut latest) } else { 0.0 };
     // Without the week before, growth that began some days ago looks like growth that pauses.
-    let earlier = median(&mut speeds(0..7));
-    let has_repeated = earlier > NO_CHANGE || (earlier.is_nan() && !has_slope);
+    // The first day lacks the part at which it starts, so it is no evidence.
+    let mut earlier = speeds(1..7);
+    earlier.retain(|speed| *speed > -NO_CHANGE);
+    let has_repeated = earlier.iter().any(|speed| *speed > NO_CHANGE) || (earlier.is_empty() && !has_slope);
     let grown = |part: usize| {
         let (weekday, share) = (part / day, (part % day + 1) as f64 / day as f64);
         let unevenly = typical(part) - share * typical_days[weekday];
@@ -53,6 +63,20 @@ pub(crate) fn by_weekday(parts: &[f64], has_slope: bool) -> Option<Vec<f64>> {
         speed * (expected[..weekday].iter().sum::<f64>() + today)
     };
     (has_repeated && speed.is_finite()).then(|| (0..7 * day).map(grown).collect())
+}
+
+/// Whether a daily growth is more than chance, which may end the days of any series a little higher than they began. It must
+/// be a fair part of how far the series moves within a day, or more than the days differ by.
+fn stands_out(growth: f64, within_day: &[f64]) -> bool {
+    let furthest = |day: &[f64]| day.iter().fold(f64::NAN, |max, one| max.max(one.abs()));
+    let reach = median(&mut present(
+        within_day.chunks(within_day.len() / 14).map(furthest),
+    ));
+    let errors = || {
+        let pairs = pattern::from_other_days(within_day).into_iter().zip(within_day);
+        present(pairs.map(|(usual, value)| (value - usual).abs()))
+    };
+    growth.abs() > NO_CHANGE * reach || growth.abs() > quantile(&mut errors(), 0.75)
 }
 
 /// The change of each weekday. A slow one that grew in either week is expected to grow again, at most as others do.

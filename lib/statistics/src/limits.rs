@@ -12,7 +12,7 @@ const LASTING: usize = 3;
 const UNSETTLED: usize = 12 * HOUR;
 /// How far a limit is beyond the usual deviations. Without a margin, what happens every week would exceed it every
 /// other week.
-const MARGIN: f64 = 1.3;
+pub(crate) const MARGIN: f64 = 1.3;
 /// The least limit in median absolute deviations: two standard deviations of a normal distribution.
 const MIN_DEVIATIONS: f64 = 2.0 * 1.4826;
 /// The least limit of a series with a rhythm, as a share of its swing. Two calm weeks don't show how much its days vary.

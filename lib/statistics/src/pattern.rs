@@ -1,6 +1,6 @@
 //! What a series does at a time of the day, and at a time of the week.
 
-use crate::history::{DAY, WEEK};
+use crate::history::{DAY, level};
 use crate::quantile::{median, median_of};
 
 /// The median of each `WIDTH` adjacent points, which are a *part* of the day.
@@ -9,20 +9,31 @@ pub(crate) fn parts<const WIDTH: usize>(values: &[f64]) -> Vec<f64> {
     parts.iter().map(|part| median_of(*part)).collect()
 }
 
-/// The median of each part of the day over a week. A part that only one day has values for gets `otherwise`.
-pub(crate) fn daily(week: &[f64], width: usize, otherwise: f64) -> Vec<f64> {
-    let mut values = Vec::with_capacity(WEEK / DAY * width);
+/// How far each part of the day is from its day's median, over a week. So a jump distorts the values of one day only. A part
+/// that only one day has values for gets 0. The second result is the median of the days' medians.
+pub(crate) fn daily(week: &[f64], width: usize) -> (Vec<f64>, f64) {
+    let levels: [f64; 7] = std::array::from_fn(|day| level(&week[day * DAY..][..DAY]));
+    let mut values = Vec::with_capacity(levels.len() * width);
     let of_part = |first: usize| {
         values.clear();
-        let days = week.chunks(DAY).flat_map(|day| &day[first..first + width]);
-        values.extend(days.filter(|value| !value.is_nan()));
+        for (day, level) in week.chunks(DAY).zip(levels) {
+            values.extend(day[first..first + width].iter().map(|value| value - level));
+        }
+        values.retain(|value| !value.is_nan());
         if values.len() > width {
             median(&mut values)
         } else {
-            otherwise
+            0.0
         }
     };
-    (0..DAY).step_by(width).map(of_part).collect()
+    ((0..DAY).step_by(width).map(of_part).collect(), median_of(levels))
+}
+
+/// The usual value of each part of the day. A week without values has the level `otherwise`.
+pub(crate) fn daily_at_level(week: &[f64], width: usize, otherwise: f64) -> Vec<f64> {
+    let (relative, level) = daily(week, width);
+    let level = if level.is_nan() { otherwise } else { level };
+    relative.into_iter().map(|value| level + value).collect()
 }
 
 /// Gives the parts of some days that are NaN the value of a daily pattern.
@@ -74,15 +85,14 @@ impl SimilarDays {
         (!(a + b + c + d).is_nan()).then_some((one.min(other), one.max(other)))
     }
 
-    /// The range from a value to as far as the weekday went in both weeks.
-    pub(crate) fn reached_twice(self, from: f64) -> (f64, f64) {
+    /// How far from a value the weekday went in both weeks.
+    pub(crate) fn reached_twice(self, from: f64) -> f64 {
         let [one, other] = self.same_weekday;
-        let reached = if (one + other).is_nan() {
+        if (one + other).is_nan() {
             from
         } else {
             median_of([one, other, from])
-        };
-        (from.min(reached), from.max(reached))
+        }
     }
 }
 

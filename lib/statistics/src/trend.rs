@@ -183,7 +183,7 @@ fn weekly_pattern(week: &[f64], parts: &[f64]) -> Vec<f64> {
     let level = level(week);
     let mut weekly = Vec::from_iter((0..WEEK_PARTS).map(|part| SimilarDays::of(parts, part).typical()));
     if weekly.iter().any(|value| value.is_nan()) {
-        pattern::fill_gaps(&mut weekly, &pattern::daily(week, WIDTH, level));
+        pattern::fill_gaps(&mut weekly, &pattern::daily_at_level(week, WIDTH, level));
     }
     weekly.iter_mut().for_each(|value| *value -= level);
     weekly
@@ -192,13 +192,7 @@ fn weekly_pattern(week: &[f64], parts: &[f64]) -> Vec<f64> {
 /// The value of each part of the day, relative to a line with this slope.
 fn daily_pattern(week: &[f64], slope: f64) -> Vec<f64> {
     let flat = |(at, value): (usize, &f64)| value - slope * at as f64;
-    let mut relative: Vec<f64> = week.iter().enumerate().map(flat).collect();
-    // Each day is taken relative to its own median, so that a jump distorts the pattern of one day only.
-    for day in relative.chunks_mut(DAY) {
-        let level = level(day);
-        day.iter_mut().for_each(|value| *value -= level);
-    }
-    pattern::daily(&relative, WIDTH, 0.0)
+    pattern::daily(&Vec::from_iter(week.iter().enumerate().map(flat)), WIDTH).0
 }
 
 /// The change from one point to the next, or 0 if the days don't agree on one.

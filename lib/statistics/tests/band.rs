@@ -337,3 +337,63 @@ fn a_value_that_repeats_exactly_has_a_score_of_zero() {
         );
     }
 }
+
+#[test]
+fn a_long_incident_fires_without_a_break() {
+    let quiet_sundays = |point| office(point) * if weekday(point).0 == 6 { 0.3 } else { 1.0 };
+    for (day, factor, earlier) in [(0, 0.3, 99), (4, 0.3, 99), (2, 0.0, 7), (2, 0.0, 1)] {
+        let start = day * D + 120;
+        let starts = [start, start + 24, start - earlier * D, start + 24 - earlier * D];
+        let fired = firing(with_incidents(quiet_sundays, factor, &starts), start..start + 48);
+        assert_eq!(fired, Vec::from_iter(start + 3..start + 48), "{day} {earlier}");
+    }
+}
+
+#[test]
+fn a_new_level_is_usual_from_the_second_day_on() {
+    let flat = |point| 100.0 + 3.0 * noise(point);
+    for (name, series) in [
+        ("office", &office as &dyn Fn(i64) -> f64),
+        ("traffic", &traffic),
+        ("flat", &flat),
+    ] {
+        for (factor, offset) in [(2.0, 0.0), (1.5, 0.0), (0.5, 0.0), (1.0, 50.0)] {
+            for start in [D + 120, 4 * D] {
+                let changed = |point| {
+                    if point < start {
+                        series(point)
+                    } else {
+                        series(point) * factor + offset
+                    }
+                };
+                let late = firing(changed, start + D..start + 15 * D);
+                assert_eq!(late, [], "{name} {factor} {offset} {start}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_weekly_job_may_grow() {
+    let series = |point: i64| {
+        let (day, time) = weekday(point);
+        let level = if day == 6 && (24..48).contains(&time) {
+            100.0
+        } else {
+            20.0
+        };
+        level * (1.0 + 0.01 * point as f64 / D as f64) * (1.0 + 0.02 * noise(point))
+    };
+    assert_eq!(firing(series, 0..7 * D), []);
+}
+
+#[test]
+fn nothing_below_zero_is_expected_of_a_count() {
+    let series = |point: i64| (office(point) - 95.0).max(0.0) * if point < 0 { 1.0 } else { 0.1 };
+    for point in (D..2 * D).step_by(PERIOD) {
+        assert!(
+            band(series, point).unwrap().expected(point * POINT_MS) >= 0.0,
+            "{point}"
+        );
+    }
+}

@@ -149,3 +149,17 @@ fn only_a_declining_series_is_forecast_below_zero() {
     assert!((1..=D).all(|ahead| forecast(outage, 150, ahead) >= 0.0));
     assert!(forecast(|point| office_disk(point) - 475.0, 216, 3 * D) < -14.0);
 }
+
+#[test]
+fn growth_on_working_days_is_never_forgotten_by_a_series_of_eight_days() {
+    for (days, cleanup) in [(8, 0.0), (9, 0.0), (8, 30.0), (10, 30.0), (10, 60.0)] {
+        let series = |point| {
+            office_disk(point) + 0.1 * noise(point + 1) + if point > -3 * D + 150 { cleanup } else { 0.0 }
+        };
+        for point in (0..4 * D).step_by(24) {
+            let above = forecast(since(-days * D, series), point, 3 * D) - series(point + 3 * D);
+            // The cleanup hides how much its weekday grows.
+            assert!(above < 11.0, "{days} {cleanup} {point}: {above}");
+        }
+    }
+}

@@ -538,6 +538,7 @@ impl RulerApi for Fake {
             Silences => RulerResponse::Silences(BTreeMap::new()),
             Events => RulerResponse::Events(Vec::new()),
             Config | RulerRequest::ConfigWithRevision => RulerResponse::Config(None),
+            RulerRequest::Health => RulerResponse::Health(None),
             RulerRequest::Counts => RulerResponse::Counts(Default::default()),
             RulerRequest::Acknowledge(_) => RulerResponse::Acknowledged {
                 matched: 1,

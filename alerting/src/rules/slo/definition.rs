@@ -10,7 +10,7 @@ use super::generate::{Counted, Definition, groups};
 use super::query::QueryError;
 use super::{
     DEFAULT_WINDOW_MS, SloReader, Texts, ValueError, has, parse_percentage, parse_window, read_name, require,
-    required,
+    required, warnings,
 };
 use crate::rules::group::RuleGroup;
 
@@ -26,6 +26,7 @@ pub(in crate::rules) fn read_slos(items: &[Node], reader: &mut SloReader<'_>) ->
             reader.diagnostics.at(node, what);
         } else if let Some(slo) = read(node, reader) {
             warn_of_silent_alerts(node, &slo, reader);
+            warn_of_gauges(node, reader);
             all.extend(reader.accept(node, &slo.id(), slo.window_ms, groups(&slo)));
         }
     }
@@ -77,6 +78,11 @@ fn read(node: &Node, reader: &SloReader<'_>) -> Option<Definition> {
         if label.is_empty() || label == "__name__" || label.starts_with("sloth_") {
             wrong(format!("the label {label:?} is reserved; choose another name"));
         }
+    }
+    for label in by.iter().filter(|label| label.contains(',')) {
+        wrong(format!(
+            "`by` has the single label {label:?}; write a list, as in `by: [{label}]`"
+        ));
     }
     for label in by.iter().filter(|label| labels.contains_key(*label)) {
         wrong(format!(
@@ -158,5 +164,19 @@ fn warn_of_silent_alerts(node: &Node, slo: &Definition, reader: &mut SloReader<'
             slo.percent
         );
         reader.warn(node.line, node.column, what);
+    }
+}
+
+fn warn_of_gauges(node: &Node, reader: &mut SloReader<'_>) {
+    let mut fields = Fields::of(node, reader.diagnostics);
+    let warning = ["good", "errors", "total"].into_iter().find_map(|key| {
+        let (node, text) = fields.scalar(key)?;
+        let Ok(Events::Counter(selector)) = Events::parse(text, reader.reading.features) else {
+            return None;
+        };
+        Some((node.line, node.column, warnings::of_gauge(key, &selector)?))
+    });
+    if let Some((line, column, what)) = warning {
+        reader.warn(line, column, what);
     }
 }

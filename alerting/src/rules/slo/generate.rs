@@ -183,11 +183,12 @@ impl Definition {
         self.record_ratio(range_ms, expr)
     }
 
-    /// The failed events of the window over all its events. The sums join the series from before a change of `labels`.
+    /// The failed events of the window over all its events. The steps of the subqueries count each event once, however often
+    /// the rules were evaluated or backfilled.
     fn period_rule(&self) -> Rule {
-        let window = format_duration(self.window_ms);
-        let [errors, events] = [ERRORS, EVENTS]
-            .map(|metric| self.sum(&format!("sum_over_time({}[{window}])", self.selector(metric))));
+        let [window, step] = [self.window_ms, SHORTEST_MS].map(format_duration);
+        let [errors, events] =
+            [ERRORS, EVENTS].map(|metric| format!("sum_over_time({}[{window}:{step}])", self.read(metric)));
         let expr = format!("{errors}\n  / ({events} > 0)\nor 0 * {}", self.read(EVENTS));
         self.record_ratio(self.window_ms, expr)
     }
@@ -199,7 +200,8 @@ impl Definition {
                 let (rate, budget) = (condition.rate, self.budget());
                 format!("max without ({}) ({ratio}) > {rate} * {budget}", series::WINDOW)
             });
-            format!("(\n  {long}\n  and\n  {short}\n)")
+            // The alert has the value of the first, and the short range shows how bad it is now.
+            format!("(\n  {short}\n  and\n  {long}\n)")
         };
         let mut labels = merged([&self.id_label(), &texts([(series::SEVERITY, urgency.kind)])]);
         // The alert has the SLO's labels from its series.

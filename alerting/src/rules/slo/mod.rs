@@ -9,6 +9,7 @@ mod generate;
 mod query;
 pub mod series;
 mod sloth;
+mod warnings;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,6 +26,8 @@ pub(super) use sloth::{read_open_slo, read_service_level, read_sloth_file};
 /// Labels or annotations.
 type Texts = BTreeMap<String, String>;
 
+/// As long as the name of an object in Kubernetes.
+const MAX_NAME_BYTES: usize = 253;
 const MINUTE_MS: i64 = 60_000;
 const HOUR_MS: i64 = 60 * MINUTE_MS;
 const DAY_MS: i64 = 24 * HOUR_MS;
@@ -132,6 +135,9 @@ impl<'a> SloReader<'a> {
                 "the rules up to here have more than {MAX_RULE_BYTES} bytes; split the file"
             ));
         }
+        if let Some(what) = warnings::of_whole_bounds(&groups, self.reading.features) {
+            self.warn(node.line, node.column, format!("SLO {id:?}: {what}"));
+        }
         for what in wrong {
             self.diagnostics.at(node, format!("SLO {id:?}: {what}"));
         }
@@ -149,6 +155,8 @@ impl<'a> SloReader<'a> {
 enum ValueError {
     #[error("expected ASCII letters and digits, with `-`, `_` or `.` between them, found {0:?}")]
     Name(String),
+    #[error("expected at most {MAX_NAME_BYTES} characters")]
+    LongName,
     #[error("expected whole days from 1d to {MAX_WINDOW_DAYS}d, found {0:?}")]
     Window(String),
     #[error("expected a percentage such as 99.9, found {0:?}")]
@@ -188,10 +196,13 @@ fn read_name(fields: &mut Fields<'_>, key: &str) -> Option<String> {
     let (node, text) = fields.scalar(key)?;
     let is_outer = |c: char| c.is_ascii_alphanumeric();
     let is_inner = |c: char| is_outer(c) || matches!(c, '-' | '_' | '.');
-    if text.starts_with(is_outer) && text.ends_with(is_outer) && text.chars().all(is_inner) {
+    let error = if text.len() > MAX_NAME_BYTES {
+        ValueError::LongName
+    } else if text.starts_with(is_outer) && text.ends_with(is_outer) && text.chars().all(is_inner) {
         return Some(text.to_owned());
-    }
-    let error = ValueError::Name(text.to_owned());
+    } else {
+        ValueError::Name(text.to_owned())
+    };
     fields.diagnostics().at(node, format!("`{key}`: {error}"));
     None
 }

@@ -9,8 +9,10 @@ use crate::rules::group::Rule;
 pub const ID: &str = "sloth_id";
 pub(super) const SERVICE: &str = "sloth_service";
 pub(super) const NAME: &str = "sloth_slo";
-pub(super) const WINDOW: &str = "sloth_window";
-pub(super) const SEVERITY: &str = "sloth_severity";
+/// The label with the range of an error ratio.
+pub const WINDOW: &str = "sloth_window";
+/// The label that says whether an alert is a page or a ticket.
+pub const SEVERITY: &str = "sloth_severity";
 
 /// The target, as a share.
 pub const OBJECTIVE: &str = "slo:objective:ratio";
@@ -23,6 +25,13 @@ pub const REMAINING_BUDGET: &str = "slo:period_error_budget_remaining:ratio";
 pub(super) const ERROR_BUDGET: &str = "slo:error_budget:ratio";
 pub(super) const PERIOD_BURN_RATE: &str = "slo:period_burn_rate:ratio";
 pub(super) const INFO: &str = "sloth_slo_info";
+
+/// Whether the rules of SLOs record a metric of this name.
+pub fn is_generated(metric: &str) -> bool {
+    const BEGINNINGS: [&str; 3] = ["slo:sli_", "slo:period_", "slo:numerator_correction:"];
+    [OBJECTIVE, DAYS, CURRENT_BURN_RATE, ERROR_BUDGET, INFO].contains(&metric)
+        || BEGINNINGS.iter().any(|beginning| metric.starts_with(beginning))
+}
 
 /// The metric with the share of failed events in the last `range_ms`.
 pub(super) fn error_ratio(range_ms: i64) -> String {

@@ -392,3 +392,60 @@ fn a_window_beyond_the_retention_is_named() {
     assert!(warning.contains("kept for 15d, so the error budget of a and of 1 other SLO covers only"));
     assert!(warning.ends_with("retention=30d"));
 }
+
+#[test]
+fn queries_that_would_make_an_slo_wrong_in_silence_get_a_warning() {
+    let warnings =
+        |text: &str| Vec::from_iter(read(text).warnings.into_iter().map(|one| one.what)).join("\n");
+    for (text, expected) in [
+        (
+            OWN.replace("requests_total{code='500'}", "seconds_bucket{le='1'}"),
+            "le=~\"1([.]0)?\"",
+        ),
+        (
+            SLOTH.replace("failed_total", "seconds_bucket{le='250'}"),
+            "le=\"250.0\"",
+        ),
+        (
+            OWN.replace("total: requests_total", "total: up{job='a'}"),
+            "sum_over_time(up[{{.window}}])",
+        ),
+    ] {
+        assert!(warnings(&text).contains(expected), "{}", warnings(&text));
+    }
+    assert_eq!(warnings(&OWN.replace("code='500'", "le='0.5'")), "");
+}
+
+#[test]
+fn a_name_is_bounded_and_by_is_no_text_of_several_labels() {
+    let named = |length| OWN.replace("shop", &"x".repeat(length));
+    assert_eq!(read(&named(MAX_NAME_BYTES)).slos.len(), 1);
+    for (text, expected) in [
+        (named(MAX_NAME_BYTES + 1), "at most 253"),
+        (format!("{OWN}    by: job, code\n"), "`by: [job, code]`"),
+    ] {
+        let errors = read_rule_file(&text, READING).unwrap_err();
+        assert!(errors[0].what.contains(expected), "{errors:?}");
+    }
+}
+
+#[test]
+fn the_slos_of_other_tools_are_skipped() {
+    for text in [
+        &OPEN_SLO.replace("source: prometheus", "source: datadog"),
+        "kind: ServiceLevels\nspec: {slos: []}",
+    ] {
+        let file = read(text);
+        assert_eq!((file.documents.len(), file.skipped.len()), (0, 1), "{text}");
+    }
+}
+
+#[test]
+fn all_recorded_metrics_are_known_as_generated() {
+    for group in [OWN, SLOTH, OPEN_SLO].into_iter().flat_map(groups) {
+        for rule in group.rules.iter().filter(|rule| rule.name.contains([':', '_'])) {
+            assert!(series::is_generated(&rule.name), "{}", rule.name);
+        }
+    }
+    assert!(!series::is_generated("slo:of_the_user"));
+}

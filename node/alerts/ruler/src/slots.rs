@@ -7,6 +7,7 @@ use quorate_fault::mutant;
 use quorate_runtime::{Bound, FairQueue, Permit, QueueError, QueueOptions, Reserve};
 
 use crate::job::Job;
+use crate::plan::may_fit;
 
 /// Each tenant has one slot of each kind, and all share the others. No limit on waiting evaluations is needed, because a rule
 /// group has at most one.
@@ -17,6 +18,8 @@ pub(crate) struct Slots {
     slow_logql: FairQueue,
     /// For PromQL groups that read the archive, which keep their slots for as long as the store hangs.
     archive: FairQueue,
+    /// For PromQL groups that fit series to their history, which keep their slots for minutes after a failover.
+    fitting: FairQueue,
 }
 
 impl Slots {
@@ -41,6 +44,10 @@ impl Slots {
                 "slow_logql_rule_evaluations",
                 Bound::set_by("half of alerting.max_concurrent_logql", max_logql / 2),
             ),
+            fitting: queue(
+                "fitting_rule_evaluations",
+                Bound::set_by("alerting.max_concurrent", max_promql),
+            ),
             archive: queue(
                 "archive_rule_evaluations",
                 Bound::set_by("alerting.max_concurrent", max_promql),
@@ -48,11 +55,17 @@ impl Slots {
         }
     }
 
-    pub(crate) fn queues(&self) -> [&FairQueue; 4] {
-        [&self.promql, &self.logql, &self.slow_logql, &self.archive]
+    pub(crate) fn queues(&self) -> [&FairQueue; 5] {
+        [
+            &self.promql,
+            &self.logql,
+            &self.slow_logql,
+            &self.archive,
+            &self.fitting,
+        ]
     }
 
-    /// Waits for the slot of a bundle. A group with LogQL, or one that reads the archive, is alone in its bundle.
+    /// Waits for the slot of a bundle. A group with LogQL, or one that reads the archive or fits series, is alone in its bundle.
     pub(crate) async fn acquire(&self, tenant: &str, jobs: &[Job]) -> Result<Vec<Permit>, QueueError> {
         let queues = match jobs {
             _ if mutant!("logql_rules_share_slots") => vec![&self.promql],
@@ -61,6 +74,7 @@ impl Slots {
             }
             [job] if job.version.group.language == Language::LogQl => vec![&self.logql],
             [job] if job.reads_archive == Some(true) => vec![&self.archive],
+            [job] if may_fit(&job.version.group) => vec![&self.fitting],
             _ => vec![&self.promql],
         };
         let mut permits = Vec::new();

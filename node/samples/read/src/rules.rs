@@ -86,9 +86,7 @@ impl RuleQueries for Queries {
                     let started = Instant::now();
                     loop {
                         match attempt(rule)? {
-                            Err(error)
-                                if fits::may_continue(&error)
-                                    && Instant::now() + timeout(rule) < fit_until => {}
+                            Err(error) if fits::may_continue(&error) && Instant::now() < fit_until => {}
                             value => {
                                 return Ok(RuleQueryResult {
                                     value: value.map_err(|error| error.message),

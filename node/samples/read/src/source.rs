@@ -171,7 +171,7 @@ impl Stored for ClusterSource {
             memory: self.memory.clone(),
             runtime: self.runtime.clone(),
             query: query.map(Arc::new),
-            // A week of samples would replace what dashboards read, and the fits are cached instead.
+            // Two weeks of samples would replace what dashboards read, and the fits are cached instead.
             is_read_once: true,
         };
         let expr = source.query.as_ref().map_or(expr, |query| &query.expr);

@@ -1,4 +1,6 @@
 //! The rules that Sloth generates. Thresholds are computed in its order, so that they have the same last digits.
+//!
+//! The expressions and the two default annotations must be those of Sloth, which is under the Apache License 2.0.
 
 use quorate_promql::parse::format_duration;
 

@@ -1,4 +1,6 @@
 //! The queries of Sloth's common SLI plugins, whose ids begin with `sloth-common/`.
+//!
+//! The queries must be those of Sloth, which is under the Apache License 2.0.
 
 use crate::rules::slo::Texts;
 

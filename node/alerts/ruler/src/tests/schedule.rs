@@ -226,3 +226,32 @@ async fn evaluations_that_wait_for_a_failover_skip_no_tick() {
     let failover = [vec![9_000, 3_000], vec![10; 20]].concat();
     assert_eq!(evaluate_for(failover.repeat(5)).await, (0, 10_000));
 }
+
+/// Checks ALR-6.
+#[tokio::test(start_paused = true)]
+async fn a_group_that_fits_series_takes_no_slot_of_other_groups() {
+    let ruler = new_ruler(1, VirtualClock(Instant::now()));
+    let (tenant, mut schedule) = (Tenant::default(), Schedule::default());
+    for (name, expr) in [("a", "anomaly_score(a)"), ("b", "a")] {
+        let group = super::group(&format!(
+            "{{name: g, interval: 1s, rules: [{{record: r, expr: '{expr}'}}]}}"
+        ));
+        let name = GroupName {
+            namespace: String::new(),
+            group: name.into(),
+        };
+        schedule.add(
+            &ruler,
+            ("t", &tenant),
+            (&name, &group),
+            vec!["r".into()],
+            vec![None],
+        );
+    }
+    advance(Duration::from_secs(5)).await;
+    let bundles = schedule.take_due(&ruler, &tenant, &Stored { has_archive: false });
+    let slots = Slots::new(0, 0);
+    let _fitting = slots.acquire("t", &bundles[0]).await.unwrap();
+    let other = tokio::time::timeout(Duration::from_secs(1), slots.acquire("t", &bundles[1]));
+    assert!(other.await.is_ok());
+}

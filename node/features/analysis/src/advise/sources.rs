@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_alerting::rules::slo;
 use quorate_api::{ApiError, RawSeries};
 use quorate_backend::Apis;
 use quorate_clean::Cleaning;
@@ -144,6 +145,7 @@ impl Sources {
     pub(super) fn is_built_in(&self, metric: &str) -> bool {
         BUILT_IN.contains(&metric)
             || BUILT_IN_PREFIXES.iter().any(|prefix| metric.starts_with(prefix))
+            || slo::series::is_generated(metric)
             || self.own.contains(metric)
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use quorate_alerting::rules::slo;
 use quorate_api::RawSeries;
 use quorate_series::{MetricType, SampleColumns};
 
@@ -25,10 +26,11 @@ pub(super) struct Measurer {
 }
 
 impl Measurer {
-    /// Whether a series is compared at all.
+    /// Whether a series is compared at all. Those of SLOs only repeat what their events show.
     pub(super) fn takes(series: &RawSeries) -> bool {
         let name = series.labels.get(NAME);
-        !series.samples.is_empty() && name.is_some_and(|name| !ALERT_SERIES.contains(&name))
+        !series.samples.is_empty()
+            && name.is_some_and(|name| !ALERT_SERIES.contains(&name) && !slo::series::is_generated(name))
     }
 
     /// Passes the signals of a series to `emit`. A series of a classic histogram or a summary is returned instead.

@@ -9,6 +9,7 @@ mod display;
 mod json;
 mod panels;
 mod queries;
+mod references;
 mod report;
 mod sources;
 mod supported;
@@ -18,4 +19,5 @@ mod transformations;
 
 pub use dashboard::{Dashboard, Error, MAX_BYTES, MAX_PANELS};
 pub use queries::{Queries, Query, Variable};
+pub use references::reference_at;
 pub use report::{Problem, Report};

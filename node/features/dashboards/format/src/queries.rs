@@ -83,6 +83,11 @@ impl<'a> Queries<'a> {
         if LISTING_TYPES.contains(&text(&json["type"])) && object.contains_key("name") {
             return;
         }
+        // Grafana's own expressions read only the results of other queries.
+        let names = [name_of(&json["datasource"]), text(&json["datasource"]["type"])];
+        if names.contains(&"__expr__") && !object.contains_key("targets") {
+            return;
+        }
         let source = outer.with(&json["datasource"], sources);
         for (key, value) in object {
             match value.as_str() {
@@ -116,7 +121,6 @@ impl<'a> Source<'a> {
             return self;
         }
         match (self, sources.foreign(reference)) {
-            (_, Some(kind)) if name == "__expr__" => Source::Foreign(kind),
             (Source::Prometheus, _) | (_, None) => Source::Prometheus,
             (_, Some(kind)) => Source::Foreign(kind),
         }

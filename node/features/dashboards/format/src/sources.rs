@@ -6,6 +6,7 @@ use std::collections::HashMap;
 use serde_json::Value;
 
 use crate::json::{Missing, list, named, text};
+use crate::references::variables_in;
 
 const PROMETHEUS_TYPES: [&str; 5] = [
     "prometheus",
@@ -181,15 +182,4 @@ fn without_strings_and_comments(query: &str) -> String {
 
 pub(crate) fn name_of(reference: &Value) -> &str {
     reference.as_str().unwrap_or(text(&reference["uid"]))
-}
-
-/// The names in `$a`, `${a}`, `${a:format}` and `[[a]]`.
-fn variables_in(text: &str) -> impl Iterator<Item = &str> {
-    let starts = text.match_indices('$').chain(text.match_indices("[["));
-    starts.map(|(at, mark)| {
-        let rest = &text[at + mark.len()..];
-        let rest = rest.strip_prefix('{').unwrap_or(rest);
-        let end = rest.find(|character: char| !character.is_ascii_alphanumeric() && character != '_');
-        &rest[..end.unwrap_or(rest.len())]
-    })
 }

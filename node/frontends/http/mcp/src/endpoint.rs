@@ -175,6 +175,10 @@ impl Exchange<'_> {
         let refuse = |code, message| Reply::failure(&Value::Null, ProtocolError::new(code, message));
         match serde_json::from_slice(body) {
             Err(error) => refuse(Code::Parse, format!("the body is no JSON: {error}")),
+            Ok(Value::Array(_)) if !protocol::allows_batches(self.headers) => refuse(
+                Code::InvalidRequest,
+                "this revision has no batches; send one message in each request".to_owned(),
+            ),
             Ok(Value::Array(batch)) if batch.is_empty() || batch.len() > MAX_BATCH => refuse(
                 Code::InvalidRequest,
                 format!("a batch has 1 to {MAX_BATCH} messages"),
@@ -191,8 +195,9 @@ impl Exchange<'_> {
     }
 
     async fn reply(&self, message: Value) -> Reply {
+        let id = protocol::id_of(&message).cloned().unwrap_or_default();
         match Message::read(message) {
-            Err(error) => Reply::failure(&Value::Null, error),
+            Err(error) => Reply::failure(&id, error),
             // Without sessions, no notification has anything to refer to.
             Ok(notification) if notification.id.is_null() => Reply::of(None),
             Ok(request) => match self.run(&request).await {

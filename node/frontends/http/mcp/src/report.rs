@@ -140,7 +140,10 @@ impl Report {
                 format!("{shown} of {total}")
             };
             let why = if shown < wanted {
-                format!("; a result has at most {} KiB", MAX_RESULT_BYTES >> 10)
+                format!(
+                    "; a result has at most {} KiB, whatever `limit` is",
+                    MAX_RESULT_BYTES >> 10
+                )
             } else {
                 String::new()
             };

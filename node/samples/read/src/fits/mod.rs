@@ -41,8 +41,12 @@ use store::{Block, Doubted, Entry, Key, Store, bytes_of};
 const BATCH_SAMPLES: u64 = 3_000_000;
 /// The maximum number of values in the histories of one batch, unless its series can't be split: 8 MiB.
 const BATCH_VALUES: usize = 1 << 20;
-/// A query that spans more periods doesn't keep its fits. The query cache keeps its results.
+/// A query that spans more periods keeps its fits only if they take a small part of the cache. The query cache can't keep
+/// its steps whose history reaches the end of the retention.
 const MAX_QUERY_PERIODS: usize = 2;
+const MAX_QUERY_PARTS: u64 = 8;
+/// The `retry_after_ms` that marks an error for [`may_continue`].
+const AT_ONCE_MS: u64 = 0;
 /// When a rule begins to fit the next period, after the end of that history, so that late samples have arrived.
 const AHEAD_FROM_MS: i64 = 3 * 60_000;
 /// The time over which it spreads those fits. It is done some minutes before they are needed.
@@ -138,7 +142,11 @@ impl FitCache {
         if known < request.series.len() {
             let error = job.out_of_time(known, &periods);
             let may_continue = requester.is_rule && progress(&periods) > cached;
-            return Err(refusal(if may_continue { error.retry_after(0) } else { error }));
+            return Err(refusal(if may_continue {
+                error.retry_after(AT_ONCE_MS)
+            } else {
+                error
+            }));
         }
         let is_repeated = |period: &Period| request.last_ms - period.first_asked_ms >= REPEATED_MS;
         if (requester.is_rule || periods.last().is_some_and(is_repeated))
@@ -174,7 +182,7 @@ fn refusal(error: ApiError) -> EvalError {
 
 /// Whether the query of a rule ran out of time while it fitted more series, so that another attempt goes on from there.
 pub(super) fn may_continue(error: &ApiError) -> bool {
-    error.code == ErrorCode::QueryLimit && error.retry_after_ms == Some(0)
+    error.code == ErrorCode::QueryLimit && error.retry_after_ms == Some(AT_ONCE_MS)
 }
 
 /// The fits of a request for one period.
@@ -230,7 +238,10 @@ impl<'a> Job<'a> {
             shards,
             reach,
             retained: oldest_ms.div_euclid(POINT_MS) + 1,
-            is_cached: requester.is_rule || request.ends.len() <= MAX_QUERY_PERIODS,
+            is_cached: requester.is_rule
+                || request.ends.len() <= MAX_QUERY_PERIODS
+                || bytes_of(request.series).saturating_mul(request.ends.len() as u64)
+                    <= cache.max_bytes / MAX_QUERY_PARTS,
         })
     }
 

@@ -466,3 +466,27 @@ fn another_tenant_causes_no_reads() {
     };
     assert_eq!(hurried.ask(UPPER), world.seen(None).ask(UPPER));
 }
+
+#[test]
+fn a_graph_keeps_its_fits_unless_they_would_crowd_the_cache() {
+    let world = World::new();
+    let times = (world.now_ms - 20 * HOUR_MS, world.now_ms, HOUR_MS);
+    for (max_bytes, evaluations) in [(8 << 20, 1), (256 << 10, 2)] {
+        let cache = FitCache::new(max_bytes);
+        let graph = |seen: Seen<'_>| {
+            eval_range(&parse(UPPER).unwrap(), &seen, times, &EvalOptions::default())
+                .unwrap()
+                .value
+        };
+        for _ in 0..2 {
+            assert_eq!(
+                graph(Seen {
+                    is_rule: false,
+                    ..world.seen(Some(&cache))
+                }),
+                graph(world.seen(None))
+            );
+        }
+        assert_eq!(cache.fitted.get(), evaluations * 11 * SERIES as u64);
+    }
+}

@@ -320,3 +320,23 @@ proptest! {
         template::readings(&format!("{{{{ query {after}"));
     }
 }
+
+#[test]
+fn a_variable_in_a_name_may_have_other_values_than_the_saved_number() {
+    let variables = json!([{"name": "range", "type": "query", "current": {"value": "1h"}}]);
+    for (query, expected) in [
+        ("job:a:rate$range", "job:a:rate5m"),
+        ("rate(a[$range]) offset $range", "a"),
+    ] {
+        let panels = json!([{"targets": [{"expr": query}]}]);
+        let (uses, _) = of_file(json!({"templating": {"list": variables}, "panels": panels}));
+        assert_eq!(used(&uses), expected);
+    }
+}
+
+#[test]
+fn an_expression_of_grafana_reads_no_metric() {
+    let math = json!({"refId": "C", "datasource": {"name": "Expression", "type": "__expr__"}, "expression": "$A/$B"});
+    let panel = json!({"datasource": {"type": "prometheus"}, "targets": [{"expr": "a"}, math]});
+    assert_eq!(used(&of_file(json!({"panels": [panel]})).0), "a");
+}

@@ -1,10 +1,10 @@
 //! Splits a query into tokens, whatever variables and errors it has.
 
-use quorate_query::ast::Expr;
-use quorate_query::parse;
+use quorate_dashboard_format::reference_at;
 use quorate_series::MatchOp;
+use quorate_series::quote::read_quoted;
 
-use super::variables::{ANY, reference_at};
+use super::variables::ANY;
 
 #[derive(Debug, PartialEq)]
 pub(super) enum Token<'q> {
@@ -88,10 +88,10 @@ pub(super) fn string_at(text: &str) -> Option<(String, usize)> {
             _ => {}
         }
     };
-    let inside = &text[1..end];
-    let value = match inside.contains('\\').then(|| parse(&text[..=end])) {
-        Some(Ok(Expr::String(ref string))) => String::from_utf8_lossy(&string.value).into_owned(),
-        _ => inside.to_owned(),
+    // A string with a wrong escape still names what its author meant.
+    let value = match read_quoted(&text[..=end]) {
+        Ok((value, _)) => String::from_utf8_lossy(&value).into_owned(),
+        Err(_) => text[1..end].to_owned(),
     };
     Some((value, end + 1))
 }

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::collections::HashMap;
 
-use quorate_dashboard_format::Variable;
+use quorate_dashboard_format::{Variable, reference_at};
 use quorate_query::parse_duration;
 
 /// Stands for a text that is not known.
@@ -14,8 +14,6 @@ const BUILT_IN: &str = "0";
 const MAX_DEPTH: usize = 4;
 /// What the texts of one dashboard may take together. Beyond that, its variables count as unknown.
 const MAX_BYTES: usize = 8 << 20;
-/// The longest reference, with its format.
-const MAX_REFERENCE_BYTES: usize = 256;
 
 pub(super) struct Variables<'a> {
     by_name: HashMap<&'a str, &'a Variable<'a>>,
@@ -32,7 +30,15 @@ impl<'a> Variables<'a> {
 
     /// Every combination of values. The results have no references, but may have [`ANY`].
     pub(super) fn expand(&self, text: &str) -> Vec<String> {
-        let expanded = has_reference(text).then(|| self.combine(text, 0)).flatten();
+        // A threshold or a range stays one, whatever its other values are. In a name, those values matter.
+        let is_numeric = |text: &String| text.split(':').all(|part| part.is_empty() || is_number(part));
+        let expanded = has_reference(text).then(|| {
+            let numbers = self
+                .combine(text, 0, true)
+                .filter(|all| all.iter().all(is_numeric));
+            numbers.or_else(|| self.combine(text, 0, false))
+        });
+        let expanded = expanded.flatten();
         expanded.unwrap_or_else(|| {
             let flat = pieces(text).map(|piece| match piece {
                 Piece::Literal(text) => text.to_owned(),
@@ -42,12 +48,13 @@ impl<'a> Variables<'a> {
         })
     }
 
-    fn combine(&self, text: &str, depth: usize) -> Option<Vec<String>> {
+    /// With `closes_numbers`, a variable whose known values are numbers has no others.
+    fn combine(&self, text: &str, depth: usize, closes_numbers: bool) -> Option<Vec<String>> {
         let mut all = vec![String::new()];
         for piece in pieces(text) {
             let ends = match piece {
                 Piece::Literal(text) => vec![text.to_owned()],
-                Piece::Reference(name) => self.values(name, depth)?,
+                Piece::Reference(name) => self.values(name, depth, closes_numbers)?,
             };
             let mut longer = Vec::new();
             for start in &all {
@@ -61,7 +68,7 @@ impl<'a> Variables<'a> {
         Some(all)
     }
 
-    fn values(&self, name: &str, depth: usize) -> Option<Vec<String>> {
+    fn values(&self, name: &str, depth: usize, closes_numbers: bool) -> Option<Vec<String>> {
         let Some(variable) = self.by_name.get(name).filter(|_| depth < MAX_DEPTH) else {
             let is_built_in = name.starts_with("__");
             return Some(vec![if is_built_in { BUILT_IN.into() } else { ANY.into() }]);
@@ -69,11 +76,10 @@ impl<'a> Variables<'a> {
         let mut values = Vec::new();
         for value in &variable.values {
             self.spend(value.len())?;
-            values.extend(self.combine(value, depth + 1)?);
+            values.extend(self.combine(value, depth + 1, closes_numbers)?);
         }
-        // A threshold or a range stays one, whatever its other values are.
-        let is_number = |value: &String| value.parse::<f64>().is_ok() || parse_duration(value).is_ok();
-        if values.is_empty() || (variable.is_open && !values.iter().all(is_number)) {
+        let is_closed = !variable.is_open || (closes_numbers && values.iter().all(|value| is_number(value)));
+        if values.is_empty() || !is_closed {
             values.push(ANY.into());
         }
         Some(values)
@@ -84,6 +90,10 @@ impl<'a> Variables<'a> {
         self.bytes_left.set(left.unwrap_or(0));
         left.map(drop)
     }
+}
+
+fn is_number(text: &str) -> bool {
+    text.parse::<f64>().is_ok() || parse_duration(text).is_ok()
 }
 
 pub(super) enum Piece<'t> {
@@ -108,16 +118,4 @@ pub(super) fn pieces(mut text: &str) -> impl Iterator<Item = Piece<'_>> {
 
 pub(super) fn has_reference(text: &str) -> bool {
     pieces(text).any(|piece| matches!(piece, Piece::Reference(_)))
-}
-
-/// The name and the length of the `$a`, `${a}`, `${a:format}`, `[[a]]` or `[[a:format]]` with which a text begins.
-pub(super) fn reference_at(text: &str) -> Option<(&str, usize)> {
-    let mut forms = [("${", "}"), ("[[", "]]"), ("$", "")].into_iter();
-    let (open, close) = forms.find(|(open, _)| text.starts_with(open))?;
-    let rest = &text[open.len()..];
-    let is_in_name = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_';
-    let (name, rest) = rest.split_at(rest.bytes().take_while(is_in_name).count());
-    let format = rest[..rest.floor_char_boundary(MAX_REFERENCE_BYTES)].find(close)?;
-    let is_valid = !name.is_empty() && (format == 0 || rest.starts_with([':', '.']));
-    is_valid.then_some((name, open.len() + name.len() + format + close.len()))
 }

@@ -42,6 +42,7 @@ async fn the_culprit_leads_its_callers_at_any_interval() {
             1.8e9 + (nth.div_euclid(5) * 5 * interval_s) as f64
         });
         world.gauge("ALERTS{alertname=\"Slow\"}", 0.0, step(NONE, 1.0));
+        world.gauge("slo:current_burn_rate:ratio{job=\"slo\"}", 0.0, step(0.1, 30.0));
         world.bystanders(200);
         let diagnosis = world
             .diagnose(query("latency_seconds{job=\"front\", statistic=\"mean\"} > 0.5"))
@@ -67,7 +68,7 @@ async fn the_culprit_leads_its_callers_at_any_interval() {
         assert_eq!(first.similar_count, 2);
         assert_eq!(subject.similar, ["job:latency:mean{job=\"front\"}"]);
         let is_excluded = |query: &&str| {
-            ["uptime", "last_gc", "ALERTS"]
+            ["uptime", "last_gc", "ALERTS", "slo:"]
                 .iter()
                 .any(|name| query.contains(name))
         };

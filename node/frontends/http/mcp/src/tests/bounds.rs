@@ -394,3 +394,14 @@ fn a_diagnosis_has_no_points_and_leaves_room_for_its_lines() {
     assert_says(&result["notes"], "`log_patterns` has");
     assert_eq!(result["warnings"], json!(["incomplete"]));
 }
+
+#[tokio::test]
+async fn lines_of_one_time_get_no_advice_that_leads_to_them_again() {
+    let node = node();
+    node.lines
+        .entries
+        .lock()
+        .extend((0..30).map(|nth| entry(START_NS, "shop", &nth.to_string())));
+    let page = node.call("query_logs", json!({"query": "{a=\"b\"}"})).await;
+    assert_says(&page["notes"], "These all have the same time");
+}

@@ -285,3 +285,14 @@ async fn a_call_ends_at_the_timeout_of_queries_and_is_counted_as_over_http() {
         "Repeat it in 1 s",
     );
 }
+
+#[tokio::test]
+async fn errors_have_the_id_if_it_is_known_and_newer_revisions_have_no_batches() {
+    let node = node();
+    let invalid = json!({"jsonrpc": "2.0", "id": 7, "method": "ping", "params": []});
+    assert_eq!(node.post(&[], invalid).await.body["id"], 7);
+    for (revision, status) in [("2025-03-26", 200), ("2025-06-18", 400), (MODERN.1, 400)] {
+        let reply = node.post(&[(VERSION, revision)], json!([up()])).await;
+        assert_eq!((reply.status, reply.body.get("id")), (status, None), "{revision}");
+    }
+}

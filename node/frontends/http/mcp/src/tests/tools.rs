@@ -265,3 +265,13 @@ async fn a_trace_is_found_summarized_and_opened() {
         assert_eq!(node.failure("get_trace", arguments).await["code"], "not_found");
     }
 }
+
+#[tokio::test]
+async fn the_list_of_alerts_says_when_alerting_has_stopped() {
+    let node = node();
+    let stopped = quorate_ruler_api::RulerResponse::Health(Some("no majority".to_owned()));
+    node.fake.watch_answers.lock().push(stopped);
+    let result = node.outcome("list_alerts", json!({}), false).await;
+    assert_eq!(result["stoppage"], "no majority");
+    assert!(result["notes"].to_string().contains("out of date"), "{result}");
+}

@@ -80,7 +80,13 @@ impl Arguments for ListAlerts {
         let (RulerResponse::Rules(groups), RulerResponse::Alerts(routed)) = responses else {
             return Err(unexpected());
         };
+        let health = ask(call, RulerRequest::Health).await?;
         Ok(off_worker(true, move || {
+            let mut report = Report::default();
+            if let RulerResponse::Health(Some(why)) = health {
+                report.field("stoppage", why);
+                report.note("Alerting has stopped, so these alerts may be out of date. `stoppage` says why.");
+            }
             let mut found = entries(&groups, &routed);
             found.retain(|entry| {
                 let has_state = match self.state {
@@ -91,13 +97,18 @@ impl Arguments for ListAlerts {
                 };
                 has_state && all_match(&matchers, entry.labels)
             });
-            alerts_report(call.now_ms, &groups, found, self.limit)
+            alerts_report(report, call.now_ms, &groups, found, self.limit)
         }))
     }
 }
 
-fn alerts_report(now_ms: i64, groups: &[LoadedGroup], found: Vec<Entry<'_>>, limit: usize) -> Report {
-    let mut report = Report::default();
+fn alerts_report(
+    mut report: Report,
+    now_ms: i64,
+    groups: &[LoadedGroup],
+    found: Vec<Entry<'_>>,
+    limit: usize,
+) -> Report {
     report.field("time", time(now_ms));
     let pending = found.iter().filter(|entry| entry.is_pending()).count();
     report.field("firing", found.len() - pending);

@@ -70,7 +70,8 @@ pub(crate) fn diagnosis_report(mut diagnosis: Diagnosis, limit: usize) -> Report
         .logs
         .as_mut()
         .map(|logs| std::mem::take(&mut logs.patterns));
-    let warnings = std::mem::take(&mut diagnosis.warnings);
+    let warnings = diagnosis.other_warnings();
+    diagnosis.warnings.clear();
     for (name, value) in readable(json!(diagnosis)) {
         match value {
             Value::Object(_) => report.field(&name, readable(value)),

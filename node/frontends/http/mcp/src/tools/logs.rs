@@ -140,7 +140,14 @@ fn lines_report(range: Range, page: &LinePage, direction: Direction, limit: usiz
         let own = labels_of(entry).filter(|label| !common.contains(label));
         json!({"time": time_of_ns(entry.time_ns), "line": entry.text, "labels": object(own.map(|(name, value)| (name, value)))})
     });
+    let time_ms = |entry: &Entry| entry.time_ns / NS_PER_MS;
     let advice = match direction {
+        // The usual advice would lead to the same lines again.
+        _ if entries.len() > 1
+            && entries.first().map(time_ms) == entries.get(limit - 1).or(entries.last()).map(time_ms) =>
+        {
+            "These all have the same time, so a time can't select the next ones. Add filters, or use list_log_patterns."
+        }
         Direction::Backward => {
             "For older ones, set `end` to the time of the last line. Or add filters, or use list_log_patterns."
         }
