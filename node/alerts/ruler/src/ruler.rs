@@ -131,9 +131,9 @@ impl Ruler {
     }
 
     /// Its queues, for metrics.
-    pub fn queues(&self) -> [&FairQueue; 5] {
-        let [promql, logql, slow_logql, archive] = self.slots.queues();
-        [promql, logql, slow_logql, archive, &self.large_responses]
+    pub fn queues(&self) -> [&FairQueue; 6] {
+        let [promql, logql, slow_logql, archive, fitting] = self.slots.queues();
+        [promql, logql, slow_logql, archive, fitting, &self.large_responses]
     }
 
     /// Its metrics.
