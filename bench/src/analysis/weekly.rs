@@ -53,10 +53,12 @@ const KINDS: [Kind; 5] = [
 
 /// The expression of a series, for an offset in seconds.
 type AtOffset<'a> = &'a dyn Fn(i64) -> String;
+/// The expression of a rule over a series.
+type Rule = fn(AtOffset<'_>) -> String;
 
 /// The third is the best of 24 forms of plain PromQL on the series that `anomaly_score` was tuned on, with the threshold at
 /// which both raise about as many false alerts there.
-const METHODS: [(&str, fn(AtOffset<'_>) -> String); 3] = [
+const METHODS: [(&str, Rule); 3] = [
     ("anomaly_score", |x| format!("abs(anomaly_score({})) > 1", x(0))),
     ("three standard deviations", |x| {
         let x = x(0);
@@ -122,7 +124,7 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
 fn measure(
     series: &Labelled,
     tenant: &Tenant,
-    rule: fn(AtOffset<'_>) -> String,
+    rule: Rule,
     every_s: i64,
     results: &mut Results,
 ) -> Result<()> {

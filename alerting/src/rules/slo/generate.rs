@@ -183,10 +183,10 @@ impl Definition {
         self.record_ratio(range_ms, expr)
     }
 
-    /// The failed events of the window over all its events. The steps of the subqueries count each event once, however often
+    /// The failed events of the window over all its events. The steps of the subqueries give each event the same weight, however often
     /// the rules were evaluated or backfilled.
     fn period_rule(&self) -> Rule {
-        let [window, step] = [self.window_ms, SHORTEST_MS].map(format_duration);
+        let [window, step] = [self.window_ms, SLOW_INTERVAL_MS].map(format_duration);
         let [errors, events] =
             [ERRORS, EVENTS].map(|metric| format!("sum_over_time({}[{window}:{step}])", self.read(metric)));
         let expr = format!("{errors}\n  / ({events} > 0)\nor 0 * {}", self.read(EVENTS));

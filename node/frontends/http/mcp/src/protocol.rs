@@ -76,12 +76,8 @@ impl ProtocolError {
 }
 
 pub(crate) fn error_response(id: &Value, code: i32, message: &str) -> Value {
-    let mut response = json!({"jsonrpc": "2.0", "error": {"code": code, "message": message}});
-    // Unlike JSON-RPC, the protocol has no null for an id that is not known.
-    if !id.is_null() {
-        response["id"] = id.clone();
-    }
-    response
+    // The schema would leave out an id that is not known, but the official Python client shows the message only with a null.
+    json!({"jsonrpc": "2.0", "id": id, "error": {"code": code, "message": message}})
 }
 
 /// Whether a request has a revision with batches. One without the header counts as 2025-03-26.

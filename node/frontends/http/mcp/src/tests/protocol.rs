@@ -293,6 +293,6 @@ async fn errors_have_the_id_if_it_is_known_and_newer_revisions_have_no_batches()
     assert_eq!(node.post(&[], invalid).await.body["id"], 7);
     for (revision, status) in [("2025-03-26", 200), ("2025-06-18", 400), (MODERN.1, 400)] {
         let reply = node.post(&[(VERSION, revision)], json!([up()])).await;
-        assert_eq!((reply.status, reply.body.get("id")), (status, None), "{revision}");
+        assert_eq!(reply.status, status, "{revision}");
     }
 }
