@@ -132,7 +132,8 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
     let interval_s = args
         .interval
         .unwrap_or((15 * i64::from(args.series.div_ceil(BAR_SERIES))).min(240));
-    let end_s = now_ms() / 1_000 / MINUTE_S * MINUTE_S;
+    // Each period of two hours is played whole, so that the number of fits doesn't depend on the time of day.
+    let end_s = now_ms() / 1_000 / (2 * HOUR_S) * (2 * HOUR_S);
     let (plain_s, watching_s) = (end_s - 2 * args.hours * HOUR_S, end_s - args.hours * HOUR_S);
     let gauges = Gauges::new(args.series, interval_s, end_s - UNUSUAL_FOR_S);
 
