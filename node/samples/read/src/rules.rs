@@ -23,9 +23,9 @@ use super::tier::{Tier, oldest_read_ms};
 
 /// How long the leaders may take for their read indexes, elections included.
 const READ_INDEX_WITHIN: Duration = Duration::from_secs(5);
-/// How long the rules of a group may go on fitting series after their time is up, as after a failover. It is the timeout of
-/// Prometheus's queries, and so what a slow rule may delay its group by there.
-const FIT_WITHIN: Duration = Duration::from_secs(120);
+/// How long the rules of a group may go on fitting series after their time is up, as after a failover. Two weeks of
+/// 100,000 series take about two minutes of a slow core.
+const FIT_WITHIN: Duration = Duration::from_secs(300);
 
 impl RuleQueries for Queries {
     fn features(&self) -> Features {

@@ -3,7 +3,7 @@
 //! The argument is evaluated at the steps, at the points just before them, and over the two weeks before those. The
 //! source may provide the fits of that history, since it can cache them.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -74,11 +74,11 @@ fn at_points<'a>(
     is_wanted: impl Fn(&Labels) -> bool,
     points: Range<i64>,
     charge: &mut Charge<'a>,
-) -> Result<BTreeMap<Labels, Vec<f64>>, EvalError> {
+) -> Result<HashMap<Labels, Vec<f64>>, EvalError> {
     let time_ms = |point: i64| point.saturating_mul(POINT_MS);
     let (first_ms, last_ms) = (time_ms(points.start), time_ms(points.end - 1));
     let count = Grid::range(first_ms, last_ms, POINT_MS, ctx.options.max_steps)?.count;
-    let (mut all, mut left) = (BTreeMap::<Labels, Vec<f64>>::new(), vec![(0usize, count)]);
+    let (mut all, mut left) = (HashMap::<Labels, Vec<f64>>::new(), vec![(0usize, count)]);
     while let Some((first, end)) = left.pop() {
         let grid = grid_of(time_ms(points.start + first as i64), POINT_MS, end - first)?;
         let mut read = || -> Result<(), EvalError> {
@@ -116,6 +116,30 @@ fn at_points<'a>(
     Ok(all)
 }
 
+/// The values of series at the steps. They arrive nearly in order, so sorting them once compares far fewer labels than a
+/// tree would.
+#[derive(Default)]
+struct Observed<'a> {
+    series: Vec<(Labels, Packed<'a>)>,
+    places: HashMap<Labels, usize>,
+}
+
+impl<'a> Observed<'a> {
+    /// The values of a series, which is added if it is new.
+    fn of(&mut self, ctx: &'a Context<'a>, labels: Labels) -> Result<&mut Packed<'a>, EvalError> {
+        let place = *self.places.entry(labels.clone()).or_insert(self.series.len());
+        if place == self.series.len() {
+            self.series.push((labels, Packed::new(&ctx.memory, false)?));
+        }
+        Ok(&mut self.series[place].1)
+    }
+
+    fn into_sorted(mut self) -> (Vec<Labels>, Vec<Packed<'a>>) {
+        self.series.sort_by(|one, other| one.0.cmp(&other.0));
+        self.series.into_iter().unzip()
+    }
+}
+
 /// A call, and the evaluation that its results belong to.
 struct Results<'q> {
     ctx: &'q Context<'q>,
@@ -145,11 +169,9 @@ impl<'q> Results<'q> {
             &mut charge,
         )?;
         for labels in before.keys() {
-            observed
-                .entry(labels.clone())
-                .or_insert(Packed::new(&ctx.memory, false)?);
+            observed.of(ctx, labels.clone())?;
         }
-        let (labels, observed): (Vec<_>, Vec<_>) = observed.into_iter().unzip();
+        let (labels, observed) = observed.into_sorted();
         let mut ends: Vec<i64> = (0..grid.count).map(|step| end_at(grid.time_ms(step))).collect();
         ends.dedup();
         charge.grow(labels.len().saturating_mul(ends.len() * FIT_BYTES), 0)?;
@@ -216,8 +238,8 @@ impl<'q> Results<'q> {
         expr: &'a Expr,
         grid: Grid,
         charge: &mut Charge<'a>,
-    ) -> Result<BTreeMap<Labels, Packed<'a>>, EvalError> {
-        let mut all = BTreeMap::new();
+    ) -> Result<Observed<'a>, EvalError> {
+        let mut all = Observed::default();
         let is_raw = self.function != BaselineFunction::Forecast
             && matches!(expr.without_parens(), Expr::VectorSelector(_));
         let mut vector = ctx.vector(expr, grid)?;
@@ -234,9 +256,7 @@ impl<'q> Results<'q> {
             if is_raw {
                 annotate::possible_counter(ctx, self.call, metric_name(&labels));
             }
-            let held = all
-                .entry(drop_metadata(&labels))
-                .or_insert(Packed::new(&ctx.memory, false)?);
+            let held = all.of(ctx, drop_metadata(&labels))?;
             if column.present().overlaps(|word| held.word(word)) {
                 return Err(duplicate_labels());
             }
