@@ -143,11 +143,16 @@ impl Incident {
         let settled = if is_over { during.end } else { during.start } + focus.delay;
         let next = Incident::nearest(values, settled.min(values.len()), focus)?;
         let is_recovery = (next.shift.after - before).abs() < (after - before).abs() / 4.0 && !is_over;
+        // A series is noisier in an incident, so a small change of that level must be strong.
+        let is_slight = !is_over
+            && next.shift.surprise < STRONG_SURPRISE
+            && (next.shift.after - next.shift.before).abs() < (after - before).abs() / 4.0;
         // In a series that wanders, some short past is always calm. So only a clearer change may cut the past off.
         let is_meant = next.distance < self.distance
             && self.certainty() >= next.certainty()
             && next.shift.baseline >= MIN_HISTORY.max(focus.delay)
             && !next.is_outlier(values)
+            && !is_slight
             && !(is_recovery && self.distance <= focus.near);
         is_meant.then_some(next)
     }

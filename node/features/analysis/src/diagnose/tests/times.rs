@@ -254,3 +254,26 @@ async fn a_bare_time_puts_its_own_change_before_those_of_minutes_earlier() {
     assert_eq!(jobs[..3], ["twice", "broker", "a"], "{jobs:?}");
     assert!(jobs.contains(&"c") && diagnosis.doubts.is_empty(), "{jobs:?}");
 }
+
+/// Explore asks for the peak of a series, which may be anywhere in an incident.
+#[test]
+fn noise_on_the_level_of_an_incident_is_not_taken_for_its_change() {
+    use crate::diagnose::incident::{Focus, Incident};
+
+    let value = |at: usize| {
+        let noise = (((300 - at) as f64 * 30.0 * 12.9898 + 21.0 * 78.233).sin() * 43_758.545_3) % 1.0;
+        (if at > 260 { 4.4 } else { 0.25 }) * (1.0 + 0.1 * noise)
+    };
+    let values = Vec::from_iter((0..=300).map(value));
+    let is_wrong = |anchor: &usize| {
+        let focus = Focus {
+            anchor: *anchor,
+            exact: 3,
+            near: 10,
+            delay: 0,
+            among: 1,
+        };
+        Incident::find(&values, focus).is_none_or(|found| found.shift.before > 1.0)
+    };
+    assert_eq!(Vec::from_iter((261..=300).filter(is_wrong)), [0; 0]);
+}
