@@ -414,7 +414,7 @@ mod tests {
 
     #[test]
     fn an_slo_in_two_files_is_named() {
-        let slo = "slos: [{name: shop, errors: a, total: b, target: 99}]";
+        let slo = "slos: [{name: shop, errors: a_total, total: b_total, target: 99}]";
         let generated = RULES.replace("name: g", "name: slo-burn-shop");
         for (other, count) in [(slo, 1), (&generated, 1), (RULES, 0)] {
             let tmp = folder(&[("a.yml", slo), ("b.yml", other)]);
