@@ -28,6 +28,7 @@ const CRATES: &[&str] = &[
     "quorate_http_admin",
     "quorate_http_alerts",
     "quorate_http_logs",
+    "quorate_http_mcp",
     "quorate_http_prometheus",
     "quorate_http_push",
     "quorate_http_server",
