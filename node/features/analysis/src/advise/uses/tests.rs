@@ -281,6 +281,10 @@ fn add_metrics_below(path: &Path, found: &mut BTreeSet<String>) {
         let entries = std::fs::read_dir(path).unwrap();
         return entries.for_each(|entry| add_metrics_below(&entry.unwrap().path(), found));
     }
+    // The types of the HTTP API are generated, and exist only after `make check`.
+    if path.ends_with("openapi.d.ts") {
+        return;
+    }
     let text = std::fs::read_to_string(path).unwrap_or_default();
     let is_metric = |word: &&str| {
         let is_charted = path.ends_with("standard_charts.ts")
