@@ -206,6 +206,10 @@ fn our_own_sender_takes_a_new_token_from_its_file() {
     certificates(dir);
     let node = Node::start(dir, &[]);
     give_token(dir, &node, "default", "1h");
+    // The sender waits only some seconds for a new token, so that one is made first.
+    let next = dir.join("next");
+    std::fs::rename(dir.join("default"), &next).unwrap();
+    give_token(dir, &node, "default", "1h");
     revoke_token(dir, &node, "default");
     let mut write = quorate();
     write.args([
@@ -223,7 +227,7 @@ fn our_own_sender_takes_a_new_token_from_its_file() {
     wait_until("a refusal", || {
         output(&mut node.admin(dir, &["audit", "--json"])).contains("was revoked")
     });
-    give_token(dir, &node, "default", "1h");
+    std::fs::rename(next, dir.join("default")).unwrap();
     assert!(writer.wait().unwrap().success());
 }
 
