@@ -142,10 +142,15 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
         args.days, args.series
     );
     let began = Instant::now();
+    let start = || {
+        Product::QuorateServer.start_with(directory, |command| {
+            // A stop flushes days of samples.
+            command.env("QUORATE_SHUTDOWN_TIMEOUT", "5m");
+        })
+    };
     // The node compacts at full speed, so that it is soon in the state of one that got those days one by one.
     let node = Product::QuorateServer.start_with(directory, |command| {
         command.env("QUORATE_FLUSH_COMPACTION_RATE", "1GiB");
-        // The last flush has days of samples.
         command.env("QUORATE_SHUTDOWN_TIMEOUT", "5m");
     })?;
     gauges.write(
@@ -157,7 +162,7 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
     let loading_cpu_s = node.cpu_seconds()?;
     // Without a restart, the function could hide in the memory that the writes have freed.
     node.stop()?;
-    let mut node = Product::QuorateServer.start_again(directory)?;
+    let mut node = start()?;
     node.await_quiet(Duration::from_secs(args.quiet_seconds))?;
     eprintln!(
         "written in {:.0?}, with {loading_cpu_s:.0} s of the node's CPU",
@@ -192,7 +197,7 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
         gauges.write(&tenant, end_s, now_ms() / 1_000 + MINUTE_S)?;
         // The rule begins without fits, as it does after a failover.
         node.stop()?;
-        node = Product::QuorateServer.start_again(directory)?;
+        node = start()?;
         let rule = evaluate_as_rule(&Tenant::new("watch", node.targets.clone())).context("the real rule")?;
         let took_s = rule["evaluationTime"].as_f64().unwrap_or(f64::NAN);
         report.print(vec![row![
