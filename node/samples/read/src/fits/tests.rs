@@ -7,7 +7,8 @@ use quorate_cluster::Db;
 use quorate_query::ast::Expr;
 use quorate_query::value::{EvalOptions, Evaluated, Value};
 use quorate_query::{SelectRequest, SeriesCursor, Source, eval_instant, eval_range, parse};
-use quorate_series::{MatchOp, Matcher};
+use quorate_series::{Labels, MatchOp, Matcher};
+use quorate_statistics::history::{HOUR, POINT_MS};
 use quorate_statistics::scattered;
 use quorate_storage::{
     Changed, Deletion, Limits, LogPosition, PartBuilder, SelectLimits, Shard, Store as Shards, StoreOptions,

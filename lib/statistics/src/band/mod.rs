@@ -1,0 +1,130 @@
+//! The range of values that is usual for a series in each quarter hour of a period.
+//!
+//! The *core* of the band spans the series' pattern, and that pattern as the last day has shifted it. A series with a rhythm
+//! has a weekly pattern, and any other a daily one. A *limit* is added on either side, which follows from how far the series
+//! has left the core before.
+
+mod shift;
+mod usual;
+
+use crate::history::{HOUR, History, LAG, PERIOD, point_at};
+use crate::quantile::{greater, lesser};
+use crate::{limits, rhythm};
+use shift::{Scale, Shift};
+use usual::Pattern;
+
+/// The points of a quarter of an hour, for each of which the pattern has a value.
+const WIDTH: usize = HOUR / 4;
+/// The core includes the pattern of an hour earlier and later, because daylight saving time moves it that far.
+const NEAR: usize = HOUR / WIDTH;
+/// The least limit as a share of the level.
+const MIN_SHARE: f64 = 0.02;
+
+/// What is usual for a series during the period of a fit.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Band {
+    quarters: [Quarter; PERIOD / WIDTH],
+}
+
+/// What is usual in a quarter of an hour.
+#[derive(Clone, Copy, PartialEq, Debug)]
+struct Quarter {
+    expected: f64,
+    core: (f64, f64),
+    /// The limits on either side of the core.
+    below: f64,
+    above: f64,
+}
+
+impl Band {
+    pub(crate) fn of(history: &History) -> Band {
+        let values = &history.values;
+        if !history.is_never_negative() {
+            return Band::scaled(values, rhythm::swing(values), Scale::Linear);
+        }
+        let roots: Vec<f64> = values.iter().map(|value| value.sqrt()).collect();
+        match rhythm::swing(&roots) {
+            None => Band::scaled(values, None, Scale::Linear),
+            swing => Band::scaled(&roots, swing, Scale::Root),
+        }
+    }
+
+    fn scaled(values: &[f64], swing: Option<f64>, scale: Scale) -> Band {
+        let pattern = Pattern::of(values, swing.is_some());
+        let shift = Shift::of(values, &pattern, scale);
+        let (mut residuals, mut deviations) = (values.to_vec(), values.to_vec());
+        for (part, usual) in residuals.chunks_mut(WIDTH).zip(&pattern.past) {
+            part.iter_mut().for_each(|value| *value -= usual);
+        }
+        for (number, part) in deviations.chunks_mut(WIDTH).enumerate() {
+            let near = &pattern.past[number.saturating_sub(NEAR)..pattern.past.len().min(number + NEAR + 1)];
+            let core = shift.widen(span(near.iter().map(|usual| (*usual, *usual))));
+            part.iter_mut().for_each(|value| *value = beyond(*value, core));
+        }
+        // A root changes by half as much as its square, and a value that repeats exactly must have a score of 0 although
+        // its root was rounded.
+        let (min_share, rounding) = match scale {
+            Scale::Linear => (MIN_SHARE, 0.0),
+            Scale::Root => (MIN_SHARE / 2.0, f64::EPSILON),
+        };
+        let least = min_share * pattern.level.abs();
+        let [below, above] = limits::of(values, &residuals, &deviations, swing).map(|limit| limit.max(least));
+        let quarter = |number: usize| {
+            let part = LAG / WIDTH + number;
+            // A part before the end of the history would predict itself, and so make an incident usual.
+            let near = part.saturating_sub(NEAR)..=part + NEAR;
+            let (low, high) = shift.widen(span(near.map(|part| pattern.ahead(part).1)));
+            let (low, high) = (low * (1.0 - rounding), high * (1.0 + rounding));
+            Quarter {
+                expected: scale.restore(shift.apply(pattern.ahead(part).0)[1]),
+                core: (scale.restore(low), scale.restore(high)),
+                below: scale.distance(low - below, below),
+                above: scale.distance(high, above),
+            }
+        };
+        Band {
+            quarters: std::array::from_fn(quarter),
+        }
+    }
+
+    fn at(&self, time_ms: i64) -> &Quarter {
+        &self.quarters[point_at(time_ms).rem_euclid(PERIOD as i64) as usize / WIDTH]
+    }
+
+    /// The usual value at a time of the period, in Unix milliseconds.
+    pub fn expected(&self, time_ms: i64) -> f64 {
+        self.at(time_ms).expected
+    }
+
+    /// The value that has a score of -1.
+    pub fn lower(&self, time_ms: i64) -> f64 {
+        let usual = self.at(time_ms);
+        usual.core.0 - usual.below
+    }
+
+    /// The value that has a score of 1.
+    pub fn upper(&self, time_ms: i64) -> f64 {
+        let usual = self.at(time_ms);
+        usual.core.1 + usual.above
+    }
+
+    /// Above 1 if the value is unusually high, and below -1 if it is unusually low. `None` for NaN.
+    pub fn score(&self, time_ms: i64, value: f64) -> Option<f64> {
+        let usual = self.at(time_ms);
+        let deviation = beyond(value, usual.core);
+        let limit = if deviation < 0.0 { usual.below } else { usual.above };
+        (!deviation.is_nan()).then(|| crate::score(deviation, limit))
+    }
+}
+
+/// The range that includes some ranges.
+fn span(ranges: impl Iterator<Item = (f64, f64)>) -> (f64, f64) {
+    ranges.fold((f64::INFINITY, f64::NEG_INFINITY), |all, one| {
+        (lesser(all.0, one.0), greater(all.1, one.1))
+    })
+}
+
+/// How far a value is above the range, or below it if negative.
+fn beyond(value: f64, (low, high): (f64, f64)) -> f64 {
+    value - lesser(greater(value, low), high)
+}

@@ -1,0 +1,89 @@
+//! How the last day has shifted the pattern of a series, on the scale that its values are compared on.
+
+use super::WIDTH;
+use super::usual::Pattern;
+use crate::MAX_SCORE;
+use crate::history::{DAY, HISTORY};
+use crate::quantile::{greater, lesser, median, present};
+
+/// How values are compared.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Scale {
+    Linear,
+    /// The noise of a count grows with its level. That of its square root is about the same by day and by night, and zero
+    /// is far from it even where the noise is large.
+    Root,
+}
+
+impl Scale {
+    /// The series' own value for one on this scale.
+    pub(super) fn restore(self, value: f64) -> f64 {
+        match self {
+            Scale::Linear => value,
+            Scale::Root => value * value.abs(),
+        }
+    }
+
+    /// How far the series' own value rises over a length on this scale.
+    pub(super) fn distance(self, from: f64, length: f64) -> f64 {
+        match self {
+            Scale::Linear => length,
+            Scale::Root => self.restore(from + length) - self.restore(from),
+        }
+    }
+}
+
+/// How the last day differed from the pattern. A quiet day doesn't show whether a change adds to the load or multiplies it,
+/// so both count.
+#[derive(Clone, Copy)]
+pub(super) struct Shift {
+    scale: Scale,
+    /// What was added to the series' own values.
+    offset: f64,
+    /// What their roots were multiplied by.
+    factor: f64,
+}
+
+impl Shift {
+    pub(super) fn of(values: &[f64], pattern: &Pattern, scale: Scale) -> Shift {
+        let usual = |at: usize| pattern.nearest(at / WIDTH, values[at]);
+        let known = (0..HISTORY).rev().filter(|at| !values[*at].is_nan());
+        let pairs = Vec::from_iter(known.take(DAY).map(|at| (values[at], usual(at))));
+        let last_day = |of: &dyn Fn(f64, f64) -> f64| {
+            median(&mut present(
+                pairs.iter().map(|(value, usual)| of(*value, *usual)),
+            ))
+        };
+        let offset = last_day(&|value, usual| scale.restore(value) - scale.restore(usual));
+        let factor = match scale {
+            Scale::Linear => 1.0,
+            Scale::Root => last_day(&|value, usual| if usual > 0.0 { value / usual } else { f64::NAN }),
+        };
+        // A pattern of next to nothing gives no factor, and a huge one would overflow.
+        let factor = if factor < MAX_SCORE.sqrt() { factor } else { 1.0 };
+        Shift {
+            scale,
+            offset,
+            factor,
+        }
+    }
+
+    /// A value of the pattern with the offset, and with the factor.
+    pub(super) fn apply(self, usual: f64) -> [f64; 2] {
+        match self.scale {
+            Scale::Linear => [usual + self.offset; 2],
+            Scale::Root => [
+                greater(0.0, usual * usual + self.offset).sqrt(),
+                usual * self.factor,
+            ],
+        }
+    }
+
+    /// The range that includes a range of the pattern, and what it is shifted to.
+    pub(super) fn widen(self, (low, high): (f64, f64)) -> (f64, f64) {
+        (
+            self.apply(low).into_iter().fold(low, lesser),
+            self.apply(high).into_iter().fold(high, greater),
+        )
+    }
+}
