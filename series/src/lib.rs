@@ -28,7 +28,7 @@ pub use exemplar::{Exemplar, SeriesExemplars};
 pub use histogram::{CounterResetHint, Histogram, HistogramError};
 pub use labels::{LabelError, Labels, LabelsBuilder};
 pub use matcher::{MatchOp, Matcher, MatcherError, Values};
-pub use metadata::{Metadata, MetricType};
+pub use metadata::{COUNTER_SUFFIXES, Metadata, MetricType};
 pub use needs::Needs;
 pub use regex::{GoRegex, GoRegexError};
 pub use time_text::{show_duration_ms, show_time_ms};

@@ -1,5 +1,8 @@
 //! Metric metadata: the type, help and unit of each metric family.
 
+/// The suffixes of the names of counters, and of the series of histograms and summaries that count up.
+pub const COUNTER_SUFFIXES: [&str; 4] = ["_total", "_count", "_sum", "_bucket"];
+
 /// What the values of a metric family mean.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum MetricType {

@@ -72,12 +72,12 @@ impl RuleFile {
         implied_kind: Option<&str>,
     ) {
         let diagnostics = reader.diagnostics;
-        let entry = |name| entry(node, name);
+        let entry = |name| node.get(name);
         let kind = entry("kind").and_then(Node::text).or(implied_kind);
         // A misspelt rule file must be an error, or `--prune` would delete its rules.
         let has_groups = entry("groups").is_some();
         self.is_plain &= kind.is_none() && entry("namespace").is_none() && entry("slos").is_none();
-        let spec_has = |key| entry("spec").and_then(|spec| self::entry(spec, key)).is_some();
+        let spec_has = |key| entry("spec").and_then(|spec| spec.get(key)).is_some();
         match kind.filter(|_| !has_groups) {
             Some(kind @ "PrometheusRule") => {
                 let read =
@@ -159,17 +159,9 @@ impl RuleFile {
     }
 }
 
-fn entry<'a>(node: &'a Node, name: &str) -> Option<&'a Node> {
-    let Value::Mapping(entries) = &node.value else {
-        return None;
-    };
-    let found = entries.iter().find(|(key, _)| key.name == name);
-    found.map(|(_, value)| value)
-}
-
 /// Whether a document of OpenSLO is meant for Sloth, and not only for other tools.
 fn is_for_prometheus(node: &Node) -> bool {
-    let objectives = entry(node, "spec").and_then(|spec| entry(spec, "objectives"));
+    let objectives = node.get("spec").and_then(|spec| spec.get("objectives"));
     let Some(Value::Sequence(objectives)) = objectives.map(|list| &list.value) else {
         return true;
     };
@@ -177,7 +169,7 @@ fn is_for_prometheus(node: &Node) -> bool {
         || objectives.iter().any(|objective| {
             let source = ["ratioMetrics", "total", "source"]
                 .into_iter()
-                .try_fold(objective, entry);
+                .try_fold(objective, Node::get);
             matches!(source.and_then(Node::text), Some("prometheus" | "sloth"))
         })
 }

@@ -98,6 +98,15 @@ impl Node {
             .or_else(|error| Node::parse_strictly(&repair::repaired(text).ok_or(error)?))
     }
 
+    /// The value of a key, if this is a mapping that has it.
+    pub fn get(&self, name: &str) -> Option<&Node> {
+        let Value::Mapping(entries) = &self.value else {
+            return None;
+        };
+        let found = entries.iter().find(|(key, _)| key.name == name);
+        found.map(|(_, value)| value)
+    }
+
     fn parse_strictly(text: &str) -> Result<Vec<Node>, SyntaxError> {
         let options = as_written(budget::options(text));
         let documents: Vec<Spanned<Value>> = serde_saphyr::from_str_multiple_with_options(text, options)

@@ -1,14 +1,11 @@
 //! The warnings and infos of results, in Prometheus's words.
 
-use quorate_series::Labels;
+use quorate_series::{COUNTER_SUFFIXES, Labels};
 
 use super::context::Context;
 use super::labelset::metric_name;
 use crate::ast::{AggregateOp, Call, Span};
 use crate::parse::{format_number, quote};
-
-/// The suffixes of counters' names.
-const COUNTER_SUFFIXES: [&str; 4] = ["_total", "_sum", "_count", "_bucket"];
 
 /// Warns of a quantile outside of [0, 1].
 pub(super) fn invalid_quantile(ctx: &Context<'_>, phi: f64, span: Span) {

@@ -30,9 +30,9 @@ pub fn newer_feature(text: &str, files: &[TemplateFile]) -> Option<String> {
         return Some(format!("the form of the YAML at line {line}"));
     }
     let root = Node::parse(text).ok()?;
-    let global = get(&root, "global");
+    let global = root.get("global");
     let mut used = BTreeSet::new();
-    let of_routes = get(&root, "route").and_then(|route| in_route(route, &mut used));
+    let of_routes = root.get("route").and_then(|route| in_route(route, &mut used));
     of_routes
         .or_else(|| global.and_then(in_global))
         .or_else(|| {
@@ -88,19 +88,15 @@ fn entry<'a>(node: &'a Node, name: &str) -> Option<&'a (Key, Node)> {
     entries(node).iter().find(|(key, _)| key.name == name)
 }
 
-fn get<'a>(node: &'a Node, name: &str) -> Option<&'a Node> {
-    entry(node, name).map(|(_, value)| value)
-}
-
 fn items<'a>(node: &'a Node, name: &str) -> &'a [Node] {
-    match get(node, name).map(|list| &list.value) {
+    match node.get(name).map(|list| &list.value) {
         Some(Value::Sequence(items)) => items,
         _ => &[],
     }
 }
 
 fn text<'a>(node: &'a Node, name: &str) -> Option<&'a str> {
-    get(node, name)?.text().filter(|text| !text.is_empty())
+    node.get(name)?.text().filter(|text| !text.is_empty())
 }
 
 fn has_secret(node: &Node, name: &str) -> bool {
@@ -156,7 +152,7 @@ fn updates_by_url(slack: &Node, global: Option<&Node>) -> bool {
     let inherited = global
         .filter(|_| inherits)
         .and_then(|global| text(global, "slack_api_url"));
-    get(slack, "update_message").and_then(Node::scalar) == Some("true")
+    slack.get("update_message").and_then(Node::scalar) == Some("true")
         && text(slack, "api_url").or(inherited).is_some()
 }
 
@@ -194,7 +190,7 @@ fn in_intervals(root: &Node) -> Option<String> {
         .iter()
         .chain(items(root, "mute_time_intervals"));
     let parts = named.flat_map(|named| items(named, "time_intervals"));
-    let mut locations = parts.filter_map(|part| get(part, "location"));
+    let mut locations = parts.filter_map(|part| part.get("location"));
     let local = locations.find(|location| location.text() == Some("Local"))?;
     Some(at("`location: Local`", local.line))
 }

@@ -6,10 +6,10 @@
 use std::collections::BTreeMap;
 
 use quorate_go_template::go::format_significant;
-use quorate_promql::parse::{format_duration, quote};
+use quorate_promql::parse::{format_duration, label_text, quote};
 
 use super::burn::{Condition, Conditions, SHORTEST_MS, ranges};
-use super::series::{self, error_ratio, matchers, record, show_label, window_label};
+use super::series::{self, error_ratio, matchers, record, window_label};
 use super::{MINUTE_MS, Texts, merged, show_days, texts};
 use crate::rules::group::{Rule, RuleGroup, RuleKind};
 
@@ -148,7 +148,7 @@ impl Definition {
     }
 
     fn aggregate(&self, operator: &str, expr: &str) -> String {
-        let by: Vec<String> = self.by.iter().map(|label| show_label(label)).collect();
+        let by: Vec<String> = self.by.iter().map(|label| label_text(label)).collect();
         match by.as_slice() {
             [] => format!("{operator}({expr})"),
             by => format!("{operator} by ({}) ({expr})", by.join(", ")),

@@ -1,6 +1,6 @@
 //! The series of an SLO. They have Sloth's names in every format, so that one dashboard shows them all.
 
-use quorate_promql::parse::{format_duration, quote};
+use quorate_promql::parse::{format_duration, label_text, quote};
 
 use super::{DAY_MS, Texts, merged, texts};
 use crate::rules::group::Rule;
@@ -68,20 +68,10 @@ pub(super) fn info_rule(labels: &Texts, percent: f64, mode: &str, spec: &str) ->
     record(INFO, "vector(1)".to_owned(), merged([labels, &own]))
 }
 
-/// A label name as PromQL takes it.
-pub(super) fn show_label(name: &str) -> String {
-    let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
-    if is_plain && name.starts_with(|c: char| !c.is_ascii_digit()) {
-        name.to_owned()
-    } else {
-        quote(name.as_bytes())
-    }
-}
-
 /// The matchers of these labels, with their braces.
 pub(super) fn matchers(labels: &Texts) -> String {
     let pairs = labels
         .iter()
-        .map(|(name, value)| format!("{}={}", show_label(name), quote(value.as_bytes())));
+        .map(|(name, value)| format!("{}={}", label_text(name), quote(value.as_bytes())));
     format!("{{{}}}", pairs.collect::<Vec<_>>().join(", "))
 }

@@ -1,11 +1,9 @@
 //! Queries that are valid, but probably make an SLO wrong without any sign of it.
 
 use quorate_promql::{Features, parse_with};
-use quorate_series::MatchOp;
+use quorate_series::{COUNTER_SUFFIXES, MatchOp};
 
 use crate::rules::group::RuleGroup;
-
-const COUNTER_ENDINGS: [&str; 4] = ["_total", "_count", "_sum", "_bucket"];
 
 /// A scrape stores the bound `le="1"` as `1.0`, as Prometheus 3 does, so the selector finds no good events.
 pub(super) fn of_whole_bounds(groups: &[RuleGroup], features: Features) -> Option<String> {
@@ -26,7 +24,7 @@ pub(super) fn of_whole_bounds(groups: &[RuleGroup], features: Features) -> Optio
 /// The rate of a gauge, such as that of a probe which always fails, counts no events.
 pub(super) fn of_gauge(key: &str, selector: &str) -> Option<String> {
     let name = selector.split('{').next().filter(|name| !name.is_empty())?;
-    (!COUNTER_ENDINGS.iter().any(|ending| name.ends_with(ending))).then(|| {
+    (!COUNTER_SUFFIXES.iter().any(|ending| name.ends_with(ending))).then(|| {
         format!(
             "`{key}`: {name} isn't named like a counter. For a gauge such as `up`, write \
              sum_over_time({name}[{{{{.window}}}}]) for good events and count_over_time for all; for a counter, \

@@ -24,6 +24,7 @@ pub use duration::{DurationContext, DurationError, DurationExprError, format_dur
 pub use features::{Features, UnknownFeature};
 pub use number::parse_number;
 pub use prettifier::{MAX_PRETTY_HEIGHT, prettify};
+pub use printer::label_text;
 pub use quorate_series::number::format_number;
 pub use quorate_series::quote::{QuoteError, quote, read_quoted};
 

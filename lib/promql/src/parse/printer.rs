@@ -115,7 +115,7 @@ fn matcher_text(matcher: &Matcher) -> String {
 }
 
 /// A label name, quoted unless it is a plain word.
-fn label_text(name: &str) -> String {
+pub fn label_text(name: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
     if !name.is_empty() && name.bytes().all(plain) && !name.starts_with(|first: char| first.is_ascii_digit())
     {

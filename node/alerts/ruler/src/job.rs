@@ -81,6 +81,8 @@ pub(crate) struct Job {
     pub(crate) may_be_repeat: bool,
     /// Whether the tick before took long, or there was none.
     pub(crate) may_be_slow: bool,
+    /// Whether a rule may have to fit series to their history.
+    pub(crate) may_fit: bool,
     /// Whether a rule may wait for the store of the archive. `None` until the group is planned.
     pub(crate) reads_archive: Option<bool>,
     /// What each rule made at the tick before; after the evaluation, at this one.

@@ -96,6 +96,7 @@ impl Scheduled {
             last_tick_ms: progress.map(|progress| progress.last_tick_ms),
             may_be_repeat: !self.has_counted || self.retry_at_ms.is_some(),
             may_be_slow,
+            may_fit: self.may_fit,
             reads_archive: self.version.reads_archive(queries, self.next_tick_ms),
             rules: rules.collect(),
         }

@@ -7,7 +7,6 @@ use quorate_fault::mutant;
 use quorate_runtime::{Bound, FairQueue, Permit, QueueError, QueueOptions, Reserve};
 
 use crate::job::Job;
-use crate::plan::may_fit;
 
 /// Each tenant has one slot of each kind, and all share the others. No limit on waiting evaluations is needed, because a rule
 /// group has at most one.
@@ -74,7 +73,7 @@ impl Slots {
             }
             [job] if job.version.group.language == Language::LogQl => vec![&self.logql],
             [job] if job.reads_archive == Some(true) => vec![&self.archive],
-            [job] if may_fit(&job.version.group) => vec![&self.fitting],
+            [job] if job.may_fit => vec![&self.fitting],
             _ => vec![&self.promql],
         };
         let mut permits = Vec::new();

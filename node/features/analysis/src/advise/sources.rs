@@ -116,7 +116,8 @@ impl Sources {
             let name = text(job, "job_name").unwrap_or_default();
             let rules = items(job, "metric_relabel_configs");
             let sets_job = rules.iter().any(|rule| text(rule, "target_label") == Some("job"));
-            let honors = field(job, "honor_labels")
+            let honors = job
+                .get("honor_labels")
                 .and_then(Node::scalar)
                 .is_some_and(|value| value != "false");
             sources.configured.insert(name.to_owned(), honors || sets_job);
@@ -244,22 +245,12 @@ impl Sources {
     }
 }
 
-fn field<'a>(node: &'a Node, name: &str) -> Option<&'a Node> {
-    let Value::Mapping(fields) = &node.value else {
-        return None;
-    };
-    fields
-        .iter()
-        .find(|(key, _)| key.name == name)
-        .map(|(_, value)| value)
-}
-
 fn text<'a>(node: &'a Node, name: &str) -> Option<&'a str> {
-    field(node, name)?.text()
+    node.get(name)?.text()
 }
 
 fn items<'a>(node: &'a Node, name: &str) -> &'a [Node] {
-    match field(node, name).map(|list| &list.value) {
+    match node.get(name).map(|list| &list.value) {
         Some(Value::Sequence(items)) => items,
         _ => &[],
     }

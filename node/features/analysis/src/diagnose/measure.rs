@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use quorate_alerting::rules::slo;
 use quorate_api::RawSeries;
-use quorate_series::{MetricType, SampleColumns};
+use quorate_series::{COUNTER_SUFFIXES, MetricType, SampleColumns};
 
 use super::grid::{self, Grid};
 use super::histograms::{self, Piece};
@@ -15,7 +15,6 @@ use super::unusable;
 
 /// The series that rules write about alerts. They change with every alert.
 pub(super) const ALERT_SERIES: [&str; 2] = ["ALERTS", "ALERTS_FOR_STATE"];
-const COUNTER_SUFFIXES: [&str; 4] = ["_total", "_count", "_sum", "_bucket"];
 
 /// Turns series into signals.
 pub(super) struct Measurer {
