@@ -1,12 +1,14 @@
 //! The sensitive parts of a configuration: secrets, and references to files on the nodes.
 
+use std::collections::HashMap;
+
 use quorate_yaml::{Diagnostic, Key, Node, Value, scalar};
 
 use super::receivers::is_secret_key;
 
-const MASK: &str = "<secret>";
+pub(super) const MASK: &str = "<secret>";
 /// `amtool` refuses a configuration that has no address where Alertmanager shows one.
-const MASKED_URL: &str = "https://<secret>";
+pub(super) const MASKED_URL: &str = "https://<secret>";
 
 /// The secret keys of `global` and of `http_config`. Each receiver declares its own. A key of either list is masked
 /// wherever it stands in `global` or in a receiver.
@@ -37,7 +39,7 @@ const SECRETS: &[&str] = &[
 
 /// What is hidden in a part of the file.
 #[derive(Clone, Copy)]
-enum Hide {
+pub(super) enum Hide {
     /// The part has names of labels as keys.
     Nothing,
     /// The part is a route, or a list of routes.
@@ -49,7 +51,7 @@ enum Hide {
 }
 
 impl Hide {
-    fn at_root(key: &str, in_routes: Hide) -> Hide {
+    pub(super) fn at_root(key: &str, in_routes: Hide) -> Hide {
         match key {
             "route" => in_routes,
             "inhibit_rules" => Hide::Nothing,
@@ -58,7 +60,7 @@ impl Hide {
         }
     }
 
-    fn below(self, key: &str, value: &Node) -> Hide {
+    pub(super) fn below(self, key: &str, value: &Node) -> Hide {
         let may_hold_login = || value.text().is_some_and(|url| url.contains(['@', '?']));
         match (self, key) {
             (Hide::Nothing | Hide::All(_), _) | (Hide::Escalations, "routes") => self,
@@ -76,6 +78,11 @@ impl Hide {
     }
 }
 
+/// Whether a text has what stands in place of a secret.
+pub fn has_mask(text: &str) -> bool {
+    text.contains(MASK)
+}
+
 /// A configuration without its secrets. What can't be read isn't shown.
 pub fn mask_secrets(text: &str) -> String {
     mask(text, Hide::Nothing)
@@ -87,20 +94,39 @@ pub fn mask_for_amtool(text: &str) -> String {
 }
 
 fn mask(text: &str, in_routes: Hide) -> String {
+    let written = |root: Node| {
+        write_all(
+            &root,
+            |section| Hide::at_root(section, in_routes),
+            &Replaced::new(),
+        )
+    };
+    Node::parse(text).map(written).unwrap_or_default()
+}
+
+/// Texts that are written in place of some scalars, which are known by their addresses.
+pub(super) type Replaced<'a> = HashMap<*const Node, &'a str>;
+
+/// Writes a configuration, whose sections hide what `hide` says.
+pub(super) fn write_all(root: &Node, hide: impl Fn(&str) -> Hide, replaced: &Replaced<'_>) -> String {
     let mut out = String::new();
-    if let Ok(root) = Node::parse(text)
-        && let Value::Mapping(sections) = &root.value
-    {
+    if let Value::Mapping(sections) = &root.value {
         for (key, value) in sections {
             out += &format!("{}:", scalar(&key.name));
-            write(&mut out, value, 2, Hide::at_root(&key.name, in_routes), false);
+            write(&mut out, value, 2, (hide(&key.name), replaced), false);
         }
     }
     out
 }
 
 /// Writes what follows the colon of a key or the dash of an item. The first line of an item stands behind its dash.
-fn write(out: &mut String, node: &Node, indent: usize, hide: Hide, is_item: bool) {
+fn write(
+    out: &mut String,
+    node: &Node,
+    indent: usize,
+    (hide, replaced): (Hide, &Replaced<'_>),
+    is_item: bool,
+) {
     let begin_line = |out: &mut String, at: usize| match at {
         0 if is_item => out.push(' '),
         0 => *out += &format!("\n{:indent$}", ""),
@@ -110,21 +136,30 @@ fn write(out: &mut String, node: &Node, indent: usize, hide: Hide, is_item: bool
     match (&node.value, hide) {
         (Value::Null, _) => *out += " null\n",
         (Value::Scalar(text), Hide::All(mask)) if !text.is_empty() => *out += &format!(" {}\n", scalar(mask)),
-        (Value::Scalar(text), _) => *out += &format!(" {}\n", single(node.text().unwrap_or(text))),
+        (Value::Scalar(text), _) => match replaced.get(&std::ptr::from_ref(node)) {
+            Some(secret) => *out += &format!(" {}\n", single(secret)),
+            None => *out += &format!(" {}\n", single(node.text().unwrap_or(text))),
+        },
         (Value::Sequence(items), _) if items.is_empty() => *out += " []\n",
         (Value::Mapping(entries), _) if !entries.iter().any(|(key, _)| is_shown(key)) => *out += " {}\n",
         (Value::Sequence(items), _) => {
             for (at, item) in items.iter().enumerate() {
                 begin_line(out, at);
                 out.push('-');
-                write(out, item, indent + 2, hide, true);
+                write(out, item, indent + 2, (hide, replaced), true);
             }
         }
         (Value::Mapping(entries), _) => {
             for (at, (key, value)) in entries.iter().filter(|(key, _)| is_shown(key)).enumerate() {
                 begin_line(out, at);
                 *out += &format!("{}:", scalar(&key.name));
-                write(out, value, indent + 2, hide.below(&key.name, value), false);
+                write(
+                    out,
+                    value,
+                    indent + 2,
+                    (hide.below(&key.name, value), replaced),
+                    false,
+                );
             }
         }
     }
@@ -158,12 +193,15 @@ pub fn file_key(text: &str) -> Result<Option<String>, Diagnostic> {
             Value::Null | Value::Scalar(_) => None,
         }
     }
-    let root = Node::parse(text).map_err(|error| Diagnostic {
+    Ok(find(&parse(text)?, true))
+}
+
+pub(super) fn parse(text: &str) -> Result<Node, Diagnostic> {
+    Node::parse(text).map_err(|error| Diagnostic {
         line: error.line,
         column: error.column,
         what: error.message,
-    })?;
-    Ok(find(&root, true))
+    })
 }
 
 #[cfg(test)]

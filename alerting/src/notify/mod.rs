@@ -25,6 +25,7 @@ mod route;
 mod silence;
 mod silences;
 mod state;
+mod unmask;
 
 pub use alert::{Alert, fingerprint, show_time};
 pub use config::{NotifyConfig, TemplateFile};
@@ -37,7 +38,7 @@ pub use group::{ByIntegration, DeliveryDetails, Group, GroupId, LogEntry};
 pub use history::keep_history_of;
 pub use intent::{Intent, IntentState};
 pub use mail::{Mail, MailEncryption, MailLogin};
-pub use mask::{file_key, mask_for_amtool, mask_secrets};
+pub use mask::{file_key, has_mask, mask_for_amtool, mask_secrets};
 pub use matchers::{ParseMatcherError, all_match, parse_matchers, show_matcher};
 pub use newer::newer_feature;
 pub use notification::{Notification, Reason};
@@ -45,6 +46,7 @@ pub use receivers::{AddressError, Integration, Mailbox};
 pub use silence::{MAX_SILENCE_BYTES, Silence, SilenceError, SilenceMatcher, SilenceState};
 pub use silences::Silences;
 pub use state::{AlertStatus, Context, Limits, Notifications};
+pub use unmask::restore_secrets;
 
 #[cfg(test)]
 mod tests;

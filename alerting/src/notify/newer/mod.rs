@@ -77,7 +77,7 @@ fn has_action(text: &str, keyword: &str, name: &str) -> bool {
     rests.any(|rest| rest.starts_with(QUOTES))
 }
 
-fn entries(node: &Node) -> &[(Key, Node)] {
+pub(super) fn entries(node: &Node) -> &[(Key, Node)] {
     match &node.value {
         Value::Mapping(entries) => entries,
         _ => &[],
@@ -88,7 +88,7 @@ fn entry<'a>(node: &'a Node, name: &str) -> Option<&'a (Key, Node)> {
     entries(node).iter().find(|(key, _)| key.name == name)
 }
 
-fn items<'a>(node: &'a Node, name: &str) -> &'a [Node] {
+pub(super) fn items<'a>(node: &'a Node, name: &str) -> &'a [Node] {
     match node.get(name).map(|list| &list.value) {
         Some(Value::Sequence(items)) => items,
         _ => &[],

@@ -6,11 +6,14 @@ use axum::extract::{Path, Request, State};
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
-use quorate_alerting::notify::{NotifyConfig, TemplateFile, file_key, mask_secrets};
+use quorate_alerting::notify::{
+    NotifyConfig, TemplateFile, file_key, has_mask, mask_secrets, restore_secrets,
+};
+use quorate_api::ApiError;
 use quorate_http_server::app::App;
 use quorate_http_server::precondition::{with_412, with_etag};
 use quorate_http_server::response::{self, Envelope, JsonResult};
-use quorate_ruler_api::{NotifySource, RulerRequest, RulerResponse};
+use quorate_ruler_api::{NotifySource, Precondition, RulerRequest, RulerResponse};
 use quorate_runtime::off_worker;
 use quorate_yaml::{Diagnostics, Fields};
 use schemars::JsonSchema;
@@ -30,10 +33,7 @@ const MAX_WARNINGS: usize = 100;
 pub(crate) async fn show(State(app): State<App>, request: Request) -> Response {
     let shown = async {
         let call = RulerCall::read(&app, request).await?;
-        let (source, revision) = match call.send(&app, RulerRequest::ConfigWithRevision).await? {
-            RulerResponse::ConfigWithRevision(source, revision) => (source, revision),
-            other => return Err(unexpected(&other)),
-        };
+        let (source, revision) = stored(&app, &call).await?;
         let source = source.ok_or_else(|| not_found(NO_CONFIG))?;
         let files = source.templates.iter().map(|file| (&file.name, &file.text));
         let files: BTreeMap<_, _> = files.collect();
@@ -43,6 +43,14 @@ pub(crate) async fn show(State(app): State<App>, request: Request) -> Response {
         Ok(with_etag(response, revision))
     };
     respond_yaml(shown.await)
+}
+
+/// The stored configuration, and its revision if the cluster has revisions.
+async fn stored(app: &App, call: &RulerCall) -> Result<(Option<NotifySource>, Option<u64>), ApiError> {
+    match call.send(app, RulerRequest::ConfigWithRevision).await? {
+        RulerResponse::ConfigWithRevision(source, revision) => Ok((source, revision)),
+        other => Err(unexpected(&other)),
+    }
 }
 
 fn respond_yaml(result: HandlerResult) -> Response {
@@ -62,7 +70,7 @@ pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
             fields.finish();
             source
         });
-        let source = read.map_err(|diagnostics| {
+        let mut source = read.map_err(|diagnostics| {
             let first = diagnostics.first().map(ToString::to_string).unwrap_or_default();
             bad(format!(
                 "expected alertmanager_config and template_files: {first}"
@@ -73,14 +81,21 @@ pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
                 "alertmanager_config is empty; delete the configuration instead",
             ));
         }
-        if source.text.contains("<secret>") {
-            return Err(bad(
-                "a secret reads <secret>: put the real one in its place, or its file",
-            ));
+        let mut precondition = call.precondition()?;
+        if has_mask(&source.text) {
+            let (old, revision) = stored(&app, &call).await?;
+            let restored = off_worker(true, || {
+                restore_secrets(&source.text, &old.unwrap_or_default().text)
+            });
+            source.text = restored.map_err(|diagnostic| bad(diagnostic.to_string()))?;
+            // A secret that somebody replaces meanwhile must not come back.
+            if let Some(revision) = revision.filter(|_| precondition.is_empty()) {
+                precondition = Precondition::revision(revision);
+            }
         }
         call.grant.check_file_key(file_key(&source.text))?;
         let what = "change the notification configuration".to_owned();
-        let change = RulerRequest::put_config(source.clone(), call.precondition()?);
+        let change = RulerRequest::put_config(source.clone(), precondition);
         call.change(&app, what, change).await?;
         let warnings = off_worker(true, || warnings(&source));
         Ok((StatusCode::CREATED, response::with_warnings("null", &warnings)).into_response())

@@ -73,9 +73,10 @@ const POSTED_SILENCE: Schema = Named(
     ]),
 );
 
-/// Grafana repeats the prefix when it takes the node for a Mimir.
+/// Grafana repeats the prefix when it takes the node for a Mimir. Its test of a data source fails if Alertmanager's own paths
+/// respond too, so only `/mimir` passes that.
 fn for_grafana_too(route: Route) -> Route {
-    route.also_below("/alertmanager")
+    route.also_below("/alertmanager").also_below("/mimir")
 }
 
 pub(crate) fn alerts() -> Section {
@@ -111,7 +112,7 @@ pub(crate) fn alerts() -> Section {
     Section {
         title: "Alertmanager",
         introduction: "These routes follow version 2 of Alertmanager's API. Give `amtool` or Prometheus the URL \
-                       `http://NODE:7400/alertmanager`.",
+                       `http://NODE:7400/alertmanager`, and Grafana `http://NODE:7400/mimir`.",
         error_format: ErrorFormat::JsonString,
         routes: routes.map(for_grafana_too).into(),
     }
@@ -170,6 +171,7 @@ pub(crate) fn silences() -> Section {
 
 pub(crate) fn configuration() -> Section {
     const PATH: &str = "/alertmanager/api/v1/alerts";
+    const OF_MIMIR: &[&str] = &["/mimir/api/v1/alerts"];
     const CONFIG: Body = Media(
         &["application/yaml"],
         "the configuration as a string in `alertmanager_config`, and templates by name in `template_files`",
@@ -180,17 +182,20 @@ pub(crate) fn configuration() -> Section {
             .describe("Get the notification configuration", 200, CONFIG)
             .with_etag()
             .details("Secrets read `<secret>`.")
+            .also_at(OF_MIMIR)
             .errors(&[404]),
         route(&[Post], PATH, config::put)
             .guard(RULES, "alertmanager_config")
             .describe("Set the notification configuration", 201, Data(Null))
             .conditional()
-            .details("`warnings` names the keys that have no effect. A key that names a file of the nodes needs `admin@*`.")
-            .request(CONFIG),
+            .details("`warnings` names the keys that have no effect. A key that names a file of the nodes needs `admin@*`. `<secret>` keeps the stored secret, unless the place that it is sent to has changed.")
+            .request(CONFIG)
+            .also_at(OF_MIMIR),
         route(&[Delete], PATH, config::delete)
             .guard(RULES, "alertmanager_config")
             .describe("Delete the notification configuration", 200, Data(Null))
-            .conditional(),
+            .conditional()
+            .also_at(OF_MIMIR),
         typed_route(&[Post], "/api/v1/alert_receivers/{receiver}/test", config::test)
             .guard(RULES, "alert_test")
             .describe("Send a test notification")
@@ -198,7 +203,8 @@ pub(crate) fn configuration() -> Section {
             .errors(&[404]),
         route(&[Get], "/alertmanager/api/v1/status/buildinfo", status::build_info)
             .guard(Need::Login, "status")
-            .describe("Tell Grafana that the configuration can be edited", 200, Data(Map(&Any))),
+            .describe("Tell Grafana that the configuration can be edited", 200, Data(Map(&Any)))
+            .also_at(&["/mimir/api/v1/status/buildinfo"]),
     ];
     Section {
         title: "Notification configuration",

@@ -24,10 +24,16 @@ use crate::filters::matchers;
 const VERSION: &str = "0.31.1";
 const REVISION: &str = concat!("quorate-", env!("CARGO_PKG_VERSION"));
 
+/// What it means to have no configuration. Alertmanager always has a route, and its clients count on that.
+const NO_CONFIG: &str = "route: {receiver: none}\nreceivers: [{name: none}]\n";
+
 pub(crate) async fn status(State(app): State<App>, request: Request) -> Response {
     let status = async {
         let call = RulerCall::read(&app, request).await?;
-        let text = call.config(&app).await?.unwrap_or_default().text;
+        let text = call
+            .config(&app)
+            .await?
+            .map_or_else(|| NO_CONFIG.to_owned(), |source| source.text);
         let masked = off_worker(text.len() > SLOW_TO_PARSE_BYTES, || mask_for_amtool(&text));
         to_json(&json!({
             "cluster": {"name": "quorate", "status": "ready", "peers": []},
