@@ -22,6 +22,10 @@ const JOB: &str = "quorate";
 const WRITES_PER_DESCRIPTION: u32 = 240;
 /// When a node has just started, its shards elect leaders first.
 const ELECTIONS: Duration = Duration::from_secs(2);
+/// The first writes are this close together, so that rates have values within seconds of a start.
+const EARLY_INTERVAL: Duration = Duration::from_secs(2);
+/// For how long after the start they are.
+const EARLY_FOR: Duration = Duration::from_secs(9);
 /// The timeout of a write: the next one has newer values.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -61,8 +65,7 @@ impl OwnMetrics {
             registry.register("quorate_own_metrics_lost_samples", help, lost.clone());
         });
         tokio::time::sleep(self.every.min(ELECTIONS)).await;
-        // The first write is early. The second keeps its distance, wherever the ticks lie.
-        let second = tokio::time::Instant::now() + self.every / 2;
+        let early_until = Instant::now() + EARLY_FOR;
         let mut writes_to_description = 0;
         loop {
             match self.store(writes_to_description == 0).await {
@@ -78,7 +81,12 @@ impl OwnMetrics {
                     lost.inc_by(samples);
                 }
             }
-            tokio::time::sleep_until(second).await;
+            if self.every > EARLY_FOR && Instant::now() < early_until {
+                tokio::time::sleep(EARLY_INTERVAL).await;
+                continue;
+            }
+            // A write keeps its distance from the one before, wherever the ticks lie.
+            tokio::time::sleep(self.every.min(EARLY_INTERVAL) / 2).await;
             // The writes of all nodes then share a replication batch.
             next_tick(self.every).await;
         }
