@@ -7,6 +7,7 @@ use crate::json::{list, shortened, text};
 use crate::panels::panels_of;
 use crate::queries::Queries;
 use crate::report::Report;
+use crate::{v2, warnings};
 
 /// The size of the largest file. Node Exporter Full has about a quarter of it.
 pub const MAX_BYTES: usize = 2 << 20;
@@ -31,14 +32,9 @@ pub enum Error {
     Json(#[from] serde_json::Error),
     /// It is some other JSON.
     #[error(
-        "the file is not a Grafana dashboard: it has neither `panels` nor `rows`; in Grafana, choose Export and then Export as JSON"
+        "the file is not a Grafana dashboard: it has no `panels`, `rows` or `elements`; in Grafana, choose Export and then Export as JSON"
     )]
     NotADashboard,
-    /// It has the schema that Grafana 12 introduced.
-    #[error(
-        "the dashboard has Grafana's schema V2, which Quorate doesn't read; export it with the model Classic"
-    )]
-    SchemaV2,
     /// Its title is missing or too long.
     #[error("the dashboard needs a `title` of 1 to {MAX_TITLE_CHARS} characters")]
     Title,
@@ -58,7 +54,11 @@ pub enum Error {
 /// A parsed dashboard file.
 #[derive(Debug)]
 pub struct Dashboard {
+    /// In the Classic schema.
     json: Value,
+    is_converted: bool,
+    /// Those that the Classic form doesn't tell.
+    warnings: Vec<String>,
     uid: String,
     title: String,
     tags: Vec<String>,
@@ -72,14 +72,18 @@ impl Dashboard {
         }
         let mut json: Value = serde_json::from_str(file.trim_start_matches('\u{feff}'))?;
         let mut resource_name = Value::Null;
-        if json["dashboard"].is_object() {
+        let is_v2 = |json: &Value| json["elements"].is_object();
+        let is_wrapped = json["dashboard"].is_object();
+        if is_wrapped {
             json = json["dashboard"].take();
-        } else if json["kind"] == "Dashboard" && json["spec"].is_object() {
+        }
+        if is_v2(&json["spec"]) || (!is_wrapped && json["kind"] == "Dashboard" && json["spec"].is_object()) {
             resource_name = json["metadata"]["name"].clone();
             json = json["spec"].take();
         }
-        if json["elements"].is_object() || json["spec"]["elements"].is_object() {
-            return Err(Error::SchemaV2);
+        let (is_converted, mut warnings) = (is_v2(&json), Vec::from_iter(warnings::of_variables(file)));
+        if is_converted {
+            json = v2::classic(&json, &mut warnings);
         }
         if !json["panels"].is_array() && !json["rows"].is_array() {
             return Err(Error::NotADashboard);
@@ -100,8 +104,13 @@ impl Dashboard {
         // Grafana moves the uid of a resource into its name.
         let has_uid = !json["uid"].is_null() && json["uid"] != "";
         let uid = uid_of(if has_uid { &json["uid"] } else { &resource_name }, &title)?;
+        if is_converted {
+            json["uid"] = uid.as_str().into();
+        }
         Ok(Dashboard {
             json,
+            is_converted,
+            warnings,
             uid,
             title,
             tags,
@@ -130,7 +139,10 @@ impl Dashboard {
 
     /// Which of its panels the web UI shows.
     pub fn report(&self) -> Report {
-        Report::of(&self.uid, &self.title, &self.json)
+        let mut report = Report::of(&self.uid, &self.title, &self.json);
+        report.warnings.extend(self.warnings.iter().cloned());
+        report.classic = self.is_converted.then(|| self.json.to_string());
+        report
     }
 }
 

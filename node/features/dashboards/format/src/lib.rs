@@ -16,6 +16,8 @@ mod supported;
 #[cfg(test)]
 mod tests;
 mod transformations;
+mod v2;
+mod warnings;
 
 pub use dashboard::{Dashboard, Error, MAX_BYTES, MAX_PANELS};
 pub use queries::{Queries, Query, Variable};

@@ -1,6 +1,6 @@
 //! Finds the panels of a dashboard.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use serde_json::Value;
 
@@ -20,14 +20,14 @@ impl Panel<'_> {
 }
 
 /// The models of the library panels that a file was exported with, by their uids.
-pub(crate) struct Library<'a>(HashMap<&'a str, &'a Value>);
+pub(crate) struct Library<'a>(BTreeMap<&'a str, &'a Value>);
 
 impl<'a> Library<'a> {
     /// `__elements` is an object, or in older files a list. As in the web UI, the `uid` inside an element counts.
     pub(crate) fn of(dashboard: &'a Value) -> Library<'a> {
         let elements = &dashboard["__elements"];
         let keyed = elements.as_object().into_iter().flat_map(|all| all.values());
-        let mut models = HashMap::new();
+        let mut models = BTreeMap::new();
         for element in keyed.chain(list(elements)) {
             let (uid, model) = (text(&element["uid"]), &element["model"]);
             if !uid.is_empty() && !matches!(text(&model["type"]), "" | "row") {
@@ -35,6 +35,11 @@ impl<'a> Library<'a> {
             }
         }
         Library(models)
+    }
+
+    /// The models, in the order of their uids.
+    pub(crate) fn models(&self) -> impl Iterator<Item = &'a Value> {
+        self.0.values().copied()
     }
 
     /// The uid and the model of the library panel that `panel` only refers to, if the file has it.

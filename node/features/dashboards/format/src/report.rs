@@ -6,10 +6,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::json::{Missing, list, shortened, text};
-use crate::panels::{Library, Panel, panels_of};
+use crate::json::{Missing, shortened, text};
+use crate::panels::{Library, panels_of};
 use crate::sources::Sources;
-use crate::{display, transformations};
+use crate::{display, transformations, warnings};
 
 /// The result of checking a dashboard.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -27,6 +27,9 @@ pub struct Report {
     pub problems: Vec<Problem>,
     /// Sentences about parts of the file that are not used.
     pub warnings: Vec<String>,
+    /// For a file in the schema V2, the JSON of its Classic form, which the web UI shows.
+    #[serde(skip)]
+    pub classic: Option<String>,
 }
 
 /// A panel that the web UI doesn't show.
@@ -73,57 +76,20 @@ impl Report {
             panels: panels.len(),
             shown: panels.len() - problems.len(),
             problems,
-            warnings: warnings_of(dashboard),
+            warnings: warnings::of_settings(dashboard, &sources),
+            classic: None,
         }
     }
 }
 
 fn missing_of(panel: &Value, sources: &Sources<'_>) -> Vec<String> {
     let mut missing = Missing::default();
-    if display::check_type(panel, &mut missing) && panel["type"] != "text" {
+    // Grafana leaves a query in these panels, but doesn't run it.
+    let has_queries = !matches!(text(&panel["type"]), "text" | "alertlist" | "dashlist");
+    if display::check_type(panel, &mut missing) && has_queries {
         sources.check(panel, &mut missing);
         transformations::check(panel, &mut missing);
         display::check_options(panel, &mut missing);
     }
     missing.0
-}
-
-fn warnings_of(dashboard: &Value) -> Vec<String> {
-    // Every file has Grafana's built-in annotations, which are not in the file.
-    let is_annotation = |layer: &Value| layer["enable"] == true && layer["builtIn"] != 1;
-    let is_ad_hoc = |variable: &Value| variable["type"] == "adhoc";
-    let has_alert = |panel: &Panel<'_>| panel.json["alert"].is_object();
-    let panels = panels_of(dashboard);
-    let some_logs_panel = |has: fn(&Value) -> bool| {
-        let mut logs = panels.iter().filter(|panel| panel.json["type"] == "logs");
-        logs.any(|panel| has(&panel.json["options"]))
-    };
-    let warnings = [
-        (
-            list(&dashboard["annotations"]["list"]).iter().any(is_annotation),
-            "Annotations are not shown.",
-        ),
-        (
-            list(&dashboard["templating"]["list"]).iter().any(is_ad_hoc),
-            "Ad hoc filters can't be set.",
-        ),
-        (
-            panels.iter().any(has_alert),
-            "The alerts of panels are not evaluated; write alerting rules for them.",
-        ),
-        (
-            some_logs_panel(|options| !list(&options["displayedFields"]).is_empty()),
-            "Logs panels show whole lines in place of their displayed fields; use line_format in the query.",
-        ),
-        (
-            some_logs_panel(|options| options["enableInfiniteScrolling"] == true),
-            "Logs panels load no more lines when they are scrolled; the Logs view does.",
-        ),
-        (
-            some_logs_panel(|options| options["showLogContextToggle"] == true),
-            "Logs panels don't show the context of a line; the Logs view does.",
-        ),
-    ];
-    let found = warnings.into_iter().filter(|(applies, _)| *applies);
-    found.map(|(_, warning)| warning.to_owned()).collect()
 }

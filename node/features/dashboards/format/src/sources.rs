@@ -25,7 +25,7 @@ const OTHER_QUERY_KEYS: [&str; 7] = [
     "metricName",
     "expression",
 ];
-const VARIABLE_TYPES: [&str; 8] = [
+const VARIABLE_TYPES: [&str; 9] = [
     "query",
     "custom",
     "interval",
@@ -33,6 +33,7 @@ const VARIABLE_TYPES: [&str; 8] = [
     "textbox",
     "datasource",
     "adhoc",
+    "switch",
     "",
 ];
 pub(crate) const MIXED: &str = "-- Mixed --";
@@ -44,8 +45,6 @@ pub(crate) struct Sources<'a> {
     types: HashMap<&'a str, &'a str>,
     /// Why a variable can't get its values, by its name.
     unfilled: HashMap<&'a str, String>,
-    /// An ad hoc variable with filters. Grafana adds them to every query.
-    filtered_by: Option<&'a str>,
 }
 
 impl<'a> Sources<'a> {
@@ -55,17 +54,11 @@ impl<'a> Sources<'a> {
             let sources = items.iter().filter(|item| item["type"] == "datasource");
             sources.map(move |item| (text(&item["name"]), text(&item[key])))
         };
-        let has_filters =
-            |variable: &&Value| variable["type"] == "adhoc" && !list(&variable["filters"]).is_empty();
         let mut sources = Sources {
             types: typed(list(&dashboard["__inputs"]), "pluginId")
                 .chain(typed(variables, "query"))
                 .collect(),
             unfilled: HashMap::new(),
-            filtered_by: variables
-                .iter()
-                .find(has_filters)
-                .map(|variable| text(&variable["name"])),
         };
         for variable in variables {
             let why = match text(&variable["type"]) {
@@ -74,6 +67,7 @@ impl<'a> Sources<'a> {
                         .then(|| "a query for Loki other than label_names() and label_values()".to_owned()),
                     kind => kind.map(|kind| named("data source", kind)),
                 },
+                "custom" if variable["valuesFormat"] == "json" => Some("values in JSON".to_owned()),
                 kind => (!VARIABLE_TYPES.contains(&kind)).then(|| named("type", kind)),
             };
             sources
@@ -96,6 +90,12 @@ impl<'a> Sources<'a> {
             }
             kind => (!PROMETHEUS_TYPES.contains(&kind)).then_some(kind),
         }
+    }
+
+    /// The same, unless it can also be a Loki, or Grafana's own store of annotations.
+    pub(crate) fn foreign_to_annotations(&self, reference: &'a Value) -> Option<&'a str> {
+        let foreign = self.foreign(reference);
+        foreign.filter(|kind| ![LOKI, "grafana", "-- Grafana --"].contains(kind))
     }
 
     pub(crate) fn check(&self, panel: &'a Value, missing: &mut Missing) {
@@ -122,15 +122,12 @@ impl<'a> Sources<'a> {
                 missing.add(named("query type", query_type));
             } else if foreign == Some(TEMPO) && !is_traced && !is_promql {
                 missing.add("a query for Tempo that is not a TraceQL metrics query".to_owned());
-            } else if expression.is_empty() {
-                if OTHER_QUERY_KEYS
+            } else if expression.is_empty()
+                && OTHER_QUERY_KEYS
                     .iter()
                     .any(|key| !target[key].is_null() && target[key] != "")
-                {
-                    missing.add("a query that is neither PromQL nor LogQL".to_owned());
-                }
-            } else if let Some(variable) = self.filtered_by {
-                missing.add(named("ad hoc filters of the variable", variable));
+            {
+                missing.add("a query that is neither PromQL nor LogQL".to_owned());
             }
             for variable in variables_in(expression) {
                 if let Some(why) = self.unfilled.get(variable) {

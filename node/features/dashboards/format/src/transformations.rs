@@ -7,9 +7,10 @@ use crate::json::{Missing, list, named, text};
 use crate::supported::SUPPORTED;
 
 pub(crate) fn check(panel: &Value, missing: &mut Missing) {
-    // Annotations are not shown, so their transformations don't matter.
-    let is_used =
-        |step: &&Value| step.is_object() && step["disabled"] != true && step["topic"] != "annotations";
+    // Those of other topics are ignored, with a warning.
+    let is_used = |step: &&Value| {
+        step.is_object() && step["disabled"] != true && matches!(text(&step["topic"]), "" | "series")
+    };
     let steps = list(&panel["transformations"]).iter().filter(is_used);
     let max = SUPPORTED.max_transformations;
     if steps.clone().count() > max {

@@ -3,6 +3,8 @@ use serde_json::{Value, json};
 
 use super::*;
 
+mod v2;
+
 fn parse(json: &Value) -> Result<Dashboard, Error> {
     Dashboard::parse(&json.to_string())
 }
@@ -26,7 +28,6 @@ fn a_resource_is_read_from_its_spec() {
     assert_eq!(named.report().problems[0].path, "/panels/0");
     let with_uid = resource(json!({"uid": "y", "title": "a", "panels": []})).unwrap();
     assert_eq!(with_uid.uid(), "y");
-    assert!(matches!(resource(json!({"elements": {}})), Err(Error::SchemaV2)));
 }
 
 #[test]
@@ -73,7 +74,6 @@ fn other_files_are_refused_with_the_reason() {
         (&deep, "recursion limit"),
         ("[]", "not a Grafana dashboard"),
         (r#"{"title": "a", "groups": []}"#, "not a Grafana dashboard"),
-        (r#"{"spec": {"title": "a", "elements": {}}}"#, "schema V2"),
         (r#"{"panels": []}"#, "`title`"),
         (r#"{"title": "a", "uid": "a/b", "panels": []}"#, "\"a/b\""),
         (r#"{"title": "a", "uid": "..", "panels": []}"#, "`uid`"),
@@ -106,7 +106,7 @@ fn files_are_accepted_up_to_their_limits() {
 
 #[test]
 fn panels_are_found_in_collapsed_and_in_old_rows() {
-    let other = json!({"type": "alertlist", "title": "Alerts"});
+    let other = json!({"type": "geomap", "title": "Map"});
     let dashboard = json!({
         "title": "a",
         "panels": [{"type": "text"}, null, {"type": "row", "panels": [other]}],
@@ -120,7 +120,7 @@ fn panels_are_found_in_collapsed_and_in_old_rows() {
         .map(|problem| problem.path.as_str())
         .collect();
     assert_eq!(paths, ["/panels/2/panels/0", "/rows/0/panels/1"]);
-    assert_eq!(report.problems[0].missing, ["the panel type \"alertlist\""]);
+    assert_eq!(report.problems[0].missing, ["the panel type \"geomap\""]);
 }
 
 /// What the panel lacks in a dashboard with some variables.
@@ -217,8 +217,10 @@ fn of_the_queries_for_a_tempo_only_metrics_are_shown() {
     let tempo = || json!({"type": "tempo", "uid": "x"});
     let refused = "a query for Tempo that is not a TraceQL metrics query";
     // A test of the web UI reads the same cases.
-    let cases: Value =
-        serde_json::from_str(include_str!("../../../../../ui/tests/trace_metrics_queries.json")).unwrap();
+    let cases: Value = serde_json::from_str(include_str!(
+        "../../../../../../ui/tests/trace_metrics_queries.json"
+    ))
+    .unwrap();
     for (kind, expected) in [("metrics", ""), ("others", refused)] {
         for query in cases[kind].as_array().unwrap() {
             let target = json!({"queryType": "traceql", "query": query});
@@ -292,42 +294,39 @@ fn whatever_would_change_the_meaning_is_named() {
 }
 
 #[test]
-fn ad_hoc_filters_hide_the_panels_that_they_would_change() {
-    let with = |filters: Value| {
-        let variables = json!([{"name": "f", "type": "adhoc", "filters": filters}]);
-        let panels = json!([{"type": "stat", "targets": [{"expr": "up"}]}, {"type": "text"}]);
-        parse(&json!({"title": "a", "templating": {"list": variables}, "panels": panels}))
-            .unwrap()
-            .report()
+fn an_ignored_setting_is_named_once_unless_it_changes_nothing() {
+    let warnings = |mut dashboard: Value| {
+        dashboard["title"] = "a".into();
+        parse(&dashboard).unwrap().report().warnings
     };
-    assert_eq!(with(json!([])).shown, 2);
-    assert_eq!(with(json!([])).warnings, ["Ad hoc filters can't be set."]);
-    assert_eq!(
-        with(json!([{"key": "job", "operator": "=", "value": "a"}])).shown,
-        1
-    );
-}
+    let logs = |options: Value| json!({"type": "logs", "title": "L", "options": options});
+    let neutral = json!({"type": "timeseries", "options": {"timezone": ["browser"]}, "timeCompare": ""});
+    let own = json!({"name": "Own", "builtIn": 1, "datasource": {"type": "grafana", "uid": "-- Grafana --"}});
+    let harmless = json!({
+        "panels": [neutral, logs(json!({"displayedFields": [], "enableInfiniteScrolling": false}))],
+        "annotations": {"list": [own, {"name": "Restarts", "datasource": "Prometheus"}]},
+    });
+    assert_eq!(warnings(harmless), [""; 0]);
 
-#[test]
-fn the_options_that_a_logs_panel_ignores_are_named() {
-    let with = |options: Value| {
-        let panels = json!([{"type": "logs", "options": options}]);
-        let report = parse(&json!({"title": "a", "panels": panels})).unwrap().report();
-        assert_eq!(report.shown, 1);
-        report.warnings.join(" ")
-    };
-    assert_eq!(
-        with(json!({"displayedFields": [], "enableInfiniteScrolling": false})),
-        ""
-    );
-    assert!(with(json!({"displayedFields": ["pod"]})).contains("displayed fields"));
-    assert!(with(json!({"enableInfiniteScrolling": true})).contains("scrolled"));
-    assert!(with(json!({"showLogContextToggle": true})).contains("context"));
+    let fields = logs(json!({"displayedFields": ["pod"]}));
+    let property = json!({"id": "custom.stacking", "value": {"mode": "normal"}});
+    let stacked = json!({"type": "histogram", "title": "H", "fieldConfig": {"overrides": [{"properties": [property]}]}});
+    let dashboard = json!({
+        "panels": [fields, fields, stacked, {"type": "text", "title": "${__user.email}"}],
+        "annotations": {"list": [{"name": "Orders", "datasource": {"type": "postgres"}}]},
+    });
+    let expected = [
+        "The annotations \"Orders\" are not shown, because they need the data source \"postgres\".",
+        "The histogram setting `custom.stacking.mode` is ignored, in \"H\".",
+        "The logs setting `displayedFields` is ignored, in \"L\" and 1 more.",
+        "The variable `__user.email` has no value in Quorate.",
+    ];
+    assert_eq!(warnings(dashboard), expected);
 }
 
 /// Any JSON, with the keys and words that the check looks for.
 fn any_json() -> impl Strategy<Value = Value> {
-    let words = "type|row|panels|targets|datasource|uid|id|options|transformations|fieldConfig|overrides|graph|table|stat|list|\\$.|é";
+    let words = "type|row|panels|spec|rows|tabs|items|element|name|layout|kind|data|queries|query|targets|datasource|uid|id|options|transformations|fieldConfig|overrides|graph|table|stat|list|\\$.|é";
     let leaf = prop_oneof![
         Just(Value::Null),
         any::<i8>().prop_map(Value::from),
@@ -343,6 +342,13 @@ fn any_json() -> impl Strategy<Value = Value> {
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
+
+    #[test]
+    fn anything_in_the_schema_v2_has_a_classic_form(elements in any_json(), layout in any_json(), variables in any_json()) {
+        let spec = json!({"title": "a", "elements": {"": elements}, "layout": layout, "annotations": variables, "variables": variables});
+        let report = parse(&spec).unwrap().report();
+        prop_assert_eq!(Dashboard::parse(&report.classic.unwrap()).unwrap().report().problems, report.problems);
+    }
 
     #[test]
     fn every_panel_is_shown_or_has_a_problem(panels in prop::collection::vec(any_json(), 0..8), templating in any_json()) {

@@ -1,0 +1,66 @@
+//! Converts a dashboard from Grafana's schema V2 to its Classic schema. It reads `v2alpha1`, `v2beta1` and `v2`.
+
+mod layout;
+mod parts;
+
+use serde_json::{Value, json};
+
+use crate::json::{list, text};
+
+/// The Classic version whose panels and transformations mean the same as those of V2.
+const SCHEMA_VERSION: u32 = 42;
+
+/// The Classic form of a dashboard's `spec`. What it can't express is named in `warnings`.
+pub(crate) fn classic(spec: &Value, warnings: &mut Vec<String>) -> Value {
+    let flat = layout::Flat::of(spec);
+    warnings.extend(flat.warnings.iter().map(|warning| (*warning).to_owned()));
+    let time = &spec["timeSettings"];
+    let mut dashboard = json!({
+        "schemaVersion": SCHEMA_VERSION,
+        "time": {"from": time["from"], "to": time["to"]},
+        "timezone": time["timezone"],
+        "weekStart": time["weekStart"],
+        "fiscalYearStartMonth": time["fiscalYearStartMonth"],
+        "refresh": time["autoRefresh"],
+        "timepicker": without_nulls(json!({
+            "hidden": time["hideTimepicker"],
+            "nowDelay": time["nowDelay"],
+            "quick_ranges": time["quickRanges"],
+            "refresh_intervals": time["autoRefreshIntervals"],
+        })),
+        "graphTooltip": position(&["Off", "Crosshair", "Tooltip"], &spec["cursorSync"]),
+        "annotations": {"list": Vec::from_iter(list(&spec["annotations"]).iter().map(parts::annotation))},
+        "templating": {"list": Vec::from_iter(flat.variables.into_iter().map(parts::variable))},
+    });
+    dashboard["panels"] = flat.panels.into();
+    for key in [
+        "title",
+        "description",
+        "editable",
+        "links",
+        "liveNow",
+        "preload",
+        "tags",
+        "uid",
+    ] {
+        dashboard[key] = spec[key].clone();
+    }
+    without_nulls(dashboard)
+}
+
+/// The number that the Classic schema has for one of these words.
+fn position(words: &[&str], word: &Value) -> Option<usize> {
+    words.iter().position(|known| *known == text(word))
+}
+
+/// An object with the keys of `json`. It is empty if that is something else.
+fn object(json: &Value) -> Value {
+    json.as_object().cloned().unwrap_or_default().into()
+}
+
+fn without_nulls(mut json: Value) -> Value {
+    if let Some(keys) = json.as_object_mut() {
+        keys.retain(|_, value| !value.is_null());
+    }
+    json
+}
