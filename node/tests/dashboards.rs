@@ -7,7 +7,7 @@ use crate::support::{agent, assert_contains, status_and_text, wait_until};
 
 /// As an editor on Windows saves it. One of its two panels can't be shown.
 pub(crate) const FILE: &str = "\u{feff}{\"uid\": \"hosts\",  \"title\": \"Hosts é\", \"tags\": [\"linux\"],\r\n\
-    \"panels\": [{\"type\": \"timeseries\"}, {\"type\": \"alertlist\", \"title\": \"Alerts\"}]}\r\n";
+    \"panels\": [{\"type\": \"timeseries\"}, {\"type\": \"geomap\", \"title\": \"Map\"}]}\r\n";
 const ALL: &str = "/api/v1/dashboards";
 const HOSTS: &str = "/api/v1/dashboards/hosts";
 const MAX_BYTES: usize = 2 << 20;
@@ -55,10 +55,7 @@ fn files_are_checked_before_any_is_applied(nodes: &Nodes) {
     write("b.json", r#"{"dashboard": {"title": "another", "panels": []}}"#);
     let applied = nodes.run(&line("apply"));
     assert_contains!(applied, "saved \"Hosts é\" (uid hosts), 1 of 2 panels shown");
-    assert_contains!(
-        applied,
-        "\"Alerts\" (/panels/1) needs the panel type \"alertlist\""
-    );
+    assert_contains!(applied, "\"Map\" (/panels/1) needs the panel type \"geomap\"");
     assert_eq!(nodes.run(&line("apply")).matches("unchanged").count(), 2);
     let listed: Value = serde_json::from_str(&nodes.run("dashboards list --json")).unwrap();
     assert_eq!([&listed[0]["title"], &listed[1]["title"]], ["another", "Hosts é"]);
@@ -100,6 +97,13 @@ fn roles_and_revisions_guard_changes(nodes: &Nodes, editor: &str, reader: &str) 
         (&found["json"], &found["report"]),
         (&json!(changed), &second["report"])
     );
+    let (_, versions) = read("GET", &format!("{HOSTS}/versions"), "");
+    assert_eq!(
+        [&versions[0]["title"], &versions[1]["title"]],
+        ["Machines é", "Hosts é"]
+    );
+    let (_, earlier) = read("GET", &format!("{HOSTS}?revision={}", first["revision"]), "");
+    assert_eq!(earlier["json"], FILE);
     assert_eq!(edit("DELETE", HOSTS, ""), (200, Value::Null));
     assert_eq!(save_at(&second["revision"], FILE).0, 409);
 

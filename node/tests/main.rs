@@ -23,6 +23,7 @@ mod elasticsearch;
 mod escalation;
 mod extras;
 mod fairness;
+mod grafana;
 mod grpc;
 mod health;
 mod histograms;

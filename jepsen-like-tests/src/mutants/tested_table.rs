@@ -61,6 +61,16 @@ pub const TESTED: &[Tested] = &[
         "no_acknowledged_save_or_deletion_is_lost_whatever_leaders_do",
     ),
     (
+        "dashboard_version_dropped",
+        "node/alerts/ruler/src/tests/dashboards.rs",
+        "no_acknowledged_save_or_deletion_is_lost_whatever_leaders_do",
+    ),
+    (
+        "annotation_added_twice",
+        "node/alerts/ruler/src/tests/dashboards.rs",
+        "each_acknowledged_annotation_is_stored_once_whatever_leaders_do",
+    ),
+    (
         "group_deleted_outside_leader",
         "node/alerts/ruler/src/tests/revisions.rs",
         "deleting_a_group_keeps_one_that_is_added_meanwhile",

@@ -65,10 +65,16 @@ fn answers(address: &str, time: &str) -> Value {
         "a trace": read(address, "/jaeger/api/traces/a", &[], "/data"),
         "services": read(address, "/jaeger/api/services", &[], "/data"),
         "dashboards": read(address, "/api/v1/dashboards", &[], "/data"),
-        "dashboard": read(address, "/api/v1/dashboards/hosts", &[], "/data"),
+        "dashboard": without_report(read(address, "/api/v1/dashboards/hosts", &[], "/data")),
         "acknowledgement": read(address, "/api/v1/alert_summary", &[], "/data/alerts/0/acknowledgement"),
         "sample": read(address, "/api/v1/query", &[("query", "last_over_time(kept[1h])"), ("time", time)], "/data/result/0"),
     })
+}
+
+/// A later version may show more panels of the same file.
+fn without_report(mut dashboard: Value) -> Value {
+    dashboard["report"].take();
+    dashboard
 }
 
 /// Has a released program write the files of its folder. The last spans are only in the log: the node is killed.
@@ -133,7 +139,10 @@ pub(crate) fn is_recorded(release: &Path) -> bool {
 
 /// Opens what a release has stored, restores its backup, and takes its store over.
 pub(crate) fn check(release: &Path) {
-    let expected: Value = serde_json::from_slice(&std::fs::read(release.join(ANSWERS)).unwrap()).unwrap();
+    let mut expected: Value = serde_json::from_slice(&std::fs::read(release.join(ANSWERS)).unwrap()).unwrap();
+    for source in ["node", "backup"] {
+        expected[source]["dashboard"] = without_report(expected[source]["dashboard"].take());
+    }
     let time = expected["time"].as_str().unwrap();
     let [dir, store] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     archive::unpack(&release.join(ARCHIVE), dir.path());

@@ -18,7 +18,9 @@ use futures_util::stream::{self, BoxStream, StreamExt as _};
 use parking_lot::Mutex;
 use quorate_api::*;
 use quorate_backend::Apis;
-use quorate_dashboards_api::{DashboardApi, Report, Saved, Summary};
+use quorate_dashboards_api::{
+    Annotation, AnnotationChange, AnnotationFilter, DashboardApi, Report, Saved, Summary,
+};
 use quorate_ingest::{Batch, DecodeLimits, Pace};
 use quorate_promql::value::Value;
 use quorate_proto::{ErrorCode, v1};
@@ -498,6 +500,31 @@ impl DashboardApi for EmptyDashboard {
         Box::pin(async { Ok((Summary::default(), "{}".to_owned())) })
     }
 
+    fn versions<'a>(&'a self, tenant: &'a str, _: &'a str) -> BoxFuture<'a, Result<Vec<Summary>, ApiError>> {
+        self.list(tenant)
+    }
+
+    fn version<'a>(
+        &'a self,
+        tenant: &'a str,
+        uid: &'a str,
+        _: u64,
+    ) -> BoxFuture<'a, Result<(Summary, String), ApiError>> {
+        self.get(tenant, uid)
+    }
+
+    fn annotations<'a>(
+        &'a self,
+        _: &'a str,
+        _: AnnotationFilter,
+    ) -> BoxFuture<'a, Result<Vec<Annotation>, ApiError>> {
+        Box::pin(async { Ok(vec![Annotation::default()]) })
+    }
+
+    fn annotate<'a>(&'a self, _: &'a Grant, _: AnnotationChange) -> BoxFuture<'a, Result<u64, ApiError>> {
+        Box::pin(async { Ok(1) })
+    }
+
     fn check<'a>(&'a self, _: &'a str, _: &'a str) -> BoxFuture<'a, Result<Report, ApiError>> {
         Box::pin(std::future::ready(Ok(Report {
             uid: String::new(),
@@ -506,6 +533,7 @@ impl DashboardApi for EmptyDashboard {
             shown: 0,
             problems: Vec::new(),
             warnings: Vec::new(),
+            classic: None,
         })))
     }
 

@@ -40,7 +40,7 @@ impl Ruler {
     /// Decides on a request from what this replica has applied.
     pub(crate) fn decide_dashboards(&self, table: &Table, request: &Request) -> Result<Decision, ApiError> {
         off_worker(!matches!(request, Request::Get(..)), || {
-            let stored = table.rows_with(&[request.key_prefix()]);
+            let stored = table.rows_with(&request.key_prefixes());
             decide(request, &stored, Limits::STANDARD, self.clock.now_ms())
         })
     }
@@ -52,8 +52,6 @@ impl Ruler {
             return Err(ApiError::new(ErrorCode::NotLeader, "this node holds no dashboards").into());
         };
         match request {
-            // A stale response is better than none.
-            Request::List(_) | Request::Get(..) => drop(log.catch_up(FRESH_WITHIN).await),
             Request::DryRun(..) => log.catch_up(4 * FRESH_WITHIN).await.map_err(|error| {
                 // With this code the caller tries again, so that a change outlasts an election.
                 let what = format!(
@@ -62,15 +60,17 @@ impl Ruler {
                 );
                 ApiError::new(ErrorCode::NoLeader, what)
             })?,
-            Request::Commit(..) if log.lead_term().is_some() => {
+            _ if request.is_change() && log.lead_term().is_some() => {
                 return Ok(self.commit_dashboard(request).await?);
             }
-            Request::Commit(..) => {
+            _ if request.is_change() => {
                 return Err(CallError {
                     error: ApiError::new(ErrorCode::NotLeader, "this node doesn't lead the rules group"),
                     leader: log.leader().filter(|node| *node != self.client.network().own()),
                 });
             }
+            // A stale response is better than none.
+            _ => drop(log.catch_up(FRESH_WITHIN).await),
         }
         Ok(self.decide_dashboards(&table, request)?.response)
     }

@@ -1,30 +1,35 @@
 //! The response to a request and the rows that it changes, as a function of the stored rows.
 
-use bytes::Bytes;
+use std::collections::BTreeSet;
+
 use quorate_api::ApiError;
 use quorate_cluster::table::Row;
 use quorate_dashboards_api::Summary;
+use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 
 use crate::request::{Change, Draft, Request, Response};
-use crate::rows::{self, PREFIX, Stored};
+use crate::rows::{self, PREFIX, Rows, Stored, find};
+use crate::{annotations, versions};
 
 /// A dashboard counts for at least this many bytes. That bounds the number of rows, which every flush and every new leader
 /// copies.
 pub(crate) const MIN_BYTES: usize = 4 << 10;
 
-/// Keys with their values.
-type Rows = [(Bytes, Bytes)];
-
-/// What dashboards may take. Bytes are those of their rows, so they are counted after compression.
+/// What a tenant may store. Bytes are those of rows, so they are counted after compression. Tenants share no limit of bytes, so
+/// none can use up the room of another.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
     /// The most dashboards of a tenant.
     pub tenant_dashboards: usize,
-    /// The most bytes of a tenant.
+    /// The most bytes of a tenant's dashboards. Their earlier versions may take as many, and so may its annotations.
     pub tenant_bytes: usize,
-    /// The most bytes of all tenants. Every replica of the rules group holds them in memory.
-    pub cluster_bytes: usize,
+    /// The most earlier versions of a dashboard.
+    pub versions: usize,
+    /// The most annotations of a tenant.
+    pub annotations: usize,
+    /// The most tenants with dashboards, and with annotations. Every replica of the rules group holds theirs in memory.
+    pub tenants: usize,
 }
 
 impl Limits {
@@ -32,14 +37,24 @@ impl Limits {
     pub const STANDARD: Limits = Limits {
         tenant_dashboards: 1_000,
         tenant_bytes: 8 << 20,
-        cluster_bytes: 64 << 20,
+        versions: 20,
+        annotations: 10_000,
+        tenants: 1_000,
     };
+
+    pub(crate) fn too_many_tenants(self, things: &str) -> ApiError {
+        let what = format!(
+            "{} tenants may have {things}, and that many have them; ask the cluster's operator",
+            self.tenants
+        );
+        ApiError::new(ErrorCode::TooLarge, what)
+    }
 }
 
 /// What follows from a request.
 #[derive(Debug)]
 pub struct Decision {
-    /// For a [`Request::Commit`], these have to be committed before the response is sent.
+    /// For a [change](Request::is_change), these have to be committed before the response is sent.
     pub rows: Vec<Row>,
     /// The response.
     pub response: Response,
@@ -52,7 +67,7 @@ impl From<Response> for Decision {
     }
 }
 
-/// Decides on a request. `stored` are the rows whose keys begin with [`Request::key_prefix`].
+/// Decides on a request. `stored` are the rows whose keys begin with one of [`Request::key_prefixes`].
 pub fn decide(request: &Request, stored: &Rows, limits: Limits, now_ms: i64) -> Result<Decision, ApiError> {
     match request {
         Request::List(_) => {
@@ -76,19 +91,55 @@ pub fn decide(request: &Request, stored: &Rows, limits: Limits, now_ms: i64) -> 
             if let Some(old) = find(stored, &key) {
                 check_revision(uid, *expected_revision, Some(&Stored::decode(old)?.summary))?;
             }
+            let mut rows = versions::remove(tenant, uid, stored);
+            rows.push(Row::new(key, None));
             Ok(Decision {
-                rows: vec![Row::new(key, None)],
+                rows,
                 response: Response::Deleted,
             })
         }
         Request::DryRun(tenant, Change::Save(draft)) | Request::Commit(tenant, Change::Save(draft)) => {
             save(tenant, draft, stored, limits, now_ms)
         }
+        Request::DryRun(tenant, Change::Supersede(draft))
+        | Request::Commit(tenant, Change::Supersede(draft)) => {
+            let mut decision = save(tenant, draft, stored, limits, now_ms)?;
+            if let Some(old) = find(stored, &rows::key(tenant, &draft.summary.uid))
+                && !decision.rows.is_empty()
+                && !mutant!("dashboard_version_dropped")
+            {
+                decision.rows.extend(versions::keep(tenant, old, stored, limits)?);
+            }
+            Ok(decision)
+        }
+        Request::Versions(tenant, uid) => {
+            let all = all_versions(tenant, uid, stored)?.into_iter();
+            Ok(Response::List(all.map(|version| version.summary).collect()).into())
+        }
+        Request::Version(tenant, uid, revision) => {
+            let mut all = all_versions(tenant, uid, stored)?.into_iter();
+            let found = all
+                .find(|version| version.summary.revision == *revision)
+                .ok_or_else(|| {
+                    let what = format!(
+                        "the dashboard {uid:?} has no version with the revision {revision}, or no longer"
+                    );
+                    ApiError::new(ErrorCode::NotFound, what)
+                })?;
+            Ok(Response::Found(found.summary, found.packed).into())
+        }
+        Request::Annotations(tenant, filter) => {
+            Ok(Response::Annotations(annotations::find(tenant, filter, stored)?).into())
+        }
+        Request::Annotate(tenant, id, change) => {
+            annotations::change((tenant, *id), change, stored, limits, now_ms)
+        }
     }
 }
 
-fn find<'a>(stored: &'a Rows, key: &[u8]) -> Option<&'a Bytes> {
-    stored.iter().find(|row| row.0 == key).map(|row| &row.1)
+fn all_versions(tenant: &str, uid: &str, stored: &Rows) -> Result<Vec<Stored>, ApiError> {
+    let current = find(stored, &rows::key(tenant, uid)).ok_or_else(|| not_found(uid))?;
+    versions::all(tenant, uid, current, stored)
 }
 
 fn not_found(uid: &str) -> ApiError {
@@ -155,7 +206,7 @@ fn check_revision(uid: &str, expected: Option<u64>, old: Option<&Summary>) -> Re
     Err(ApiError::new(ErrorCode::Conflict, what))
 }
 
-fn counted_bytes(key: &[u8], value: &[u8]) -> usize {
+pub(crate) fn counted_bytes(key: &[u8], value: &[u8]) -> usize {
     MIN_BYTES.max(key.len() + value.len())
 }
 
@@ -165,17 +216,15 @@ fn check_limits(
     stored: &Rows,
     limits: Limits,
 ) -> Result<(), ApiError> {
-    let prefix = rows::tenant_prefix(tenant);
-    let bytes = counted_bytes(key, value);
-    let (mut tenant_dashboards, mut tenant_bytes, mut cluster_bytes) = (1, bytes, bytes);
-    for (other, value) in stored.iter().filter(|row| row.0 != key && row.0 != PREFIX) {
-        let bytes = counted_bytes(other, value);
-        cluster_bytes += bytes;
-        if other.starts_with(&prefix) {
-            tenant_dashboards += 1;
-            tenant_bytes += bytes;
-        }
+    let mut own = rows::below(stored, &rows::tenant_prefix(tenant));
+    let tenants = || BTreeSet::from_iter(stored.iter().filter_map(|(key, _)| rows::tenant_of(key))).len();
+    if own.is_empty() && tenants() >= limits.tenants {
+        return Err(limits.too_many_tenants("dashboards"));
     }
+    own.retain(|row| row.0 != key);
+    let tenant_dashboards = own.len() + 1;
+    let of_others: usize = own.iter().map(|(key, value)| counted_bytes(key, value)).sum();
+    let tenant_bytes = of_others + counted_bytes(key, value);
     let what = if tenant_dashboards > limits.tenant_dashboards {
         format!(
             "a tenant may have {} dashboards, and this one has them; delete one first",
@@ -186,12 +235,6 @@ fn check_limits(
             "the dashboards of a tenant may take {} bytes after compression, and those of this one would take \
              {tenant_bytes}; delete some first",
             limits.tenant_bytes
-        )
-    } else if cluster_bytes > limits.cluster_bytes {
-        format!(
-            "the dashboards of all tenants together may take {} bytes after compression, and this one doesn't fit; \
-             delete some first, or ask the cluster's operator",
-            limits.cluster_bytes
         )
     } else {
         return Ok(());

@@ -1,16 +1,18 @@
-//! Stores the dashboards of tenants as rows of the rules group (docs/internals/adr/0030-dashboards-in-the-rules-group.md).
+//! Stores the dashboards and annotations of tenants as rows of the rules group (docs/internals/adr/0030-dashboards-in-the-rules-group.md).
 //!
 //! The node that gets a request parses and compresses, in [`Dashboards`]. The group sees only compressed text: the ruler
 //! passes each [`Request`] to [`decide`], and commits the rows that it returns.
 
+mod annotations;
 mod decide;
 mod request;
 mod rows;
 mod service;
 #[cfg(test)]
 mod tests;
+mod versions;
 
 pub use decide::{Decision, Limits, decide};
 pub use request::{Change, DashboardGroup, Draft, Request, Response};
-pub use rows::{PREFIX, Packed, read_row, tenant_prefix};
+pub use rows::{PREFIX, Packed, is_own_key, read_row, tenant_prefix};
 pub use service::Dashboards;

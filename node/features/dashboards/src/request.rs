@@ -4,10 +4,10 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use quorate_api::ApiError;
 use quorate_cluster::groups::GroupRequest;
-use quorate_dashboards_api::Summary;
+use quorate_dashboards_api::{Annotation, AnnotationChange, AnnotationFilter, Summary};
 use serde::{Deserialize, Serialize};
 
-use crate::rows::{self, PREFIX, Packed};
+use crate::rows::{self, ANNOTATION_IDS, PREFIX, Packed};
 
 /// A request between nodes begins with these bytes, of which the last is its version. The ruler's own requests begin with
 /// a small number.
@@ -30,6 +30,14 @@ pub enum Request {
     DryRun(String, Change),
     /// Makes a change, at the leader. It may be repeated.
     Commit(String, Change),
+    /// Lists the versions of the dashboard with a uid. Any replica may respond.
+    Versions(String, String),
+    /// Reads the version with a revision. Any replica may respond.
+    Version(String, String, u64),
+    /// Lists annotations. Any replica may respond.
+    Annotations(String, AnnotationFilter),
+    /// Changes an annotation, at the leader. It may be repeated, and is recognised by its random number.
+    Annotate(String, u64, AnnotationChange),
 }
 
 /// A change of one dashboard.
@@ -39,6 +47,8 @@ pub enum Change {
     Save(Draft),
     /// Deletes the dashboard with this uid. If a revision is given, it must be the stored one.
     Delete(String, Option<u64>),
+    /// The same as [`Change::Save`], but what it replaces is kept as a version.
+    Supersede(Draft),
 }
 
 /// A dashboard that is not stored yet.
@@ -57,7 +67,7 @@ pub struct Draft {
 /// The response to a [`Request`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Response {
-    /// The dashboards of the tenant, by title.
+    /// The dashboards of the tenant by title, or the versions of one.
     List(Vec<Summary>),
     /// One dashboard.
     Found(Summary, Packed),
@@ -67,16 +77,32 @@ pub enum Response {
     Unchanged(Summary),
     /// The dashboard is gone.
     Deleted,
+    /// Annotations, newest first.
+    Annotations(Vec<Annotation>),
+    /// The annotation with this id is changed.
+    Annotated(u64),
 }
 
 impl Request {
-    /// The prefix of the keys of the rows that [`decide`](crate::decide) needs.
-    pub fn key_prefix(&self) -> Vec<u8> {
+    /// The prefixes of the keys of the rows that [`decide`](crate::decide) needs.
+    pub fn key_prefixes(&self) -> Vec<Vec<u8>> {
         match self {
-            Request::List(tenant) => rows::tenant_prefix(tenant),
-            Request::Get(tenant, uid) => rows::key(tenant, uid),
-            Request::DryRun(..) | Request::Commit(..) => PREFIX.to_vec(),
+            Request::List(tenant) => vec![rows::tenant_prefix(tenant)],
+            Request::Get(tenant, uid) => vec![rows::key(tenant, uid)],
+            Request::DryRun(tenant, _) | Request::Commit(tenant, _) => {
+                vec![PREFIX.to_vec(), rows::tenant_versions(tenant)]
+            }
+            Request::Versions(tenant, uid) | Request::Version(tenant, uid, _) => {
+                vec![rows::key(tenant, uid), rows::dashboard_versions(tenant, uid)]
+            }
+            Request::Annotations(tenant, _) => vec![rows::tenant_annotations(tenant)],
+            Request::Annotate(tenant, ..) => vec![ANNOTATION_IDS.to_vec(), rows::tenant_annotations(tenant)],
         }
+    }
+
+    /// Whether only the leader may handle it, which commits the rows.
+    pub fn is_change(&self) -> bool {
+        matches!(self, Request::Commit(..) | Request::Annotate(..))
     }
 
     /// Reads the request of another node. `None` if it isn't about dashboards.

@@ -1,4 +1,4 @@
-//! The keys and values of the rows that hold dashboards.
+//! The keys and values of the rows that hold dashboards, their versions and annotations.
 
 use bytes::Bytes;
 use quorate_api::ApiError;
@@ -8,9 +8,15 @@ use quorate_proto::ErrorCode;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// The keys of all rows begin with it, and it is the key of the last revision. The other keys of the rules group begin
+/// The keys of all dashboards begin with it, and it is the key of the last revision. The other keys of the rules group begin
 /// with the name of a tenant, which can't have a slash.
 pub const PREFIX: &[u8] = b"\x0b/dashboards";
+/// The keys of earlier versions begin with it.
+const VERSIONS: &[u8] = b"\x09/versions";
+/// The keys of annotations begin with it.
+const ANNOTATIONS: &[u8] = b"\x0c/annotations";
+/// With the name of a tenant, this is the key of the last id that one of its annotations got.
+pub(crate) const ANNOTATION_IDS: &[u8] = b"\x0c/annotations\0";
 /// The version of a value.
 const VERSION: u8 = 1;
 const ZSTD_LEVEL: i32 = 6;
@@ -58,6 +64,51 @@ pub(crate) fn key(tenant: &str, uid: &str) -> Vec<u8> {
     [&tenant_prefix(tenant), uid.as_bytes()].concat()
 }
 
+/// The tenant in the key of a dashboard.
+pub(crate) fn tenant_of(key: &[u8]) -> Option<&[u8]> {
+    let rest = key.strip_prefix(PREFIX)?;
+    Some(&rest[..rest.iter().position(|byte| *byte == 0)?])
+}
+
+/// Whether a row of the rules group is one of this crate.
+pub fn is_own_key(key: &[u8]) -> bool {
+    [PREFIX, VERSIONS, ANNOTATIONS]
+        .iter()
+        .any(|prefix| key.starts_with(prefix))
+}
+
+pub(crate) fn tenant_versions(tenant: &str) -> Vec<u8> {
+    [VERSIONS, tenant.as_bytes(), &[0]].concat()
+}
+
+/// The revision follows, so that a dashboard's versions are sorted by their age.
+pub(crate) fn dashboard_versions(tenant: &str, uid: &str) -> Vec<u8> {
+    [&tenant_versions(tenant), uid.as_bytes(), &[0]].concat()
+}
+
+pub(crate) fn version_key(tenant: &str, uid: &str, revision: u64) -> Vec<u8> {
+    [&dashboard_versions(tenant, uid)[..], &revision.to_be_bytes()].concat()
+}
+
+pub(crate) fn tenant_annotations(tenant: &str) -> Vec<u8> {
+    [ANNOTATIONS, tenant.as_bytes(), &[0]].concat()
+}
+
+pub(crate) fn annotation_key(tenant: &str, id: u64) -> Vec<u8> {
+    [&tenant_annotations(tenant)[..], &id.to_be_bytes()].concat()
+}
+
+/// Keys with their values, in the order of the keys for each prefix.
+pub(crate) type Rows = [(Bytes, Bytes)];
+
+pub(crate) fn find<'a>(stored: &'a Rows, key: &[u8]) -> Option<&'a Bytes> {
+    stored.iter().find(|row| row.0 == key).map(|row| &row.1)
+}
+
+pub(crate) fn below<'a>(stored: &'a Rows, prefix: &[u8]) -> Vec<&'a (Bytes, Bytes)> {
+    stored.iter().filter(|(key, _)| key.starts_with(prefix)).collect()
+}
+
 impl Stored {
     pub(crate) fn encode(&self) -> Bytes {
         [&encode(&(&self.summary, self.save_id))[..], &self.packed.0.0[..]]
@@ -90,17 +141,17 @@ pub(crate) fn decode_revision(value: &[u8]) -> Result<u64, ApiError> {
     Ok(decode(value)?.0)
 }
 
-fn encode(fields: &impl Serialize) -> Vec<u8> {
+pub(crate) fn encode(fields: &impl Serialize) -> Vec<u8> {
     // It can't fail: the fields hold only what postcard knows.
     postcard::to_allocvec(&(VERSION, fields)).unwrap_or_default()
 }
 
-fn decode<T: DeserializeOwned>(value: &[u8]) -> Result<(T, &[u8]), ApiError> {
+pub(crate) fn decode<T: DeserializeOwned>(value: &[u8]) -> Result<(T, &[u8]), ApiError> {
     let fields = value.strip_prefix(&[VERSION]);
     postcard::take_from_bytes(fields.ok_or_else(|| unreadable("it has another version"))?).map_err(unreadable)
 }
 
 fn unreadable(why: impl std::fmt::Display) -> ApiError {
-    let what = format!("a stored dashboard can't be read by this version ({why})");
+    let what = format!("a stored dashboard or annotation can't be read by this version ({why})");
     ApiError::new(ErrorCode::Internal, what)
 }

@@ -8,7 +8,9 @@ use futures_util::future::BoxFuture;
 use quorate_api::{ApiError, Grant};
 use quorate_cluster::{Audit, Gate, level};
 use quorate_dashboard_format::{Dashboard, Error};
-use quorate_dashboards_api::{DashboardApi, Report, Saved, Summary};
+use quorate_dashboards_api::{
+    Annotation, AnnotationChange, AnnotationFilter, DashboardApi, Report, Saved, Summary,
+};
 use quorate_proto::ErrorCode;
 use quorate_runtime::{Bound, FairQueue, Permit, QueueOptions, off_worker};
 use tokio::time::Instant;
@@ -58,12 +60,47 @@ impl Dashboards {
         [&self.texts, &self.changes]
     }
 
+    fn level(&self) -> Result<u32, ApiError> {
+        Ok(self.audit.view.known()?.level)
+    }
+
     async fn ask(&self, request: Request) -> Result<Response, ApiError> {
-        if self.audit.view.known()?.level < level::DASHBOARDS {
-            let what = "dashboards need the newest formats; run `quorate cluster finalize` first";
+        let (needed, things) = match request {
+            Request::Versions(..) | Request::Version(..) => {
+                (level::DASHBOARD_VERSIONS, "versions of dashboards")
+            }
+            Request::Annotations(..) | Request::Annotate(..) => (level::ANNOTATIONS, "annotations"),
+            _ => (level::DASHBOARDS, "dashboards"),
+        };
+        if self.level()? < needed {
+            let what = format!("{things} need the newest formats; run `quorate cluster finalize` first");
             return Err(ApiError::new(ErrorCode::Disabled, what));
         }
         self.group.ask(&request).await
+    }
+
+    async fn summaries(&self, request: Request) -> Result<Vec<Summary>, ApiError> {
+        match self.ask(request).await? {
+            Response::List(summaries) => Ok(summaries),
+            _ => Err(unexpected()),
+        }
+    }
+
+    async fn text(&self, tenant: &str, request: Request) -> Result<(Summary, String), ApiError> {
+        let Response::Found(summary, packed) = self.ask(request).await? else {
+            return Err(unexpected());
+        };
+        let text = self.compute(tenant, || packed.text(summary.bytes)).await?;
+        Ok((summary, text))
+    }
+
+    /// The rules group may use the disk's reserve, but that is meant for alerts.
+    fn check_disk(&self) -> Result<(), ApiError> {
+        if self.gate.disk_low() {
+            let what = "the disk of this node is down to its reserve; free some space";
+            return Err(ApiError::new(ErrorCode::DiskReserve, what));
+        }
+        Ok(())
     }
 
     /// Works on a text, off the runtime's workers.
@@ -96,16 +133,14 @@ impl Dashboards {
             .await?;
         match expected {
             Response::Unchanged(_) => return Ok(expected),
-            // The rules group may use the disk's reserve, but that is meant for alerts.
-            Response::Saved(_) if self.gate.disk_low() => {
-                let what = "the disk of this node is down to its reserve; free some space";
-                return Err(ApiError::new(ErrorCode::DiskReserve, what));
-            }
+            Response::Saved(_) => self.check_disk()?,
             _ => {}
         }
         // The commit is repeated after a failover, and must not undo what somebody else has saved by then.
         let (uid, expected_revision) = match &mut change {
-            Change::Save(draft) => (&draft.summary.uid, &mut draft.expected_revision),
+            Change::Save(draft) | Change::Supersede(draft) => {
+                (&draft.summary.uid, &mut draft.expected_revision)
+            }
             Change::Delete(uid, revision) => (&*uid, revision),
         };
         if expected_revision.is_none() {
@@ -120,13 +155,7 @@ impl Dashboards {
 
 impl DashboardApi for Dashboards {
     fn list<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, Result<Vec<Summary>, ApiError>> {
-        async move {
-            match self.ask(Request::List(tenant.to_owned())).await? {
-                Response::List(summaries) => Ok(summaries),
-                _ => Err(unexpected()),
-            }
-        }
-        .boxed()
+        self.summaries(Request::List(tenant.to_owned())).boxed()
     }
 
     fn get<'a>(
@@ -134,13 +163,74 @@ impl DashboardApi for Dashboards {
         tenant: &'a str,
         uid: &'a str,
     ) -> BoxFuture<'a, Result<(Summary, String), ApiError>> {
+        self.text(tenant, Request::Get(tenant.to_owned(), uid.to_owned()))
+            .boxed()
+    }
+
+    fn versions<'a>(
+        &'a self,
+        tenant: &'a str,
+        uid: &'a str,
+    ) -> BoxFuture<'a, Result<Vec<Summary>, ApiError>> {
+        self.summaries(Request::Versions(tenant.to_owned(), uid.to_owned()))
+            .boxed()
+    }
+
+    fn version<'a>(
+        &'a self,
+        tenant: &'a str,
+        uid: &'a str,
+        revision: u64,
+    ) -> BoxFuture<'a, Result<(Summary, String), ApiError>> {
+        self.text(
+            tenant,
+            Request::Version(tenant.to_owned(), uid.to_owned(), revision),
+        )
+        .boxed()
+    }
+
+    fn annotations<'a>(
+        &'a self,
+        tenant: &'a str,
+        filter: AnnotationFilter,
+    ) -> BoxFuture<'a, Result<Vec<Annotation>, ApiError>> {
         async move {
-            let request = Request::Get(tenant.to_owned(), uid.to_owned());
-            let Response::Found(summary, packed) = self.ask(request).await? else {
-                return Err(unexpected());
-            };
-            let text = self.compute(tenant, || packed.text(summary.bytes)).await?;
-            Ok((summary, text))
+            match self.ask(Request::Annotations(tenant.to_owned(), filter)).await? {
+                Response::Annotations(found) => Ok(found),
+                _ => Err(unexpected()),
+            }
+        }
+        .boxed()
+    }
+
+    fn annotate<'a>(
+        &'a self,
+        by: &'a Grant,
+        change: AnnotationChange,
+    ) -> BoxFuture<'a, Result<u64, ApiError>> {
+        async move {
+            let tenant = &*by.tenant;
+            let _permit = acquire(&self.changes, tenant).await?;
+            if let AnnotationChange::Delete(id) = change {
+                if self
+                    .annotations(tenant, AnnotationFilter::of_id(id))
+                    .await?
+                    .is_empty()
+                {
+                    return Err(Annotation::not_found(id));
+                }
+                let what = format!("delete annotation {id} of tenant {tenant}");
+                self.audit.record(by.asks(what)).await?;
+            } else {
+                self.check_disk()?;
+            }
+            match self
+                .ask(Request::Annotate(tenant.to_owned(), rand::random(), change))
+                .await?
+            {
+                Response::Annotated(id) => Ok(id),
+                _ => Err(unexpected()),
+            }
         }
         .boxed()
     }
@@ -158,7 +248,12 @@ impl DashboardApi for Dashboards {
         async move {
             let (draft, report) = self.compute(&by.tenant, || draft(by, json, revision)).await?;
             let what = format!("save dashboard {} ({:?})", report.uid, report.title);
-            let (summary, is_changed) = match self.change(by, Change::Save(draft), what).await? {
+            let change = if self.level()? < level::DASHBOARD_VERSIONS {
+                Change::Save(draft)
+            } else {
+                Change::Supersede(draft)
+            };
+            let (summary, is_changed) = match self.change(by, change, what).await? {
                 Response::Saved(summary) => (summary, true),
                 Response::Unchanged(summary) => (summary, false),
                 _ => return Err(unexpected()),

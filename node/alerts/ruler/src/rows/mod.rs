@@ -165,7 +165,7 @@ pub(crate) fn by_tenant(rows: table::Rows) -> (BTreeMap<String, Stored>, Vec<Byt
     for (key, value) in rows {
         if key.starts_with(STAGED) {
             staged.push(key);
-        } else if !key.starts_with(quorate_dashboards::PREFIX)
+        } else if !quorate_dashboards::is_own_key(&key)
             && let Ok(name) = postcard::from_bytes::<&str>(&key)
         {
             match tenants.get_mut(name) {

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use quorate_alerting::notify::show_time;
 use quorate_cluster::table::{self, Row, Table};
 use quorate_dashboards::{Change, DashboardGroup as _, Draft, Limits, PREFIX, Packed, Request, Response};
-use quorate_dashboards_api::Summary;
+use quorate_dashboards_api::{Annotation, AnnotationChange, AnnotationFilter, Summary};
 use quorate_raft_log::{LogPosition, Payload, StateMachine as _};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -44,19 +44,20 @@ async fn ask(world: &World, request: Request, dice: &mut StdRng) -> Option<Respo
     }
 }
 
-/// Saves a dashboard, and perhaps replaces or deletes it. Returns what must be stored then, or `None` if that is unknown.
-async fn edit(world: &World, uid: &str, dice: &mut StdRng) -> Option<Option<Response>> {
-    let (mut revision, mut stored) = (0, None);
+/// Saves a dashboard, and perhaps replaces or deletes it. Returns the versions that must be stored then, newest first, or `None`
+/// if that is unknown.
+async fn edit(world: &World, uid: &str, dice: &mut StdRng) -> Option<Vec<Response>> {
+    let (mut revision, mut stored) = (0, Vec::new());
     for _ in 0..dice.random_range(1..=2) {
         // Most take several entries.
         let draft = save(uid, dice.random_range(1..4_000), revision, dice);
-        let commit = Request::Commit(TENANT.into(), Change::Save(draft.clone()));
+        let commit = Request::Commit(TENANT.into(), Change::Supersede(draft.clone()));
         let (Response::Saved(summary) | Response::Unchanged(summary)) = ask(world, commit, dice).await?
         else {
             panic!("a save has another response");
         };
         revision = summary.revision;
-        stored = Some(Response::Found(summary, draft.packed));
+        stored.insert(0, Response::Found(summary, draft.packed));
     }
     if dice.random() {
         ask(
@@ -65,7 +66,7 @@ async fn edit(world: &World, uid: &str, dice: &mut StdRng) -> Option<Option<Resp
             dice,
         )
         .await?;
-        stored = None;
+        stored.clear();
     }
     Some(stored)
 }
@@ -94,8 +95,15 @@ fn no_acknowledged_save_or_deletion_is_lost_whatever_leaders_do() {
             sleep(Duration::from_secs(120)).await;
             assert!(acknowledged.len() > 100 && world.failures(0, i64::MAX).len() > 20);
             for (uid, expected) in acknowledged {
-                let get = Request::Get(TENANT.into(), uid.clone());
-                let found = world.any_ruler(dice.random_range(0..6)).ask(&get).await.ok();
+                let (ruler, mut found) = (world.any_ruler(dice.random_range(0..6)), Vec::new());
+                if let Ok(Response::List(versions)) =
+                    ruler.ask(&Request::Versions(TENANT.into(), uid.clone())).await
+                {
+                    for Summary { revision, .. } in versions {
+                        let version = Request::Version(TENANT.into(), uid.clone(), revision);
+                        found.extend(ruler.ask(&version).await.ok());
+                    }
+                }
                 assert!(
                     found == expected,
                     "broken rule `dashboard_lost`, seed {seed}: {uid}"
@@ -104,6 +112,61 @@ fn no_acknowledged_save_or_deletion_is_lost_whatever_leaders_do() {
         });
         check_deliveries(&world, seed);
     }
+}
+
+/// Checks DSH-3.
+#[test]
+fn each_acknowledged_annotation_is_stored_once_whatever_leaders_do() {
+    let (seed, setting) = (
+        1,
+        Setting {
+            trouble: Trouble::Any,
+            ..Setting::USUAL
+        },
+    );
+    let world = World::with(seed, setting, async |world| {
+        let (mut dice, mut acknowledged) = (StdRng::seed_from_u64(seed), BTreeMap::new());
+        world.set_up(TENANT, CONFIG, RULES).await;
+        world.let_leaders_fail(true);
+        for number in 0..Limits::STANDARD.annotations as u64 {
+            if world.failures(0, i64::MAX).len() >= 40 {
+                break;
+            }
+            let annotation = Annotation {
+                text: number.to_string(),
+                ..Annotation::default()
+            };
+            let request = Request::Annotate(TENANT.into(), number, AnnotationChange::Add(annotation));
+            // A node whose call has failed can't know whether it was committed, and calls again.
+            for _ in 0..dice.random_range(1..=2) {
+                if let Some(Response::Annotated(id)) = ask(world, request.clone(), &mut dice).await {
+                    acknowledged.insert(id, number.to_string());
+                }
+            }
+            sleep(Duration::from_millis(dice.random_range(0..2_000))).await;
+        }
+        world.let_leaders_fail(false);
+        sleep(Duration::from_secs(120)).await;
+        assert!(acknowledged.len() > 100 && world.failures(0, i64::MAX).len() > 20);
+        let all = AnnotationFilter {
+            limit: usize::MAX,
+            ..AnnotationFilter::default()
+        };
+        let Some(Response::Annotations(found)) =
+            ask(world, Request::Annotations(TENANT.into(), all), &mut dice).await
+        else {
+            panic!("broken rule `annotation_lost`, there is no list");
+        };
+        let ids = BTreeMap::from_iter(found.iter().map(|found| (&found.text, found.id)));
+        assert!(ids.len() == found.len(), "broken rule `annotation_doubled`");
+        for (id, text) in acknowledged {
+            assert!(
+                ids.get(&text) == Some(&id),
+                "broken rule `annotation_lost`, {text}"
+            );
+        }
+    });
+    check_deliveries(&world, seed);
 }
 
 /// Checks DSH-2. Each save takes about 50 entries, and so more than a second.
@@ -137,7 +200,7 @@ fn alerts_are_on_time_while_their_tenant_saves_large_dashboards_without_a_pause(
     }
 }
 
-/// Prints what the rules group spends on as many dashboards as a cluster can hold.
+/// Prints what the rules group spends on the dashboards of eight tenants at their limit.
 #[test]
 #[ignore = "a measurement"]
 fn manual_cost_of_a_full_budget_of_dashboards() {
@@ -155,7 +218,9 @@ fn manual_cost_of_a_full_budget_of_dashboards() {
         Row::new([PREFIX, &at.to_be_bytes()].concat(), Some(value))
     };
     let change = table::Change {
-        rows: (0..Limits::STANDARD.cluster_bytes / ROW_BYTES).map(row).collect(),
+        rows: (0..8 * Limits::STANDARD.tenant_bytes / ROW_BYTES)
+            .map(row)
+            .collect(),
         ..table::Change::default()
     };
     let (table, entry) = (open(), change.encode().unwrap());

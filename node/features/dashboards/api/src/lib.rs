@@ -1,5 +1,8 @@
-//! The interface between frontends and the stored dashboards.
+//! The interface between frontends and the stored dashboards and annotations.
 
+mod annotations;
+
+pub use annotations::{Annotation, AnnotationChange, AnnotationFilter, AnnotationPatch};
 use futures_util::future::BoxFuture;
 use quorate_api::{ApiError, Grant};
 pub use quorate_dashboard_format::{MAX_BYTES, Report};
@@ -17,6 +20,32 @@ pub trait DashboardApi: Send + Sync {
     fn get<'a>(&'a self, tenant: &'a str, uid: &'a str)
     -> BoxFuture<'a, Result<(Summary, String), ApiError>>;
 
+    /// The stored version of a dashboard and the earlier ones that are kept, newest first. Fails with [`ErrorCode::NotFound`].
+    fn versions<'a>(&'a self, tenant: &'a str, uid: &'a str)
+    -> BoxFuture<'a, Result<Vec<Summary>, ApiError>>;
+
+    /// One of those versions with its text. Fails with [`ErrorCode::NotFound`].
+    fn version<'a>(
+        &'a self,
+        tenant: &'a str,
+        uid: &'a str,
+        revision: u64,
+    ) -> BoxFuture<'a, Result<(Summary, String), ApiError>>;
+
+    /// The annotations that pass a filter, newest first.
+    fn annotations<'a>(
+        &'a self,
+        tenant: &'a str,
+        filter: AnnotationFilter,
+    ) -> BoxFuture<'a, Result<Vec<Annotation>, ApiError>>;
+
+    /// Changes an annotation, and returns its id. Fails with [`ErrorCode::NotFound`] if it needs one that doesn't exist.
+    fn annotate<'a>(
+        &'a self,
+        by: &'a Grant,
+        change: AnnotationChange,
+    ) -> BoxFuture<'a, Result<u64, ApiError>>;
+
     /// Says which panels of a file the web UI shows. Nothing is stored.
     fn check<'a>(&'a self, tenant: &'a str, json: &'a str) -> BoxFuture<'a, Result<Report, ApiError>>;
 
@@ -29,7 +58,7 @@ pub trait DashboardApi: Send + Sync {
         revision: Option<u64>,
     ) -> BoxFuture<'a, Result<Saved, ApiError>>;
 
-    /// Deletes a dashboard, with a record in the audit log. Fails with [`ErrorCode::NotFound`], or with
+    /// Deletes a dashboard and its versions, with a record in the audit log. Fails with [`ErrorCode::NotFound`], or with
     /// [`ErrorCode::Conflict`] if `revision` is given and isn't the stored one.
     fn delete<'a>(
         &'a self,

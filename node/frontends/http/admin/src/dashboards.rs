@@ -44,6 +44,12 @@ pub(super) fn section() -> Section {
             .guard(READ, "dashboards")
             .describe("Get a dashboard", 200, Data(DASHBOARD))
             .with_etag()
+            .parameters(&[UID, optional("revision", Integer, "The revision of one of its versions. Default: the newest.")])
+            .errors(&[404]),
+        route(&[Get], "/api/v1/dashboards/{uid}/versions", versions)
+            .guard(READ, "dashboards")
+            .describe("List the versions of a dashboard", 200, Data(Array(&DASHBOARD)))
+            .details("The newest is first. To go back to one, get it by its `revision`, and save its `json`.")
             .parameters(&[UID])
             .errors(&[404]),
         route(&[Post], "/api/v1/dashboards", save)
@@ -87,12 +93,15 @@ struct Dashboard {
     /// The text that was saved, byte for byte. It may begin with a byte order mark.
     #[serde(skip_serializing_if = "Option::is_none")]
     json: Option<String>,
+    /// For a file in Grafana's schema V2, the same dashboard in the Classic schema, to which `report` refers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    classic: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     report: Option<Report>,
 }
 
 impl Dashboard {
-    fn new(summary: Summary, json: Option<String>, report: Option<Report>) -> Dashboard {
+    fn new(summary: Summary, json: Option<String>, mut report: Option<Report>) -> Dashboard {
         Dashboard {
             uid: summary.uid,
             title: summary.title,
@@ -101,6 +110,10 @@ impl Dashboard {
             updated_at: Rfc3339(show_time(summary.updated_at_ms)),
             updated_by: summary.updated_by,
             bytes: summary.bytes,
+            classic: report
+                .as_mut()
+                .filter(|_| json.is_some())
+                .and_then(|report| report.classic.take()),
             json,
             report,
         }
@@ -118,10 +131,30 @@ async fn list(State(app): State<App>, head: Parts) -> Response {
     respond(&app, &head, listed.await)
 }
 
+async fn versions(State(app): State<App>, Path(uid): Path<String>, head: Parts) -> Response {
+    let listed = async {
+        let tenant = &grant(&head.extensions)?.tenant;
+        let summaries = app
+            .backend
+            .apis()?
+            .dashboards
+            .versions(tenant, &uid)
+            .await?
+            .into_iter();
+        Ok(Vec::from_iter(
+            summaries.map(|summary| Dashboard::new(summary, None, None)),
+        ))
+    };
+    respond(&app, &head, listed.await)
+}
+
 async fn get(State(app): State<App>, Path(uid): Path<String>, head: Parts) -> Response {
     let found = async {
         let (dashboards, tenant) = (&app.backend.apis()?.dashboards, &grant(&head.extensions)?.tenant);
-        let (summary, json) = dashboards.get(tenant, &uid).await?;
+        let (summary, json) = match Params::new(&[], long_uri::query(&head))?.count("revision")? {
+            Some(revision) => dashboards.version(tenant, &uid, revision as u64).await?,
+            None => dashboards.get(tenant, &uid).await?,
+        };
         let _charge = app.metrics.read_bytes_in_flight().charge(summary.bytes)?;
         let report = dashboards.check(tenant, &json).await?;
         Ok(Dashboard::new(summary, Some(json), Some(report)))
@@ -217,9 +250,17 @@ async fn read_file(app: &App, head: &Parts, body: axum::body::Body) -> Result<(B
 }
 
 fn respond(app: &App, head: &Parts, result: Result<impl Serialize, ApiError>) -> Response {
-    let response = result.and_then(|data| {
-        let data = off_worker(true, || to_json(&data))?;
-        let text = format!("{{\"status\":\"success\",\"data\":{data}}}");
+    let text = result.and_then(|data| off_worker(true, || to_json(&data)));
+    respond_with(
+        app,
+        head,
+        text.map(|data| format!("{{\"status\":\"success\",\"data\":{data}}}")),
+    )
+}
+
+/// Responds with a text of JSON, which may be large.
+pub(super) fn respond_with(app: &App, head: &Parts, text: Result<String, ApiError>) -> Response {
+    let response = text.and_then(|text| {
         // A large response counts until a slow client has taken it.
         let charge =
             (text.len() > PIECE_BYTES).then(|| app.metrics.read_bytes_in_flight().charge(text.len() as u64));

@@ -1,7 +1,8 @@
-//! The HTTP routes for operators and the web UI: analysis, dashboards, storage, status and access.
+//! The HTTP routes for operators and the web UI: analysis, dashboards, annotations, storage, status and access.
 
 mod access;
 mod analysis;
+mod annotations;
 mod cluster;
 mod dashboards;
 mod features;
@@ -15,6 +16,7 @@ pub fn sections() -> Vec<Section> {
     vec![
         analysis::section(),
         dashboards::section(),
+        annotations::section(),
         storage::section(),
         cluster::section(),
         status::section(),

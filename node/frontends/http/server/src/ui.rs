@@ -40,12 +40,16 @@ pub(super) const MOVED: [(&str, &str); 3] = [
     ("/tsdb-status", "/cardinality"),
 ];
 
-/// The view for one of Grafana's links to a dashboard, `/d/UID/slug?query`.
+/// The view for one of Grafana's links to a dashboard, `/d/UID/slug?query`, or to one of its panels, `/d-solo/…`.
 pub(super) fn dashboard_view(uri: &Uri) -> Option<String> {
-    let uid = uri.path().strip_prefix("/d/")?.split('/').next()?;
+    let (rest, mode) = match uri.path().strip_prefix("/d-solo/") {
+        Some(rest) => (rest, "&kiosk"),
+        None => (uri.path().strip_prefix("/d/")?, ""),
+    };
+    let uid = rest.split('/').next()?;
     let is_valid = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     let query = uri.query().map(|query| format!("&{query}")).unwrap_or_default();
-    (!uid.is_empty() && uid.bytes().all(is_valid)).then(|| format!("/dashboards?uid={uid}{query}"))
+    (!uid.is_empty() && uid.bytes().all(is_valid)).then(|| format!("/dashboards?uid={uid}{mode}{query}"))
 }
 
 const HTML: &str = "text/html; charset=utf-8";

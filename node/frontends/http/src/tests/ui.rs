@@ -51,6 +51,10 @@ fn a_link_of_grafana_leads_to_the_dashboard() {
     let server = server();
     for (path, location) in [
         ("/d/a-B_1", "../dashboards?uid=a-B_1"),
+        (
+            "/d-solo/x/hosts?panelId=2",
+            "../../dashboards?uid=x&kiosk&panelId=2",
+        ),
         ("/d/x/hosts?var-job=a%26b", "../../dashboards?uid=x&var-job=a%26b"),
     ] {
         let request = server

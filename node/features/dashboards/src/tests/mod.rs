@@ -8,6 +8,9 @@ use quorate_cluster::table::{Blob, Rows};
 use quorate_dashboards_api::{MAX_BYTES, Summary, as_text};
 use quorate_proto::ErrorCode;
 
+mod annotations;
+mod versions;
+
 use crate::decide::MIN_BYTES;
 use crate::rows::{Stored, decode_revision};
 use crate::{Change, Draft, Limits, Packed, Request, Response, decide};
@@ -26,14 +29,10 @@ impl Group {
 
     fn ask(&mut self, request: &Request) -> Result<Response, ApiError> {
         let mut stored = Vec::from_iter(self.rows.clone());
-        let prefix = request.key_prefix();
-        stored.retain(|(key, _)| key.starts_with(&prefix));
+        let prefixes = request.key_prefixes();
+        stored.retain(|(key, _)| prefixes.iter().any(|prefix| key.starts_with(prefix)));
         let decision = decide(request, &stored, self.limits, 1_000)?;
-        for row in decision
-            .rows
-            .into_iter()
-            .filter(|_| matches!(request, Request::Commit(..)))
-        {
+        for row in decision.rows.into_iter().filter(|_| request.is_change()) {
             match row.value {
                 Some(value) => self.rows.insert(row.key.0, value.0),
                 None => self.rows.remove(&row.key.0),
@@ -133,7 +132,7 @@ fn a_tenant_at_its_count_can_replace_and_another_can_add() {
 }
 
 #[test]
-fn bytes_are_limited_exactly_for_a_tenant_and_for_the_cluster() {
+fn bytes_are_limited_exactly_for_a_tenant_whatever_others_store() {
     /// A dashboard whose row has the given size in bytes, for a tenant of one letter.
     fn sized(uid: &str, bytes: usize) -> Draft {
         let mut group = Group::new(Limits::STANDARD);
@@ -155,7 +154,7 @@ fn bytes_are_limited_exactly_for_a_tenant_and_for_the_cluster() {
         }
     }
     let mut group = Group::new(Limits::STANDARD);
-    let (tenant_bytes, tenants) = (8 << 20, ["a", "b", "c", "d", "e", "f", "g", "h"]);
+    let (tenant_bytes, tenants) = (8 << 20, ["a", "b", "c", "d", "e", "f", "g", "h", "i"]);
     for tenant in tenants {
         group.save(tenant, draft("tiny", b"")).unwrap();
         group.assert_refused(
@@ -165,13 +164,16 @@ fn bytes_are_limited_exactly_for_a_tenant_and_for_the_cluster() {
         );
         group.save(tenant, sized("u", tenant_bytes - MIN_BYTES)).unwrap();
     }
-    group.assert_refused(
-        "i",
-        draft("tiny", b""),
-        "all tenants together may take 67108864 bytes",
-    );
-    group.save("a", sized("u", tenant_bytes - 2 * MIN_BYTES)).unwrap();
-    group.save("i", draft("tiny", b"")).unwrap();
+}
+
+#[test]
+fn only_a_further_tenant_is_refused_at_the_limit_of_tenants() {
+    let mut group = Group::new(Limits::STANDARD);
+    for tenant in 0..1_000 {
+        group.save(&tenant.to_string(), draft("u", b"1")).unwrap();
+    }
+    group.assert_refused("more", draft("u", b"1"), "1000 tenants may have dashboards");
+    group.save("0", draft("v", b"1")).unwrap();
 }
 
 #[test]

@@ -1,0 +1,155 @@
+//! Finds and changes the annotations of a tenant, as a function of the stored rows.
+
+use std::cmp::Reverse;
+
+use quorate_api::ApiError;
+use quorate_cluster::table::Row;
+use quorate_dashboards_api::{Annotation, AnnotationChange, AnnotationFilter, AnnotationPatch};
+use quorate_fault::mutant;
+use quorate_proto::ErrorCode;
+
+use crate::decide::{Decision, Limits};
+use crate::request::Response;
+use crate::rows::{self, ANNOTATION_IDS, Rows};
+
+const MAX_TEXT_BYTES: usize = 4 << 10;
+const MAX_TAGS: usize = 20;
+/// The most bytes of a tag, and of the uid of a dashboard.
+const MAX_NAME_BYTES: usize = 128;
+/// The year 9999.
+const MAX_TIME_MS: i64 = 253_402_300_799_999;
+/// A lower time is in 1973 or earlier, so its sender has meant seconds.
+const MIN_TIME_MS: i64 = 100_000_000_000;
+
+/// The value of a row: the id of the request that added the annotation, and the annotation.
+type Value = (u64, Annotation);
+
+pub(crate) fn find(
+    tenant: &str,
+    filter: &AnnotationFilter,
+    stored: &Rows,
+) -> Result<Vec<Annotation>, ApiError> {
+    let mut found = Vec::new();
+    for (_, value) in rows::below(stored, &rows::tenant_annotations(tenant)) {
+        let ((_, annotation), _): (Value, _) = rows::decode(value)?;
+        found.extend(filter.matches(&annotation).then_some(annotation));
+    }
+    found.sort_by_key(|annotation| Reverse((annotation.end_ms, annotation.time_ms, annotation.id)));
+    found.truncate(filter.limit);
+    Ok(found)
+}
+
+/// A repetition of a request has the same `request_id`, and changes nothing more.
+pub(crate) fn change(
+    (tenant, request_id): (&str, u64),
+    change: &AnnotationChange,
+    stored: &Rows,
+    limits: Limits,
+    now_ms: i64,
+) -> Result<Decision, ApiError> {
+    let (id, rows) = match change {
+        AnnotationChange::Add(annotation) => add((tenant, request_id), annotation, stored, limits, now_ms)?,
+        AnnotationChange::Update(id, patch) => (*id, update(tenant, (*id, patch), stored, limits, now_ms)?),
+        AnnotationChange::Delete(id) => (*id, vec![Row::new(rows::annotation_key(tenant, *id), None)]),
+    };
+    let response = Response::Annotated(id);
+    Ok(Decision { rows, response })
+}
+
+fn add(
+    (tenant, request_id): (&str, u64),
+    given: &Annotation,
+    stored: &Rows,
+    limits: Limits,
+    now_ms: i64,
+) -> Result<(u64, Vec<Row>), ApiError> {
+    for (_, value) in rows::below(stored, &rows::tenant_annotations(tenant)) {
+        let ((added_by, id), _): ((u64, u64), _) = rows::decode(value)?;
+        if added_by == request_id && !mutant!("annotation_added_twice") {
+            return Ok((id, Vec::new()));
+        }
+    }
+    let counter = [ANNOTATION_IDS, tenant.as_bytes()].concat();
+    let last_id: u64 = match rows::find(stored, &counter) {
+        Some(value) => rows::decode(value)?.0,
+        None if rows::below(stored, ANNOTATION_IDS).len() < limits.tenants => 0,
+        None => return Err(limits.too_many_tenants("annotations")),
+    };
+    let annotation = Annotation {
+        id: last_id + 1,
+        created_at_ms: now_ms,
+        ..given.clone()
+    };
+    let mut changed = put(tenant, (request_id, annotation), stored, limits, now_ms)?;
+    changed.push(Row::new(counter, Some(rows::encode(&(last_id + 1)).into())));
+    Ok((last_id + 1, changed))
+}
+
+fn update(
+    tenant: &str,
+    (id, patch): (u64, &AnnotationPatch),
+    stored: &Rows,
+    limits: Limits,
+    now_ms: i64,
+) -> Result<Vec<Row>, ApiError> {
+    let value =
+        rows::find(stored, &rows::annotation_key(tenant, id)).ok_or_else(|| Annotation::not_found(id))?;
+    let ((added_by, old), _): (Value, _) = rows::decode(value)?;
+    // A point in time stays one when it moves.
+    let old_end_ms = if old.end_ms == old.time_ms { 0 } else { old.end_ms };
+    let annotation = Annotation {
+        time_ms: patch.time_ms.unwrap_or(old.time_ms),
+        end_ms: patch.end_ms.unwrap_or(old_end_ms),
+        text: patch.text.clone().unwrap_or(old.text),
+        tags: patch.tags.clone().unwrap_or(old.tags),
+        ..old
+    };
+    put(tenant, (added_by, annotation), stored, limits, now_ms)
+}
+
+/// The rows that store an annotation, and that remove the earliest additions beyond the limits.
+fn put(tenant: &str, value: Value, stored: &Rows, limits: Limits, now_ms: i64) -> Result<Vec<Row>, ApiError> {
+    let (added_by, mut annotation) = value;
+    let or = |time_ms: i64, default_ms: i64| if time_ms == 0 { default_ms } else { time_ms };
+    check(&annotation)?;
+    let time_ms = or(annotation.time_ms, or(annotation.end_ms, now_ms));
+    let end_ms = or(annotation.end_ms, time_ms);
+    (annotation.time_ms, annotation.end_ms) = (time_ms.min(end_ms), time_ms.max(end_ms));
+    annotation.updated_at_ms = now_ms;
+    let (key, value) = (
+        rows::annotation_key(tenant, annotation.id),
+        rows::encode(&(added_by, annotation)),
+    );
+    let (mut count, mut bytes, mut changed) = (1, value.len(), Vec::new());
+    for (other, value) in rows::below(stored, &rows::tenant_annotations(tenant))
+        .into_iter()
+        .rev()
+    {
+        if other[..] == key[..] {
+            continue;
+        }
+        (count, bytes) = (count + 1, bytes + value.len());
+        if count > limits.annotations || bytes > limits.tenant_bytes {
+            changed.push(Row::new(other.clone(), None));
+        }
+    }
+    changed.push(Row::new(key, Some(value.into())));
+    Ok(changed)
+}
+
+fn check(annotation: &Annotation) -> Result<(), ApiError> {
+    let is_wrong = |time_ms: &i64| *time_ms != 0 && !(MIN_TIME_MS..=MAX_TIME_MS).contains(time_ms);
+    let mut names = annotation.tags.iter().chain([&annotation.dashboard]);
+    let what = if annotation.text.is_empty() {
+        "an annotation needs a text".to_owned()
+    } else if annotation.text.len() > MAX_TEXT_BYTES {
+        format!("the text of an annotation may have {MAX_TEXT_BYTES} bytes")
+    } else if annotation.tags.len() > MAX_TAGS || names.any(|name| name.len() > MAX_NAME_BYTES) {
+        format!("an annotation may have {MAX_TAGS} tags, and a tag or a uid {MAX_NAME_BYTES} bytes")
+    } else if let Some(time) = [annotation.time_ms, annotation.end_ms].into_iter().find(is_wrong) {
+        format!("the time {time} is not between 1973 and 9999; give milliseconds since 1970")
+    } else {
+        return Ok(());
+    };
+    Err(ApiError::new(ErrorCode::BadData, what))
+}
