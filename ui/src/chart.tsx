@@ -12,6 +12,7 @@ import { differing, shortened, shortName } from './series';
 import { useStore } from './store';
 import { clockText, dayText, type Span, zoomTo } from './time';
 import { exactValue, formatValue, type Unit } from './units';
+import type { Zone } from './zone';
 
 /** The maximum number of series in the tooltip. */
 const MAX_NAMED = 12;
@@ -23,7 +24,7 @@ const MANY_LINES = 50;
 export interface ChartProps {
   matrix: Matrix;
   span: Span;
-  utc: boolean;
+  zone: Zone;
   unit: Unit;
   /** A description for screen readers. */
   title: string;
@@ -129,7 +130,7 @@ export function Chart(props: ChartProps) {
     matrix,
     span,
     unit,
-    utc,
+    zone,
     title,
     height = 200,
     threshold,
@@ -156,7 +157,7 @@ export function Chart(props: ChartProps) {
     const redraw = () => {
       plot.current?.destroy();
       plot.current = draw(into, {
-        ...{ matrix, span, unit, utc, width, height, threshold, markMs, heat, extend, onCursor },
+        ...{ matrix, span, unit, zone, width, height, threshold, markMs, heat, extend, onCursor },
         onSelect: (selected) => select.current(selected),
         onReady: (ready) => props.overlay && setDrawn(ready),
       });
@@ -164,7 +165,7 @@ export function Chart(props: ChartProps) {
     if (matrix.lines.length < MANY_LINES) return redraw();
     const timer = setTimeout(redraw);
     return () => clearTimeout(timer);
-  }, [matrix, width, height, unit, utc, threshold, markMs, heat, extend, dark]);
+  }, [matrix, width, height, unit, zone, threshold, markMs, heat, extend, dark]);
   useLayoutEffect(() => () => plot.current?.destroy(), []);
   const Values = heat && matrix.heat ? HeatmapValue : LineValues;
   const controls = { unitMs: 1e3, onZoom: onSelect, onPick };
@@ -189,7 +190,7 @@ export function Chart(props: ChartProps) {
       {cursor && hovered && (
         <div class={`values ${cursor.step > matrix.grid.count / 2 ? 'on-left' : 'on-right'}`} role="status">
           <div class="faint">
-            {props.bars?.heading(cursor.step) ?? `${dayText(cursorMs, utc)} ${clockText(cursorMs, utc)}`}
+            {props.bars?.heading(cursor.step) ?? `${dayText(cursorMs, zone)} ${clockText(cursorMs, zone)}`}
           </div>
           <Values
             {...{ matrix, cursor, unit }}

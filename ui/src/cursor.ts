@@ -3,6 +3,7 @@
 import uPlot from 'uplot';
 import { clamp } from './clamp';
 import type { Span } from './time';
+import type { Zone } from './zone';
 
 export interface Controls {
   /** The milliseconds in one unit of the x axis. */
@@ -16,7 +17,7 @@ export interface Controls {
 const clearSelection = (plot: uPlot) => plot.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
 
 /** The options that all charts have in common. Charts whose x axis is time share their cursor. */
-export function commonOptions({ unitMs, onZoom }: Controls, utc: boolean, hooks: uPlot.Hooks.Arrays) {
+export function commonOptions({ unitMs, onZoom }: Controls, zone: Zone, hooks: uPlot.Hooks.Arrays) {
   const zoom = (plot: uPlot) => {
     const { left, width } = plot.select;
     if (width < 4) return;
@@ -28,7 +29,8 @@ export function commonOptions({ unitMs, onZoom }: Controls, utc: boolean, hooks:
   const pub = (type: string) => type === 'mousemove' || type === 'mouseleave';
   return {
     legend: { show: false },
-    tzDate: (x: number) => (utc ? uPlot.tzDate(new Date(x * unitMs), 'Etc/UTC') : new Date(x * unitMs)),
+    tzDate: (x: number) =>
+      zone === 'local' ? new Date(x * unitMs) : uPlot.tzDate(new Date(x * unitMs), zone),
     cursor: {
       ...(onZoom && { sync: { key: String(unitMs), filters: { pub } } }),
       drag: { x: !!onZoom, y: false, setScale: false },

@@ -9,7 +9,7 @@ import { chooseTheme, THEMES, theme } from './colours';
 import { ButtonGroup, type ButtonGroupProps, Icon } from './components';
 import { ROUTES, VIEWS, type View } from './routes';
 import { Store, useStore } from './store';
-import { useTimeRange } from './time';
+import { useTimeRange, viewDefaults } from './time';
 import { setParams, urlOf, useUrlState } from './url_state';
 
 const narrow = matchMedia('(max-width: 900px)');
@@ -158,7 +158,7 @@ function Identity() {
 
 export function Account() {
   const { view, params } = useUrlState();
-  const { utc } = useTimeRange();
+  const { zone } = useTimeRange();
   const who = useStore(caller);
   const tenant = params.get('tenant') || who?.tenant;
   const tenants = [...new Set([...(who?.tenants ?? []), ...(tenant ? [tenant] : [])])];
@@ -196,9 +196,9 @@ export function Account() {
       <Choice title="Theme" options={THEMES} chosen={useStore(theme)} onChoice={chooseTheme} />
       <Choice
         title="Time zone"
-        options={['local', 'UTC']}
-        chosen={utc ? 'UTC' : 'local'}
-        onChoice={(zone) => setParams({ tz: zone.toLowerCase() }, { replace: true })}
+        options={[...new Set(['local', 'UTC', viewDefaults.get()?.zone ?? zone, zone])]}
+        chosen={zone}
+        onChoice={(chosen) => setParams({ tz: chosen === 'UTC' ? 'utc' : chosen }, { replace: true })}
       />
     </Menu>
   );

@@ -20,9 +20,9 @@ import type { Matrix, Row } from './matrix';
 import { gridOf, queryRange, useRequest } from './query';
 import { differing, shortened, shortName } from './series';
 import { type Column, Table } from './table';
-import { type Span, type TimeRange, timeText } from './time';
+import { currentZone, type Span, type TimeRange, timeText } from './time';
 import { exactValue, formatValue, type Unit, unitOf } from './units';
-import { setParams, toggled, urlOf, urlState, useUrlState } from './url_state';
+import { setParams, toggled, urlOf, useUrlState } from './url_state';
 
 const HEIGHT_PX = 170;
 /** The maximum number of series in the legend. The table lists all of them. */
@@ -38,7 +38,7 @@ function Figure({ value, unit }: { value: number; unit: Unit }) {
 /** The value at the end of the time range. The last value of a series that has ended must not pass for it. */
 function Last({ row: { last, endedMs }, unit }: { row: Row; unit: Unit }) {
   if (endedMs === undefined) return <Figure value={last} unit={unit} />;
-  const when = timeText(endedMs, urlState().params.get('tz') === 'utc');
+  const when = timeText(endedMs, currentZone());
   return (
     <span class="faint" title={`The last value was ${exactValue(last)} at ${when}`}>
       ended
@@ -229,7 +229,7 @@ function Shown({ props, matrix, isTable, isFull, onMore }: ShownProps) {
       <Chart
         {...{ matrix, unit, title, threshold, markMs, onSelect, onPick }}
         span={time}
-        utc={time.utc}
+        zone={time.zone}
         height={isFull ? Math.max(200, innerHeight - 160) : height}
       />
       {!props.noLegend && <Legend matrix={matrix} unit={unit} onMore={onMore} />}

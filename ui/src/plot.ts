@@ -7,6 +7,7 @@ import { drawHeatmap } from './heatmap';
 import type { Heatmap, Matrix } from './matrix';
 import { clockText, dayText, type Span } from './time';
 import { tickTexts, type Unit } from './units';
+import type { Zone } from './zone';
 
 /** Changes the series of a chart before it is drawn. The matrix's lines are the last of them. */
 export type Extend = (options: uPlot.Options, data: (number | null)[][]) => void;
@@ -15,7 +16,7 @@ interface Drawing {
   matrix: Matrix;
   span: Span;
   unit: Unit;
-  utc: boolean;
+  zone: Zone;
   width: number;
   height: number;
   /** Drawn as a horizontal line. */
@@ -60,13 +61,13 @@ function rangeOf(low: number | null, high: number | null, unit: Unit, threshold?
   return [min - room, max + room];
 }
 
-function timeLabels(utc: boolean) {
+function timeLabels(zone: Zone) {
   return (_: uPlot, splits: number[], _axis: number, _space: number, step: number) => {
     let day = '';
     return splits.map((second) => {
       const ms = second * 1e3;
-      const date = dayText(ms, utc);
-      const clock = clockText(ms, utc);
+      const date = dayText(ms, zone);
+      const clock = clockText(ms, zone);
       const isNewDay = day !== '' && day !== date;
       day = date;
       if (step >= 86_400 || (isNewDay && clock.startsWith('00:00'))) return date.slice(5);
@@ -207,14 +208,14 @@ function heatAxis(axis: uPlot.Axis, heat: Heatmap, unit: Unit): uPlot.Axis {
 }
 
 export function draw(into: HTMLElement, drawing: Drawing): uPlot {
-  const { matrix, span, unit, utc, width, height, threshold, markMs } = drawing;
+  const { matrix, span, unit, zone, width, height, threshold, markMs } = drawing;
   const heat = drawing.heat ? matrix.heat : undefined;
   const { series, bands, data } = seriesOf(heat ? cellsOf(matrix) : matrix);
   const time: uPlot.Axis = {
     ...axisStyle(),
     size: 26,
     space: (span.toMs - span.fromMs) / width < 630 ? 72 : 48,
-    values: timeLabels(utc),
+    values: timeLabels(zone),
   };
   const values = valueAxis(unit);
   const options: uPlot.Options = {
@@ -229,7 +230,7 @@ export function draw(into: HTMLElement, drawing: Drawing): uPlot {
       y: { range: (_, low, high) => (heat ? [0, heat.bounds.length] : rangeOf(low, high, unit, threshold)) },
     },
     axes: [time, heat ? heatAxis(values, heat, unit) : values],
-    ...commonOptions({ unitMs: 1e3, onZoom: drawing.onSelect }, utc, {
+    ...commonOptions({ unitMs: 1e3, onZoom: drawing.onSelect }, zone, {
       ready: [drawing.onReady],
       setCursor: [
         (plot) => {

@@ -2,8 +2,9 @@
 
 import { ROUTES } from './routes';
 import { Store, useStore } from './store';
-import { type Span, spanOf } from './time_text';
-import { now, setParams, useUrlState } from './url_state';
+import { type Calendar, type Span, spanOf } from './time_text';
+import { now, setParams, urlState, useUrlState } from './url_state';
+import { type Zone, zoneNamed } from './zone';
 
 export * from './time_text';
 
@@ -11,15 +12,27 @@ export interface TimeRange extends Span {
   /** The start as it is written in the URL. */
   from: string;
   to: string;
-  utc: boolean;
+  zone: Zone;
   /** Whether `from` and `to` are no time range, so that the last hour is shown instead. */
   isInvalid?: boolean;
 }
 
+interface ViewDefaults {
+  from?: string;
+  to?: string;
+  refresh?: string;
+  zone?: Zone | undefined;
+  calendar?: Calendar;
+  /** A range that ends now ends this much earlier, such as `5m`, because the newest data is incomplete. */
+  delay?: string;
+}
+
 /** Overrides the route's time range, refresh interval and time zone while it is set. The URL overrides both. */
-export const viewDefaults = new Store<
-  { from?: string; to?: string; refresh?: string; utc?: boolean } | undefined
->(undefined);
+export const viewDefaults = new Store<ViewDefaults | undefined>(undefined);
+
+/** The zone in which the view writes times. Grafana's links name it by `timezone`. */
+export const currentZone = ({ params } = urlState()): Zone =>
+  zoneNamed(params.get('tz')) ?? zoneNamed(params.get('timezone')) ?? viewDefaults.get()?.zone ?? 'local';
 
 /** A view that has a time range sets this to false while it shows nothing that depends on it. */
 export const timeControls = new Store(true);
@@ -29,12 +42,13 @@ export function useTimeRange(): TimeRange {
   const { view, params } = useUrlState();
   const nowMs = useStore(now);
   const defaults = useStore(viewDefaults);
-  const utc = params.has('tz') ? params.get('tz') === 'utc' : !!defaults?.utc;
+  const zone = currentZone();
   const from = params.get('from') ?? defaults?.from ?? ROUTES[view].from ?? 'now-1h';
   // The default end belongs to the default start: `from=now-1h` alone always means the last hour.
   const to = params.get('to') ?? (params.has('from') ? undefined : defaults?.to) ?? 'now';
-  const span = spanOf(from, to, nowMs, utc);
-  return { ...(span ?? { fromMs: nowMs - 3_600e3, toMs: nowMs, isInvalid: true }), from, to, utc };
+  const delayed = to === 'now' && defaults?.delay ? `now-${defaults.delay}` : to;
+  const span = spanOf(from, delayed, nowMs, zone, defaults?.calendar);
+  return { ...(span ?? { fromMs: nowMs - 3_600e3, toMs: nowMs, isInvalid: true }), from, to, zone };
 }
 
 /** Changes the time range. This adds a history entry, so the Back button undoes it. */

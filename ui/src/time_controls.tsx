@@ -38,9 +38,9 @@ function useRefresh(everyMs: number) {
 function TimeField() {
   const time = useTimeRange();
   // Zooming writes UTC times into the URL, and Grafana milliseconds. Show them in the time zone of the axes.
-  const isToday = time.toMs <= nodeNow() && dayText(time.fromMs, time.utc) === dayText(nodeNow(), time.utc);
+  const isToday = time.toMs <= nodeNow() && dayText(time.fromMs, time.zone) === dayText(nodeNow(), time.zone);
   const readable = (given: string, ms: number) =>
-    !time.isInvalid && /Z$|^[\d.]+$/.test(given) ? (isToday ? clockText : timeText)(ms, time.utc) : given;
+    !time.isInvalid && /Z$|^[\d.]+$/.test(given) ? (isToday ? clockText : timeText)(ms, time.zone) : given;
   const text = `${readable(time.from, time.fromMs)} to ${readable(time.to, time.toMs)}`;
   const [invalid, setInvalid] = useState(false);
   const field = useRef<HTMLInputElement>(null);
@@ -52,7 +52,7 @@ function TimeField() {
     event.preventDefault();
     const typed = field.current?.value.trim() ?? '';
     const [from = '', to = 'now'] = typed.split(/\s+to\s+/);
-    const span = spanOf(from, to, nodeNow(), time.utc);
+    const span = spanOf(from, to, nodeNow(), time.zone, viewDefaults.get()?.calendar);
     setInvalid(!span && typed !== text);
     if (!span || typed === text) return;
     // Store absolute times: "14:05" would mean something else tomorrow, or in another time zone.
@@ -122,7 +122,8 @@ export function TimeControls() {
           </option>
         ))}
       </select>
-      {time.utc && <span class="faint">UTC</span>}
+      {time.zone !== 'local' && <span class="faint">{time.zone}</span>}
+      {time.to === 'now' && defaults?.delay && <span class="faint">until {defaults.delay} ago</span>}
       {time.isInvalid && (
         <p class="invalid" role="alert">
           This is not a time range, so the last hour is shown.

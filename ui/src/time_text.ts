@@ -1,4 +1,6 @@
-// Parsing and formatting of times and durations. Times are relative or absolute, in the browser's time zone or UTC.
+// Parsing and formatting of times and durations. Times are relative or absolute, in any time zone.
+
+import { fromWallMs, wallMs, type Zone } from './zone';
 
 const UNITS: Record<string, number> = {
   ms: 1,
@@ -37,40 +39,56 @@ export function durationText(ms: number): string {
 /** The calendar units of Grafana's time expressions that are whole months. */
 const MONTHS: Record<string, number> = { M: 1, Q: 3, y: 12 };
 
-/** The setters and getters of `Date` for one time zone. */
-const zoned = (date: Date, utc: boolean) => {
-  const zone = utc ? 'UTC' : '';
-  type Field = 'Month' | 'Date' | 'Hours' | 'Minutes' | 'Seconds' | 'Milliseconds';
-  return {
-    get: (field: Field | 'Day') => date[`get${zone}${field}`](),
-    set: (field: Field, value: number) => date[`set${zone}${field}`](value),
-  };
-};
-
-/** Adds months. 31 March less a month is the last day of February. */
-function addMonths(ms: number, months: number, utc: boolean): number {
-  const date = new Date(ms);
-  const { get, set } = zoned(date, utc);
-  const day = get('Date');
-  set('Month', get('Month') + months);
-  return get('Date') === day ? date.getTime() : set('Date', 0);
+/** Where weeks and fiscal years begin. */
+export interface Calendar {
+  /** 0 is Sunday. */
+  weekStart: number;
+  /** 0 is January. */
+  fiscalMonth: number;
 }
 
-/** The first millisecond of the calendar unit in which `ms` lies, or its last one. A week starts on Monday. */
-function rounded(ms: number, unit: string, utc: boolean, up: boolean): number {
-  const date = new Date(ms);
-  const { get, set } = zoned(date, utc);
-  const clock = ['Milliseconds', 'Seconds', 'Minutes', 'Hours'] as const;
-  const within = 'smh'.indexOf(unit);
-  for (const field of within < 0 ? clock : clock.slice(0, within + 1)) set(field, 0);
-  const months = MONTHS[unit];
-  if (months) {
-    set('Date', 1);
-    set('Month', get('Month') - (get('Month') % months) + (up ? months : 0));
-  } else if (unit === 'w') set('Date', get('Date') - ((get('Day') + 6) % 7) + (up ? 7 : 0));
-  else if (up && unit === 'd') set('Date', get('Date') + 1);
-  else if (up) date.setTime(date.getTime() + (UNITS[unit] ?? 0));
-  return date.getTime() - (up ? 1 : 0);
+const USUAL: Calendar = { weekStart: 1, fiscalMonth: 0 };
+
+/** Changes what the clocks of a zone show. `change` uses the UTC methods of its date. */
+function changed(ms: number, zone: Zone, change: (date: Date) => void): number {
+  const date = new Date(wallMs(ms, zone));
+  change(date);
+  return fromWallMs(date.getTime(), zone);
+}
+
+/** Adds months. 31 March less a month is the last day of February. */
+function addMonths(date: Date, months: number) {
+  const day = date.getUTCDate();
+  date.setUTCMonth(date.getUTCMonth() + months);
+  if (date.getUTCDate() !== day) date.setUTCDate(0);
+}
+
+/** The first millisecond of the calendar unit in which `ms` lies, or its last one. `fQ` and `fy` are fiscal. */
+function rounded(ms: number, unit: string, zone: Zone, up: boolean, calendar: Calendar): number {
+  const size = UNITS[unit] ?? 0;
+  // An hour can occur twice, so its start is not looked up by the clock.
+  if ('smh'.includes(unit)) return ms - (wallMs(ms, zone) % size) + (up ? size - 1 : 0);
+  const months = MONTHS[unit.slice(-1)];
+  const start = changed(ms, zone, (date) => {
+    date.setUTCHours(0, 0, 0, 0);
+    const [month, day] = [date.getUTCMonth(), date.getUTCDate()];
+    const first = unit.startsWith('f') ? calendar.fiscalMonth : 0;
+    if (months) date.setUTCMonth(month - ((month - first + 12) % months) + (up ? months : 0), 1);
+    else if (unit === 'w')
+      date.setUTCDate(day - ((date.getUTCDay() - calendar.weekStart + 7) % 7) + (up ? 7 : 0));
+    else if (up) date.setUTCDate(day + 1);
+  });
+  return start - (up ? 1 : 0);
+}
+
+/** As in Grafana, whole days, weeks and months keep the time of day across a change of daylight saving time. */
+function moved(ms: number, amount: string, direction: number, zone: Zone): number {
+  const [, count = '', unit = ''] = /^(\d*)([dwMQy])$/.exec(amount) ?? [];
+  if (!unit) return ms + direction * (durationMs(amount.replace(/^\D/, '1$&')) ?? 0);
+  const [times, months] = [direction * Number(count || 1), MONTHS[unit]];
+  return changed(ms, zone, (date) =>
+    months ? addMonths(date, times * months) : date.setTime(date.getTime() + times * (UNITS[unit] ?? 0)),
+  );
 }
 
 /** `timeMs` calls itself for each operation in a text. */
@@ -82,25 +100,31 @@ const MAX_TIME_MS = 253_402e9;
  * Parses `now`, `2026-12-21 14:05`, `14:05`, or seconds or milliseconds since 1970. Operations may follow as in Grafana:
  * `now-6h`, `now-1M`, `now-1d/d`. With `isEnd`, `/d` means the end of the day instead of its start.
  */
-export function timeMs(text: string, nowMs: number, utc: boolean, isEnd = false): number | undefined {
+export function timeMs(
+  text: string,
+  nowMs: number,
+  zone: Zone,
+  isEnd = false,
+  calendar = USUAL,
+): number | undefined {
   const trimmed = text.trim();
   if (trimmed.length > MAX_TIME_LENGTH) return undefined;
   const [, base, unit, sign, amount = ''] =
-    /^(.+?)\s*(?:\/([smhdwMQy])|([+-])\s*(\d+[MQ]|(?:\d+(?:\.\d+)?(?:ms|[smhdwy]))+))$/.exec(trimmed) ?? [];
+    /^(.+?)\s*(?:\/([smhdwM]|f?[Qy])|([+-])\s*(\d*[smhdwMQy]|(?:\d+(?:\.\d+)?(?:ms|[smhdwy]))+))$/.exec(
+      trimmed,
+    ) ?? [];
   if (base) {
-    const from = timeMs(base, nowMs, utc, isEnd);
+    const from = timeMs(base.replace(/\|\|$/, ''), nowMs, zone, isEnd, calendar);
     if (from === undefined) return undefined;
-    const direction = sign === '-' ? -1 : 1;
-    const months = /^\d+[MQy]$/.test(amount) && Number.parseInt(amount, 10) * (MONTHS[amount.slice(-1)] ?? 0);
-    let ms = from + direction * (durationMs(amount) ?? 0);
-    if (unit) ms = rounded(from, unit, utc, isEnd);
-    else if (months) ms = addMonths(from, direction * months, utc);
+    const ms = unit
+      ? rounded(from, unit, zone, isEnd, calendar)
+      : moved(from, amount, sign === '-' ? -1 : 1, zone);
     return ms >= 0 && ms <= MAX_TIME_MS ? ms : undefined;
   }
   if (trimmed === 'now') return nowMs;
   if (/^\d{9,13}(\.\d+)?$/.test(trimmed)) return Number(trimmed) * (Number(trimmed) >= 1e11 ? 1 : 1e3);
   const clock = /^(\d{1,2}):(\d{2})(?::(\d{2}))?$/.exec(trimmed);
-  const day = clock ? dayText(nowMs, utc) : '';
+  const day = clock ? dayText(nowMs, zone) : '';
   const full = clock
     ? `${day}T${trimmed.padStart(trimmed.length === 4 || trimmed.length === 7 ? trimmed.length + 1 : 0, '0')}`
     : trimmed;
@@ -108,7 +132,7 @@ export function timeMs(text: string, nowMs: number, utc: boolean, isEnd = false)
   if (!/^\d{4}-\d{2}-\d{2}/.test(iso)) return undefined;
   const hasZone = /(Z|[+-]\d{2}:?\d{2})$/.test(iso.slice(10));
   const whole = iso.length === 10 ? `${iso}T00:00` : iso;
-  const parsed = Date.parse(hasZone || !utc ? whole : `${whole}Z`);
+  const parsed = hasZone ? Date.parse(whole) : fromWallMs(Date.parse(`${whole}Z`), zone);
   if (Number.isNaN(parsed)) return undefined;
   // A time of day that is still in the future means yesterday.
   return clock && parsed > nowMs ? parsed - 86_400e3 : parsed;
@@ -120,17 +144,23 @@ export interface Span {
 }
 
 /** Parses a time range, or returns undefined if it is invalid or empty. */
-export function spanOf(from: string, to: string, nowMs: number, utc: boolean): Span | undefined {
-  const toMs = timeMs(to, nowMs, utc, true);
-  const fromMs = timeMs(from, nowMs, utc);
+export function spanOf(
+  from: string,
+  to: string,
+  nowMs: number,
+  zone: Zone,
+  calendar = USUAL,
+): Span | undefined {
+  const toMs = timeMs(to, nowMs, zone, true, calendar);
+  const fromMs = timeMs(from, nowMs, zone, false, calendar);
   if (fromMs === undefined || toMs === undefined || fromMs >= toMs) return undefined;
   return { fromMs, toMs };
 }
 
 export const pad = (value: number, digits = 2) => String(value).padStart(digits, '0');
 
-function parts(ms: number, utc: boolean) {
-  const date = new Date(utc ? ms : ms - new Date(ms).getTimezoneOffset() * 60e3);
+function parts(ms: number, zone: Zone) {
+  const date = new Date(wallMs(ms, zone));
   return {
     day: `${date.getUTCFullYear()}-${pad(date.getUTCMonth() + 1)}-${pad(date.getUTCDate())}`,
     minute: `${pad(date.getUTCHours())}:${pad(date.getUTCMinutes())}`,
@@ -138,18 +168,18 @@ function parts(ms: number, utc: boolean) {
   };
 }
 
-export function dayText(ms: number, utc: boolean): string {
-  return parts(ms, utc).day;
+export function dayText(ms: number, zone: Zone): string {
+  return parts(ms, zone).day;
 }
 
-export function clockText(ms: number, utc: boolean): string {
-  const { minute, second } = parts(ms, utc);
+export function clockText(ms: number, zone: Zone): string {
+  const { minute, second } = parts(ms, zone);
   return `${minute}:${second}`;
 }
 
 /** Formats a time so that `timeMs` can parse it again. */
-export function timeText(ms: number, utc: boolean): string {
-  const { day, minute, second } = parts(ms, utc);
+export function timeText(ms: number, zone: Zone): string {
+  const { day, minute, second } = parts(ms, zone);
   return `${day} ${minute}${second === '00' ? '' : `:${second}`}`;
 }
 

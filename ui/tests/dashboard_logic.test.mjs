@@ -269,7 +269,7 @@ test('a variable can stand for the rate interval of each query', async () => {
     { expr: '$window', interval: '$window' },
   ];
   assert.deepEqual(
-    queriesOf({ targets }, scope, last(HOUR), true, 1_000).map(({ expr, at }) => `${at.stepMs} ${expr}`),
+    queriesOf({ targets }, scope, last(HOUR), 'UTC', 1_000).map(({ expr, at }) => `${at.stepMs} ${expr}`),
     ['120000 8m', '60000 1m'],
   );
 });
@@ -317,7 +317,7 @@ test('the step and the rate interval are Grafana’s', () => {
       { ...panel, targets },
       scopeOf({ step: binding(['2m']) }),
       { ...last(hours * HOUR), scrapeMs },
-      true,
+      'UTC',
       1_000,
     );
     assert.ok(at.startMs % at.stepMs === 0 && at.count <= 11_000);
@@ -342,7 +342,7 @@ test('the step and the rate interval are Grafana’s', () => {
       { targets: Array(count).fill({ expr: '$v' }) },
       scopeOf({ v: binding([value]) }),
       last(HOUR),
-      true,
+      'UTC',
       500,
     );
   assert.equal(crowded(100, 'up').length, 100);
@@ -353,7 +353,7 @@ test('the step and the rate interval are Grafana’s', () => {
     { expr: 'b', refId: 'A', instant: true },
     { expr: 'c', hide: true },
   ];
-  const queries = queriesOf({ targets }, new Map(), last(HOUR), true, 500);
+  const queries = queriesOf({ targets }, new Map(), last(HOUR), 'UTC', 500);
   assert.deepEqual(
     queries.map(({ refId, at }) => [refId, at === NOW]),
     [
@@ -366,7 +366,7 @@ test('the step and the rate interval are Grafana’s', () => {
 
 test('a panel can have its own range', () => {
   const span = (nowMs, ...rest) => {
-    const [{ fromMs, toMs }, note] = panelSpan({ ...last(HOUR), utc: true, nowMs }, ...rest);
+    const [{ fromMs, toMs }, note] = panelSpan({ ...last(HOUR), zone: 'UTC', nowMs }, ...rest);
     return [(NOW - fromMs) / HOUR, (NOW - toMs) / HOUR, note];
   };
   assert.deepEqual(span(NOW, '6h', '1d'), [30, 24, 'last 6h, 1d earlier']);
@@ -665,7 +665,7 @@ test('a saved chart writes the name of a metric before its labels', () => {
 test('a target for Tempo keeps its step, and its variables stay within their strings', () => {
   const target = { queryType: 'traceql', query: '{ name =~ "$name" } | count_over_time()' };
   const scope = scopeOf({ name: binding(['a"b', 'c.d'], { isMulti: true }) });
-  const of = (more) => queriesOf({ targets: [{ ...target, ...more }] }, scope, last(24 * HOUR), true, 900);
+  const of = (more) => queriesOf({ targets: [{ ...target, ...more }] }, scope, last(24 * HOUR), 'UTC', 900);
   assert.equal(of({})[0].expr, String.raw`{ name =~ "(a\"b|c\\.d)" } | count_over_time()`);
   assert.deepEqual([of({})[0].at.stepMs, of({ step: '10s' })[0].at.stepMs], [300e3, 10e3]);
   assert.deepEqual(

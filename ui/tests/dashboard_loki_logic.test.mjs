@@ -25,7 +25,7 @@ const LOKI = { type: 'loki', uid: 'x' };
 const PROMETHEUS = { type: 'prometheus', uid: 'y' };
 const binding = (values, more) => ({ selected: values.map((value) => ({ text: value, value })), ...more });
 const queryOf = (target, panel) =>
-  queriesOf({ datasource: LOKI, targets: [target], ...panel }, new Map(), HOUR, true, 720)[0];
+  queriesOf({ datasource: LOKI, targets: [target], ...panel }, new Map(), HOUR, 'UTC', 720)[0];
 const columns = (frame) => Object.fromEntries(frame.fields.map(({ name, values }) => [name, values]));
 
 test('a query is for Loki by the type, variable, input or name of its data source, or else by its form', () => {
@@ -246,7 +246,7 @@ test('sparse counts are visible as bars on a logarithmic scale, and a row counts
   const custom = { drawStyle: 'bars', scaleDistribution: { type: 'log', log: 2 } };
   const [scale] = scalesOf(
     [{ scale: '', top: [1, null], column: { custom, config: {}, unit: '' } }],
-    true,
+    'UTC',
   ).values();
   assert.ok(scale.min < scale.position(1));
   const result = [NOW - 7e3, NOW - 2e3].map((ms) => ({ metric: { ms }, values: [[ms / 1e3, '1']] }));

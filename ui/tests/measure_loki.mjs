@@ -43,7 +43,7 @@ function variableRequest(query) {
 }
 
 function targetRequest(panel, target, scope, sources) {
-  const [query] = queriesOf({ ...panel, targets: [target] }, scope, SPAN, true, WIDTH, sources);
+  const [query] = queriesOf({ ...panel, targets: [target] }, scope, SPAN, 'UTC', WIDTH, sources);
   if (!query.isLogQl) throw new Error('it would be sent as PromQL');
   if (!query.search) return samplesRequestOf(query);
   return ['query_range', { query: query.expr, ...RANGE, limit: 100 }];

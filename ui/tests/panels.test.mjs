@@ -24,7 +24,7 @@ const { MAX_EXPANDED } = await load('templates');
 const { format, joined } = await load('units');
 
 const theme = { dark: false, surface: [255, 255, 255, 1], text: [0, 0, 0, 1], series: (at) => [at, 0, 0, 1] };
-const context = { theme, utc: true, interpolate: (text) => text.replaceAll('$host', 'db1') };
+const context = { theme, zone: 'UTC', interpolate: (text) => text.replaceAll('$host', 'db1') };
 const named = (name) => colourNamed(name, theme);
 
 const series = (
@@ -61,7 +61,7 @@ const read = (panel, frames) =>
 function chart(panel, ...frames) {
   const { times, series: all } = aligned(numeric(panel, frames));
   const lines = linesOf(all, times);
-  return { times, lines, tops: lines.map(({ top }) => top), scales: [...scalesOf(lines, true).values()] };
+  return { times, lines, tops: lines.map(({ top }) => top), scales: [...scalesOf(lines, 'UTC').values()] };
 }
 
 test('reducers skip null and NaN unless they ask for a position or a count', () => {
@@ -161,7 +161,7 @@ test('units are scaled, rounded and spelled as in Grafana', () => {
     ['none', 1.5, '1.50000000000000000000', 1e9],
     ['none', 1e300, '1e+300', 1e9],
   ]) {
-    assert.equal(joined(format(value, unit, decimals, true)), expected, `${value} ${unit}`);
+    assert.equal(joined(format(value, unit, decimals, 'UTC')), expected, `${value} ${unit}`);
   }
   assert.deepEqual(
     [-10, -3600, 3 * 86400].map((s) => fromNow(s * 1e3, 0)),
@@ -395,7 +395,7 @@ test('a heatmap sorts buckets by their bounds, or counts samples', () => {
   };
   const buckets = ['+Inf', '10', '0.5'].map((le, at) => series(le, [at], { labels: { le } }));
   assert.deepEqual(
-    cells(buckets, (all, times) => cellsOfRows(all, times, { yAxis: { unit: 's' } }, true)),
+    cells(buckets, (all, times) => cellsOfRows(all, times, { yAxis: { unit: 's' } }, 'UTC')),
     [
       ['up to 500 ms', 2],
       ['500 ms to 10 s', 1],
@@ -403,7 +403,7 @@ test('a heatmap sorts buckets by their bounds, or counts samples', () => {
     ],
   );
   assert.deepEqual(
-    cells([...buckets, ...buckets], (all, times) => cellsOfRows(all, times, {}, true)),
+    cells([...buckets, ...buckets], (all, times) => cellsOfRows(all, times, {}, 'UTC')),
     [
       ['up to 0.5', 4],
       ['0.5 to 10', 2],
@@ -412,7 +412,7 @@ test('a heatmap sorts buckets by their bounds, or counts samples', () => {
   );
   const counted = (yBuckets) =>
     cells([series('a', [1, 15, 12, null])], (all, times) =>
-      countedCells(all, times, { calculation: { xBuckets: { value: '2s' }, yBuckets } }, true, () => 2e3),
+      countedCells(all, times, { calculation: { xBuckets: { value: '2s' }, yBuckets } }, 'UTC', () => 2e3),
     );
   assert.deepEqual(counted({ mode: 'size', value: '8' }), [
     ['0 to 8', 1, 0],

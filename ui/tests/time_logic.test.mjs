@@ -16,23 +16,23 @@ const NOW_MS = Date.parse('2026-03-31T10:20:30Z');
 const iso = (ms) => new Date(ms).toISOString().slice(0, 16);
 
 test('Grafana’s expressions follow the calendar of the time zone', () => {
-  for (const [text, utc, from, end] of [
-    ['now/h', true, '2026-03-31T10:00', '2026-03-31T11:00'],
-    ['now-1d/d', true, '2026-03-30T00:00', '2026-03-31T00:00'],
-    ['now-2d/d', false, '2026-03-28T23:00', '2026-03-29T22:00'],
-    ['now/w', true, '2026-03-30T00:00', '2026-04-06T00:00'],
-    ['now-2d/w', true, '2026-03-23T00:00', '2026-03-30T00:00'],
-    ['now-1M/M', true, '2026-02-01T00:00', '2026-03-01T00:00'],
-    ['now/Q', true, '2026-01-01T00:00', '2026-04-01T00:00'],
-    ['now-1y/y', true, '2025-01-01T00:00', '2026-01-01T00:00'],
-    ['now/d+8h', true, '2026-03-31T08:00', '2026-04-01T08:00'],
+  for (const [text, zone, from, end] of [
+    ['now/h', 'UTC', '2026-03-31T10:00', '2026-03-31T11:00'],
+    ['now-1d/d', 'UTC', '2026-03-30T00:00', '2026-03-31T00:00'],
+    ['now-2d/d', 'local', '2026-03-28T23:00', '2026-03-29T22:00'],
+    ['now/w', 'UTC', '2026-03-30T00:00', '2026-04-06T00:00'],
+    ['now-2d/w', 'UTC', '2026-03-23T00:00', '2026-03-30T00:00'],
+    ['now-1M/M', 'UTC', '2026-02-01T00:00', '2026-03-01T00:00'],
+    ['now/Q', 'UTC', '2026-01-01T00:00', '2026-04-01T00:00'],
+    ['now-1y/y', 'UTC', '2025-01-01T00:00', '2026-01-01T00:00'],
+    ['now/d+8h', 'UTC', '2026-03-31T08:00', '2026-04-01T08:00'],
   ]) {
-    const { fromMs, toMs } = spanOf(text, text, NOW_MS, utc);
+    const { fromMs, toMs } = spanOf(text, text, NOW_MS, zone);
     assert.deepEqual([iso(fromMs), iso(toMs + 1)], [from, end], text);
   }
-  assert.equal(iso(timeMs('now-1M', NOW_MS, true)), '2026-02-28T10:20');
+  assert.equal(iso(timeMs('now-1M', NOW_MS, 'UTC')), '2026-02-28T10:20');
   for (const text of ['1774952430', '1774952430.000', '1774952430000', '2026-03-31T11:20:30Z-1h'])
-    assert.equal(timeMs(text, NOW_MS, true), NOW_MS, text);
+    assert.equal(timeMs(text, NOW_MS, 'UTC'), NOW_MS, text);
 });
 
 test('what is no time is refused', () => {
@@ -44,7 +44,7 @@ test('what is no time is refused', () => {
     `now+${'9'.repeat(30)}d`,
     `now${'/d'.repeat(1e5)}`,
   ])
-    assert.equal(timeMs(text, NOW_MS, true), undefined, text.slice(0, 20));
+    assert.equal(timeMs(text, NOW_MS, 'UTC'), undefined, text.slice(0, 20));
 });
 
 test('a silence’s times of day are the coming ones, and a duration counts from its start', () => {
@@ -55,12 +55,12 @@ test('a silence’s times of day are the coming ones, and a duration counts from
     ['09:00', '2h', '2026-04-01T09:00', '2026-04-01T11:00'],
     ['2026-03-01', '2h', '2026-03-31T10:20', '2026-03-31T12:20'],
   ]) {
-    const { fromMs, toMs } = silenceSpan(start, end, NOW_MS, true);
+    const { fromMs, toMs } = silenceSpan(start, end, NOW_MS, 'UTC');
     assert.deepEqual([iso(fromMs), iso(toMs)], [from, to], `${start}, ${end}`);
   }
-  assert.match(silenceSpan('soon', '1h', NOW_MS, true), /^The start/);
+  assert.match(silenceSpan('soon', '1h', NOW_MS, 'UTC'), /^The start/);
   for (const end of ['0s', '2026-03-01', 'later', '99999y'])
-    assert.match(silenceSpan('now', end, NOW_MS, true), /^The end/, end);
+    assert.match(silenceSpan('now', end, NOW_MS, 'UTC'), /^The end/, end);
 });
 
 test('matchers are read as they were written', () => {

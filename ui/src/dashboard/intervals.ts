@@ -1,7 +1,8 @@
 // Grafana's arithmetic of times: relative times, the step of a query, and the built-in variables that follow from them.
 
 import { DEFAULT_SCRAPE_MS, intervalValues, rateIntervalMs } from '../intervals';
-import { type Span, timeMs } from '../time_text';
+import { type Calendar, type Span, timeMs } from '../time_text';
+import type { Zone } from '../zone';
 
 const [SECOND, MINUTE, HOUR, DAY] = [1e3, 60e3, 3_600e3, 86_400e3];
 const UNITS_MS = { y: 365 * DAY, M: 30 * DAY, w: 7 * DAY, d: DAY, h: HOUR, m: MINUTE, s: SECOND, ms: 1 };
@@ -103,19 +104,16 @@ export const builtIns = (span: Sampled, resolution: Resolution) => ({
   __to: span.toMs,
 });
 
-/** How far the clock of the time zone is ahead of UTC. */
-export const zoneOffsetMs = (ms: number, utc: boolean) =>
-  utc ? 0 : -new Date(ms).getTimezoneOffset() * MINUTE;
-
 export interface DashboardTime extends Sampled {
-  utc: boolean;
+  zone: Zone;
+  calendar?: Calendar | undefined;
   /** The clock, if the range moves with it. */
   nowMs?: number | undefined;
 }
 
 /** The range of a panel with `timeFrom` and `timeShift`, and the words that tell the reader. Throws if one is invalid. */
 export function panelSpan(time: DashboardTime, timeFrom: string, timeShift: string): [Sampled, string] {
-  const { nowMs, utc, scrapeMs } = time;
+  const { nowMs, zone, calendar, scrapeMs } = time;
   let { fromMs, toMs } = time;
   const notes: string[] = [];
   const valid = (ms: number | undefined, key: string, given: string) => {
@@ -126,13 +124,13 @@ export function panelSpan(time: DashboardTime, timeFrom: string, timeShift: stri
   // As in Grafana, zooming in overrides `timeFrom`.
   if (timeFrom && nowMs !== undefined) {
     const from = timeFrom.startsWith('now') ? timeFrom : `now-${timeFrom}`;
-    fromMs = valid(timeMs(from, nowMs, utc), 'timeFrom', timeFrom);
+    fromMs = valid(timeMs(from, nowMs, zone, false, calendar), 'timeFrom', timeFrom);
     toMs = nowMs;
     notes.push(from === timeFrom ? from : `last ${timeFrom}`);
   }
   if (timeShift) {
-    fromMs = valid(timeMs(`now-${timeShift}`, fromMs, utc), 'timeShift', timeShift);
-    toMs = valid(timeMs(`now-${timeShift}`, toMs, utc, true), 'timeShift', timeShift);
+    fromMs = valid(timeMs(`now-${timeShift}`, fromMs, zone, false, calendar), 'timeShift', timeShift);
+    toMs = valid(timeMs(`now-${timeShift}`, toMs, zone, true, calendar), 'timeShift', timeShift);
     notes.push(`${timeShift} earlier`);
   }
   return [

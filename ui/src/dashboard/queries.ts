@@ -5,6 +5,7 @@ import { isMetricQuery } from '../logs/logql';
 import type { LineSearch } from '../logs/requests';
 import type { Span } from '../time';
 import { isTraceMetrics, TRACE_STEPS } from '../trace_metrics';
+import { offsetMs, type Zone } from '../zone';
 import type { Json } from './frame';
 import { interpolate, interpolateQuery, LOGQL, type Scope, without, withValues } from './interpolate';
 import {
@@ -15,7 +16,6 @@ import {
   type Resolution,
   type Sampled,
   STEP_VARIABLE,
-  zoneOffsetMs,
 } from './intervals';
 import { number, objects, text } from './read';
 import { isForLoki, NO_SOURCES } from './sources';
@@ -109,10 +109,10 @@ function leastInterval(given: unknown, scope: Scope): Resolution['queryMs'] {
 }
 
 /** Steps are multiples of their length in the time zone, so that a refresh moves no point. */
-function stepsOf({ fromMs, toMs }: Span, stepMs: number, utc: boolean): Steps {
-  const offsetMs = zoneOffsetMs(toMs, utc);
-  const [first = 0, last = 0] = [fromMs, toMs].map((ms) => Math.floor((ms + offsetMs) / stepMs));
-  return { startMs: first * stepMs - offsetMs, stepMs, count: last - first + 1 };
+function stepsOf({ fromMs, toMs }: Span, stepMs: number, zone: Zone): Steps {
+  const aheadMs = offsetMs(toMs, zone);
+  const [first = 0, last = 0] = [fromMs, toMs].map((ms) => Math.floor((ms + aheadMs) / stepMs));
+  return { startMs: first * stepMs - aheadMs, stepMs, count: last - first + 1 };
 }
 
 const maxSeriesOf = ({ count }: Steps) => Math.min(MAX_RANGE_SERIES, Math.floor(MAX_POINTS / count));
@@ -121,7 +121,7 @@ const maxSeriesOf = ({ count }: Steps) => Math.min(MAX_RANGE_SERIES, Math.floor(
 interface Setting {
   scope: Scope;
   span: Sampled;
-  utc: boolean;
+  zone: Zone;
   width: number;
   maxDataPoints: number | undefined;
   panelMs: number | undefined;
@@ -160,7 +160,7 @@ function lokiQueryOf(target: Json, { scope, span, width, maxDataPoints, panelMs 
 
 function sampleQueriesOf(
   target: Json,
-  { scope, span, utc, width, maxDataPoints, panelMs }: Setting,
+  { scope, span, zone, width, maxDataPoints, panelMs }: Setting,
 ): Query[] {
   const isTraced = isTraceMetrics(queryTextOf(target));
   const resolution = {
@@ -182,7 +182,7 @@ function sampleQueriesOf(
   } as const;
   // A count of spans depends on the step, so Tempo's `step` is no mere minimum. Its steps know no time zone.
   const fixedMs = isTraced ? number(leastInterval(target['step'], scope)) : undefined;
-  const steps = stepsOf(span, fixedMs || intervalsOf(span, resolution).stepMs, utc || isTraced);
+  const steps = stepsOf(span, fixedMs || intervalsOf(span, resolution).stepMs, isTraced ? 'UTC' : zone);
   return [
     ...(range === true || !instant ? [{ ...common, at: steps, maxSeries: maxSeriesOf(steps) }] : []),
     ...(instant ? [{ ...common, at: span.toMs, maxSeries: MAX_INSTANT_SERIES }] : []),
@@ -194,7 +194,7 @@ export function queriesOf(
   panel: Json,
   scope: Scope,
   span: Sampled,
-  utc: boolean,
+  zone: Zone,
   width: number,
   sources = NO_SOURCES,
 ): Query[] {
@@ -202,7 +202,7 @@ export function queriesOf(
   if (targets.length > MAX_QUERIES)
     throw new Error(`The panel has ${targets.length} queries, and the limit is ${MAX_QUERIES}. Split it.`);
   const panelMs = number(leastInterval(panel['interval'], scope));
-  const setting = { scope, span, utc, width, maxDataPoints: number(panel['maxDataPoints']), panelMs };
+  const setting = { scope, span, zone, width, maxDataPoints: number(panel['maxDataPoints']), panelMs };
   let length = 0;
   return targets.flatMap((target) => {
     const isLogQl = !!text(target['expr']) && isForLoki(panel, target, sources);

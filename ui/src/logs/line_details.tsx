@@ -4,6 +4,7 @@ import { useMemo, useState } from 'preact/hooks';
 import { IconButton } from '../components';
 import { count } from '../units';
 import { urlOf } from '../url_state';
+import type { Zone } from '../zone';
 import { type Field, fieldsOf, type Source, traceOf } from './fields';
 import { LineText } from './line_text';
 import { exactTimeText, type Line } from './lines';
@@ -58,11 +59,11 @@ function Copy({ text }: { text: string }) {
 
 interface LineDetailsProps extends LineActions {
   line: Line;
-  utc: boolean;
+  zone: Zone;
   highlights?: RegExp[] | undefined;
 }
 
-export function LineDetails({ line, utc, highlights, onFilter, onContext }: LineDetailsProps) {
+export function LineDetails({ line, zone, highlights, onFilter, onContext }: LineDetailsProps) {
   const [fields, text] = useMemo(() => [fieldsOf(line), prettyJson(line.text)] as const, [line]);
   const trace = useMemo(() => traceOf(line, fields), [line]);
   const [isWhole, setWhole] = useState(text.length <= MAX_TEXT_LENGTH);
@@ -71,8 +72,8 @@ export function LineDetails({ line, utc, highlights, onFilter, onContext }: Line
     <div class="line-details">
       <div class="line-actions">
         <time>
-          {exactTimeText(line.timeNs, utc)}
-          {utc && ' UTC'}
+          {exactTimeText(line.timeNs, zone)}
+          {zone !== 'local' && ` ${zone}`}
         </time>
         {trace && (
           <a class="button" href={urlOf('traces', trace)}>

@@ -5,6 +5,7 @@ import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/ho
 import { nodeNow } from '../clock';
 import { shortened } from '../series';
 import { dayText } from '../time_text';
+import type { Zone } from '../zone';
 import { type LineActions, LineDetails } from './line_details';
 import { LineText } from './line_text';
 import { differingLabels, inOrder, type Line, levelOf, lineClock, msOf, type Order } from './lines';
@@ -39,7 +40,7 @@ export interface LineOptions {
 
 export interface LineListProps extends LineOptions, LineActions {
   lines: Line[];
-  utc: boolean;
+  zone: Zone;
   /** The name of the list for screen readers. */
   label: string;
   /** Global regular expressions, whose matches are marked. */
@@ -78,15 +79,15 @@ function labelColumnOf(lines: Line[]) {
 }
 
 function summaryOf({ line, list, names, hasDay }: RowProps) {
-  const { utc, showTime = true, highlights } = list;
+  const { zone, showTime = true, highlights } = list;
   const text = list.prettyJson ? prettyJson(line.text) : line.text;
   const level = levelOf(line);
   return (
     <>
       {showTime && (
         <time>
-          {hasDay && `${dayText(msOf(line.timeNs), utc)} `}
-          {lineClock(line.timeNs, utc)}
+          {hasDay && `${dayText(msOf(line.timeNs), zone)} `}
+          {lineClock(line.timeNs, zone)}
         </time>
       )}
       <span class="line-level">{level === 'unknown' ? '' : level === 'critical' ? 'crit' : level}</span>
@@ -113,12 +114,12 @@ function summaryOf({ line, list, names, hasDay }: RowProps) {
 /** Scrolling renders only the rows that come into view. */
 function Summary(props: RowProps) {
   const { line, list, names, hasDay } = props;
-  const options = [list.utc, list.showTime, list.highlights, list.prettyJson, list.wrap];
+  const options = [list.zone, list.showTime, list.highlights, list.prettyJson, list.wrap];
   return useMemo(() => summaryOf(props), [line, names, hasDay, ...options]);
 }
 
 export function LineList(props: LineListProps) {
-  const { utc, label, order, details = true, showLabels, marked, onNearEnd } = props;
+  const { zone, label, order, details = true, showLabels, marked, onNearEnd } = props;
   const lines = useMemo(() => (order ? inOrder(props.lines, order) : props.lines), [props.lines, order]);
   const column = useMemo(() => (showLabels ? labelColumnOf(lines) : undefined), [lines, showLabels]);
   const list = useVirtual(lines, ROW_PX);
@@ -172,8 +173,8 @@ export function LineList(props: LineListProps) {
     toFocus.current = lines[to];
     list.reveal(to);
   };
-  const today = dayText(nodeNow(), utc);
-  const hasDay = [lines[0], lines.at(-1)].some((line) => line && dayText(msOf(line.timeNs), utc) !== today);
+  const today = dayText(nodeNow(), zone);
+  const hasDay = [lines[0], lines.at(-1)].some((line) => line && dayText(msOf(line.timeNs), zone) !== today);
   return (
     <div
       ref={box}

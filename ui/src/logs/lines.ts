@@ -2,6 +2,7 @@
 
 import type { Labels } from '../api';
 import { clockText, dayText, pad } from '../time_text';
+import type { Zone } from '../zone';
 
 export interface Line {
   /** Unique within this page. Lines have no ids, and two lines can be equal. */
@@ -55,13 +56,13 @@ export const msOf = (ns: bigint) => Number(ns / 1_000_000n);
 const fraction = (ns: bigint) => pad(Number(ns % 1_000_000_000n), 9);
 
 /** The time of day with 3 or 9 decimals. */
-export const lineClock = (ns: bigint, utc: boolean, decimals: 3 | 9 = 3) =>
-  `${clockText(msOf(ns), utc)}.${fraction(ns).slice(0, decimals)}`;
+export const lineClock = (ns: bigint, zone: Zone, decimals: 3 | 9 = 3) =>
+  `${clockText(msOf(ns), zone)}.${fraction(ns).slice(0, decimals)}`;
 
-export const exactTimeText = (ns: bigint, utc: boolean) =>
-  `${dayText(msOf(ns), utc)} ${lineClock(ns, utc, 9)}`;
+export const exactTimeText = (ns: bigint, zone: Zone) =>
+  `${dayText(msOf(ns), zone)} ${lineClock(ns, zone, 9)}`;
 
-export const rfc3339 = (ns: bigint) => `${exactTimeText(ns, true).replace(' ', 'T')}Z`;
+export const rfc3339 = (ns: bigint) => `${exactTimeText(ns, 'UTC').replace(' ', 'T')}Z`;
 
 /** The most severe comes first. */
 export const LEVELS = ['critical', 'error', 'warn', 'info', 'debug', 'trace', 'unknown'] as const;

@@ -3,7 +3,7 @@
 import type { ComponentChild, ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { ButtonGroup, type State, StatusIcon } from '../components';
-import { lengthText, timeText } from '../time';
+import { currentZone, lengthText, timeText } from '../time';
 import { count } from '../units';
 import { setParams, useUrlState } from '../url_state';
 
@@ -129,12 +129,12 @@ export function Verdict({ state, children }: { state: State; children: Component
 
 /** How long ago a time of the API was. The year 1 is its "never". */
 export function Ago({ time, nowMs }: { time: string; nowMs: number }) {
-  const utc = useUrlState().params.get('tz') === 'utc';
+  const zone = currentZone();
   const ms = Date.parse(time);
   if (!(ms > 0)) return <span>never</span>;
   const ageMs = Math.max(0, nowMs - ms);
   return (
-    <span title={timeText(ms, utc)}>
+    <span title={timeText(ms, zone)}>
       {ageMs < 120e3 ? `${Math.round(ageMs / 1e3)} s` : lengthText(ageMs)} ago
     </span>
   );

@@ -3,6 +3,7 @@
 import { fullName, shortened } from '../series';
 import { clockText } from '../time';
 import { urlOf } from '../url_state';
+import type { Zone } from '../zone';
 import type { Exemplar } from './exemplars';
 
 /** The number of ordinary links beside the markers, which serve keyboards and screen readers too. */
@@ -20,16 +21,16 @@ export interface Marker {
 
 export const traceLink = ({ traceId }: Exemplar) => urlOf('traces', { trace: traceId });
 
-export const exemplarTitle = ({ atMs, labels }: Exemplar, text: string, utc: boolean) =>
-  `${text} at ${clockText(atMs, utc)} ${shortened(fullName(labels), 200)}`;
+export const exemplarTitle = ({ atMs, labels }: Exemplar, text: string, zone: Zone) =>
+  `${text} at ${clockText(atMs, zone)} ${shortened(fullName(labels), 200)}`;
 
-export function Markers({ markers, utc }: { markers: Marker[]; utc: boolean }) {
+export function Markers({ markers, zone }: { markers: Marker[]; zone: Zone }) {
   return (
     <div aria-hidden="true">
       {markers.map(({ exemplar, text, x, y, isAbove }, at) => {
         const marker = {
           class: `exemplar ${isAbove ? 'above' : ''}`,
-          title: exemplarTitle(exemplar, text, utc),
+          title: exemplarTitle(exemplar, text, zone),
           style: { left: `${x}px`, top: `${y}px` },
         };
         return exemplar.traceId ? (

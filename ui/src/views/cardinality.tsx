@@ -7,9 +7,10 @@ import { defaultQuery } from '../default_query';
 import type { Count, SpanChurn, Cardinality as Statistics } from '../openapi';
 import { useRequest } from '../query';
 import { shortened } from '../series';
-import { clockText, lengthText } from '../time';
+import { clockText, currentZone, lengthText } from '../time';
 import { count, formatValue, plural } from '../units';
 import { urlOf, useUrlState } from '../url_state';
+import type { Zone } from '../zone';
 
 const LIMIT = 10;
 
@@ -87,7 +88,7 @@ function Summary({ data }: { data: Statistics }) {
   );
 }
 
-function Spans({ spans, utc }: { spans: SpanChurn[]; utc: boolean }) {
+function Spans({ spans, zone }: { spans: SpanChurn[]; zone: Zone }) {
   if (spans.length < 2) return null;
   return (
     <details>
@@ -106,7 +107,7 @@ function Spans({ spans, utc }: { spans: SpanChurn[]; utc: boolean }) {
             {spans.map(({ startTime, active, began, ended }) => (
               <tr key={startTime}>
                 <td>
-                  {clockText(startTime, utc)}{' '}
+                  {clockText(startTime, zone)}{' '}
                   <span class="faint">{lengthText(nodeNow() - startTime)} ago</span>
                 </td>
                 <td class="figures">{count(active)}</td>
@@ -171,7 +172,7 @@ export default function Cardinality() {
           link={ofMetric}
         />
       </div>
-      <Spans spans={data.churn.spans} utc={params.get('tz') === 'utc'} />
+      <Spans spans={data.churn.spans} zone={currentZone()} />
     </>
   );
 }

@@ -25,7 +25,7 @@ function SubjectForm({ atMs, query, time }: { atMs: number | undefined; query: s
     event.preventDefault();
     const given = new FormData(event.currentTarget as HTMLFormElement);
     const text = (name: string) => String(given.get(name) ?? '').trim();
-    const ms = timeMs(text('at'), nodeNow(), time.utc);
+    const ms = timeMs(text('at'), nodeNow(), time.zone);
     setInvalid(ms === undefined);
     if (ms !== undefined) setParams({ at: new Date(ms).toISOString(), q: text('q') || undefined });
   };
@@ -39,7 +39,7 @@ function SubjectForm({ atMs, query, time }: { atMs: number | undefined; query: s
         name="at"
         data-search
         key={atMs}
-        defaultValue={atMs === undefined ? '' : timeText(atMs, time.utc)}
+        defaultValue={atMs === undefined ? '' : timeText(atMs, time.zone)}
         placeholder="14:05"
         aria-invalid={invalid}
         required
@@ -86,8 +86,8 @@ function Findings({ subject, time, children }: FindingsProps) {
   return (
     <div class={`findings ${loading ? 'loading' : ''}`}>
       {query && <Panel title={query} id="query" query={query} time={time} with={LOCAL} markMs={atMs} />}
-      <Ranking diagnosis={diagnosis} utc={time.utc} />
-      <Events atMs={atMs} utc={time.utc} />
+      <Ranking diagnosis={diagnosis} zone={time.zone} />
+      <Events atMs={atMs} zone={time.zone} />
     </div>
   );
 }
@@ -111,7 +111,7 @@ function OfAlert({ alert, atMs, time }: { alert: string; atMs: number | undefine
       <Findings subject={{ alert }} time={time}>
         {atMs !== undefined && (
           <button type="button" onClick={() => setParams({ alert: undefined })}>
-            Show what changed at {timeText(atMs, time.utc)}
+            Show what changed at {timeText(atMs, time.zone)}
           </button>
         )}
       </Findings>
@@ -123,7 +123,7 @@ export default function Changes() {
   const { params } = useUrlState();
   const time = useTimeRange();
   const [at, alert, query] = [params.get('at'), params.get('alert'), oneLine(params.get('q') ?? '')];
-  const atMs = useMemo(() => (at ? timeMs(at, nodeNow(), time.utc) : undefined), [at, time.utc]);
+  const atMs = useMemo(() => (at ? timeMs(at, nodeNow(), time.zone) : undefined), [at, time.zone]);
   if (alert) return <OfAlert alert={alert} atMs={atMs} time={time} />;
   const pick = (ms: number) => setParams({ at: new Date(Math.round(ms / 1e3) * 1e3).toISOString() });
   const drawn = query

@@ -152,10 +152,10 @@ function histogramOf(view: ViewProps) {
       own[place] = (own[place] ?? 0) + 1;
   });
   const stops = Array.from({ length: buckets.count }, (_, place) => buckets.edge(place + 0.5));
-  const axis = linearAxis(0, Math.max(2, extent(counts)[1] * 1.08), 'short', false);
+  const axis = linearAxis(0, Math.max(2, extent(counts)[1] * 1.08), 'short', 'UTC');
   const picture: Picture = {
     stops,
-    xAxis: linearAxis(buckets.edge(0), buckets.edge(buckets.count), unit, context.utc),
+    xAxis: linearAxis(buckets.edge(0), buckets.edge(buckets.count), unit, context.zone),
     axes: [{ ...axis, ticks: (count) => axis.ticks(count).filter(({ at }) => Number.isInteger(at)) }],
     hasGrid: true,
     paint({ ctx, x, y }) {
@@ -170,11 +170,11 @@ function histogramOf(view: ViewProps) {
     tooltip(stop) {
       const rows = entries.flatMap(({ name, colour }, at) => {
         const value = counts[at]?.[stop];
-        return value ? [{ name, colour, shown: { ...format(value, '', 0, false), value, colour } }] : [];
+        return value ? [{ name, colour, shown: { ...format(value, '', 0, 'UTC'), value, colour } }] : [];
       });
       return (
         <Readout
-          heading={labelled([buckets.edge(stop), buckets.edge(stop + 1)], unit, context.utc).join(' to ')}
+          heading={labelled([buckets.edge(stop), buckets.edge(stop + 1)], unit, context.zone).join(' to ')}
           rows={rows}
         />
       );

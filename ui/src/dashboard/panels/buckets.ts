@@ -1,5 +1,6 @@
 // The cells of a heatmap, and the buckets of a histogram.
 
+import type { Zone } from '../../zone';
 import type { Json } from '../frame';
 import { number, object, text } from '../read';
 import { grouped } from '../transformations/columns';
@@ -42,9 +43,10 @@ export function bucketsOf([min, max]: [number, number], wanted: number, offset =
   };
 }
 
-function boundText(options: Json, unit: string, utc: boolean) {
+function boundText(options: Json, unit: string, zone: Zone) {
   const axis = object(options['yAxis']);
-  return (bound: number) => trimmed(format(bound, text(axis['unit']) || unit, number(axis['decimals']), utc));
+  return (bound: number) =>
+    trimmed(format(bound, text(axis['unit']) || unit, number(axis['decimals']), zone));
 }
 
 /** Each series is a row. It is named by its upper bound, its lower bound or anything else. */
@@ -52,7 +54,7 @@ export function cellsOfRows(
   series: Series[],
   times: number[],
   options: Json,
-  utc: boolean,
+  zone: Zone,
 ): Omit<Cells, 'stepMs'> {
   const bounded = series.map((each) => {
     const { name, field } = each.column;
@@ -62,7 +64,7 @@ export function cellsOfRows(
   });
   const isNumeric = bounded.every(({ bound }) => !Number.isNaN(bound));
   if (isNumeric) bounded.sort((a, b) => a.bound - b.bound || 0);
-  const written = boundText(options, '', utc);
+  const written = boundText(options, '', zone);
   // Several histograms have a series each for one bucket.
   const isBucket = ({ column }: Series) => isNumeric && column.field.labels?.['le'] !== undefined;
   const all = [...grouped(bounded, (each) => (isBucket(each) ? each.bound : each)).values()];
@@ -101,7 +103,7 @@ export function countedCells(
   series: Series[],
   times: number[],
   options: Json,
-  utc: boolean,
+  zone: Zone,
   durationMs: (text: string) => number | undefined,
 ): Cells {
   const { xBuckets, yBuckets } = object(options['calculation']);
@@ -130,7 +132,7 @@ export function countedCells(
       if (row) row[column] = (row[column] ?? 0) + 1;
     });
   }
-  const written = boundText(options, series[0]?.column.unit ?? '', utc);
+  const written = boundText(options, series[0]?.column.unit ?? '', zone);
   const edge = (row: number) => written(base ? base ** rows.edge(row) : rows.edge(row));
   return {
     times: Array.from({ length: columns.count }, (_, at) => columns.edge(at + 1)),

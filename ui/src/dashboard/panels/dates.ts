@@ -1,6 +1,7 @@
 // Points in time, in the patterns of moment.js that dashboards use.
 
 import { pad } from '../../time_text';
+import { offsetMs, type Zone } from '../../zone';
 
 const MONTHS = 'January February March April May June July August September October November December';
 const DAYS = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday';
@@ -8,8 +9,8 @@ const TOKENS = /\[[^\]]{0,100}\]|YYYY|YY|M{1,4}|Do|DD?|d{3,4}|HH?|hh?|mm?|ss?|S{
 
 export const ISO = 'YYYY-MM-DD HH:mm:ss';
 
-export function dateText(ms: number, pattern: string, utc: boolean): string {
-  const offset = utc ? 0 : -new Date(ms).getTimezoneOffset();
+export function dateText(ms: number, pattern: string, zone: Zone): string {
+  const offset = offsetMs(ms, zone) / 60e3;
   const date = new Date(ms + offset * 60e3);
   if (Number.isNaN(date.getTime())) return 'Invalid date';
   const [day, hour] = [date.getUTCDate(), date.getUTCHours()];
@@ -25,7 +26,7 @@ export function dateText(ms: number, pattern: string, utc: boolean): string {
   };
   const month = MONTHS.split(' ')[date.getUTCMonth()] ?? '';
   const weekday = DAYS.split(' ')[date.getUTCDay()] ?? '';
-  const zone = `${offset < 0 ? '-' : '+'}${pad(Math.floor(Math.abs(offset) / 60))}:${pad(Math.abs(offset) % 60)}`;
+  const ahead = `${offset < 0 ? '-' : '+'}${pad(Math.floor(Math.abs(offset) / 60))}:${pad(Math.abs(offset) % 60)}`;
   const words: Record<string, string> = {
     YYYY: pad(date.getUTCFullYear(), 4),
     YY: pad(date.getUTCFullYear() % 100),
@@ -36,8 +37,8 @@ export function dateText(ms: number, pattern: string, utc: boolean): string {
     Do: `${day}${(Math.floor(day / 10) !== 1 && ['th', 'st', 'nd', 'rd'][day % 10]) || 'th'}`,
     a: hour < 12 ? 'am' : 'pm',
     A: hour < 12 ? 'AM' : 'PM',
-    Z: zone,
-    ZZ: zone.replace(':', ''),
+    Z: ahead,
+    ZZ: ahead.replace(':', ''),
   };
   return pattern.replace(TOKENS, (token) => {
     if (token[0] === '[') return token.slice(1, -1);

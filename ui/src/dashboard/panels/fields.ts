@@ -1,5 +1,6 @@
 // Applies a panel's defaults and overrides to its fields, and turns their values into text and colour.
 
+import type { Zone } from '../../zone';
 import { type Field, type Frame, type Json, nameOf, type Value } from '../frame';
 import { patternOf } from '../patterns';
 import { isObject, number, object, objects, text } from '../read';
@@ -14,7 +15,7 @@ import { type Formatted, format, isBoolean, isDate } from './units';
 
 export interface Context {
   theme: Theme;
-  utc: boolean;
+  zone: Zone;
   interpolate: (text: string) => string;
 }
 
@@ -132,7 +133,7 @@ function columnOf(
   mode: string,
   context: Context,
 ): Column {
-  const { theme, utc } = context;
+  const { theme, zone } = context;
   const { config, field, name } = base;
   const [min, max] = limits;
   const steps = stepsOf(config, min, max, theme);
@@ -155,7 +156,7 @@ function columnOf(
     // A label's value is only read as a number if it has been given a unit.
     if (typeof value === 'string' && (!unit || unit === 'string' || Number.isNaN(size)))
       return { text: value };
-    return format(size, unit, decimals, utc);
+    return format(size, unit, decimals, zone);
   };
   const show = (value: Value, index = place): Shown => {
     const size = value === null || value === '' ? Number.NaN : Number(value);
@@ -195,7 +196,7 @@ export function calculated(column: Column, reducer: string, values = column.fiel
   const result = reduce(reducer, isZero ? values.map((value) => value ?? 0) : values);
   const shown = column.show(result);
   if (keepsUnit(reducer) || typeof result !== 'number') return shown;
-  const plain = format(result, reducer === 'diffperc' ? 'percent' : '', undefined, false);
+  const plain = format(result, reducer === 'diffperc' ? 'percent' : '', undefined, 'UTC');
   return { ...plain, value: result, colour: shown.colour };
 }
 

@@ -29,8 +29,8 @@ function cellsOf({ panel, options, frames, context }: ViewProps): Cells {
     ({ field, frame }) => field.type === 'number' && timesOf(frame),
   );
   const { times, series } = aligned(columns);
-  if (options['calculate'] === true) return countedCells(series, times, options, context.utc, durationMs);
-  return { ...cellsOfRows(series, times, options, context.utc), stepMs: stepOf(times, 60e3) };
+  if (options['calculate'] === true) return countedCells(series, times, options, context.zone, durationMs);
+  return { ...cellsOfRows(series, times, options, context.zone), stepMs: stepOf(times, 60e3) };
 }
 
 function prepared(view: ViewProps) {
@@ -53,7 +53,7 @@ function prepared(view: ViewProps) {
     mixed(context.theme.surface, heat, 0.1 + 0.9 * Math.sqrt(clamp(share, 0, 1)));
   const colourOf = (value: number) => shade(max > min ? (value - min) / (max - min) : 1);
   const written = (value: number) =>
-    format(value, text(values['unit']) || 'short', number(values['decimals']), context.utc);
+    format(value, text(values['unit']) || 'short', number(values['decimals']), context.zone);
   const axis = rowAxis(
     rows.length,
     isReversed ? labels.map(({ at, label }) => ({ at: rows.length - at, label })).reverse() : labels,
@@ -89,7 +89,7 @@ function prepared(view: ViewProps) {
             : [{ name, colour: colourOf(value), shown: { ...written(value), value, colour: heat } }];
         },
       );
-      return <Readout heading={dateText(times[stop] ?? 0, ISO, context.utc)} rows={found} />;
+      return <Readout heading={dateText(times[stop] ?? 0, ISO, context.zone)} rows={found} />;
     },
     series: rows.map(({ name, cells: all }) => ({ name, times, values: all })),
   };

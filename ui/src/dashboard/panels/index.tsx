@@ -3,9 +3,11 @@
 import type { FunctionComponent } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { colourOf, isDark, variable } from '../../colours';
+import type { Mark } from '../../marks';
 import { useStore } from '../../store';
 import styles from '../../styles/dashboard-panels.css?inline';
 import type { Span } from '../../time';
+import type { Zone } from '../../zone';
 import type { Frame, Json } from '../frame';
 import { object, text } from '../read';
 import type { SUPPORTED } from '../supported';
@@ -57,7 +59,8 @@ interface PanelProps {
   span: Span;
   /** Says which log queries have reached their limit of lines. */
   cuts?: string[];
-  utc: boolean;
+  marks: Mark[];
+  zone: Zone;
   /** The space for the content, in pixels. */
   width: number;
   height: number;
@@ -81,19 +84,23 @@ export function PanelContent({
   frames,
   span,
   cuts = [],
-  utc,
+  marks,
+  zone,
   width,
   height,
   interpolate,
 }: PanelProps) {
   const dark = useStore(isDark);
-  const context = useMemo(() => ({ theme: themeOf(dark), utc, interpolate }), [dark, utc, interpolate]);
+  const context = useMemo(() => ({ theme: themeOf(dark), zone, interpolate }), [dark, zone, interpolate]);
   const type = text(panel['type']);
   const View = VIEWS.get(type) ?? refuse('panel type', type);
   useMemo(() => check(panel), [panel]);
   return (
     <div class="dp" style={{ width: `${width}px`, height: `${height}px` }}>
-      <View {...{ panel, frames, span, cuts, width, height, context }} options={object(panel['options'])} />
+      <View
+        {...{ panel, frames, span, cuts, marks, width, height, context }}
+        options={object(panel['options'])}
+      />
     </div>
   );
 }

@@ -55,7 +55,7 @@ export function Logs(view: ViewProps) {
       <div class="dp-lines">
         <LineList
           {...{ lines, highlights }}
-          utc={context.utc}
+          zone={context.zone}
           label={`Lines of ${context.interpolate(text(panel['title'])) || 'the panel'}`}
           showTime={options['showTime'] === true}
           showLabels={options['showLabels'] === true}

@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from 'preact';
 import { useMemo } from 'preact/hooks';
+import type { Mark } from '../../marks';
 import { shortened } from '../../series';
 import type { Span } from '../../time';
 import { urlState } from '../../url_state';
@@ -19,6 +20,8 @@ export interface ViewProps {
   frames: Frame[];
   span: Span;
   cuts: string[];
+  /** The annotations that a chart over time shows. */
+  marks: Mark[];
   width: number;
   height: number;
   context: Context;

@@ -37,7 +37,7 @@ function prepared({ panel, options, frames, context }: ViewProps) {
     to += share;
     const percent = {
       value: share * 100,
-      text: joined(format(share, 'percentunit', share < 0.1 && share > 0 ? 1 : 0, false)),
+      text: joined(format(share, 'percentunit', share < 0.1 && share > 0 ? 1 : 0, 'UTC')),
     };
     const value = { value: reading.shown.value, text: joined(reading.shown) };
     return {

@@ -9,6 +9,7 @@ import { commonOptions, handleKey } from '../../cursor';
 import { zoomTo } from '../../time';
 import { spaced } from '../../traces/exemplars';
 import { type Marker, Markers } from '../../traces/markers';
+import type { Zone } from '../../zone';
 import { text } from '../read';
 import { dateText } from './dates';
 import type { Shown } from './fields';
@@ -84,7 +85,7 @@ export function Readout({ heading, rows }: { heading: string; rows: TooltipRow[]
   );
 }
 
-function axesOf({ axes, xAxis, hasGrid }: Picture, utc: boolean, width: number, height: number) {
+function axesOf({ axes, xAxis, hasGrid }: Picture, zone: Zone, width: number, height: number) {
   const look = (isGrid: boolean) => ({
     stroke: variable('--muted'),
     font: FONT,
@@ -103,8 +104,8 @@ function axesOf({ axes, xAxis, hasGrid }: Picture, utc: boolean, width: number, 
     incrs: (_, _axis, min, max, room) => [timeStep(max - min, room)],
     values: (_, splits, _axis, _space, step) =>
       splits.map((ms) => {
-        const isDay = step >= 86_400e3 || dateText(ms, 'HHmmss', utc) === '000000';
-        return dateText(ms, isDay ? 'MM-DD' : step < 60e3 ? 'HH:mm:ss' : 'HH:mm', utc);
+        const isDay = step >= 86_400e3 || dateText(ms, 'HHmmss', zone) === '000000';
+        return dateText(ms, isDay ? 'MM-DD' : step < 60e3 ? 'HH:mm:ss' : 'HH:mm', zone);
       }),
   };
   const x = {
@@ -191,8 +192,8 @@ function create(
       x: xAxis ? { time: false, ...fixed(xAxis.min, xAxis.max) } : fixed(span.fromMs, span.toMs),
       ...Object.fromEntries(axes.map(({ min, max }, at) => [`y${at}`, fixed(min, max)])),
     },
-    axes: axesOf(picture, context.utc, width, height),
-    ...commonOptions(controlsOf(picture), context.utc, {
+    axes: axesOf(picture, context.zone, width, height),
+    ...commonOptions(controlsOf(picture), context.zone, {
       ready: [onReady],
       setCursor: [onCursor],
       draw: [(plot) => paint(plot, picture)],
@@ -266,7 +267,7 @@ export function Plot({ picture, view }: { picture: Picture; view: ViewProps }) {
       onBlur={leave}
     >
       <div ref={box} aria-hidden="true" />
-      {markers && <Markers markers={markers} utc={context.utc} />}
+      {markers && <Markers markers={markers} zone={context.zone} />}
       {cursor && cursor.stop < picture.stops.length && (
         <Tooltip cursor={cursor}>{picture.tooltip(cursor.stop, cursor.share)}</Tooltip>
       )}

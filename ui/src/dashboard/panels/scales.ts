@@ -1,5 +1,6 @@
 // The range and the labels of an axis of values.
 
+import type { Zone } from '../../zone';
 import { number, object, text } from '../read';
 import { extent } from './options';
 import { type Line, stackingOf } from './series';
@@ -56,16 +57,16 @@ export function timeStep(rangeMs: number, width: number): number {
 }
 
 /** Labels have as few decimals as are needed to be exact, or else to differ. */
-export function labelled(values: number[], unit: string, utc: boolean): string[] {
+export function labelled(values: number[], unit: string, zone: Zone): string[] {
   const withDecimals = (decimals: number) =>
-    values.map((value) => trimmed(format(value, unit, decimals, utc)));
+    values.map((value) => trimmed(format(value, unit, decimals, zone)));
   const tries = Array.from({ length: 13 }, (_, decimals) => withDecimals(decimals));
   const differ = (labels: string[]) => new Set(labels).size === labels.length;
   const exact = tries.slice(0, unit.startsWith('dt') ? 0 : 4).find((labels) => `${labels}` === `${tries[8]}`);
   return exact ?? tries.slice(unit.startsWith('dt') ? 0 : 2).find(differ) ?? withDecimals(2);
 }
 
-export function linearAxis(min: number, max: number, unit: string, utc: boolean): Axis {
+export function linearAxis(min: number, max: number, unit: string, zone: Zone): Axis {
   const ticks = (count: number): Tick[] => {
     const step = isBoolean(unit)
       ? Math.ceil((max - min) / 4)
@@ -75,7 +76,7 @@ export function linearAxis(min: number, max: number, unit: string, utc: boolean)
     // One label alone would not tell the scale.
     if (length < 2 && count < 6) return ticks(count + 1);
     const values = Array.from({ length }, (_, at) => Number(((first + at) * step).toPrecision(14)));
-    return labelled(values, unit, utc).map((label, at) => ({ at: values[at] ?? 0, label }));
+    return labelled(values, unit, zone).map((label, at) => ({ at: values[at] ?? 0, label }));
   };
   return { min, max, ticks };
 }
@@ -107,7 +108,7 @@ function linearRange(lines: Line[], unit: string): [number, number] {
   return hardMax === undefined ? [min, min + (Math.abs(min) || 1)] : [max - (Math.abs(max) || 1), max];
 }
 
-function logScale(lines: Line[], unit: string, utc: boolean): Scale {
+function logScale(lines: Line[], unit: string, zone: Zone): Scale {
   const { config = {}, custom = {} } = lines[0]?.column ?? {};
   const { type, log, linearThreshold } = object(custom['scaleDistribution']);
   const base = Math.max(2, number(log) ?? 2);
@@ -142,7 +143,7 @@ function logScale(lines: Line[], unit: string, utc: boolean): Scale {
       const at = (first + index) * every;
       return {
         at,
-        label: trimmed(format(value(at), unit, undefined, utc)),
+        label: trimmed(format(value(at), unit, undefined, zone)),
       };
     });
   };
@@ -150,7 +151,7 @@ function logScale(lines: Line[], unit: string, utc: boolean): Scale {
 }
 
 /** The scales by their keys. The first one is on the left and the others on the right, unless they say otherwise. */
-export function scalesOf(lines: Line[], utc: boolean): Map<string, Scale> {
+export function scalesOf(lines: Line[], zone: Zone): Map<string, Scale> {
   const scales = new Map<string, Scale>();
   for (const { scale: key, column } of lines) {
     if (scales.has(key)) continue;
@@ -162,8 +163,8 @@ export function scalesOf(lines: Line[], utc: boolean): Map<string, Scale> {
       place === 'left' || (place !== 'right' && ![...scales.values()].some(({ side }) => side === 'left'));
     const same = (value: number) => value;
     const scale = /log$/.test(text(object(column.custom['scaleDistribution'])['type']))
-      ? logScale(own, unit, utc)
-      : { ...linearAxis(...linearRange(own, unit), unit, utc), position: same, value: same };
+      ? logScale(own, unit, zone)
+      : { ...linearAxis(...linearRange(own, unit), unit, zone), position: same, value: same };
     const side = isHidden ? 'hidden' : isLeft ? 'left' : 'right';
     scales.set(key, { ...scale, side, title: text(column.custom['axisLabel']) });
   }

@@ -69,7 +69,7 @@ function wordsOf(reading: Reading, name: string, { options, panel, context }: Vi
   const change =
     options['showPercentChange'] === true ? reduce('diffperc', reading.column.field.values) : null;
   const trend = isFiniteNumber(change)
-    ? `${change > 0 ? '+' : ''}${joined(format(change, 'percent', undefined, false))}`
+    ? `${change > 0 ? '+' : ''}${joined(format(change, 'percent', undefined, 'UTC'))}`
     : '';
   return {
     large:

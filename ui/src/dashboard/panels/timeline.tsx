@@ -82,7 +82,7 @@ function prepared({ panel, options, frames, context }: ViewProps) {
         const shown = { ...state.shown, value: values[stop] ?? state.shown.value };
         return [{ name: column.name, shown, colour: shown.colour }];
       });
-      return <Readout heading={dateText(ms, ISO, context.utc)} rows={found} />;
+      return <Readout heading={dateText(ms, ISO, context.zone)} rows={found} />;
     },
     series: series.map(({ column, values }) => ({ name: column.name, times, values })),
   };

@@ -54,10 +54,10 @@ function pictureOf(
   series: Series[],
   times: number[],
   tooltip: Json,
-  { theme, utc, interpolate }: Context,
+  { theme, zone, interpolate }: Context,
 ): Picture {
   const lines = linesOf(series, times);
-  const scales = scalesOf(lines, utc);
+  const scales = scalesOf(lines, zone);
   for (const scale of scales.values()) scale.title = interpolate(scale.title ?? '');
   const drawn = lines.flatMap((line) => {
     const scale = scales.get(line.scale);
@@ -71,7 +71,7 @@ function pictureOf(
     exemplars: exemplarsOf(drawn),
     paint: (canvas) => paintLines(drawn, times, canvas, theme),
     tooltip: (stop, share) => (
-      <Readout heading={dateText(times[stop] ?? 0, ISO, utc)} rows={rowsAt(drawn, stop, share, tooltip)} />
+      <Readout heading={dateText(times[stop] ?? 0, ISO, zone)} rows={rowsAt(drawn, stop, share, tooltip)} />
     ),
     series: series.map(({ column, values }) => ({ name: column.name, times, values })),
   };

@@ -2,6 +2,7 @@
 
 import { nodeNow } from '../../clock';
 import { pad } from '../../time_text';
+import type { Zone } from '../../zone';
 import { dateText, fromNow, ISO } from './dates';
 
 /** A stat shows the suffix in a smaller font. */
@@ -11,7 +12,7 @@ export interface Formatted {
   suffix?: string;
 }
 
-type Format = (value: number, decimals: number | undefined, utc: boolean) => Formatted;
+type Format = (value: number, decimals: number | undefined, zone: Zone) => Formatted;
 
 export const joined = ({ prefix = '', text, suffix = '' }: Formatted) => prefix + text + suffix;
 
@@ -63,8 +64,8 @@ function counted(unit: string): Format {
 }
 
 function currency(symbol: string, isAfter = false, amount = scaled(1_000, COUNTS)): Format {
-  return (value, decimals, utc) => {
-    const { text, suffix = '' } = amount(Math.abs(value), decimals, utc);
+  return (value, decimals, zone) => {
+    const { text, suffix = '' } = amount(Math.abs(value), decimals, zone);
     const sign = value < 0 ? '-' : '';
     return isAfter
       ? { prefix: sign, text, suffix: suffix + symbol }
@@ -146,10 +147,10 @@ function clock(unitMs: number): Format {
 }
 
 function dated(pattern: string, today = pattern): Format {
-  return (ms, _, utc) => {
+  return (ms, _, zone) => {
     const isToday =
-      today !== pattern && dateText(ms, 'YYYYMMDD', utc) === dateText(nodeNow(), 'YYYYMMDD', utc);
-    return { text: dateText(ms, isToday ? today : pattern, utc) };
+      today !== pattern && dateText(ms, 'YYYYMMDD', zone) === dateText(nodeNow(), 'YYYYMMDD', zone);
+    return { text: dateText(ms, isToday ? today : pattern, zone) };
   };
 }
 
@@ -194,7 +195,7 @@ const FORMATS = new Map<string, Format>(
     m: timed('min', ['min', 'hour', 'day', 'week', 'year']),
     h: timed('hour', ['hour', 'day', 'week', 'year']),
     d: timed('day', ['day', 'week', 'year']),
-    timeticks: (value, decimals, utc) => seconds(value / 100, decimals, utc),
+    timeticks: (value, decimals, zone) => seconds(value / 100, decimals, zone),
     dtdurationms: duration(1, 'milliseconds'),
     dtdurations: duration(1e3, 'seconds'),
     dthms: (value) => ({ text: hms(Math.abs(value)), suffix: ago(value) }),
@@ -299,9 +300,9 @@ function custom(unit: string): Format {
   }
 }
 
-export function format(value: number, unit: string, decimals: number | undefined, utc: boolean): Formatted {
+export function format(value: number, unit: string, decimals: number | undefined, zone: Zone): Formatted {
   if (!Number.isFinite(value)) return { text: String(value).replace('Infinity', '∞') };
-  return (FORMATS.get(unit || 'none') ?? custom(unit))(value, decimals, utc);
+  return (FORMATS.get(unit || 'none') ?? custom(unit))(value, decimals, zone);
 }
 
 /** Whether round values of the unit are powers of two. */

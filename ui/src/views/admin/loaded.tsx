@@ -3,8 +3,7 @@
 import type { ComponentChild } from 'preact';
 import { Empty, ErrorMessage, Placeholder } from '../../components';
 import { useApi } from '../../status/load';
-import { timeText } from '../../time';
-import { useUrlState } from '../../url_state';
+import { currentZone, timeText } from '../../time';
 
 export function Loaded<T>({
   path,
@@ -40,5 +39,5 @@ export function Commands({ commands }: { commands: [string, string][] }) {
 }
 
 export function Time({ time }: { time: string }) {
-  return <>{timeText(Date.parse(time), useUrlState().params.get('tz') === 'utc')}</>;
+  return <>{timeText(Date.parse(time), currentZone())}</>;
 }

@@ -14,6 +14,7 @@ import { useStore } from '../../store';
 import { lengthText, type Span, timeText, useTimeRange } from '../../time';
 import { formatValue } from '../../units';
 import { navigate, now, setParams, urlOf, useUrlState } from '../../url_state';
+import type { Zone } from '../../zone';
 import { runAction } from './actions';
 import { AlertHistory } from './history';
 
@@ -140,7 +141,7 @@ function AlertChart({ alert, rule }: { alert: Alert; rule: NonNullable<Alert['ru
 }
 
 /** Acknowledges with a comment, also in place of somebody else. */
-function Acknowledgement({ alert: { fingerprint, acknowledgement }, utc }: { alert: Alert; utc: boolean }) {
+function Acknowledgement({ alert: { fingerprint, acknowledgement }, zone }: { alert: Alert; zone: Zone }) {
   const submit = (event: SubmitEvent) => {
     event.preventDefault();
     const form = event.currentTarget as HTMLFormElement;
@@ -155,7 +156,7 @@ function Acknowledgement({ alert: { fingerprint, acknowledgement }, utc }: { ale
     <>
       {acknowledgement && (
         <p>
-          Acknowledged by <b>{acknowledgement.by}</b> at {timeText(Date.parse(acknowledgement.at), utc)}
+          Acknowledged by <b>{acknowledgement.by}</b> at {timeText(Date.parse(acknowledgement.at), zone)}
           {acknowledgement.comment && ': '}
           <bdi>{acknowledgement.comment}</bdi>
         </p>
@@ -170,7 +171,7 @@ function Acknowledgement({ alert: { fingerprint, acknowledgement }, utc }: { ale
 
 export function AlertDetails({ alert }: { alert: Alert }) {
   const { rule, routing, labels, generatorURL } = alert;
-  const { utc } = useTimeRange();
+  const { zone } = useTimeRange();
   const filter = useUrlState().params.get('filter') ?? '';
   return (
     <div class="alert-details">
@@ -192,7 +193,7 @@ export function AlertDetails({ alert }: { alert: Alert }) {
         </ul>
         <p class="links">
           <span class="faint">
-            Since {timeText(Date.parse(alert.activeAt), utc)}
+            Since {timeText(Date.parse(alert.activeAt), zone)}
             {rule && `, value ${formatValue(Number(rule.value.replace('Inf', 'Infinity')))}`}
           </span>
           <a href={diagnosisUrl(alert)}>Diagnose</a>
@@ -208,7 +209,7 @@ export function AlertDetails({ alert }: { alert: Alert }) {
             </a>
           ))}
         </p>
-        {routing && alert.urgency !== 'expected' && <Acknowledgement alert={alert} utc={utc} />}
+        {routing && alert.urgency !== 'expected' && <Acknowledgement alert={alert} zone={zone} />}
       </div>
       {routing && (
         <div>

@@ -31,17 +31,17 @@ const useEvents = (params: Params) =>
 
 /** A storm pushes older events out, which must not read as if they had never happened. */
 function Start({ time }: { time: string | null | undefined }) {
-  const { utc } = useTimeRange();
+  const { zone } = useTimeRange();
   if (!time) return null;
   return (
     <p class="faint">
-      The history begins at {timeText(Date.parse(time), utc)}. Only the newest events are kept.
+      The history begins at {timeText(Date.parse(time), zone)}. Only the newest events are kept.
     </p>
   );
 }
 
 function Events({ events, withSubject }: { events: AlertEvent[]; withSubject?: boolean }) {
-  const { utc } = useTimeRange();
+  const { zone } = useTimeRange();
   return (
     <ol class="alert-events" aria-label="History">
       {events.map(({ time, kind, subject, receiver, detail }, at) => {
@@ -49,7 +49,7 @@ function Events({ events, withSubject }: { events: AlertEvent[]; withSubject?: b
         return (
           <li key={at}>
             <time class="faint" dateTime={time}>
-              {timeText(Date.parse(time), utc)}
+              {timeText(Date.parse(time), zone)}
             </time>
             <div>
               <StatusIcon state={state} /> {word} <b>{receiver}</b> <bdi class="faint">{detail}</bdi>

@@ -68,8 +68,8 @@ interface FormProps {
 }
 
 function Form({ old, ...given }: FormProps) {
-  const { utc } = useTimeRange();
-  const shown = (time: string) => timeText(Date.parse(time), utc);
+  const { zone } = useTimeRange();
+  const shown = (time: string) => timeText(Date.parse(time), zone);
   const [fields, setFields] = useState({
     ...given,
     start: old ? shown(old.startsAt) : 'now',
@@ -85,12 +85,12 @@ function Form({ old, ...given }: FormProps) {
   });
   const last = useStore(outcome);
   const matchers = parseMatchers(fields.matchers);
-  const span = silenceSpan(fields.start, fields.end, nodeNow(), utc);
+  const span = silenceSpan(fields.start, fields.end, nodeNow(), zone);
   const isValid = matchers && typeof span !== 'string';
   const submit = (event: SubmitEvent) => {
     event.preventDefault();
     // A duration counts from the moment of saving.
-    const span = silenceSpan(fields.start, fields.end, nodeNow(), utc);
+    const span = silenceSpan(fields.start, fields.end, nodeNow(), zone);
     if (!matchers || typeof span === 'string') return;
     // With another start, the node would replace the silence instead of changing it.
     const keepsStart = old && fields.start === shown(old.startsAt);
@@ -147,7 +147,8 @@ function Form({ old, ...given }: FormProps) {
         </p>
       ) : (
         <p class="faint">
-          From {timeText(span.fromMs, utc)} until {timeText(span.toMs, utc)}, {utc ? 'UTC' : 'local time'}
+          From {timeText(span.fromMs, zone)} until {timeText(span.toMs, zone)},{' '}
+          {zone === 'local' ? 'local time' : zone}
         </p>
       )}
       <label>

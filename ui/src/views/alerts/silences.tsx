@@ -8,6 +8,7 @@ import { usePolled } from '../../polling';
 import { durationMs, lengthText, timeText, useTimeRange } from '../../time';
 import { plural } from '../../units';
 import { setParams, useUrlState } from '../../url_state';
+import type { Zone } from '../../zone';
 import { runAction } from './actions';
 import { expire } from './silence_editor';
 
@@ -15,13 +16,13 @@ const POLL_MS = 15_000;
 const MAX_SHOWN = 100;
 const EXTENSIONS = ['1h', '1d'];
 
-function SilenceRow({ silence, utc }: { silence: api.Silence; utc: boolean }) {
+function SilenceRow({ silence, zone }: { silence: api.Silence; zone: Zone }) {
   const { id, matchers, createdBy, comment, status } = silence;
   const [startMs, endMs] = [Date.parse(silence.startsAt), Date.parse(silence.endsAt)];
   const isExpired = status.state === 'expired';
   const when = {
     active: `ends in ${lengthText(endMs - nodeNow())}, at`,
-    pending: `from ${timeText(startMs, utc)} until`,
+    pending: `from ${timeText(startMs, zone)} until`,
     expired: 'at',
   }[status.state];
   const extend = (by: string) =>
@@ -30,7 +31,7 @@ function SilenceRow({ silence, utc }: { silence: api.Silence; utc: boolean }) {
       const current = await api.fetchSilence(id);
       const toMs = Date.parse(current.endsAt) + (durationMs(by) ?? 0);
       await api.saveSilence({ ...current, endsAt: new Date(toMs).toISOString() });
-      return { text: `The silence lasts until ${timeText(toMs, utc)}.` };
+      return { text: `The silence lasts until ${timeText(toMs, zone)}.` };
     });
   return (
     <li>
@@ -41,7 +42,7 @@ function SilenceRow({ silence, utc }: { silence: api.Silence; utc: boolean }) {
         </p>
         <p class="faint">
           <span class={`tag ${status.state === 'active' ? 'good' : ''}`}>{status.state}</span> {when}{' '}
-          {timeText(endMs, utc)} · {createdBy}
+          {timeText(endMs, zone)} · {createdBy}
         </p>
       </div>
       <div class="actions">
@@ -66,7 +67,7 @@ function SilenceRow({ silence, utc }: { silence: api.Silence; utc: boolean }) {
 
 export function Silences() {
   const { params } = useUrlState();
-  const { utc } = useTimeRange();
+  const { zone } = useTimeRange();
   const withExpired = params.has('expired');
   const search = (params.get('search') ?? '').toLowerCase();
   const { data, error } = usePolled(POLL_MS, `silences ${withExpired}`, (signal) =>
@@ -87,7 +88,7 @@ export function Silences() {
       {!!found?.length && (
         <ul class="silences sheet">
           {found.slice(0, MAX_SHOWN).map((silence) => (
-            <SilenceRow key={silence.id} silence={silence} utc={utc} />
+            <SilenceRow key={silence.id} silence={silence} zone={zone} />
           ))}
         </ul>
       )}

@@ -6,6 +6,7 @@ import { LOCAL, type Point, query, useRequest } from '../../query';
 import { fullName } from '../../series';
 import { clockText } from '../../time';
 import { plural } from '../../units';
+import type { Zone } from '../../zone';
 
 const AROUND_MS = 10 * 60e3;
 
@@ -73,13 +74,13 @@ async function eventsAround(atMs: number, signal: AbortSignal): Promise<ChangeEv
   ];
 }
 
-export function Events({ atMs, utc }: { atMs: number; utc: boolean }) {
+export function Events({ atMs, zone }: { atMs: number; zone: Zone }) {
   const { data, error } = useRequest(String(atMs), (signal) => eventsAround(atMs, signal));
   if (error) return <ErrorMessage error={error} />;
   if (!data?.length) return null;
   return (
     <section class="sheet">
-      <h2>Events within ten minutes of {clockText(atMs, utc)}</h2>
+      <h2>Events within ten minutes of {clockText(atMs, zone)}</h2>
       <ul class="events">
         {data.map(({ state, text }) => (
           <li key={text}>

@@ -6,6 +6,7 @@ import type { Diagnosis, LogChanges, PatternChange } from '../../openapi';
 import { shortened } from '../../series';
 import { timeText } from '../../time';
 import { count, plural } from '../../units';
+import type { Zone } from '../../zone';
 import { onsetText, Shape } from './onset';
 
 const MAX_SHOWN_CHARS = 400;
@@ -44,7 +45,7 @@ function Folded({ change, diagnosis }: { change: PatternChange; diagnosis: Diagn
   );
 }
 
-function Row({ change, diagnosis, utc }: { change: PatternChange; diagnosis: Diagnosis; utc: boolean }) {
+function Row({ change, diagnosis, zone }: { change: PatternChange; diagnosis: Diagnosis; zone: Zone }) {
   const { pattern, service, level, query, before, after, expected, onset, values } = change;
   return (
     <li class="change">
@@ -65,23 +66,23 @@ function Row({ change, diagnosis, utc }: { change: PatternChange; diagnosis: Dia
         </span>
       </p>
       <p class="when">
-        <span title={timeText(onset * 1e3, utc)}>{onsetText(onset, diagnosis)}</span>
+        <span title={timeText(onset * 1e3, zone)}>{onsetText(onset, diagnosis)}</span>
       </p>
       <Folded change={change} diagnosis={diagnosis} />
     </li>
   );
 }
 
-export function Patterns({ logs, diagnosis, utc }: { logs: LogChanges; diagnosis: Diagnosis; utc: boolean }) {
+export function Patterns({ logs, diagnosis, zone }: { logs: LogChanges; diagnosis: Diagnosis; zone: Zone }) {
   const { patterns, compared, start, end } = logs;
-  const rows = patterns.map((change) => <Row key={change.query} {...{ change, diagnosis, utc }} />);
+  const rows = patterns.map((change) => <Row key={change.query} {...{ change, diagnosis, zone }} />);
   return (
     <section class="sheet ranking" aria-label="Changed in the logs">
       <header>
         <h2>Changed in the logs</h2>
       </header>
       <p class="help faint">
-        Compared {plural(compared, 'line')} from {timeText(start * 1e3, utc)} to {timeText(end * 1e3, utc)}.{' '}
+        Compared {plural(compared, 'line')} from {timeText(start * 1e3, zone)} to {timeText(end * 1e3, zone)}.{' '}
         {rows.length > 0 && 'These patterns are new or far more frequent. The likeliest cause is first.'}
       </p>
       {rows.length > 0 ? (

@@ -9,6 +9,7 @@ import { shortened } from '../../series';
 import { clockText, timeText } from '../../time';
 import { boundUnitOf, count, formatValue, plural, type Unit, unitOf } from '../../units';
 import { setParams, urlOf, useUrlState } from '../../url_state';
+import type { Zone } from '../../zone';
 import { onsetText, referenceOf, Shape } from './onset';
 import { Patterns } from './patterns';
 
@@ -59,7 +60,7 @@ function measureOf({ query, before, after }: Change): { measure?: string; unit: 
   return isRate ? { measure: 'rate', unit } : { unit };
 }
 
-function Row({ change, diagnosis, utc }: { change: Change; diagnosis: Diagnosis; utc: boolean }) {
+function Row({ change, diagnosis, zone }: { change: Change; diagnosis: Diagnosis; zone: Zone }) {
   const { metric, query, kind, presence, correlation, before, after, onset } = change;
   const isSubject = change === diagnosis.subject;
   const { measure, unit } = measureOf(change);
@@ -82,8 +83,8 @@ function Row({ change, diagnosis, utc }: { change: Change; diagnosis: Diagnosis;
         <b>{presence ?? formatValue(after, unit)}</b>
       </p>
       <p class="when">
-        <span title={timeText(onset * 1e3, utc)}>
-          {isSubject ? `at ${clockText(onset * 1e3, utc)}` : onsetText(onset, diagnosis)}
+        <span title={timeText(onset * 1e3, zone)}>
+          {isSubject ? `at ${clockText(onset * 1e3, zone)}` : onsetText(onset, diagnosis)}
         </span>
         {!isSubject && <span class="faint">correlation {correlation.toFixed(2).replace('-', '−')}</span>}
       </p>
@@ -122,7 +123,7 @@ function notesOf({ doubts = [], warnings }: Diagnosis): string[] {
   ];
 }
 
-export function Ranking({ diagnosis, utc }: { diagnosis: Diagnosis; utc: boolean }) {
+export function Ranking({ diagnosis, zone }: { diagnosis: Diagnosis; zone: Zone }) {
   const { subject, changes, compared, logs, start, end } = diagnosis;
   const given = useUrlState().params.get('kind');
   const chosen = Object.keys(KINDS).find((kind) => kind === given);
@@ -134,26 +135,26 @@ export function Ranking({ diagnosis, utc }: { diagnosis: Diagnosis; utc: boolean
       {subject && (
         <section class="sheet" aria-label="Subject">
           <ul>
-            <Row change={subject} diagnosis={diagnosis} utc={utc} />
+            <Row change={subject} diagnosis={diagnosis} zone={zone} />
           </ul>
         </section>
       )}
-      {logs && <Patterns logs={logs} diagnosis={diagnosis} utc={utc} />}
+      {logs && <Patterns logs={logs} diagnosis={diagnosis} zone={zone} />}
       <section class="sheet ranking" aria-label={title}>
         <header>
           <h2>{title}</h2>
           {changes.length > 0 && <KindFilter changes={changes} chosen={chosen} />}
         </header>
         <p class="help faint">
-          Compared {plural(compared, 'series', 'series')} from {timeText(start * 1e3, utc)} to{' '}
-          {timeText(end * 1e3, utc)}.{' '}
+          Compared {plural(compared, 'series', 'series')} from {timeText(start * 1e3, zone)} to{' '}
+          {timeText(end * 1e3, zone)}.{' '}
           {shown.length > 0 &&
-            `The best match is first. Each chart has its own scale, and its dashed line is at ${clockText(referenceOf(diagnosis) * 1e3, utc)}.`}
+            `The best match is first. Each chart has its own scale, and its dashed line is at ${clockText(referenceOf(diagnosis) * 1e3, zone)}.`}
         </p>
         {shown.length > 0 ? (
           <ol>
             {shown.map((change) => (
-              <Row key={change.query} {...{ change, diagnosis, utc }} />
+              <Row key={change.query} {...{ change, diagnosis, zone }} />
             ))}
           </ol>
         ) : (

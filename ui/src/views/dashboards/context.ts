@@ -13,6 +13,7 @@ import { scrapeIntervalMs } from '../../scrape_interval';
 import { useStore } from '../../store';
 import { durationText, type Span, spanOf, useTimeRange, viewDefaults } from '../../time';
 import { now, setParams, useUrlState } from '../../url_state';
+import { zoneNamed } from '../../zone';
 
 /** A file can't make its viewers query more often than this. */
 const MIN_REFRESH_MS = 5_000;
@@ -36,15 +37,15 @@ export interface Context extends Resolved {
 function useDefaults(dashboard: Json): boolean {
   const range = object(dashboard['time']);
   const [from, to, refresh] = [text(range['from']), text(range['to']), text(dashboard['refresh'])];
-  const utc = text(dashboard['timezone']).toLowerCase() === 'utc';
+  const zone = zoneNamed(text(dashboard['timezone']));
   const defaults = useMemo(() => {
     const everyMs = Math.min(MAX_REFRESH_MS, intervalMs(refresh) ?? 0);
     return {
-      ...(spanOf(from, to, now.get(), utc) ? { from, to } : {}),
+      ...(spanOf(from, to, now.get(), 'UTC') ? { from, to } : {}),
       ...(everyMs ? { refresh: durationText(Math.max(MIN_REFRESH_MS, everyMs)) } : {}),
-      utc,
+      zone,
     };
-  }, [from, to, refresh, utc]);
+  }, [from, to, refresh, zone]);
   useLayoutEffect(() => {
     viewDefaults.set(defaults);
     return () => viewDefaults.set(undefined);
@@ -55,7 +56,7 @@ function useDefaults(dashboard: Json): boolean {
 export function useDashboardContext(uid: string, dashboard: Json) {
   const { params } = useUrlState();
   const range = useTimeRange();
-  const { from, to, utc } = range;
+  const { from, to, zone } = range;
   const round = useStore(refreshCount);
   const isReady = useDefaults(dashboard);
   const sources = useMemo(() => sourcesOf(dashboard), [dashboard]);
@@ -69,7 +70,7 @@ export function useDashboardContext(uid: string, dashboard: Json) {
   const known = useRef(new Map<string, string[]>());
   const checked = useRef<ReadonlySet<string>>(new Set());
   const defaults = useMemo(() => new Map<string, string[]>(), [source]);
-  const selection = JSON.stringify([chosen, from, to, utc, round]) + source;
+  const selection = JSON.stringify([chosen, from, to, zone, round]) + source;
   // The clock doesn't interrupt a search for values, which might otherwise never finish.
   const running = useRef<{ selection: string; span: Span & { clockMs: number } }>(undefined);
   const latest = { ...range, clockMs: useStore(now) };
@@ -78,7 +79,7 @@ export function useDashboardContext(uid: string, dashboard: Json) {
   const loaded = useRequest(isReady ? key : undefined, async (signal): Promise<Context> => {
     running.current = { selection, span: { fromMs, toMs, clockMs } };
     const nowMs = from.startsWith('now') ? clockMs : undefined;
-    const time = { fromMs, toMs, utc, nowMs, scrapeMs: await scrapeIntervalMs() };
+    const time = { fromMs, toMs, zone, nowMs, scrapeMs: await scrapeIntervalMs() };
     const used = new Map<string, string[]>();
     const lookUp = async (query: string, followsTime: boolean, isForLoki: boolean) => {
       const request = JSON.stringify([

@@ -7,7 +7,7 @@ import { sourceOf } from '../../dashboard/model';
 import { text } from '../../dashboard/read';
 import { deleteDashboard, listDashboards, type Summary, saveDashboard } from '../../dashboard/requests';
 import { useRequest } from '../../query';
-import { timeControls, timeText } from '../../time';
+import { currentZone, timeControls, timeText } from '../../time';
 import { navigate, setParams, toggled, urlOf, useUrlState } from '../../url_state';
 import { draftKeyOf, drafts, hasChanges, setDraft, startDraft } from './drafts';
 import { ImportDialog } from './import';
@@ -61,7 +61,7 @@ function Tag({ tag }: { tag: string }) {
 
 function Entry({ summary, onDelete }: { summary: Summary; onDelete: () => void }) {
   const { uid, title, tags, updatedAt, updatedBy } = summary;
-  const utc = useUrlState().params.get('tz') === 'utc';
+  const zone = currentZone();
   return (
     <li>
       <div>
@@ -74,7 +74,7 @@ function Entry({ summary, onDelete }: { summary: Summary; onDelete: () => void }
         ))}
       </div>
       <span class="faint wide">
-        {timeText(Date.parse(updatedAt), utc).slice(0, 16)}
+        {timeText(Date.parse(updatedAt), zone).slice(0, 16)}
         {updatedBy && ` by ${updatedBy}`}
       </span>
       <button type="button" class="link" aria-label={`Delete ${title}`} onClick={onDelete}>

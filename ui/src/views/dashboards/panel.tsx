@@ -16,6 +16,7 @@ import { clockText, useTimeRange } from '../../time';
 import { BUCKET } from '../../trace_metrics';
 import { MAX_LISTED, traceLink } from '../../traces/markers';
 import { urlOf } from '../../url_state';
+import type { Zone } from '../../zone';
 import type { Context } from './context';
 import { Links } from './links';
 import { type Loaded, usePanelData, useSight, type Wanted } from './panel_data';
@@ -43,7 +44,7 @@ function QueryLinks({ queries }: { queries: Query[] }) {
 }
 
 /** The highest exemplars, for keyboards and for the panels that have no markers. */
-function ExemplarLinks({ data, utc }: { data: Loaded; utc: boolean }) {
+function ExemplarLinks({ data, zone }: { data: Loaded; zone: Zone }) {
   const all = data.frames.flatMap(({ fields }) => fields.flatMap(({ exemplars = [] }) => exemplars));
   const height = ({ labels, value }: (typeof all)[number]) => Number(labels[BUCKET] ?? value);
   return (
@@ -53,7 +54,7 @@ function ExemplarLinks({ data, utc }: { data: Loaded; utc: boolean }) {
         .slice(0, MAX_LISTED)
         .map((one, at) => (
           <a key={at} href={traceLink(one)}>
-            Trace at {clockText(one.atMs, utc)}
+            Trace at {clockText(one.atMs, zone)}
           </a>
         ))}
     </>
@@ -79,7 +80,7 @@ interface ContentProps {
   data: Loaded;
   scope: Scope;
   schemaVersion: number | undefined;
-  utc: boolean;
+  zone: Zone;
   width: number;
   height: number;
 }
@@ -90,7 +91,9 @@ function Transformed({ panel, data, scope, schemaVersion, ...rest }: ContentProp
     () => transform(data.frames, objects(panel['transformations']), interpolate, schemaVersion),
     [data, panel, interpolate, schemaVersion],
   );
-  return <PanelContent {...{ panel, frames, interpolate, span: data.span, cuts: data.cuts, ...rest }} />;
+  return (
+    <PanelContent {...{ panel, frames, interpolate, span: data.span, cuts: data.cuts, marks: [], ...rest }} />
+  );
 }
 
 /** Shows what the content throws, and tries again when it changes. */
@@ -119,7 +122,7 @@ function planOf(json: Json, outer: Scope, { time, sources, round, clockMs }: Con
     const [span, timeNote] = panelSpan(time, setting('timeFrom'), setting('timeShift'));
     const scope = withValues(outer, builtIns(span, { maxDataPoints: width }));
     // Grafana leaves a query in a text panel, but doesn't run it.
-    const queries = panel['type'] === 'text' ? [] : queriesOf(panel, outer, span, time.utc, width, sources);
+    const queries = panel['type'] === 'text' ? [] : queriesOf(panel, outer, span, time.zone, width, sources);
     // A range such as today stays the same while its data grows.
     const untilMs = Math.min(span.toMs, clockMs);
     const wanted = { queries, span, round, untilMs, isHeatmap: panel['type'] === 'heatmap' };
@@ -199,7 +202,7 @@ export function PanelView({ json, scope, context, missing, handle, menu }: Panel
           data,
           scope: drawnScope,
           schemaVersion: context.schemaVersion,
-          utc: context.time.utc,
+          zone: context.time.zone,
           width,
           height,
           queries,
@@ -226,7 +229,7 @@ export function PanelView({ json, scope, context, missing, handle, menu }: Panel
               {description && <p class="dash-text">{description}</p>}
               {menu?.(close)}
               <QueryLinks queries={queries} />
-              {data && <ExemplarLinks data={data} utc={context.time.utc} />}
+              {data && <ExemplarLinks data={data} zone={context.time.zone} />}
               <Links owner={json} scope={scope} variables={context.variables} />
             </div>
           )}

@@ -113,14 +113,14 @@ interface AnalysedChartProps {
 
 export function AnalysedChart({ chart, expression, index, selection }: AnalysedChartProps) {
   const { params } = useUrlState();
-  const { span, utc, unit } = chart;
+  const { span, zone, unit } = chart;
   const { grid, rows } = chart.matrix;
   const [wantsBand, wantsOutliers] = [
     params.has(paramOf('expected', index)),
     params.has(paramOf('odd', index)),
   ];
   const atParam = paramOf('at', index);
-  const givenMs = timeMs(params.get(atParam) ?? '', span.toMs, utc) ?? Number.NaN;
+  const givenMs = timeMs(params.get(atParam) ?? '', span.toMs, zone) ?? Number.NaN;
   const chosenMs = wantsBand && givenMs >= span.fromMs && givenMs <= span.toMs ? givenMs : undefined;
   const choose = (ms?: number) => setParams({ [atParam]: ms ? new Date(ms).toISOString() : undefined });
   const visible = wantsBand ? rows.filter(({ labels }) => isDrawn(labels, selection)) : [];
@@ -169,7 +169,7 @@ export function AnalysedChart({ chart, expression, index, selection }: AnalysedC
       {error && <ErrorMessage error={error} />}
       {wantsBand && (
         <Expected
-          {...{ expression, utc }}
+          {...{ expression, zone }}
           loaded={expected}
           colour={styleColourOf(Math.max(0, focus))}
           shown={matrix.notes}

@@ -73,7 +73,7 @@ export function Exemplars({ plot, matrix, expression, time, isHeat, unit }: Exem
     <>
       <Markers
         markers={places.map((place) => ({ ...place, text: valueText(place.exemplar) }))}
-        utc={time.utc}
+        zone={time.zone}
       />
       <p class="help faint exemplars">
         <span>
@@ -81,8 +81,8 @@ export function Exemplars({ plot, matrix, expression, time, isHeat, unit }: Exem
           {listed.length > 0 && 'Click one to open its trace. The highest:'}
         </span>
         {listed.map((one, at) => (
-          <a key={at} href={traceLink(one)} title={exemplarTitle(one, valueText(one), time.utc)}>
-            {isCounted ? clockText(one.atMs, time.utc) : valueText(one)}
+          <a key={at} href={traceLink(one)} title={exemplarTitle(one, valueText(one), time.zone)}>
+            {isCounted ? clockText(one.atMs, time.zone) : valueText(one)}
           </a>
         ))}
       </p>

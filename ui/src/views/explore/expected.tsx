@@ -10,6 +10,7 @@ import { queryRange, useRequest } from '../../query';
 import { timeText } from '../../time';
 import { count } from '../../units';
 import { useUrlState } from '../../url_state';
+import type { Zone } from '../../zone';
 
 /** The user may have hidden the most unusual series, so this many are asked for. */
 const MAX_EXPLAINED = 100;
@@ -76,9 +77,9 @@ export function useExpected(expression: string, rows: Row[], grid: Grid, atMs: n
 
 type Loaded = ReturnType<typeof useExpected>;
 
-function Sentence({ loaded: { explained, explanation, among }, utc }: { loaded: Loaded; utc: boolean }) {
+function Sentence({ loaded: { explained, explanation, among }, zone }: { loaded: Loaded; zone: Zone }) {
   if (!explained) return null;
-  const when = timeText(explained.atMs, utc);
+  const when = timeText(explained.atMs, zone);
   if (!explanation) {
     return (
       <p role="status">
@@ -122,14 +123,14 @@ interface ExpectedProps {
   loaded: Loaded;
   expression: string;
   colour: string;
-  utc: boolean;
+  zone: Zone;
   /** Warnings that the view shows already. */
   shown: string[];
   /** Returns to the end of the range, if a point is chosen. */
   onEnd: (() => void) | undefined;
 }
 
-export function Expected({ loaded, expression, colour, utc, shown, onEnd }: ExpectedProps) {
+export function Expected({ loaded, expression, colour, zone, shown, onEnd }: ExpectedProps) {
   const { band, isKnown, isScore, explained, error, loading } = loaded;
   if (isScore) {
     return (
@@ -159,7 +160,7 @@ export function Expected({ loaded, expression, colour, utc, shown, onEnd }: Expe
       )}
       {error && <ErrorMessage error={error} />}
       {!explained && !error && loading && <p class="faint">Comparing with the past…</p>}
-      <Sentence loaded={loaded} utc={utc} />
+      <Sentence loaded={loaded} zone={zone} />
       {isKnown && !band && notes.length === 0 && (
         <p class="faint">The series has no expected range in this time range.</p>
       )}

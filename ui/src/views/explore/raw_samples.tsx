@@ -12,6 +12,7 @@ import { type Column, Table } from '../../table';
 import { clockText, dayText, type TimeRange, timeText } from '../../time';
 import { count, plural } from '../../units';
 import { useUrlState } from '../../url_state';
+import type { Zone } from '../../zone';
 import { paramOf } from './choices';
 import { saveCsv } from './download';
 import { bucketsOf, type Sample, samplesCsv, samplesOf } from './samples';
@@ -60,10 +61,10 @@ function rowsOf(all: Series[]): Row[] {
   return rows;
 }
 
-const stampText = (ms: number, utc: boolean) =>
-  `${clockText(ms, utc)}.${new Date(ms).toISOString().slice(-4, -1)}`;
+const stampText = (ms: number, zone: Zone) =>
+  `${clockText(ms, zone)}.${new Date(ms).toISOString().slice(-4, -1)}`;
 
-const columnsOf = (utc: boolean): Column<Row>[] => [
+const columnsOf = (zone: Zone): Column<Row>[] => [
   {
     title: 'Series',
     cell: ({ labels }) => (
@@ -76,8 +77,8 @@ const columnsOf = (utc: boolean): Column<Row>[] => [
     title: 'Time',
     cell: ({ ms }) => (
       <span title={`Unix time ${ms / 1e3}`}>
-        <span class="wide">{dayText(ms, utc)} </span>
-        {stampText(ms, utc)}
+        <span class="wide">{dayText(ms, zone)} </span>
+        {stampText(ms, zone)}
       </span>
     ),
     by: ({ ms }) => ms,
@@ -113,7 +114,7 @@ function Buckets({ histogram }: { histogram: NativeHistogram }) {
   );
 }
 
-function SampleTable({ rows, utc }: { rows: Row[]; utc: boolean }) {
+function SampleTable({ rows, zone }: { rows: Row[]; zone: Zone }) {
   const [picked, pick] = useState<Row>();
   const isPicked = (row: Row) => row.ms === picked?.ms && fullName(row.labels) === fullName(picked.labels);
   const shown = rows.find(isPicked) ?? rows.find(({ value }) => typeof value !== 'string');
@@ -121,7 +122,7 @@ function SampleTable({ rows, utc }: { rows: Row[]; utc: boolean }) {
     <>
       <Table
         caption="Samples"
-        columns={columnsOf(utc)}
+        columns={columnsOf(zone)}
         rows={rows}
         maxHeight={shown ? 376 : 716}
         onRow={pick}
@@ -129,7 +130,7 @@ function SampleTable({ rows, utc }: { rows: Row[]; utc: boolean }) {
       />
       {shown && (
         <p class="only">
-          <LabelList labels={shown.labels} max={5_000} /> at {stampText(shown.ms, utc)}
+          <LabelList labels={shown.labels} max={5_000} /> at {stampText(shown.ms, zone)}
         </p>
       )}
       {shown && typeof shown.value !== 'string' && <Buckets histogram={shown.value} />}
@@ -170,7 +171,7 @@ export function RawSamples({
       <div class={`controls ${loading ? 'loading' : ''}`}>
         <p class="facts faint">
           {plural(total, 'sample')} of {plural(listed.length, 'series', 'series')}, evaluated at{' '}
-          {timeText(time.toMs, time.utc)}
+          {timeText(time.toMs, time.zone)}
           {total > rows.length && `. The table has the first ${count(rows.length)}; the CSV file has all.`}
         </p>
         <Search param={paramOf('filter', index)} label="Filter series" />
@@ -179,7 +180,7 @@ export function RawSamples({
         </button>
       </div>
       {rows.length > 0 ? (
-        <SampleTable rows={rows} utc={time.utc} />
+        <SampleTable rows={rows} zone={time.zone} />
       ) : (
         <Empty>
           {filter ? 'No series match this filter.' : 'No samples. Try a longer range in the brackets.'}

@@ -30,6 +30,7 @@ import { isTraceMetrics } from '../../trace_metrics';
 import { boundUnitOf, count, exactValue, plural, type Unit, unitOf } from '../../units';
 import { setParams, toggled, urlOf, useUrlState } from '../../url_state';
 import { WorldMap } from '../../world_map';
+import type { Zone } from '../../zone';
 import { type Choice, keyIn, paramOf, SHAPES, type Shape, STYLES, type Style, UNITS } from './choices';
 import { Options } from './options';
 import { type Plan, planOf, type Query } from './plan';
@@ -71,7 +72,7 @@ function nonFiniteNote(matrix: Matrix): string | undefined {
 }
 
 /** The table of series also has the last value with all its digits, because a finger can't open a tooltip. */
-function columnsOf(unit: Unit, utc: boolean, isAlone: boolean): Column<Row>[] {
+function columnsOf(unit: Unit, zone: Zone, isAlone: boolean): Column<Row>[] {
   // A narrow screen has room for one value: the exact one if there is no graph.
   const columns: Column<Row>[] = seriesColumns(unit).map((column, at) =>
     at === 1 ? { ...column, wide: isAlone } : column,
@@ -79,7 +80,7 @@ function columnsOf(unit: Unit, utc: boolean, isAlone: boolean): Column<Row>[] {
   columns.splice(2, 0, {
     title: 'Exact',
     cell: ({ last, endedMs }) =>
-      endedMs === undefined ? exactValue(last) : <span class="faint">last at {timeText(endedMs, utc)}</span>,
+      endedMs === undefined ? exactValue(last) : <span class="faint">last at {timeText(endedMs, zone)}</span>,
     figures: true,
     wide: !isAlone,
   });
@@ -120,7 +121,7 @@ function Graph({ matrix, expression, index, time, shape, style, unit, selection,
     exact: true,
     title: expression ?? 'all queries',
     span: time,
-    utc: time.utc,
+    zone: time.zone,
     height: isFull ? Math.max(320, innerHeight - 240) : 320,
     overlay: (plot) =>
       hasExemplars && (
@@ -169,7 +170,7 @@ function Drawn(props: DrawnProps) {
       )}
       <Table
         caption="Series"
-        columns={columnsOf(tableUnit, time.utc, shape === 'table')}
+        columns={columnsOf(tableUnit, time.zone, shape === 'table')}
         rows={matrix.rows}
         onRow={pick}
         isMarked={(row) => row === alone}

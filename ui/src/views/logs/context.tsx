@@ -31,7 +31,7 @@ function More({ paged: { rest, loadMore }, what }: { paged: PagedLines; what: 'e
 /** `id` is the time of the line and the checksum of its text. */
 export function Context({ id, stream: query }: { id: string; stream: string }) {
   const dialog = useModal();
-  const { utc } = useTimeRange();
+  const { zone } = useTimeRange();
   const options = optionsOf(useUrlState().params);
   const [, time = '0', checksum] = /^(\d{1,19})(?:-(\w+))?$/.exec(id) ?? [];
   const atNs = BigInt(time);
@@ -74,7 +74,7 @@ export function Context({ id, stream: query }: { id: string; stream: string }) {
       {lines && (
         <>
           <More paged={before} what="earlier" />
-          <LineList {...options} {...{ lines, utc, marked }} label="Lines of the stream" />
+          <LineList {...options} {...{ lines, zone, marked }} label="Lines of the stream" />
           <More paged={after} what="later" />
         </>
       )}

@@ -13,6 +13,7 @@ import type { Extend } from '../../plot';
 import { gridOf, useRequest } from '../../query';
 import { clockText, dayText, type Span, type TimeRange, zoomTo } from '../../time';
 import { count, plural } from '../../units';
+import type { Zone } from '../../zone';
 import { changeQuery } from './state';
 
 const HEIGHT_PX = 110;
@@ -141,7 +142,7 @@ function filterByLevel({ names }: Bars) {
   changeQuery((query) => withMetadataFilter(query, LEVEL_LABEL + filter));
 }
 
-function Drawn({ counts, utc }: { counts: Counts; utc: boolean }) {
+function Drawn({ counts, zone }: { counts: Counts; zone: Zone }) {
   const { grid, span, isExact } = counts;
   const { bars, matrix, extend } = useMemo(() => {
     const bars = counts.bars.filter(({ counts }) => totalOf(counts) > 0);
@@ -162,7 +163,7 @@ function Drawn({ counts, utc }: { counts: Counts; utc: boolean }) {
   const colours = bars.map(({ level }) => `var(${COLOURS[level]})`);
   const heading = (at: number) => {
     const [fromMs, toMs] = [(grid.start + at * grid.step) * 1e3, (grid.start + (at + 1) * grid.step) * 1e3];
-    return `${dayText(fromMs, utc)} ${clockText(fromMs, utc)} to ${clockText(toMs, utc)}`;
+    return `${dayText(fromMs, zone)} ${clockText(fromMs, zone)} to ${clockText(toMs, zone)}`;
   };
   const total = totalOf(bars.map(({ counts }) => totalOf(counts)));
   return (
@@ -189,7 +190,7 @@ function Drawn({ counts, utc }: { counts: Counts; utc: boolean }) {
         ))}
       </ul>
       <Chart
-        {...{ matrix, span, utc, extend }}
+        {...{ matrix, span, zone, extend }}
         bars={{ heading, colours, names: bars.map(({ level }) => level) }}
         title="lines by level"
         unit="plain"
@@ -220,7 +221,7 @@ export function Histogram({ query, time, isWaiting, all }: HistogramProps) {
   return (
     <div class={`histogram ${isWaiting || loading || !data ? 'loading' : ''}`}>
       {last.current ? (
-        <Drawn counts={last.current} utc={time.utc} />
+        <Drawn counts={last.current} zone={time.zone} />
       ) : (
         <Placeholder height={HEIGHT_PX + 28}>Counting lines…</Placeholder>
       )}

@@ -54,7 +54,7 @@ export function Metrics({ query, time }: { query: string; time: TimeRange }) {
       ) : (
         <>
           {!isTable && (
-            <Chart {...{ matrix, unit }} span={time} utc={time.utc} title={query} height={HEIGHT_PX} />
+            <Chart {...{ matrix, unit }} span={time} zone={time.zone} title={query} height={HEIGHT_PX} />
           )}
           <Table caption="Series" columns={seriesColumns(unit)} rows={matrix.rows} />
         </>

@@ -62,7 +62,7 @@ function Options({ children }: { children: ComponentChildren }) {
 function Lines({
   query,
   ...list
-}: { query: string } & Pick<LineListProps, 'lines' | 'utc' | 'onNearEnd' | 'footer'>) {
+}: { query: string } & Pick<LineListProps, 'lines' | 'zone' | 'onNearEnd' | 'footer'>) {
   const highlights = useMemo(() => highlightsOf(query), [query]);
   const options = optionsOf(useUrlState().params);
   return (
@@ -163,7 +163,7 @@ export function StoredLines({ query, time, onSample }: ResultsProps) {
             <Lines
               key={version}
               {...{ query, lines }}
-              utc={time.utc}
+              zone={time.zone}
               onNearEnd={() => rest === 'more' && paged.loadMore()}
               footer={<ListEnd paged={paged} />}
             />
@@ -174,7 +174,7 @@ export function StoredLines({ query, time, onSample }: ResultsProps) {
   );
 }
 
-export function LiveLines({ query, time: { utc }, onSample }: ResultsProps) {
+export function LiveLines({ query, time: { zone }, onSample }: ResultsProps) {
   const [isPaused, setPaused] = useState(false);
   const { lines, gap, refused, error } = useTail(query, isPaused);
   const sample = useSample(
@@ -197,7 +197,7 @@ export function LiveLines({ query, time: { utc }, onSample }: ResultsProps) {
   return (
     <>
       {error && <ErrorMessage error={error} />}
-      <Notes notes={gap ? [`Lines before ${clockText(gap.atMs, utc)} were skipped: ${gap.reason}.`] : []} />
+      <Notes notes={gap ? [`Lines before ${clockText(gap.atMs, zone)} were skipped: ${gap.reason}.`] : []} />
       <div class="log-results live">
         <FieldList {...{ query, sample }} span={undefined} isLoading={false} />
         <section class="sheet log-lines" aria-label="Result">
@@ -217,7 +217,7 @@ export function LiveLines({ query, time: { utc }, onSample }: ResultsProps) {
             </Options>
           </div>
           <Lines
-            {...{ query, lines, utc }}
+            {...{ query, lines, zone }}
             footer={lines.length === 0 && <p class="list-end faint">Waiting for lines…</p>}
           />
         </section>

@@ -16,13 +16,13 @@ function byAdvice(problems: Problem[]): [string, [Problem, ...Problem[]]][] {
 }
 
 function Finding({ problem: { summary, sinceMs, detail } }: { problem: Problem }) {
-  const { utc } = useTimeRange();
+  const { zone } = useTimeRange();
   return (
     <p class="finding">
       <b>{summary}</b> {detail}{' '}
       {sinceMs !== null && (
         <span class="faint">
-          Since {timeText(sinceMs, utc)} ({lengthText(nodeNow() - sinceMs)}).
+          Since {timeText(sinceMs, zone)} ({lengthText(nodeNow() - sinceMs)}).
         </span>
       )}
     </p>

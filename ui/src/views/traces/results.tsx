@@ -10,6 +10,7 @@ import { clockText, dayText, useTimeRange } from '../../time';
 import { type MatchedSpan, type Names, type Summary, searchTraces } from '../../traces/requests';
 import { count, plural } from '../../units';
 import { navigate, setParams, useUrlState } from '../../url_state';
+import type { Zone } from '../../zone';
 import { millisText, Name, nanosText, withSearch } from './parts';
 import { Scatter } from './scatter';
 
@@ -68,9 +69,9 @@ function matchedCell(row: Listed) {
   );
 }
 
-function columnsOf(traces: Summary[], utc: boolean): Column<Listed>[] {
+function columnsOf(traces: Summary[], zone: Zone): Column<Listed>[] {
   const longestMs = Math.max(1, ...traces.map(({ durationMs }) => durationMs));
-  const today = dayText(nodeNow(), utc);
+  const today = dayText(nodeNow(), zone);
   return [
     {
       title: 'Trace',
@@ -99,7 +100,7 @@ function columnsOf(traces: Summary[], utc: boolean): Column<Listed>[] {
       title: 'Start',
       wide: true,
       by: ({ startMs }) => startMs,
-      cell: ({ startMs }) => `${dayText(startMs, utc).replace(today, '')} ${clockText(startMs, utc)}`,
+      cell: ({ startMs }) => `${dayText(startMs, zone).replace(today, '')} ${clockText(startMs, zone)}`,
     },
     {
       title: 'Spans',
@@ -203,11 +204,11 @@ export function Results({ query, services }: { query: string; services: Loaded<N
           <Scatter
             traces={traces}
             range={isCut || warnings.length > 0 ? undefined : data.range}
-            utc={time.utc}
+            zone={time.zone}
           />
           <Table
             caption="Traces"
-            columns={columnsOf(traces, time.utc)}
+            columns={columnsOf(traces, time.zone)}
             rows={rows}
             across={matchedCell}
             onRow={open}

@@ -12,6 +12,7 @@ import { clockText, dayText, type Span, zoomTo } from '../../time';
 import type { Summary } from '../../traces/requests';
 import { plural } from '../../units';
 import { navigate } from '../../url_state';
+import type { Zone } from '../../zone';
 import { millisText, Name, withSearch } from './parts';
 
 const HEIGHT_PX = 180;
@@ -22,7 +23,7 @@ interface ScatterProps {
   traces: Summary[];
   /** The range in which `traces` are all that match. Without it, older ones are missing. */
   range: Span | undefined;
-  utc: boolean;
+  zone: Zone;
 }
 
 /** The axis leaves out the time that the search hasn't reached, which would seem to have no traces. */
@@ -34,7 +35,7 @@ function axisOf(traces: Summary[], range: Span | undefined): Span {
 }
 
 /** Draws the axes alone. Dragging across them zooms, as in every chart. */
-function useAxes({ traces, range, utc }: ScatterProps) {
+function useAxes({ traces, range, zone }: ScatterProps) {
   const [box, width] = useWidth<HTMLDivElement>();
   const [plot, setPlot] = useState<uPlot>();
   const dark = useStore(isDark);
@@ -49,14 +50,14 @@ function useAxes({ traces, range, utc }: ScatterProps) {
       notes: [],
     };
     const drawn = draw(box.current, {
-      ...{ matrix, span, utc, width, height: HEIGHT_PX, unit: 'seconds', heat: false },
+      ...{ matrix, span, zone, width, height: HEIGHT_PX, unit: 'seconds', heat: false },
       extend: ({ series }) => Object.assign(series[1] ?? {}, { paths: () => null, points: { show: false } }),
       onCursor: () => {},
       onSelect: zoomTo,
       onReady: setPlot,
     });
     return () => drawn.destroy();
-  }, [traces, width, utc, dark]);
+  }, [traces, width, zone, dark]);
   return { box, plot };
 }
 
@@ -66,7 +67,7 @@ function placeOf({ startMs, durationMs }: Summary, plot: uPlot) {
 }
 
 export function Scatter(props: ScatterProps) {
-  const { traces, utc } = props;
+  const { traces, zone } = props;
   const { box, plot } = useAxes(props);
   const [pointedId, point] = useState<string>();
   const inOrder = useMemo(() => [...traces].sort((a, b) => a.startMs - b.startMs), [traces]);
@@ -113,7 +114,7 @@ export function Scatter(props: ScatterProps) {
           <i class="pointed" style={{ left: `${place.left}px`, top: `${place.top}px` }} />
           <div class={`values ${place.left > plot.width / 2 ? 'on-left' : 'on-right'}`} role="status">
             <div class="faint">
-              {dayText(pointed.startMs, utc)} {clockText(pointed.startMs, utc)}
+              {dayText(pointed.startMs, zone)} {clockText(pointed.startMs, zone)}
             </div>
             <div class="value">
               <Name text={`${pointed.service} ${pointed.name}`} /> <b>{millisText(pointed.durationMs)}</b>

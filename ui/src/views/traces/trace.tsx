@@ -152,13 +152,13 @@ function Spans({ tree }: { tree: Tree }) {
 }
 
 function Facts({ tree }: { tree: Tree }) {
-  const { utc } = useTimeRange();
+  const { zone } = useTimeRange();
   const startMs = unixMs(tree.startUnixNs);
   const facts = [
     nanosText(tree.durationNs),
     plural(tree.byKey.size, 'span'),
     tree.errors.length > 0 && plural(tree.errors.length, 'error'),
-    `${dayText(startMs, utc)} ${clockText(startMs, utc)}`,
+    `${dayText(startMs, zone)} ${clockText(startMs, zone)}`,
   ];
   return <span>{facts.filter(Boolean).join(' · ')}</span>;
 }
