@@ -1,6 +1,7 @@
 // Requests to the node that serves the web UI. They carry the user's credential, can be aborted, and at most five run
 // at once.
 
+import { watched } from './liveness';
 import { Store } from './store';
 import { urlState } from './url_state';
 
@@ -32,13 +33,15 @@ export const loginPrompt = new Store<string | undefined>(undefined);
 /** Incrementing this repeats every request of the current view. */
 export const refreshCount = new Store(0);
 
+export const repeatRequests = () => refreshCount.set(refreshCount.get() + 1);
+
 const CREDENTIAL = 'quorate-authorization';
 
 /** Stores the credential until this tab is closed. */
 export function logIn(authorization: string) {
   sessionStorage.setItem(CREDENTIAL, authorization);
   loginPrompt.set(undefined);
-  refreshCount.set(refreshCount.get() + 1);
+  repeatRequests();
 }
 
 export function logOut() {
@@ -132,13 +135,14 @@ export async function request(url: string, options: RequestOptions = {}): Promis
   await turn(signal);
   try {
     const credential = sessionStorage.getItem(CREDENTIAL);
-    const response = await fetch(url, {
+    const sent = fetch(url, {
       method,
       headers: headers(options),
       signal: signal ?? null,
       redirect: 'manual',
       body: form ?? options.text ?? (body === undefined ? null : JSON.stringify(body)),
-    }).catch((error) => {
+    });
+    const response = await watched(sent, repeatRequests).catch((error) => {
       signal?.throwIfAborted();
       throw new ApiError(0, `this node is unreachable (${error.message})`);
     });

@@ -12,9 +12,11 @@ type Theme = (typeof THEMES)[number];
 
 const THEME = 'quorate-theme';
 
-export const theme = new Store<Theme>(
-  THEMES.find((name) => name === localStorage.getItem(THEME)) ?? 'system',
-);
+const themeNamed = (wanted: string | null) => THEMES.find((name) => name === wanted);
+
+const ownTheme = () => themeNamed(localStorage.getItem(THEME)) ?? 'system';
+
+export const theme = new Store<Theme>(ownTheme());
 
 /** Charts are redrawn when this changes. */
 export const isDark = new Store(false);
@@ -37,6 +39,12 @@ dark.addEventListener('change', applyTheme);
 export function chooseTheme(chosen: Theme) {
   localStorage.setItem(THEME, chosen);
   theme.set(chosen);
+  applyTheme();
+}
+
+/** Uses a theme without remembering it. Anything else than a theme's name brings the user's own back. */
+export function overrideTheme(name: string | null) {
+  theme.set(themeNamed(name) ?? ownTheme());
   applyTheme();
 }
 

@@ -5,10 +5,11 @@ import { AlertCounts, badgeText } from './alert_counts';
 import { logIn, loginPrompt } from './api';
 import { clockOffsetMs } from './clock';
 import { ButtonGroup, Icon, isShortcut, Notes, StatusIcon, useModal } from './components';
+import { silentSinceMs } from './liveness';
 import { Account, Navigation } from './navigation';
 import { ROUTES } from './routes';
 import { useStore } from './store';
-import { lengthText } from './time';
+import { clockText, currentZone, durationText, lengthText } from './time';
 import { TimeControls } from './time_controls';
 import { urlOf, useUrlState, viewTitle } from './url_state';
 
@@ -22,6 +23,29 @@ export function ClockWarning() {
   const length = lengthText(Math.abs(offsetMs) + 30_000);
   const how = `${length} ${offsetMs > 0 ? 'behind' : 'ahead of'}`;
   return <Notes notes={[`This device’s clock is ${how} the node’s. The web UI uses the node’s time.`]} />;
+}
+
+/** Says how old the values are while the node doesn't respond. */
+export function LivenessWarning() {
+  const sinceMs = useStore(silentSinceMs);
+  const [, tick] = useState(0);
+  useEffect(() => {
+    if (!sinceMs) return;
+    const timer = setInterval(() => tick(Date.now()), 1_000);
+    return () => clearInterval(timer);
+  }, [sinceMs]);
+  if (!sinceMs) return null;
+  return (
+    <section class="note bad liveness" aria-label="Connection">
+      <StatusIcon state="bad" />
+      <div>
+        <span role="status">
+          The node hasn’t responded since {clockText(sinceMs + clockOffsetMs.get(), currentZone())}.
+        </span>{' '}
+        What is shown is at least {durationText(Math.max(1_000, Date.now() - sinceMs))} old.
+      </div>
+    </section>
+  );
 }
 
 /** It is in every view, because whoever gets no notification believes that all is well. */
@@ -137,6 +161,7 @@ const KEYS: [string, string][] = [
   ['?', 'Show this help'],
   ['t', 'Switch between chart and table'],
   ['f', 'Toggle full screen'],
+  ['Esc', 'Leave the kiosk mode'],
   ['← →', 'Move the cursor in a chart'],
   ['Shift ← →', 'Select a time range; Enter zooms in'],
   ['Enter, Ctrl Enter', 'In a table: show only this series, hide it'],

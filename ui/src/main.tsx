@@ -2,7 +2,9 @@ import { render } from 'preact';
 import './styles/all.css';
 import { AlertCounts, useCountsPolling } from './alert_counts';
 import { useCallerPolling } from './caller';
-import { ClockWarning, Footer, Header, Login, StoppageWarning } from './layout';
+import { guardClicks } from './clicks';
+import { useKiosk } from './kiosk';
+import { ClockWarning, Footer, Header, LivenessWarning, Login, StoppageWarning } from './layout';
 import { Lazy } from './lazy';
 import type { View } from './routes';
 import { followLinks, useUrlState } from './url_state';
@@ -27,6 +29,7 @@ function Page({ view, isReady }: { view: View; isReady: boolean }) {
     <AlertCounts.Provider value={useCountsPolling(isReady)}>
       <Header />
       <main id="content" tabIndex={-1} class={`view-${view}`}>
+        <LivenessWarning />
         <StoppageWarning />
         <ClockWarning />
         {isReady && <Content view={view} />}
@@ -38,10 +41,14 @@ function Page({ view, isReady }: { view: View; isReady: boolean }) {
 function App() {
   const { view, params } = useUrlState();
   const isReady = useCallerPolling();
+  const isKiosk = useKiosk();
   return (
     // biome-ignore lint/a11y/noStaticElementInteractions: handles clicks on links, which the keyboard triggers too
     // biome-ignore lint/a11y/useKeyWithClickEvents: see above
-    <div class="page" onClick={followLinks}>
+    <div
+      class={`page ${isKiosk ? 'kiosk' : ''} ${view === 'dashboards' && (params.has('uid') || params.has('play')) ? 'is-wide' : ''}`}
+      onClick={followLinks}
+    >
       {/* The key discards everything that was loaded for another tenant. */}
       <Page key={params.get('tenant') ?? ''} view={view} isReady={isReady} />
       <Footer />
@@ -50,5 +57,6 @@ function App() {
   );
 }
 
+guardClicks();
 const root = document.getElementById('page');
 if (root) render(<App />, root);

@@ -18,7 +18,7 @@ import {
 import { LabelList } from './labels';
 import type { Matrix, Row } from './matrix';
 import { gridOf, queryRange, useRequest } from './query';
-import { differing, shortened, shortName } from './series';
+import { differing, shortenedApart, shortName } from './series';
 import { type Column, Table } from './table';
 import { currentZone, type Span, type TimeRange, timeText } from './time';
 import { exactValue, formatValue, type Unit, unitOf } from './units';
@@ -88,13 +88,17 @@ function Legend({ matrix, unit, onMore }: { matrix: Matrix; unit: Unit; onMore?:
     return more.length === 0 ? only : 'last';
   };
   const named = matrix.rows.slice(0, MAX_NAMED);
+  const names = shortenedApart(
+    named.map(({ labels }) => nameOf(labels)),
+    () => 40,
+  );
   const rest = matrix.rows.length - named.length;
   return (
     <ul class="legend">
       {named.map((row, index) => (
         <li key={index}>
           <i class="swatch" style={{ background: styleColourOf(row.line ?? index) }} />
-          <bdi>{shortened(nameOf(row.labels), 40)}</bdi>{' '}
+          <bdi>{names[index]}</bdi>{' '}
           <b>
             <Last row={row} unit={unit} />
           </b>
@@ -193,7 +197,7 @@ function usePanelMatrix(props: PanelProps, width: number, seen: boolean) {
   const { params } = useUrlState();
   const { query, time } = props;
   // One point for every two pixels is enough.
-  const grid = useMemo(() => gridOf(time, width / 2, 5), [time.fromMs, time.toMs, width]);
+  const grid = useMemo(() => gridOf(time, width / 2, 2), [time.fromMs, time.toMs, width]);
   const tenant = props.tenant ?? params.get('tenant') ?? '';
   const key = seen && width > 0 ? JSON.stringify([query, grid, tenant, props.with]) : undefined;
   return useRequest(key, (signal) =>

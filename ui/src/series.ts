@@ -39,3 +39,35 @@ export function shortened(text: string, max: number): string {
   const half = Math.floor((max - 1) / 2);
   return `${text.slice(0, half)}…${text.slice(-half)}`;
 }
+
+/** Shortens a name so that its character at `at` is kept, with as much before it as fits. */
+function keeping(name: string, at: number, max: number): string {
+  if (name.length <= max) return name;
+  // The characters after it usually complete a number or a word.
+  const end = Math.min(name.length, Math.max(max - 1, at + Math.ceil(max / 4)));
+  const tail = end < name.length ? '…' : '';
+  if (end < max) return name.slice(0, end) + tail;
+  const head = name.slice(0, max >= 12 ? Math.floor(max / 4) : 0);
+  return `${head}…${name.slice(end - (max - head.length - 1 - tail.length), end)}${tail}`;
+}
+
+/** Shortens each name to its own maximum length. Names that differ stay different. */
+export function shortenedApart(names: string[], maxOf: (name: string) => number): string[] {
+  const short = new Map([...new Set(names)].map((name) => [name, shortened(name, maxOf(name))]));
+  const clashing = () => {
+    const counts = new Map<string, number>();
+    for (const text of short.values()) counts.set(text, (counts.get(text) ?? 0) + 1);
+    return [...short].flatMap(([name, text]) => (counts.get(text) === 1 ? [] : [name])).sort();
+  };
+  // In their order, a name shares the longest beginning with one of its neighbours.
+  clashing().forEach((name, place, all) => {
+    const shared = (other = '') =>
+      [...name.split(''), ''].findIndex((character, at) => character !== other[at]);
+    short.set(name, keeping(name, Math.max(shared(all[place - 1]), shared(all[place + 1])), maxOf(name)));
+  });
+  clashing().forEach((name, place) => {
+    const number = `#${place + 1} `;
+    short.set(name, number + shortened(name, Math.max(3, maxOf(name) - number.length)));
+  });
+  return names.map((name) => short.get(name) ?? name);
+}

@@ -1,7 +1,7 @@
 // The controls for the time range and for refreshing.
 
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { refreshCount } from './api';
+import { repeatRequests } from './api';
 import { nodeNow } from './clock';
 import { ButtonGroup, IconButton } from './components';
 import { ROUTES } from './routes';
@@ -80,7 +80,7 @@ function TimeField() {
 
 function refreshAll() {
   now.set(nodeNow());
-  refreshCount.set(refreshCount.get() + 1);
+  repeatRequests();
 }
 
 export function TimeControls() {

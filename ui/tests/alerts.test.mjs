@@ -266,6 +266,28 @@ test('a storm is acknowledged by one request', async () => {
   await page.getByText(/^Acknowledged 9\s999 alerts\.$/).waitFor();
 });
 
+test('a double click acknowledges one alert, although the next one moves under the pointer', async () => {
+  await postAlerts(
+    cluster,
+    'clicks',
+    ['db-1', 'db-2', 'db-3'].map((instance) => ({ labels: { alertname: 'Twice', instance } })),
+  );
+  await page.goto(`${cluster.url()}/alerts?tenant=clicks`);
+  const buttons = button(page.locator('.alert'), 'Acknowledge');
+  await buttons.nth(2).waitFor();
+  const sent = [];
+  page.on('request', (request) => request.method() !== 'GET' && sent.push(request.url()));
+  await buttons.first().hover();
+  for (const clickCount of [1, 2]) {
+    await page.mouse.down({ clickCount });
+    await page.mouse.up({ clickCount });
+    await page.getByText('acknowledged by').first().waitFor();
+  }
+  await settled(page);
+  assert.equal(sent.length, 1, `${sent}`);
+  assert.equal(await buttons.count(), 2);
+});
+
 test('a read-only user is asked to log in again, and then acknowledges and silences by that login', async () => {
   const admin = cluster.token('admin', 'admin@*');
   const reader = cluster.token('reader', 'read@*', admin);

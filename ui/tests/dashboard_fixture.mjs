@@ -13,6 +13,21 @@ export const panel = (id, type, title, [x, y, w, h], targets, more) => ({
   ...more,
 });
 
+export const instant = (expr) => ({ expr, instant: true });
+
+const ROOMS = { attic: { 'a.1': 11, 'a.2': 12 }, cellar: { 'c.1': 21 } };
+
+/** Stores the metric `heat` for the last ten minutes, because the last step of a range query can be minutes before its end. */
+export function writeHeat(cluster) {
+  const lines = [];
+  const atMs = Date.now() - 60e3;
+  for (const [room, sensors] of Object.entries(ROOMS))
+    for (const [sensor, value] of Object.entries(sensors))
+      for (const minutes of [8, 4, 0])
+        lines.push(`heat{room="${room}",sensor="${sensor}"} ${value} ${atMs - minutes * 60e3}`);
+  cluster.write(`${lines.join('\n')}\n`);
+}
+
 /** Stores a dashboard, given as an object or as text, and returns its address. */
 export async function store(cluster, dashboard, tenant) {
   const body = typeof dashboard === 'string' ? dashboard : JSON.stringify(dashboard);

@@ -676,3 +676,22 @@ test('a target for Tempo keeps its step, and its variables stay within their str
   assert.deepEqual(withQueryText({ refId: 'A', expr: 'up' }, target.query), { refId: 'A', ...target });
   assert.deepEqual(withQueryText({ refId: 'A', ...target }, 'up'), { refId: 'A', expr: 'up' });
 });
+
+test('names that differ stay different when they are shortened', async () => {
+  const { shortenedApart } = await loaderOf('.')('series');
+  const [head, tail] = ['a'.repeat(60), 'z'.repeat(60)];
+  for (const names of [
+    [1, 2, 10, 11].map((number) => `${head}-${number}-${tail}`),
+    ['00', '01', '10', '11'].map(([first, second]) => `${head}${first}${head}${second}${tail}`),
+    [head, `${head}a`, `${head}aa`, 'short'],
+  ])
+    for (const max of [6, 12, 40]) {
+      const short = shortenedApart([...names, names[0]], () => max);
+      assert.equal(new Set(short).size, names.length, short.join(' '));
+      assert.equal(short[0], short.at(-1));
+      assert.ok(
+        short.every((name) => name.length <= max),
+        short.join(' '),
+      );
+    }
+});

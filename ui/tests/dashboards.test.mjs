@@ -6,23 +6,25 @@ import { before, test } from 'node:test';
 import { assertAccessible } from './accessibility.mjs';
 import { open, settled } from './browser.mjs';
 import { until } from './cluster.mjs';
-import { isDrawnInSight, panel, recordQueries, scrapeExporter, store } from './dashboard_fixture.mjs';
+import {
+  instant,
+  isDrawnInSight,
+  panel,
+  recordQueries,
+  scrapeExporter,
+  store,
+  writeHeat,
+} from './dashboard_fixture.mjs';
 import { HTML, LONG } from './data.mjs';
 import { startSession } from './session.mjs';
 
 const { cluster, browser, page, errors, origins } = await startSession(1);
 const queries = recordQueries(page);
 
-const ROOMS = { attic: { 'a.1': 11, 'a.2': 12 }, cellar: { 'c.1': 21 } };
-
 before(async () => {
+  writeHeat(cluster);
   const lines = [];
   const atMs = Date.now() - 60e3;
-  // The last step of a range query can be minutes before its end.
-  for (const [room, sensors] of Object.entries(ROOMS))
-    for (const [sensor, value] of Object.entries(sensors))
-      for (const minutes of [8, 4, 0])
-        lines.push(`heat{room="${room}",sensor="${sensor}"} ${value} ${atMs - minutes * 60e3}`);
   for (let pod = 0; pod < 10_000; pod++) lines.push(`pods{pod="pod-${pod}"} ${pod} ${atMs}`);
   lines.push(`odd{name=${JSON.stringify(HTML)},long="${'a'.repeat(200)}!"} 1 ${atMs}`);
   cluster.write(`${lines.join('\n')}\n`);
@@ -33,7 +35,6 @@ const inDialog = (name) => page.getByRole('dialog').getByRole('button', { name, 
 const panelNamed = (name) => page.getByRole('region', { name, exact: true });
 const titles = () => page.locator('.dash-panel h3').allInnerTexts();
 const stored = async (uid) => (await cluster.json(`/api/v1/dashboards/${uid}`)).data;
-const instant = (expr) => ({ expr, instant: true });
 const shows = (title, value) => panelNamed(title).locator(`[data-value="${value}"]`).first().waitFor();
 
 async function show(dashboard, params = '') {

@@ -77,12 +77,28 @@ async function zoned(t, { hasProxies = false } = {}) {
   return { url: `http://${addresses[0]}`, proxies, start, kill: (at) => nodes[at].kill('SIGKILL') };
 }
 
+test('a new cluster has three charts on its first page', async () => {
+  const cluster = await Cluster.start(1);
+  const readyMs = Date.now();
+  try {
+    const { page, context } = await open(browser);
+    await page.goto(cluster.url());
+    const charts = page.getByRole('region', { name: 'Charts' });
+    await charts.locator('canvas').nth(2).waitFor();
+    console.log(`Three charts had data ${Date.now() - readyMs} ms after the cluster was ready.`);
+    assert.doesNotMatch(await charts.innerText(), /own_metrics|have stored no values/);
+    await context.close();
+  } finally {
+    await cluster.stop();
+  }
+});
+
 test('an empty database says what to do next', async () => {
   const cluster = await Cluster.start(1, QUIET);
   try {
     const { page, context, errors } = await open(browser);
     for (const [view, text] of [
-      ['', /No data yet/],
+      ['', /Waiting for the first samples|have stored no values/],
       ['traces', /No traces yet[\s\S]*\/v1\/traces/],
       ['traces?tab=map', /No services in this time range/],
       ['hosts', /No hosts yet/],

@@ -73,3 +73,16 @@ test('narrowing matchers never selects more alerts', () => {
   assert.equal(withMatcher('{a=~"b|c", d!=e,}', 'a', 'b'), '{d!="e", a="b"}');
   assert.equal(withMatcher('d=x\\"y', 'a', 'b'), '{d=x\\"y, a="b"}');
 });
+
+test('a day in another zone follows its changes of the clocks, and weeks and fiscal years begin where they are told', () => {
+  for (const [text, zone, calendar, from, end] of [
+    ['now/d', 'Asia/Kathmandu', undefined, '2026-03-30T18:15', '2026-03-31T18:15'],
+    ['now-23d/d', 'America/New_York', undefined, '2026-03-08T05:00', '2026-03-09T04:00'],
+    ['now/w', 'UTC', { weekStart: 0, fiscalMonth: 0 }, '2026-03-29T00:00', '2026-04-05T00:00'],
+    ['now/fy', 'UTC', { weekStart: 1, fiscalMonth: 3 }, '2025-04-01T00:00', '2026-04-01T00:00'],
+    ['now/fQ', 'UTC', { weekStart: 1, fiscalMonth: 1 }, '2026-02-01T00:00', '2026-05-01T00:00'],
+  ]) {
+    const { fromMs, toMs } = spanOf(text, text, NOW_MS, zone, calendar);
+    assert.deepEqual([iso(fromMs), iso(toMs + 1)], [from, end], `${text} in ${zone}`);
+  }
+});

@@ -78,13 +78,14 @@ function dataSourceOf({ dashboard }: Model, panel: Json): Json {
   return datasource['uid'] ? { datasource } : {};
 }
 
-/** Adds a panel at the end of the first section, which every viewer sees. */
-export function withNewPanel(model: Model, given: Json): Model {
+/** Adds a panel at the end of the section at `index`, or else of the first, which every viewer sees. */
+export function withNewPanel(model: Model, given: Json, index?: number): Model {
   const json = { ...dataSourceOf(model, given), ...given };
   const first = model.sections[0];
   const isOpen = first && first.row?.json['collapsed'] !== true && !first.row?.json['repeat'];
-  const opened = isOpen ? model : { ...model, sections: [{ panels: [] }, ...model.sections] };
-  return withPanels(opened, 0, (panels) => {
+  const opened =
+    isOpen || index !== undefined ? model : { ...model, sections: [{ panels: [] }, ...model.sections] };
+  return withPanels(opened, index ?? 0, (panels) => {
     const last = panels.at(-1)?.box;
     const x = last && last.x + last.w <= COLUMNS / 2 ? COLUMNS / 2 : 0;
     return stacked([
@@ -98,6 +99,25 @@ export function withPanelJson(model: Model, id: number, json: Json): Model {
   return withPanels(model, sectionOf(model, id), (panels) =>
     panels.map((panel) => (panel.id === id ? { ...panel, json } : panel)),
   );
+}
+
+/** Moves a panel to the end of another section. */
+export function withSection(model: Model, id: number, index: number): Model {
+  const box = panelOf(model, id)?.box;
+  if (!box || index === sectionOf(model, id)) return model;
+  return withBox(model, id, { ...box, y: heightOf(model.sections[index]?.panels ?? []) }, index);
+}
+
+/** Replaces the sections that have a row. The panels of those that are gone join the panels without a row, at the top. */
+export function withRows(model: Model, rows: Section[]): Model {
+  const kept = new Set(rows.map(({ row }) => row?.id));
+  const loose = stacked(
+    model.sections.filter(({ row }) => !row || !kept.has(row.id)).flatMap(({ panels }) => panels),
+  );
+  const numbered = rows.map(({ row, panels }) =>
+    row ? { row: { ...row, id: row.id || freeId(model) }, panels } : { panels },
+  );
+  return { ...model, sections: [...(loose.length > 0 ? [{ panels: loose }] : []), ...numbered] };
 }
 
 export function withDuplicate(model: Model, original: Panel): Model {

@@ -1,5 +1,8 @@
 // Fills variables into a dashboard's texts and queries, with Grafana's syntax and formats.
 
+import type { Filter } from './filters';
+import { dateText } from './panels/dates';
+
 /** The value by which files and URLs select all values of a variable. */
 export const ALL = '$__all';
 
@@ -22,6 +25,8 @@ export interface Binding {
   isMulti?: boolean;
   /** Whether `selected` lacks values, because they couldn't all be found. A query would select the wrong series. */
   isIncomplete?: boolean;
+  /** The ad hoc filters that it adds to every query in one language. */
+  adHoc?: { isForLoki: boolean; filters: Filter[] };
 }
 
 export type Scope = ReadonlyMap<string, Binding>;
@@ -38,7 +43,7 @@ export function withValues(scope: Scope, values: Record<string, string | number>
 export const without = (scope: Scope, names: RegExp): Scope =>
   new Map([...scope].filter(([name]) => !names.test(name)));
 
-const REFERENCE = /\$(\w+)|\[\[(\w+)(?::(\w+))?\]\]|\$\{(\w+)(?::([^}]{1,100}))?\}/g;
+const REFERENCE = /\$(\w+)|\[\[(\w+)(?::(\w+))?\]\]|\$\{(\w+(?:\.\w+)?)(?::([^}]{1,100}))?\}/g;
 
 /** The names of the variables that a text uses. */
 export function referencesOf(text: string): string[] {
@@ -55,16 +60,18 @@ const percentEncoded = (text: string) => strict(encodeURIComponent(text));
 const lucene = (value: string) =>
   Number.isNaN(Number(value)) ? value.replace(/[!*+\-=<>\s&|()[\]{}^~?:\\/"]/g, '\\$&') : value;
 
-/** Formats a time in UTC. Of Moment's tokens, it knows those with a fixed number of digits. */
-function dateText(ms: number, format: string): string {
-  const iso = new Date(ms).toJSON() ?? 'NaN';
+function timeText(ms: number, format: string): string {
   if (format === 'ms') return String(ms);
   if (format === 'seconds') return String(Math.round(ms / 1e3));
-  if (format === '' || format === 'iso') return iso;
-  const layout = 'YYYY-MM-DD HH:mm:ss.SSS';
-  return format.replace(/YYYY|MM|DD|HH|mm|ss|SSS/g, (token) =>
-    iso.slice(layout.indexOf(token), layout.indexOf(token) + token.length),
+  return format === '' || format === 'iso' ? (new Date(ms).toJSON() ?? 'NaN') : dateText(ms, format, 'local');
+}
+
+/** The parameters of `${__url.params}` that are among the `names`, or those that aren't. */
+function chosenParams(search: string, names: string, areKept: boolean): string {
+  const kept = [...new URLSearchParams(search)].filter(
+    ([name]) => names.split(',').includes(name) === areKept,
   );
+  return `?${new URLSearchParams(kept)}`;
 }
 
 function formatted(name: string, binding: Binding, format: string): string {
@@ -72,8 +79,13 @@ function formatted(name: string, binding: Binding, format: string): string {
   const [kind, ...rest] = format.split(':');
   const argument = rest.join(':');
   if (kind === 'text') return binding.isAll ? 'All' : binding.selected.map(({ text }) => text).join(' + ');
-  if (kind === 'queryparam')
-    return (binding.isAll ? [ALL] : values).map((value) => `var-${name}=${percentEncoded(value)}`).join('&');
+  if (kind === 'queryparam' || kind === 'customqueryparam') {
+    const [own = '', prefix = ''] = kind === 'queryparam' ? [] : rest;
+    const key = percentEncoded(own || (kind === 'queryparam' ? `var-${name}` : name));
+    return (binding.isAll ? [ALL] : values)
+      .map((value) => `${key}=${percentEncoded(prefix + value)}`)
+      .join('&');
+  }
   if (binding.isAll && binding.allValue)
     return kind === 'percentencode' ? percentEncoded(binding.allValue) : binding.allValue;
   switch (kind) {
@@ -105,7 +117,10 @@ function formatted(name: string, binding: Binding, format: string): string {
     case 'uriencode':
       return strict(encodeURI(glob(values)));
     case 'date':
-      return dateText(Number(values[0]), argument);
+      return timeText(Number(values[0]), argument);
+    case 'include':
+    case 'exclude':
+      return chosenParams(values.join(), argument, kind === 'include');
     default:
       return glob(values);
   }
@@ -113,15 +128,26 @@ function formatted(name: string, binding: Binding, format: string): string {
 
 type Formatter = (name: string, binding: Binding, format: string | undefined, at: number) => string;
 
+/** The parameters of a URL that select what the variables of a scope have, also in the copy of a repeated panel. */
+export const allVariables = (scope: Scope): string =>
+  [...scope]
+    .filter(
+      ([name, { selected, isAll }]) =>
+        !name.startsWith('__') && (isAll || selected.some(({ value }) => value)),
+    )
+    .map(([name, binding]) => formatted(name, binding, 'queryparam'))
+    .join('&');
+
 /** A reference to an unknown variable stays as it is. */
 function filled(text: string, scope: Scope, formatter: Formatter) {
   let length = text.length;
   return text.replace(REFERENCE, (reference, bare, old, oldFormat, braced, newFormat, at: number) => {
     const [name, format] = [bare ?? old ?? braced, oldFormat ?? newFormat];
     const binding = scope.get(name);
-    if (!binding) return reference;
-    const value = formatter(name, binding, format, at);
-    length += value.length + binding.selected.length;
+    const isAll = name === '__all_variables' && scope.has('__url_time_range');
+    if (!binding && !isAll) return reference;
+    const value = binding ? formatter(name, binding, format, at) : allVariables(scope);
+    length += value.length + (binding?.selected.length ?? scope.size);
     if (length > MAX_LENGTH)
       throw new Error(`With the values of $${name}, the text is too long. Select fewer values.`);
     return value;

@@ -32,7 +32,7 @@ export interface Model {
   sections: Section[];
 }
 
-const ROW_BOX: Box = { x: 0, y: 0, w: COLUMNS, h: 1 };
+export const ROW_BOX: Box = { x: 0, y: 0, w: COLUMNS, h: 1 };
 
 function childrenOf(parent: Json, key: string, path: string): { json: Json; path: string }[] {
   return list(parent[key]).flatMap((json, index) =>

@@ -6,6 +6,7 @@ import type { LineSearch } from '../logs/requests';
 import type { Span } from '../time';
 import { isTraceMetrics, TRACE_STEPS } from '../trace_metrics';
 import { offsetMs, type Zone } from '../zone';
+import { withFilters } from './filters';
 import type { Json } from './frame';
 import { interpolate, interpolateQuery, LOGQL, type Scope, without, withValues } from './interpolate';
 import {
@@ -131,6 +132,14 @@ interface Setting {
 const withBuiltIns = (query: string, values: Record<string, string | number>) =>
   interpolate(query, withValues(new Map(), values));
 
+/** Adds the ad hoc filters of a scope that are for the query's language. */
+function filtered(query: string, scope: Scope, isLogQl: boolean): string {
+  const filters = [...scope.values()].flatMap(({ adHoc }) =>
+    adHoc?.isForLoki === isLogQl ? adHoc.filters : [],
+  );
+  return withFilters(query, filters, isLogQl);
+}
+
 function lokiQueryOf(target: Json, { scope, span, width, maxDataPoints, panelMs }: Setting): Query {
   const instant = isLokiInstant(target);
   const resolution = {
@@ -142,7 +151,7 @@ function lokiQueryOf(target: Json, { scope, span, width, maxDataPoints, panelMs 
   };
   const { stepMs, values } = lokiIntervalsOf(span, resolution, instant);
   const own = withValues(scope, values);
-  const expr = withBuiltIns(interpolateQuery(queryTextOf(target), own, LOGQL), values);
+  const expr = filtered(withBuiltIns(interpolateQuery(queryTextOf(target), own, LOGQL), values), scope, true);
   const common = { refId: text(target['refId']), expr, isLogQl: true } as const;
   if (!isMetricQuery(expr)) {
     const wanted = Math.floor(number(target['maxLines']) ?? 0);
@@ -173,9 +182,10 @@ function sampleQueriesOf(
   const own = withValues(scope, values);
   const { format, range } = target;
   const instant = isInstant(target);
+  const expr = withBuiltIns(interpolateQuery(queryTextOf(target), own), values);
   const common = {
     refId: text(target['refId']),
-    expr: withBuiltIns(interpolateQuery(queryTextOf(target), own), values),
+    expr: isTraced ? expr : filtered(expr, scope, false),
     legend: interpolate(text(target['legendFormat']), own) || (isTraced ? '__auto' : ''),
     format: format === 'table' || format === 'heatmap' ? format : 'time_series',
     ...(isTraced && { traced: { fromMs: span.fromMs, exemplars: number(target['exemplars']) } }),
@@ -188,6 +198,9 @@ function sampleQueriesOf(
     ...(instant ? [{ ...common, at: span.toMs, maxSeries: MAX_INSTANT_SERIES }] : []),
   ];
 }
+
+/** Grafana leaves a query in the other panels, but doesn't run it. */
+export const hasQueries = ({ type }: Json) => !['text', 'alertlist', 'dashlist'].includes(text(type));
 
 /** The queries of a panel that is `width` pixels wide. Throws if the panel has an invalid setting. */
 export function queriesOf(

@@ -25,7 +25,10 @@ export type Summary = Dashboard;
 
 export type Report = DashboardReport;
 
-export type Stored = Required<Dashboard>;
+export type Stored = Required<Omit<Dashboard, 'classic'>> & Pick<Dashboard, 'classic'>;
+
+/** The text that is shown and edited. A file in the schema V2 has the node's conversion. */
+export const shownText = ({ classic, json }: Stored) => classic ?? json;
 
 const pathOf = (uid: string) => `dashboards/${encodeURIComponent(uid)}`;
 
@@ -35,6 +38,12 @@ const currentTenant = () => urlState().params.get('tenant') ?? '';
 export const listDashboards = (signal?: AbortSignal) => get<Summary[]>('dashboards', {}, { signal });
 
 export const getDashboard = (uid: string, signal?: AbortSignal) => get<Stored>(pathOf(uid), {}, { signal });
+
+export const getVersion = (uid: string, revision: string | number, signal?: AbortSignal) =>
+  get<Stored>(pathOf(uid), { revision }, { signal });
+
+export const listVersions = (uid: string, signal?: AbortSignal) =>
+  get<Summary[]>(`${pathOf(uid)}/versions`, {}, { signal });
 
 export const checkDashboard = (text: string) => get<Report>('dashboard_check', {}, { method: 'POST', text });
 

@@ -1,6 +1,7 @@
 // A dashboard's variables: their definitions, their options, and which of these are selected.
 
 import type { Span } from '../time';
+import { filtersIn, filterText, parseFilter } from './filters';
 import type { Json } from './frame';
 import {
   ALL,
@@ -53,10 +54,10 @@ type Lookup = (query: string, followsTime: boolean, isForLoki: boolean) => Promi
 
 const scalar = (value: unknown) => (typeof value === 'number' ? String(value) : text(value));
 
-const PICKED = ['query', 'custom', 'interval', 'textbox'];
+const PICKED = ['query', 'custom', 'interval', 'textbox', 'switch', 'adhoc'];
 
 /** A query as text. Loki's data source writes an object with the `type` 0 for names, and 1 for values. */
-function queryOf(query: unknown, source: string): string {
+export function queryOf(query: unknown, source: string): string {
   if (!isObject(query)) return scalar(query);
   if (source !== 'loki' || query['type'] === undefined) return scalar(query['query']);
   if (number(query['type']) === 0) return 'label_names()';
@@ -108,6 +109,9 @@ export function dependentsOf(name: string, definitions: Definition[]): Set<strin
 
 const optionOf = (value: string): Option => ({ text: value, value });
 
+const optionsIn = (saved: unknown): Option[] =>
+  objects(saved).map((option) => ({ text: scalar(option['text']), value: scalar(option['value']) }));
+
 /** Parses `a, b\,c, text : value`. */
 function listedOptions(query: string): Option[] {
   const entries = query.split(/(?<!\\),/).map((entry) => entry.replaceAll('\\,', ',').trim());
@@ -121,7 +125,7 @@ function listedOptions(query: string): Option[] {
 async function extracted(values: string[], regex: string): Promise<Option[]> {
   if (!regex) return values.map(optionOf);
   const pattern = patternOf(regex);
-  const optionsIn = (whole: string) => {
+  const partsOf = (whole: string) => {
     const matches = pattern.matches(whole);
     const named = (name: string) => matches.find(({ groups }) => groups?.[name])?.groups?.[name];
     const value = named('value') ?? named('text');
@@ -131,7 +135,7 @@ async function extracted(values: string[], regex: string): Promise<Option[]> {
   let options: Option[] = [];
   for (let start = 0; start < values.length; start += BATCH) {
     if (start > 0) await new Promise((resolve) => setTimeout(resolve));
-    options = options.concat(values.slice(start, start + BATCH).flatMap(optionsIn));
+    options = options.concat(values.slice(start, start + BATCH).flatMap(partsOf));
   }
   return options;
 }
@@ -154,34 +158,44 @@ function sorted(options: Option[], sort: number): Option[] {
   return sort % 2 === 0 ? options.reverse() : options;
 }
 
+const isPrometheus = (source: string) => /^$|prometheus|^victoriametrics(-metrics)?-datasource$/.test(source);
+
 /** `isCut` says that the query has more values than were looked at, however few of them the regular expression keeps. */
 async function queriedOptions({ query, source, json }: Definition, scope: Scope, lookUp: Lookup) {
   const isForLoki = source === 'loki';
-  if (source && !isForLoki && !/prometheus|^victoriametrics(-metrics)?-datasource$/.test(source))
-    throw new Unsupported(`the data source ${JSON.stringify(source)}`);
+  if (!isForLoki && !isPrometheus(source)) throw new Unsupported(`the data source ${JSON.stringify(source)}`);
   const filled = interpolateQuery(query, scope, isForLoki ? LOGQL : undefined).trim();
   const values = await lookUp(filled, number(json['refresh']) === 2, isForLoki);
   const regex = interpolate(text(json['regex']), scope, 'regex');
   const distinct = new Map<string, Option>();
   for (const option of await extracted(values.slice(0, MAX_OPTIONS), regex))
     if (!distinct.has(option.value)) distinct.set(option.value, option);
-  const options = sorted([...distinct.values()], number(json['sort']) ?? 0);
+  const [found, fixed] = [
+    [...distinct.values()],
+    optionsIn(json['staticOptions']).filter(({ value }) => !distinct.has(value)),
+  ];
+  const [sort, order] = [number(json['sort']) ?? 0, json['staticOptionsOrder']];
+  const options =
+    order === 'sorted'
+      ? sorted([...found, ...fixed], sort)
+      : order === 'after'
+        ? [...sorted(found, sort), ...fixed]
+        : [...fixed, ...sorted(found, sort)];
   return { options, isCut: values.length > MAX_OPTIONS };
 }
 
 function givenOptions({ type, query, json }: Definition, outer: Scope): Option[] {
   const scope = without(outer, STEP_VARIABLE);
   if (type === 'custom' || type === 'interval') {
-    const saved = objects(json['options']).map((option) => ({
-      text: scalar(option['text']),
-      value: scalar(option['value']),
-    }));
-    const listed = query ? listedOptions(interpolate(query, scope)) : saved;
+    const listed = query ? listedOptions(interpolate(query, scope)) : optionsIn(json['options']);
     const options = listed.filter(({ value }) => value !== ALL && !value.startsWith(AUTO));
     return type === 'interval' && json['auto'] === true
       ? [{ text: 'auto', value: AUTO }, ...options]
       : options;
   }
+  // The first option of a switch means on.
+  if (type === 'switch')
+    return ['true', 'false'].map((usual, at) => optionsIn(json['options'])[at] ?? optionOf(usual));
   if (type === 'constant' || type === 'textbox') return [optionOf(interpolate(query, scope))];
   return [optionOf(type === 'datasource' ? 'Quorate' : '')];
 }
@@ -212,6 +226,15 @@ interface Choices {
 function selectionOf({ definition, options, problem, allValue }: Variable, choices: Choices): Binding {
   const { name, type, multi, includeAll } = definition;
   const given = PICKED.includes(type) ? choices.valuesOf(name) : [];
+  if (type === 'adhoc') {
+    // An empty value says that the user has removed all filters of the file.
+    const own =
+      given.length > 0 ? given.filter(Boolean).map(parseFilter) : filtersIn(definition.json['filters']);
+    const filters = [...filtersIn(definition.json['baseFilters']), ...own].filter(({ key }) => key);
+    const isUsable = definition.source === 'loki' || isPrometheus(definition.source);
+    const adHoc = { isForLoki: definition.source === 'loki', filters: isUsable ? filters : [] };
+    return { selected: own.map((filter) => optionOf(filterText(filter))), adHoc };
+  }
   if (type === 'textbox') {
     const typed = given[0] ?? savedValues(definition)[0];
     return { selected: typed === undefined ? options : [optionOf(typed)] };

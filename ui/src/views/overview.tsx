@@ -1,17 +1,19 @@
 // The overview: what needs attention in the user's systems, and then the health of the cluster.
 
 import { useLayoutEffect } from 'preact/hooks';
+import { get } from '../api';
 import { caller, isLimitedToTenants } from '../caller';
+import { nodeNow } from '../clock';
 import { type Group, type Health, healthOf, leaderOf, type Starting } from '../cluster';
 import { styleColourOf } from '../colours';
 import { Empty, ErrorMessage, Placeholder, StatusIcon } from '../components';
 import { Lazy } from '../lazy';
 import type { Node } from '../openapi';
 import { Panel } from '../panel';
-import { type StatusHistory, useStatus } from '../polling';
-import { LOCAL } from '../query';
+import { type StatusHistory, usePolled, useStatus } from '../polling';
+import { LOCAL, query } from '../query';
 import { useStore } from '../store';
-import { timeControls, useTimeRange } from '../time';
+import { timeControls, useTimeRange, viewDefaults } from '../time';
 import { count } from '../units';
 import { urlOf } from '../url_state';
 import { Checks } from './overview/checks';
@@ -120,14 +122,52 @@ const CHARTS = [
     unit: 'seconds',
     empty: 'No queries in this time range.',
   },
+  {
+    title: 'CPU, in cores',
+    query: `max by (instance) (rate(process_cpu_seconds_total${OWN}[1m]))`,
+    unit: 'plain',
+  },
+  {
+    title: 'Resident memory',
+    query: `max by (instance) (process_resident_memory_bytes${OWN})`,
+    unit: 'bytes',
+  },
 ] as const;
+
+/** For this long after a start, the first samples are awaited. */
+const STARTING_MS = 60_000;
+const HISTORY_POLL_MS = 30_000;
+
+/** An hour has steps of half a minute, so a new cluster starts with a shorter time range. Returns whether it is starting. */
+function useFirstMinutes(): boolean {
+  const { data } = usePolled(HISTORY_POLL_MS, 'history', async (signal) => {
+    const [{ startTime }, older] = await Promise.all([
+      get<{ startTime: string }>('status/runtimeinfo', {}, { signal }),
+      query(`count(last_over_time(process_start_time_seconds${OWN}[1h] offset 5m))`, nodeNow(), {
+        signal,
+        tenant: 'default',
+        with: LOCAL,
+      }),
+    ]);
+    return { isNew: older.length === 0, isStarting: nodeNow() - Date.parse(startTime) < STARTING_MS };
+  });
+  const { isNew = false, isStarting = false } = data ?? {};
+  useLayoutEffect(() => {
+    if (!isNew) return;
+    viewDefaults.set({ from: 'now-5m', ...(isStarting && { refresh: '2s' }) });
+    return () => viewDefaults.set(undefined);
+  }, [isNew, isStarting]);
+  return isStarting;
+}
 
 function Charts({ nodes }: { nodes: Node[] | undefined }) {
   const time = useTimeRange();
-  const why = 'No data yet. Nodes store their own metrics every own_metrics_interval, unless it is 0.';
+  const why = useFirstMinutes()
+    ? 'Waiting for the first samples.'
+    : 'The nodes have stored no values in this time range.';
   return (
     <section aria-label="Charts">
-      <div class="panels four">
+      <div class="panels six">
         {CHARTS.map((chart) => (
           // Nodes write their own metrics to the default tenant, whichever tenant is selected.
           <Panel

@@ -3,12 +3,13 @@
 import { useMemo } from 'preact/hooks';
 import type { Json } from '../frame';
 import { list, number, object, text } from '../read';
+import { reducerName } from '../reducers';
 import { bucketsOf } from './buckets';
-import { type Column, columnsOf, isHidden, seriesColour } from './fields';
+import { type Column, calculated, columnsOf, isHidden, seriesColour } from './fields';
 import { keysOf, WithLegend } from './legend';
-import { cutNote, extent, isFiniteNumber } from './options';
+import { cutNote, extent, isFiniteNumber, strings } from './options';
 import { css, visible } from './palette';
-import { exact, NoData, type ViewProps } from './parts';
+import { exact, fittedNames, NoData, type ViewProps } from './parts';
 import { type Picture, Plot, Readout } from './plot';
 import { labelled, linearAxis, roundStep } from './scales';
 import { MAX_SERIES } from './series';
@@ -20,15 +21,17 @@ const MAX_BARS = 500;
 const isDrawn = (column: Column) =>
   column.field.type === 'number' && column.field.values.length > 0 && !isHidden(column, 'viz');
 
-function legendOf(columns: Column[], { context }: ViewProps) {
+function legendOf(columns: Column[], { context }: ViewProps, calcs: string[] = []) {
   const keys = keysOf(columns.map(({ name }) => name));
   const entries = columns.map((column, at) => ({
     key: keys[at] ?? '',
     name: column.name,
     colour: visible(seriesColour(column), context.theme),
-    figures: [],
+    figures: calcs
+      .map((id) => calculated(column, id))
+      .map((shown) => ({ ...shown, text: joined(shown) || '–' })),
   }));
-  return { entries, titles: [] };
+  return { entries, titles: calcs.map(reducerName) };
 }
 
 /** Bars over time are a time series. Those of several series would hide each other unless stacked, so they are points. */
@@ -41,14 +44,7 @@ function overTime(panel: Json, isSingle: boolean): Json {
     { id: 'custom.stacking', value: { mode: isStacked ? mode : 'none' } },
   ];
   const overrides = [...list(config['overrides']), { matcher: { id: 'numeric' }, properties }];
-  return {
-    ...panel,
-    options: {
-      ...object(panel['options']),
-      legend: { ...object(object(panel['options'])['legend']), calcs: [] },
-    },
-    fieldConfig: { ...config, overrides },
-  };
+  return { ...panel, fieldConfig: { ...config, overrides } };
 }
 
 /** The bars of a category, each from where it starts to where it ends. */
@@ -94,6 +90,11 @@ export function BarChart(view: ViewProps) {
   const lines = groups.flatMap(({ name, bars }) =>
     isStacked ? [{ name, bars }] : bars.map((bar, at) => ({ name: at === 0 ? name : '', bars: [bar] })),
   );
+  const names = fittedNames(
+    lines.map(({ name }) => name),
+    12,
+    view.width * 0.3,
+  );
   const chart = ({ width, height }: ViewProps) => (
     <div
       class="dp-bars dp-scroll dp-categories"
@@ -103,7 +104,7 @@ export function BarChart(view: ViewProps) {
       {lines.map(({ name, bars }, line) => (
         <div key={line}>
           <bdi class="faint" title={name}>
-            {name}
+            {names[line]}
           </bdi>
           <span class="dp-bar">
             {bars.map(({ name: series, shown, from, to }, at) => (
@@ -124,7 +125,11 @@ export function BarChart(view: ViewProps) {
     </div>
   );
   return (
-    <WithLegend view={view} legend={legendOf(columns, view)} note={note}>
+    <WithLegend
+      view={view}
+      legend={legendOf(columns, view, strings(object(options['legend'])['calcs']))}
+      note={note}
+    >
       {chart}
     </WithLegend>
   );

@@ -16,7 +16,8 @@ import { type Formatted, format, isBoolean, isDate } from './units';
 export interface Context {
   theme: Theme;
   zone: Zone;
-  interpolate: (text: string) => string;
+  /** `format` applies to the variables that name none. */
+  interpolate: (text: string, format?: string) => string;
 }
 
 export interface Shown extends Formatted {

@@ -5,7 +5,7 @@ import { clamp, defaultsOf } from './options';
 import { css, readable, type Theme, visible } from './palette';
 import {
   exact,
-  fittedName,
+  fittedNames,
   Linked,
   NOTE_HEIGHT,
   NoData,
@@ -70,8 +70,8 @@ export function Gauge(view: ViewProps) {
   const nameHeight = hasNames(readings, view) ? 18 : 0;
   const widest = Math.max(...readings.map(({ shown }) => figureWidth(shown)));
   const hasMarkers = view.options['showThresholdMarkers'] !== false;
-  const names = briefNames(readings);
   const dials = (width: number, height: number) => {
+    const names = fittedNames(briefNames(readings), 12, width);
     const size = clamp(Math.min(width, (height - nameHeight) / 0.7), 0, 320);
     const fontSize = `${clamp((size * 0.58) / widest, 10, Math.max(10, size * 0.22))}px`;
     return readings.map((reading, at) => (
@@ -88,7 +88,7 @@ export function Gauge(view: ViewProps) {
             </Linked>
           </b>
         </div>
-        {nameHeight > 0 && <bdi class="faint">{fittedName(names[at] ?? '', 12, width)}</bdi>}
+        {nameHeight > 0 && <bdi class="faint">{names[at]}</bdi>}
       </div>
     ));
   };
@@ -133,7 +133,7 @@ export function BarGauge(view: ViewProps) {
     : isAbove
       ? width - widest * fontSize - 20
       : width * 0.45 - 10;
-  const names = briefNames(readings).map((name) => fittedName(name, fontSize, nameRoom));
+  const names = fittedNames(briefNames(readings), fontSize, nameRoom);
   return (
     <>
       <div

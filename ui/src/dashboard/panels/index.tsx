@@ -12,8 +12,10 @@ import type { Frame, Json } from '../frame';
 import { object, text } from '../read';
 import type { SUPPORTED } from '../supported';
 import { BarChart, Histogram } from './bars';
+import type { Context } from './fields';
 import { BarGauge, Gauge } from './gauges';
 import { Heatmap } from './heatmap';
+import { AlertList, DashboardList } from './lists';
 import { Logs } from './logs';
 import { refuse } from './options';
 import { GREY, parsed, type Theme } from './palette';
@@ -48,6 +50,8 @@ const VIEWS = new Map<string, FunctionComponent<ViewProps>>(
     barchart: BarChart,
     histogram: Histogram,
     logs: Logs,
+    alertlist: AlertList,
+    dashlist: DashboardList,
   } satisfies Record<keyof typeof SUPPORTED.panels, unknown>),
 );
 
@@ -65,7 +69,7 @@ interface PanelProps {
   width: number;
   height: number;
   /** Fills in the dashboard's variables, as plain text. */
-  interpolate: (text: string) => string;
+  interpolate: Context['interpolate'];
 }
 
 function themeOf(dark: boolean): Theme {

@@ -7,7 +7,7 @@ import { number, object, text } from '../read';
 import type { Link } from './links';
 import { clamp } from './options';
 import type { Colour } from './palette';
-import { exact, fittedName, LinkMarks, NOTE_HEIGHT, Note, Swatch, type ViewProps, widthOf } from './parts';
+import { exact, fittedNames, LinkMarks, NOTE_HEIGHT, Note, Swatch, type ViewProps, widthOf } from './parts';
 import { compare, SortHeader, type Sorting } from './sorting';
 
 export interface Entry {
@@ -30,6 +30,8 @@ interface Legend {
 
 const ROW = 20;
 const FONT_SIZE = 12;
+/** The shortest form of a name fits into this width. */
+const MIN_NAME_WIDTH = 70;
 
 /** Keys for names that may repeat. */
 export function keysOf(names: string[]): string[] {
@@ -63,12 +65,17 @@ function moveFocus(event: KeyboardEvent) {
   event.stopPropagation();
 }
 
-function Name(props: { entry: Entry; onPick: Legend['onPick']; isFirst: boolean; room: number }) {
-  const { entry, onPick, isFirst, room } = props;
+function Name(props: {
+  entry: Entry;
+  onPick: Legend['onPick'];
+  isFirst: boolean;
+  short: string | undefined;
+}) {
+  const { entry, onPick, isFirst, short } = props;
   const content = (
     <>
       <Swatch colour={entry.colour} />
-      <bdi>{fittedName(entry.name, FONT_SIZE, room)}</bdi>
+      <bdi>{short}</bdi>
     </>
   );
   return (
@@ -118,12 +125,17 @@ function Entries(props: { legend: Legend; options: Json; isTable: boolean; width
   const entries = [...legend.entries].sort((a, b) => compare(sortedBy(a), sortedBy(b), sorting.isDescending));
   const room =
     width - Math.max(...entries.slice(0, 60).map((entry) => widthBesideName(entry, titles, isTable)));
+  const names = fittedNames(
+    entries.map(({ name }) => name),
+    FONT_SIZE,
+    room,
+  );
   if (!isTable) {
     return (
       <ul>
-        {entries.map((entry) => (
+        {entries.map((entry, place) => (
           <li key={entry.key}>
-            <Name {...{ entry, onPick, room }} isFirst={entry === entries[0]} />
+            <Name {...{ entry, onPick }} short={names[place]} isFirst={place === 0} />
             {entry.figures.map((figure, at) => (
               <span key={at} {...exact(figure.value)}>
                 <span class="faint">{titles[at]}</span> {figure.text}
@@ -146,10 +158,10 @@ function Entries(props: { legend: Legend; options: Json; isTable: boolean; width
         </thead>
       )}
       <tbody>
-        {entries.map((entry) => (
+        {entries.map((entry, place) => (
           <tr key={entry.key}>
             <td class="dp-wide">
-              <Name {...{ entry, onPick, room }} isFirst={entry === entries[0]} />
+              <Name {...{ entry, onPick }} short={names[place]} isFirst={place === 0} />
             </td>
             {entry.figures.map((figure, at) => (
               <td key={at} class="figures" {...exact(figure.value)}>
@@ -169,9 +181,12 @@ function sizeOf({ entries, titles }: Legend, options: Json, isTable: boolean, wi
     .slice(0, 60)
     .map((entry) => widthOf(entry.name, FONT_SIZE) + widthBesideName(entry, titles, isTable));
   // Beside the chart, names may be shortened, but figures must fit.
-  if (options['placement'] === 'right' && titles.length * 60 + 80 <= width * 0.55) {
+  const least =
+    MIN_NAME_WIDTH +
+    Math.max(0, ...entries.slice(0, 60).map((entry) => widthBesideName(entry, titles, isTable)));
+  if (options['placement'] === 'right' && least <= width * 0.55) {
     const wanted = number(options['width']) || Math.max(...widths) + 24;
-    return { isBeside: true, size: Math.round(clamp(wanted, titles.length * 60 + 60, width * 0.55)) };
+    return { isBeside: true, size: Math.round(clamp(wanted, least, width * 0.55)) };
   }
   let [rows, used] = [isTable && titles.length > 0 ? 1 : 0, Infinity];
   for (const each of widths) {

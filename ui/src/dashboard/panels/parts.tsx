@@ -3,7 +3,7 @@
 import type { ComponentChildren } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { Mark } from '../../marks';
-import { shortened } from '../../series';
+import { shortened, shortenedApart } from '../../series';
 import type { Span } from '../../time';
 import { urlState } from '../../url_state';
 import type { Frame, Json, Value } from '../frame';
@@ -119,17 +119,21 @@ export function widthOf(text: string, size: number, weight = 400): number {
   return (ruler.measureText(text.replace(/\d/g, '0')).width * size) / 100;
 }
 
-/** Shortens a name in the middle until it fits, because similar names mostly differ at their ends. */
-export function fittedName(name: string, size: number, room: number): string {
-  let short = shortened(name, 300);
-  for (let most = short.length; most > 7; ) {
-    const width = widthOf(short, size);
+/** The most characters of a name that fit. */
+function fittingLength(name: string, size: number, room: number): number {
+  let most = Math.min(name.length, 300);
+  while (most > 7) {
+    // Another part of the name may be kept, which can be a little wider.
+    const width = widthOf(shortened(name, most), size) + (most < name.length ? size : 0);
     if (width <= room) break;
     most = Math.max(7, Math.min(most - 1, Math.floor((most * room) / width)));
-    short = shortened(name, most);
   }
-  return short;
+  return most;
 }
+
+/** Shortens names until they fit, and keeps what tells them apart. */
+export const fittedNames = (names: string[], size: number, room: number) =>
+  shortenedApart(names, (name) => fittingLength(name, size, room));
 
 /** The number of columns with which `count` tiles are largest. `aspect` is the ideal width of a tile for a height of 1. */
 function columnsFor(count: number, width: number, height: number, aspect: number, orientation: unknown) {

@@ -61,11 +61,13 @@ export function Pie(view: ViewProps) {
   const figures = (['value', 'percent'] as const).filter((each) =>
     strings(object(options['legend'])['values']).includes(each),
   );
+  const isTable = object(options['legend'])['displayMode'] === 'table';
   const legend = {
     entries: slices
       .filter(({ column }) => !isHidden(column, 'legend'))
       .map((slice) => ({ ...slice, figures: figures.map((each) => slice[each]) })),
-    titles: figures.map((each) => (each === 'value' ? 'Value' : 'Percent')),
+    // In a list, the figures are clear without a title, which would take the room of the names.
+    titles: figures.map((each) => (!isTable ? '' : each === 'value' ? 'Value' : 'Percent')),
   };
   const labels = strings(options['displayLabels']);
   const pie = ({ width, height }: ViewProps) => {

@@ -6,7 +6,7 @@ import { reduce } from '../reducers';
 import { timesOf } from './fields';
 import { clamp, defaultsOf, extent, isFiniteNumber } from './options';
 import { css, filled, readable, visible } from './palette';
-import { exact, fittedName, Linked, NoData, Tiles, useReadings, type ViewProps, widthOf } from './parts';
+import { exact, fittedNames, Linked, NoData, Tiles, useReadings, type ViewProps, widthOf } from './parts';
 import { affixed, briefNames, type Reading } from './readings';
 import { stepOf } from './series';
 import { type Formatted, format, joined } from './units';
@@ -103,6 +103,11 @@ export function Stat(view: ViewProps) {
     const free = room - lineHeight;
     const fitting = Math.min((width * (isWide ? 0.55 : 1) - (width > 90 ? 16 : 4)) / widest, free * 0.8);
     const size = clamp(Math.min(fitting, 18 + room * 0.18), 11, 56);
+    const smalls = fittedNames(
+      words.map(({ small }) => small),
+      smallSize,
+      isWide ? width - widest * size - 22 : width,
+    );
     return readings.map((reading, at) => {
       const { shown, name, links } = reading;
       const { large = { text: '' }, small = '' } = words[at] ?? {};
@@ -123,7 +128,7 @@ export function Stat(view: ViewProps) {
           )}
           {small && (
             <bdi class={isFilled ? undefined : 'faint'} style={{ fontSize: `${smallSize}px` }}>
-              {fittedName(small, smallSize, isWide ? width - figureWidth(large) * size - 22 : width)}
+              {smalls[at]}
             </bdi>
           )}
           <b

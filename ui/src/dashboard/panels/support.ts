@@ -1,6 +1,7 @@
 // Refuses a panel whose picture would be wrong. `quorate dashboards check` applies the same rules.
 
 import type { Json } from '../frame';
+import { hasQueries } from '../queries';
 import { list, object, objects, text, Unsupported } from '../read';
 import { isReducer } from '../reducers';
 import { SUPPORTED } from '../supported';
@@ -56,7 +57,7 @@ function checkOptions(type: string, options: Json) {
 /** Takes a panel after `migrate`, and throws `Unsupported`. */
 export function check(panel: Json) {
   const type = text(panel['type']);
-  if (type === 'text') return;
+  if (!hasQueries(panel)) return;
   checkOptions(type, object(panel['options']));
   const isBucketed = ({ format, hide }: Json) => format === 'heatmap' && hide !== true;
   // Grafana draws the buckets of such a query. Counting its samples would be another picture.

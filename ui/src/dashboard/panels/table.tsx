@@ -18,6 +18,8 @@ import { joined } from './units';
 const PAGE_ROWS = 100;
 const MAX_COLUMNS = 60;
 const MAX_FRAMES = 500;
+/** The calculations that a footer applies to times and texts too. */
+const WITHOUT_ARITHMETIC = /^(count|first|last)|(Count|Values)$/;
 
 const cellType = ({ custom }: Column) => {
   const type = text(object(custom['cellOptions'])['type']);
@@ -59,7 +61,8 @@ function Cell({ column, row, context }: { column: Column; row: number; context: 
 /** The calculations below a column. Newer files have them in the field, and older ones in the options. */
 function footerOf(column: Column, footer: Json, isFirst: boolean): string[] {
   const own = strings(object(column.custom['footer'])['reducers']);
-  if (own.length > 0 || footer['show'] !== true) return own;
+  if (own.length > 0 || footer['show'] !== true)
+    return own.filter((id) => column.field.type === 'number' || WITHOUT_ARITHMETIC.test(id));
   const [reducer = 'sum'] = strings(footer['reducer']);
   if (footer['countRows'] === true && reducer === 'count') return isFirst ? ['countAll'] : [];
   const fields = strings(footer['fields']);

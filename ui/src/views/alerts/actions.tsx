@@ -1,7 +1,7 @@
 // Runs the changes that the user asks for, and reports their outcome where it is seen however far the list is scrolled.
 
 import { useEffect } from 'preact/hooks';
-import { ApiError, loginPrompt, refreshCount } from '../../api';
+import { ApiError, loginPrompt, refreshCount, repeatRequests } from '../../api';
 import { ErrorMessage, IconButton } from '../../components';
 import { Store, useStore } from '../../store';
 
@@ -30,7 +30,7 @@ export async function runAction(action: Action) {
   outcome.set({ action });
   try {
     outcome.set({ action, done: await action() });
-    refreshCount.set(refreshCount.get() + 1);
+    repeatRequests();
   } catch (reason) {
     const error = reason instanceof ApiError ? reason : new ApiError(0, String(reason));
     outcome.set({ action, error });

@@ -2,6 +2,8 @@
 
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import { refreshCount } from '../../api';
+import { caller } from '../../caller';
+import { clamp } from '../../clamp';
 import type { Json } from '../../dashboard/frame';
 import { type DashboardTime, intervalMs } from '../../dashboard/intervals';
 import { number, object, text } from '../../dashboard/read';
@@ -11,8 +13,16 @@ import { definitionsOf, dependentsOf, type Resolved, resolve, urlValuesOf } from
 import { useRequest } from '../../query';
 import { scrapeIntervalMs } from '../../scrape_interval';
 import { useStore } from '../../store';
-import { durationText, type Span, spanOf, useTimeRange, viewDefaults } from '../../time';
-import { now, setParams, useUrlState } from '../../url_state';
+import {
+  durationMs,
+  durationText,
+  type Span,
+  spanOf,
+  type TimeRange,
+  useTimeRange,
+  viewDefaults,
+} from '../../time';
+import { now, setParams, urlState, useUrlState } from '../../url_state';
 import { zoneNamed } from '../../zone';
 
 /** A file can't make its viewers query more often than this. */
@@ -33,19 +43,73 @@ export interface Context extends Resolved {
   schemaVersion: number | undefined;
 }
 
+export const WEEK_DAYS = ['sunday', 'monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday'];
+
+/** As in Grafana, the browser's language decides unless the file does. */
+function weekStartOf(dashboard: Json): number {
+  const day = WEEK_DAYS.indexOf(text(dashboard['weekStart']).toLowerCase());
+  if (day >= 0) return day;
+  const locale = new Intl.Locale(navigator.language.replace(/@.*/, '')) as {
+    getWeekInfo?: () => { firstDay: number };
+  };
+  return (locale.getWeekInfo?.().firstDay ?? 1) % 7;
+}
+
+/** Sentences about the settings of time that can't be used. */
+export function timeProblemsOf(dashboard: Json): string[] {
+  const { from, to = 'now' } = object(dashboard['time']);
+  const [zone, delay] = [text(dashboard['timezone']), text(object(dashboard['timepicker'])['nowDelay'])];
+  return [
+    zone &&
+      zone !== 'default' &&
+      !zoneNamed(zone) &&
+      `This browser doesn’t know the time zone “${zone}”, so its own is used.`,
+    delay &&
+      durationMs(delay) === undefined &&
+      `The delay “${delay}” is no duration such as 5m, so it is ignored.`,
+    text(from) &&
+      !spanOf(text(from), text(to), now.get(), 'UTC') &&
+      `“${text(from)} to ${text(to)}” is no time range, so it is ignored.`,
+  ].filter((problem): problem is string => !!problem);
+}
+
+/** Grafana's built-in variables that don't follow from the time range alone. */
+function pageVariables(uid: string, title: string, { from, to, zone }: TimeRange): Record<string, string> {
+  const [who, { pathname, search }] = [caller.get(), location];
+  return {
+    __dashboard: title,
+    '__dashboard.name': title,
+    '__dashboard.uid': uid,
+    __timezone:
+      zone === 'local' ? Intl.DateTimeFormat().resolvedOptions().timeZone : zone === 'UTC' ? 'utc' : zone,
+    __url_time_range: String(
+      new URLSearchParams({ from, to, timezone: zone === 'local' ? 'browser' : zone }),
+    ),
+    __url: pathname + search,
+    '__url.path': `./d/${uid}`,
+    '__url.params': search,
+    '__user.login': who?.name ?? '',
+    '__org.name': urlState().params.get('tenant') ?? who?.tenant ?? '',
+  };
+}
+
 /** Makes the dashboard's range, refresh interval and time zone the defaults. Returns whether they apply already. */
 function useDefaults(dashboard: Json): boolean {
   const range = object(dashboard['time']);
   const [from, to, refresh] = [text(range['from']), text(range['to']), text(dashboard['refresh'])];
-  const zone = zoneNamed(text(dashboard['timezone']));
+  const [zone, weekStart] = [zoneNamed(text(dashboard['timezone'])), weekStartOf(dashboard)];
+  const fiscalMonth = clamp(Math.floor(number(dashboard['fiscalYearStartMonth']) ?? 0), 0, 11);
+  const delay = text(object(dashboard['timepicker'])['nowDelay']);
   const defaults = useMemo(() => {
     const everyMs = Math.min(MAX_REFRESH_MS, intervalMs(refresh) ?? 0);
     return {
-      ...(spanOf(from, to, now.get(), 'UTC') ? { from, to } : {}),
+      ...(spanOf(from, to, now.get(), zone ?? 'local') ? { from, to } : {}),
       ...(everyMs ? { refresh: durationText(Math.max(MIN_REFRESH_MS, everyMs)) } : {}),
+      ...(durationMs(delay) ? { delay } : {}),
       zone,
+      calendar: { weekStart, fiscalMonth },
     };
-  }, [from, to, refresh, zone]);
+  }, [from, to, refresh, zone, weekStart, fiscalMonth, delay]);
   useLayoutEffect(() => {
     viewDefaults.set(defaults);
     return () => viewDefaults.set(undefined);
@@ -70,7 +134,7 @@ export function useDashboardContext(uid: string, dashboard: Json) {
   const known = useRef(new Map<string, string[]>());
   const checked = useRef<ReadonlySet<string>>(new Set());
   const defaults = useMemo(() => new Map<string, string[]>(), [source]);
-  const selection = JSON.stringify([chosen, from, to, zone, round]) + source;
+  const selection = JSON.stringify([chosen, from, to, zone, round, viewDefaults.get()]) + source;
   // The clock doesn't interrupt a search for values, which might otherwise never finish.
   const running = useRef<{ selection: string; span: Span & { clockMs: number } }>(undefined);
   const latest = { ...range, clockMs: useStore(now) };
@@ -79,7 +143,14 @@ export function useDashboardContext(uid: string, dashboard: Json) {
   const loaded = useRequest(isReady ? key : undefined, async (signal): Promise<Context> => {
     running.current = { selection, span: { fromMs, toMs, clockMs } };
     const nowMs = from.startsWith('now') ? clockMs : undefined;
-    const time = { fromMs, toMs, zone, nowMs, scrapeMs: await scrapeIntervalMs() };
+    const time = {
+      fromMs,
+      toMs,
+      zone,
+      calendar: viewDefaults.get()?.calendar,
+      nowMs,
+      scrapeMs: await scrapeIntervalMs(),
+    };
     const used = new Map<string, string[]>();
     const lookUp = async (query: string, followsTime: boolean, isForLoki: boolean) => {
       const request = JSON.stringify([
@@ -98,9 +169,13 @@ export function useDashboardContext(uid: string, dashboard: Json) {
       checked: checked.current,
       defaults,
     };
-    const resolved = await resolve(definitions, choices, time, lookUp, {
-      __dashboard: text(dashboard['title'], uid),
-    });
+    const resolved = await resolve(
+      definitions,
+      choices,
+      time,
+      lookUp,
+      pageVariables(uid, text(dashboard['title'], uid), range),
+    );
     signal.throwIfAborted();
     running.current = undefined;
     known.current = used;
@@ -130,7 +205,7 @@ export function useDashboardContext(uid: string, dashboard: Json) {
   const choose = (name: string, values: string[]) => {
     // An earlier choice may still be loading.
     checked.current = new Set([...checked.current, ...dependentsOf(name, definitions)]);
-    setParams({ [`var-${name}`]: values });
+    setParams({ [`var-${name}`]: values.length > 0 ? values : '' });
   };
   return { context: loaded.data, isLoading: loaded.loading || !isReady, error: loaded.error, choose };
 }

@@ -3,17 +3,27 @@
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { Empty, ErrorMessage, Notes, Placeholder } from '../../components';
 import { text } from '../../dashboard/read';
-import { getDashboard, type Stored } from '../../dashboard/requests';
+import { getDashboard, getVersion, type Stored, shownText } from '../../dashboard/requests';
+import { urlValuesOf, type Variable } from '../../dashboard/variables';
+import { isKiosk } from '../../kiosk';
 import { useRequest } from '../../query';
 import { useStore } from '../../store';
-import { urlOf, viewTitle } from '../../url_state';
-import { useDashboardContext } from './context';
-import { checkedOf, draftKeyOf, drafts, hasChanges, startDraft } from './drafts';
-import { sourceWithUid, useEditing } from './editing';
+import { useTimeRange } from '../../time';
+import { now, urlOf, useUrlState, viewTitle } from '../../url_state';
+import { Marks, useAnnotations } from './annotations';
+import { timeProblemsOf, useDashboardContext } from './context';
+import { checkedOf, draftKeyOf, drafts, hasChanges, sourceWithUid, startDraft } from './drafts';
+import { useEditing } from './editing';
 import { Links } from './links';
-import { download } from './parts';
+import { download, Popup, Star } from './parts';
 import { Picker } from './picker';
 import { Sections } from './sections';
+import { EarlierVersion, Versions } from './versions';
+
+/** A screen on a wall shows a change of its dashboard after at most this long. */
+const KIOSK_RELOAD_MS = 60_000;
+const CONVERTED =
+  'The file has Grafana’s schema V2. Saving converts it to the Classic schema, in which tabs and nested rows are rows.';
 
 function useDocumentTitle(title: string) {
   useEffect(() => {
@@ -22,14 +32,62 @@ function useDocumentTitle(title: string) {
   }, [title]);
 }
 
-function Loaded({ stored, onSaved }: { stored: Stored; onSaved: (stored: Stored) => void }) {
+/** The URL has a variable only once it was changed, so these links add the others. */
+function Share({ uid, variables }: { uid: string; variables: Variable[] }) {
+  const { params } = useUrlState();
+  const { from, to, fromMs, toMs } = useTimeRange();
+  const shown = variables.filter(({ definition }) => !definition.hidden);
+  const pinned = {
+    ...Object.fromEntries([...params.keys()].map((name) => [name, params.getAll(name)])),
+    ...Object.fromEntries(
+      shown.map((variable) => [
+        `var-${variable.definition.name}`,
+        variable.selected.length > 0 ? urlValuesOf(variable) : '',
+      ]),
+    ),
+    uid,
+  };
+  const links = {
+    'Link with these variables': { from, to },
+    'Link with these variables and exact times': {
+      from: String(Math.floor(fromMs)),
+      to: String(Math.ceil(toMs)),
+    },
+    'Kiosk mode': { kiosk: '1' },
+    'Kiosk mode, fitted to the screen': { kiosk: '1', autofitpanels: '1' },
+  };
+  return (
+    <Popup button="Share">
+      {(close) => (
+        <div class="dash-menu">
+          {Object.entries(links).map(([name, more]) => (
+            <a key={name} href={urlOf('dashboards', { ...pinned, ...more })} onClick={close}>
+              {name}
+            </a>
+          ))}
+        </div>
+      )}
+    </Popup>
+  );
+}
+
+interface LoadedProps {
+  stored: Stored;
+  isEarlier: boolean;
+  isReadOnly: boolean;
+  onSaved: (stored: Stored) => void;
+}
+
+function Loaded({ stored, isEarlier, isReadOnly, onSaved }: LoadedProps) {
   const { uid, json, report } = stored;
-  const draft = useStore(drafts).get(draftKeyOf(uid));
-  const unedited = useMemo(() => checkedOf(json, report), [json]);
+  const begun = useStore(drafts).get(draftKeyOf(uid));
+  const draft = isReadOnly ? undefined : begun;
+  const unedited = useMemo(() => checkedOf(shownText(stored), report), [json]);
   const checked = draft?.current ?? unedited;
   const { dashboard } = checked.model;
   const { context, isLoading, error, choose } = useDashboardContext(uid, dashboard);
   const { toolbar, editing } = useEditing(uid, draft, context, onSaved);
+  const { marks, notes, switches } = useAnnotations(uid, dashboard, context);
   const title = text(dashboard['title'], stored.title);
   useDocumentTitle(title);
   const about = [text(dashboard['description']), checked.warnings.join(' ')].join('\n').trim();
@@ -46,13 +104,16 @@ function Loaded({ stored, onSaved }: { stored: Stored; onSaved: (stored: Stored)
         </h1>
         <div class="controls dash-actions">
           {context && <Links owner={dashboard} scope={context.scope} variables={variables} />}
+          <Star {...{ uid, title }} />
+          <Share {...{ uid, variables }} />
+          {!draft && <Versions uid={uid} />}
           <button
             type="button"
             onClick={() => download(uid, hasChanges(draft) ? sourceWithUid(checked.model, uid) : json)}
           >
             Export
           </button>
-          {!draft && (
+          {!draft && !isReadOnly && (
             <button type="button" onClick={() => startDraft(draftKeyOf(uid), stored)}>
               Edit
             </button>
@@ -60,27 +121,43 @@ function Loaded({ stored, onSaved }: { stored: Stored; onSaved: (stored: Stored)
         </div>
       </div>
       {about && <p class="faint dash-description">{about}</p>}
+      {isEarlier && <EarlierVersion stored={stored} />}
       {toolbar}
-      {pickers.length > 0 && (
-        <div class="controls" role="group" aria-label="Variables">
+      {pickers.length + switches.length > 0 && (
+        <div class="controls dash-variables" role="group" aria-label="Variables">
           {pickers.map((variable) => {
             const { name } = variable.definition;
             return <Picker key={name} variable={variable} onChoice={(values) => choose(name, values)} />;
           })}
+          {switches}
         </div>
       )}
       {error && <ErrorMessage error={error} />}
-      <Notes notes={problems} />
-      {context ? <Sections {...{ checked, context, editing }} /> : !error && <Placeholder height={300} />}
+      <Notes
+        notes={[
+          ...(draft && stored.classic ? [CONVERTED] : []),
+          ...timeProblemsOf(dashboard),
+          ...problems,
+          ...notes,
+        ]}
+      />
+      <Marks.Provider value={marks}>
+        {context ? <Sections {...{ checked, context, editing }} /> : !error && <Placeholder height={300} />}
+      </Marks.Provider>
     </div>
   );
 }
 
-export function Dashboard({ uid }: { uid: string }) {
-  const { data, error } = useRequest(uid, (signal) => getDashboard(uid, signal));
+export function Dashboard({ uid, isPlayed = false }: { uid: string; isPlayed?: boolean }) {
+  const { params } = useUrlState();
+  const revision = params.get('revision');
+  const period = Math.floor(useStore(now) / KIOSK_RELOAD_MS);
+  const { data, error } = useRequest(`${uid} ${isKiosk(params) && period}`, (signal) =>
+    revision ? getVersion(uid, revision, signal) : getDashboard(uid, signal),
+  );
   const [saved, setSaved] = useState<Stored>();
   const stored = saved && saved.revision >= (data?.revision ?? 0) ? saved : data;
-  if (!stored && error?.status === 404)
+  if (!stored && error?.status === 404 && !revision)
     return (
       <Empty>
         <h1>No such dashboard</h1>
@@ -90,7 +167,16 @@ export function Dashboard({ uid }: { uid: string }) {
   return (
     <>
       {error && <ErrorMessage error={error} />}
-      {stored ? <Loaded stored={stored} onSaved={setSaved} /> : !error && <Placeholder height={300} />}
+      {stored ? (
+        <Loaded
+          stored={stored}
+          isEarlier={!!revision}
+          isReadOnly={!!revision || isPlayed || isKiosk(params)}
+          onSaved={setSaved}
+        />
+      ) : (
+        !error && <Placeholder height={300} />
+      )}
     </>
   );
 }

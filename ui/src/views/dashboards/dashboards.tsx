@@ -5,6 +5,7 @@ import { useUrlState } from '../../url_state';
 import { Dashboard } from './dashboard';
 import { draftKeyOf } from './drafts';
 import { DashboardList } from './list';
+import { Playlist } from './playlist';
 
 export { SaveChartDialog } from './save_chart_dialog';
 
@@ -14,6 +15,12 @@ sheet.replaceSync(styles);
 document.adoptedStyleSheets = [...document.adoptedStyleSheets, sheet];
 
 export function Dashboards() {
-  const uid = useUrlState().params.get('uid') ?? '';
-  return uid ? <Dashboard key={draftKeyOf(uid)} uid={uid} /> : <DashboardList key={draftKeyOf('')} />;
+  const { params } = useUrlState();
+  const uid = params.get('uid') ?? '';
+  if (!uid && params.has('play')) return <Playlist />;
+  return uid ? (
+    <Dashboard key={draftKeyOf(uid) + params.get('revision')} uid={uid} />
+  ) : (
+    <DashboardList key={draftKeyOf('')} />
+  );
 }

@@ -1,7 +1,8 @@
 // The dashboards that are being edited. They outlive their view, so the browser's Back button loses no change.
 
-import { type Model, modelOf, partsOf } from '../../dashboard/model';
-import { checkDashboard, type Report, type Stored } from '../../dashboard/requests';
+import { withSettings } from '../../dashboard/edit';
+import { type Model, modelOf, partsOf, sourceOf } from '../../dashboard/model';
+import { checkDashboard, type Report, type Stored, shownText } from '../../dashboard/requests';
 import { Store } from '../../store';
 import { urlState } from '../../url_state';
 
@@ -33,6 +34,9 @@ export function checkedOf(source: string, { problems, warnings }: Report): Check
   return { model, missing, warnings };
 }
 
+/** A file without a uid is known by its title, so a new title would make it another dashboard. */
+export const sourceWithUid = (model: Model, uid: string) => sourceOf(withSettings(model, { uid }));
+
 /** Has the node check a changed file. Throws if it would refuse to store it. */
 export const check = async (source: string) => checkedOf(source, await checkDashboard(source));
 
@@ -50,8 +54,12 @@ export function setDraft(key: string, draft: Draft | undefined) {
   drafts.set(all);
 }
 
-export function startDraft(key: string, { revision, json, report }: Stored) {
-  setDraft(key, { revision, current: checkedOf(json, report), earlier: [] });
+export function startDraft(key: string, stored: Stored) {
+  setDraft(key, {
+    revision: stored.revision,
+    current: checkedOf(shownText(stored), stored.report),
+    earlier: [],
+  });
 }
 
 export function changeDraft(key: string, current: Checked) {

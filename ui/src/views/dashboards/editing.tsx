@@ -9,10 +9,11 @@ import {
   withNewPanel,
   withoutPanel,
   withPanelJson,
+  withSection,
   withSettings,
 } from '../../dashboard/edit';
 import type { Json } from '../../dashboard/frame';
-import { type Model, modelOf, type Panel, sourceOf } from '../../dashboard/model';
+import { type Model, type Panel, sourceOf } from '../../dashboard/model';
 import { text } from '../../dashboard/read';
 import { type Stored, saveDashboard } from '../../dashboard/requests';
 import { navigate, urlOf } from '../../url_state';
@@ -25,14 +26,14 @@ import {
   finishDraft,
   hasChanges,
   setDraft,
+  sourceWithUid,
   undo,
 } from './drafts';
+import { TextField } from './fields';
 import { PanelEditor } from './panel_editor';
-import { CodeField, download, FormDialog, objectOf, TextField, useAction } from './parts';
+import { download, FormDialog, useAction } from './parts';
 import type { Editing } from './sections';
-
-/** A file without a uid is known by its title, so a new title would make it another dashboard. */
-export const sourceWithUid = (model: Model, uid: string) => sourceOf(withSettings(model, { uid }));
+import { SettingsDialog } from './settings';
 
 /** Asks before a link leads away from unsaved changes. */
 function useLeaving(uid: string, isUnsaved: boolean) {
@@ -55,43 +56,6 @@ interface DialogProps {
   uid: string;
   model: Model;
   onClose: () => void;
-}
-
-function SettingsDialog({ uid, model, onClose }: DialogProps) {
-  const [original] = useState(() => ({
-    title: text(model.dashboard['title']),
-    source: sourceWithUid(model, uid),
-  }));
-  const [title, setTitle] = useState(original.title);
-  const [source, setSource] = useState(original.source);
-  const isChanged = title !== original.title || source !== original.source;
-  const apply = async () => {
-    objectOf(source);
-    const typed = modelOf(source);
-    if ((typed.dashboard['uid'] ?? uid) !== uid)
-      throw new Error(`The uid must stay “${uid}”. To make another dashboard, import the JSON in the list.`);
-    const titled = title === original.title ? typed : withSettings(typed, { title: title.trim() });
-    if (isChanged) changeDraft(draftKeyOf(uid), await check(sourceWithUid(titled, uid)));
-    onClose();
-  };
-  return (
-    <FormDialog
-      title="Settings of the dashboard"
-      action="Apply"
-      isWide
-      hasChanges={isChanged}
-      onSubmit={apply}
-      onClose={onClose}
-    >
-      <TextField label="Title" required value={title} onInput={setTitle} />
-      <CodeField
-        label="JSON, with the variables, rows, tags and time range"
-        rows={20}
-        value={source}
-        onInput={setSource}
-      />
-    </FormDialog>
-  );
 }
 
 function ConflictDialog({ uid, model, onClose }: DialogProps) {
@@ -174,8 +138,11 @@ export function useEditing(
       </button>
     ));
   const edited = typeof dialog === 'object' ? dialog : undefined;
-  const onApply = (json: Json) =>
-    change(edited ? withPanelJson(model, edited.id, json) : withNewPanel(model, json));
+  const onApply = (json: Json, section: number | undefined) => {
+    if (!edited) return change(withNewPanel(model, json, section));
+    const changed = withPanelJson(model, edited.id, json);
+    return change(section === undefined ? changed : withSection(changed, edited.id, section));
+  };
   const toolbar = (
     <div class="dash-toolbar" role="group" aria-label="Editing">
       <div class="controls">
@@ -204,12 +171,11 @@ export function useEditing(
       {error && <ErrorMessage error={error} />}
       {context && (edited || dialog === 'new') && (
         <PanelEditor
-          json={edited?.json}
           missing={edited && missing.get(edited.id)}
-          {...{ context, onApply, onClose }}
+          {...{ model, edited, context, onApply, onClose }}
         />
       )}
-      {dialog === 'settings' && <SettingsDialog {...{ uid, model, onClose }} />}
+      {dialog === 'settings' && <SettingsDialog {...{ uid, model, context, onClose }} />}
       {dialog === 'conflict' && <ConflictDialog {...{ uid, model, onClose }} />}
     </div>
   );

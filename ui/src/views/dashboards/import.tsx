@@ -11,7 +11,8 @@ import {
 } from '../../dashboard/requests';
 import { count, plural } from '../../units';
 import { navigate, urlOf } from '../../url_state';
-import { CodeField, FormDialog } from './parts';
+import { CodeField } from './fields';
+import { FormDialog } from './parts';
 
 function Findings({ report, replaced }: { report: Report; replaced: Summary | undefined }) {
   const { title, panels, shown, problems, warnings } = report;

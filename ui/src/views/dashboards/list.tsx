@@ -2,16 +2,23 @@
 
 import { useLayoutEffect, useState } from 'preact/hooks';
 import { Empty, ErrorMessage, Placeholder, Search } from '../../components';
+import { FOLDER, folderOf, matching, plainTags, useStarred } from '../../dashboard/catalogue';
 import { newDashboard } from '../../dashboard/edit';
 import { sourceOf } from '../../dashboard/model';
 import { text } from '../../dashboard/read';
 import { deleteDashboard, listDashboards, type Summary, saveDashboard } from '../../dashboard/requests';
+import { grouped } from '../../dashboard/transformations/columns';
 import { useRequest } from '../../query';
-import { currentZone, timeControls, timeText } from '../../time';
+import { timeControls } from '../../time';
 import { navigate, setParams, toggled, urlOf, useUrlState } from '../../url_state';
 import { draftKeyOf, drafts, hasChanges, setDraft, startDraft } from './drafts';
+import { TextField } from './fields';
 import { ImportDialog } from './import';
-import { FormDialog, TextField } from './parts';
+import { FormDialog, Star } from './parts';
+import { savedText } from './versions';
+
+/** With more, a round would take hours, and the address of the playlist would be too long. */
+const MAX_PLAYED = 50;
 
 function NewDialog({ onClose }: { onClose: () => void }) {
   const [title, setTitle] = useState('');
@@ -39,7 +46,8 @@ function DeleteDialog({ summary, onClose }: { summary: Summary; onClose: () => v
   return (
     <FormDialog title="Delete the dashboard?" action="Delete" onSubmit={remove} onClose={onClose}>
       <p>
-        “<bdi>{summary.title}</bdi>” will be deleted for everybody. This can’t be undone.
+        “<bdi>{summary.title}</bdi>” and its earlier versions will be deleted for everybody. This can’t be
+        undone.
       </p>
     </FormDialog>
   );
@@ -60,28 +68,52 @@ function Tag({ tag }: { tag: string }) {
 }
 
 function Entry({ summary, onDelete }: { summary: Summary; onDelete: () => void }) {
-  const { uid, title, tags, updatedAt, updatedBy } = summary;
-  const zone = currentZone();
+  const { uid, title, tags } = summary;
   return (
     <li>
+      <Star {...{ uid, title }} />
       <div>
         <a href={urlOf('dashboards', { uid })}>
           <bdi>{title}</bdi>
         </a>
         {hasChanges(drafts.get().get(draftKeyOf(uid))) && <b>has unsaved changes</b>}
-        {[...new Set(tags)].filter(Boolean).map((tag) => (
+        {plainTags(tags).map((tag) => (
           <Tag key={tag} tag={tag} />
         ))}
       </div>
-      <span class="faint wide">
-        {timeText(Date.parse(updatedAt), zone).slice(0, 16)}
-        {updatedBy && ` by ${updatedBy}`}
-      </span>
+      <span class="faint wide">{savedText(summary)}</span>
       <button type="button" class="link" aria-label={`Delete ${title}`} onClick={onDelete}>
         Delete
       </button>
     </li>
   );
+}
+
+interface Group {
+  title: string;
+  entries: Summary[];
+  /** The parameters of a playlist that shows them. */
+  chosen: Record<string, string | string[] | undefined>;
+}
+
+/** The favourites, the folders by name, and the dashboards without a folder. */
+function groupsOf(found: Summary[], starred: string[], filter: { search: string; tags: string[] }): Group[] {
+  const byUid = (entries: Summary[]) => ({ entries, chosen: { item: entries.map(({ uid }) => uid) } });
+  const byTags = (...more: string[]) => ({
+    tag: [...filter.tags, ...more],
+    search: filter.search || undefined,
+  });
+  const folders = grouped(found, ({ tags }) => folderOf(tags));
+  const names = [...folders.keys()].filter(Boolean).sort((a, b) => a.localeCompare(b));
+  const others = byUid(folders.get('') ?? []);
+  const groups = [
+    { title: 'Favourites', ...byUid(found.filter(({ uid }) => starred.includes(uid))) },
+    ...names.map((title) => ({ title, entries: folders.get(title) ?? [], chosen: byTags(FOLDER + title) })),
+    names.length > 0
+      ? { title: 'Without a folder', ...others }
+      : { title: 'All dashboards', ...others, chosen: byTags() },
+  ];
+  return groups.filter(({ entries }) => entries.length > 0);
 }
 
 export function DashboardList() {
@@ -97,17 +129,15 @@ export function DashboardList() {
     setDialog(undefined);
     setClosed(closed + 1);
   };
-  const words = (params.get('search') ?? '').toLowerCase().split(/\s+/);
   const chosenTags = params.getAll('tag');
-  const found = all?.filter(({ title, tags }) => {
-    const searched = [title, ...tags].join(' ').toLowerCase();
-    return words.every((word) => searched.includes(word)) && chosenTags.every((tag) => tags.includes(tag));
-  });
+  const filter = { search: params.get('search') ?? '', tags: chosenTags };
+  const found = all && matching(all, filter);
+  const starred = useStarred();
   return (
     <>
       <h1>Dashboards</h1>
       <div class="controls">
-        <Search param="search" label="Search titles and tags" />
+        <Search param="search" label="Search titles, folders and tags" />
         {chosenTags.map((tag) => (
           <Tag key={tag} tag={tag} />
         ))}
@@ -129,13 +159,23 @@ export function DashboardList() {
             : 'There are no dashboards yet. Import one from Grafana, create one, or save a chart in Explore.'}
         </Empty>
       )}
-      {!!found?.length && (
-        <ul class="sheet dash-list">
-          {found.map((summary) => (
-            <Entry key={summary.uid} summary={summary} onDelete={() => setDialog(summary)} />
-          ))}
-        </ul>
-      )}
+      {groupsOf(found ?? [], starred, filter).map(({ title, entries, chosen }) => (
+        <section key={JSON.stringify([title, Object.keys(chosen)])} class="dash-group" aria-label={title}>
+          <header class="controls">
+            <h2>
+              <bdi>{title}</bdi>
+            </h2>
+            {entries.length > 1 && entries.length <= MAX_PLAYED && (
+              <a href={urlOf('dashboards', { play: '1m', kiosk: '1', ...chosen })}>Play in turn</a>
+            )}
+          </header>
+          <ul class="sheet dash-list">
+            {entries.map((summary) => (
+              <Entry key={summary.uid} summary={summary} onDelete={() => setDialog(summary)} />
+            ))}
+          </ul>
+        </section>
+      ))}
       {dialog === 'new' && <NewDialog onClose={close} />}
       {dialog === 'import' && <ImportDialog onClose={close} />}
       {typeof dialog === 'object' && <DeleteDialog summary={dialog} onClose={close} />}

@@ -1,23 +1,27 @@
 // A panel: its title, its menu, its errors, and the space for its content.
 
 import type { ComponentChildren } from 'preact';
-import { useErrorBoundary, useLayoutEffect, useMemo, useRef } from 'preact/hooks';
+import { useContext, useErrorBoundary, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { StatusIcon } from '../../components';
 import { valueAt } from '../../dashboard/edit';
-import type { Json } from '../../dashboard/frame';
+import type { Frame, Json } from '../../dashboard/frame';
 import { displayed, type Scope, withValues } from '../../dashboard/interpolate';
 import { builtIns, panelSpan } from '../../dashboard/intervals';
 import { migrate, PanelContent } from '../../dashboard/panels';
-import { type Query, queriesOf } from '../../dashboard/queries';
+import { hasQueries, type Query, queriesOf } from '../../dashboard/queries';
 import { messageOf, objects, text } from '../../dashboard/read';
 import { transform } from '../../dashboard/transform';
 import { logsUrl } from '../../logs/links';
-import { clockText, useTimeRange } from '../../time';
+import type { Mark } from '../../marks';
+import { useStore } from '../../store';
+import { clockText, durationText, useTimeRange } from '../../time';
 import { BUCKET } from '../../trace_metrics';
 import { MAX_LISTED, traceLink } from '../../traces/markers';
-import { urlOf } from '../../url_state';
+import { now, urlOf } from '../../url_state';
 import type { Zone } from '../../zone';
+import { Marks } from './annotations';
 import type { Context } from './context';
+import { InspectDialog } from './inspect';
 import { Links } from './links';
 import { type Loaded, usePanelData, useSight, type Wanted } from './panel_data';
 import { Glyph, Popup } from './parts';
@@ -78,6 +82,7 @@ function Notice({ state, lines, queries }: { state: 'bad' | 'unknown'; lines: st
 interface ContentProps {
   panel: Json;
   data: Loaded;
+  marks: Mark[];
   scope: Scope;
   schemaVersion: number | undefined;
   zone: Zone;
@@ -86,14 +91,17 @@ interface ContentProps {
 }
 
 function Transformed({ panel, data, scope, schemaVersion, ...rest }: ContentProps) {
-  const interpolate = useMemo(() => (text: string) => displayed(text, scope, 'glob'), [scope]);
+  const interpolate = useMemo(
+    () =>
+      (text: string, format = 'glob') =>
+        displayed(text, scope, format),
+    [scope],
+  );
   const frames = useMemo(
     () => transform(data.frames, objects(panel['transformations']), interpolate, schemaVersion),
     [data, panel, interpolate, schemaVersion],
   );
-  return (
-    <PanelContent {...{ panel, frames, interpolate, span: data.span, cuts: data.cuts, marks: [], ...rest }} />
-  );
+  return <PanelContent {...{ panel, frames, interpolate, span: data.span, cuts: data.cuts, ...rest }} />;
 }
 
 /** Shows what the content throws, and tries again when it changes. */
@@ -121,8 +129,7 @@ function planOf(json: Json, outer: Scope, { time, sources, round, clockMs }: Con
     const setting = (key: string) => displayed(text(panel[key]), outer, 'glob').trim();
     const [span, timeNote] = panelSpan(time, setting('timeFrom'), setting('timeShift'));
     const scope = withValues(outer, builtIns(span, { maxDataPoints: width }));
-    // Grafana leaves a query in a text panel, but doesn't run it.
-    const queries = panel['type'] === 'text' ? [] : queriesOf(panel, outer, span, time.zone, width, sources);
+    const queries = hasQueries(panel) ? queriesOf(panel, outer, span, time.zone, width, sources) : [];
     // A range such as today stays the same while its data grows.
     const untilMs = Math.min(span.toMs, clockMs);
     const wanted = { queries, span, round, untilMs, isHeatmap: panel['type'] === 'heatmap' };
@@ -154,7 +161,19 @@ function Remarks({ data, panel }: { data: Loaded; panel: Json }) {
   );
 }
 
+/** The age of a panel's values, once it has missed two refreshes. */
+function useOverdueMs(isCurrent: boolean): number | undefined {
+  const nowMs = useStore(now);
+  const last = useRef({ currentMs: nowMs, seenMs: nowMs, missed: 0 }).current;
+  if (isCurrent) Object.assign(last, { currentMs: nowMs, missed: 0 });
+  else if (last.seenMs !== nowMs) last.missed++;
+  last.seenMs = nowMs;
+  return last.missed >= 2 ? nowMs - last.currentMs : undefined;
+}
+
 interface PanelViewProps {
+  /** Annotations name a panel by it. */
+  id?: number | undefined;
   json: Json;
   scope: Scope;
   context: Context;
@@ -164,12 +183,14 @@ interface PanelViewProps {
   handle?: ComponentChildren;
   /** The first entries of its menu. */
   menu?: (close: () => void) => ComponentChildren;
+  /** Called with the results of its queries. */
+  onFrames?: (frames: Frame[]) => void;
 }
 
 export const titleOf = (json: Json, scope: Scope) =>
   displayed(text(json['title']), scope).slice(0, MAX_TITLE_LENGTH).trim();
 
-export function PanelView({ json, scope, context, missing, handle, menu }: PanelViewProps) {
+export function PanelView({ id = 0, json, scope, context, missing, handle, menu, onFrames }: PanelViewProps) {
   const [body, { width, height, isInSight }] = useSight<HTMLDivElement>();
   const planned = useRef<Plan>({});
   const plan = useMemo(
@@ -181,6 +202,11 @@ export function PanelView({ json, scope, context, missing, handle, menu }: Panel
   const copy = JSON.stringify([...scope].filter(([name, binding]) => binding !== context.scope.get(name)));
   const intent = useMemo(() => ({}), [json, context.selection, copy, width]);
   const { data, isCurrent } = usePanelData(missing ? undefined : plan.wanted, intent, isInSight);
+  useLayoutEffect(() => data && onFrames?.(data.frames), [data]);
+  const overdueMs = useOverdueMs(!isInSight || !data || (isCurrent && context.clockMs === now.get()));
+  const all = useContext(Marks);
+  const marks = useMemo(() => all.filter(({ isFor }) => isFor(id)), [all, id]);
+  const [isInspected, setInspected] = useState(false);
   // The old picture keeps its old names until the new data arrives.
   const drawn = useRef(plan);
   if (isCurrent || data?.intent === intent) drawn.current = plan;
@@ -200,6 +226,7 @@ export function PanelView({ json, scope, context, missing, handle, menu }: Panel
         {...{
           panel,
           data,
+          marks,
           scope: drawnScope,
           schemaVersion: context.schemaVersion,
           zone: context.time.zone,
@@ -228,6 +255,17 @@ export function PanelView({ json, scope, context, missing, handle, menu }: Panel
             <div class="dash-menu">
               {description && <p class="dash-text">{description}</p>}
               {menu?.(close)}
+              {data && queries.length > 0 && (
+                <button
+                  type="button"
+                  onClick={() => {
+                    close();
+                    setInspected(true);
+                  }}
+                >
+                  Inspect
+                </button>
+              )}
               <QueryLinks queries={queries} />
               {data && <ExemplarLinks data={data} zone={context.time.zone} />}
               <Links owner={json} scope={scope} variables={context.variables} />
@@ -239,6 +277,18 @@ export function PanelView({ json, scope, context, missing, handle, menu }: Panel
         <div>{content}</div>
       </div>
       {hasPicture && data && <Remarks data={data} panel={json} />}
+      {hasPicture && !!overdueMs && queries.length > 0 && (
+        <p class="dash-overdue">
+          <StatusIcon state="warn" /> {durationText(Math.max(1_000, overdueMs))} old
+        </p>
+      )}
+      {isInspected && data && panel && drawnScope && (
+        <InspectDialog
+          {...{ title, panel, data, queries, context }}
+          scope={drawnScope}
+          onClose={() => setInspected(false)}
+        />
+      )}
     </section>
   );
 }

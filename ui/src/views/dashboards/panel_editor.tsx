@@ -2,14 +2,26 @@
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { ButtonGroup, ErrorMessage } from '../../components';
-import { withConvertedChange } from '../../dashboard/edit';
-import type { Json } from '../../dashboard/frame';
+import { sectionOf, withConvertedChange } from '../../dashboard/edit';
+import { type Frame, type Json, nameOf } from '../../dashboard/frame';
+import { displayed } from '../../dashboard/interpolate';
+import type { Model, Panel } from '../../dashboard/model';
 import { migrate } from '../../dashboard/panels';
+import { hasQueries } from '../../dashboard/queries';
+import { objects, text } from '../../dashboard/read';
+import { transform } from '../../dashboard/transform';
 import type { Context } from './context';
+import { CodeField, SelectField } from './fields';
 import { PanelView } from './panel';
-import { Settings, Targets, withSortedThresholds } from './panel_form';
-import { CodeField, FormDialog, objectOf, useAction } from './parts';
+import { Overrides, Settings, withSortedThresholds } from './panel_settings';
+import { FormDialog, objectOf, useAction } from './parts';
+import { Targets } from './queries_form';
+import { Transformations } from './transformations_form';
+import { repeatChoices } from './variables_form';
 
+const TABS = ['Queries', 'Transformations', 'Overrides'] as const;
+/** A form lists at most this many fields. */
+const MAX_NAMES = 100;
 /** The preview follows the fields after this pause in typing. */
 const PREVIEW_MS = 600;
 
@@ -20,16 +32,32 @@ const NEW_PANEL: Json = {
   fieldConfig: { defaults: {}, overrides: [] },
 };
 
+/** The names of the fields after some transformations. The preview shows why one of these fails. */
+function namesAfter(frames: Frame[], steps: Json[], { scope, schemaVersion }: Context): string[] {
+  try {
+    const all = transform(frames, steps, (given) => displayed(given, scope, 'glob'), schemaVersion);
+    return [...new Set(all.flatMap((frame) => frame.fields.map((field) => nameOf(field, frame, all))))].slice(
+      0,
+      MAX_NAMES,
+    );
+  } catch {
+    return [];
+  }
+}
+
 interface EditorProps {
+  model: Model;
   /** Absent for a new panel. */
-  json: Json | undefined;
+  edited: Panel | undefined;
   missing: string[] | undefined;
   context: Context;
-  onApply: (json: Json) => Promise<void>;
+  /** `section` is the index of the one that the user has chosen for it. */
+  onApply: (json: Json, section: number | undefined) => Promise<void>;
   onClose: () => void;
 }
 
-export function PanelEditor({ json, missing, context, onApply, onClose }: EditorProps) {
+export function PanelEditor({ model, edited, missing, context, onApply, onClose }: EditorProps) {
+  const json = edited?.json;
   // The grid decides these, whatever the JSON says.
   const original = useMemo(() => {
     const { id: _, gridPos: __, ...rest } = json ?? NEW_PANEL;
@@ -38,6 +66,9 @@ export function PanelEditor({ json, missing, context, onApply, onClose }: Editor
   const [panel, setPanel] = useState<Json>(original);
   const [typed, setTyped] = useState<string>();
   const [previewed, setPreviewed] = useState(panel);
+  const [tab, setTab] = useState<(typeof TABS)[number]>('Queries');
+  const [frames, setFrames] = useState<Frame[]>([]);
+  const [section, setSection] = useState<number>();
   const { run, error } = useAction();
   const preview = () => setPreviewed(panel === original ? panel : withSortedThresholds(panel));
   useEffect(() => {
@@ -53,17 +84,23 @@ export function PanelEditor({ json, missing, context, onApply, onClose }: Editor
   const apply = async () => {
     const changed = current();
     if (changed['type'] === 'row')
-      throw new Error('A panel can’t become a row. Add rows in the dashboard’s JSON.');
-    if (changed !== original || !json) await onApply(withSortedThresholds(changed));
+      throw new Error('A panel can’t become a row. Add rows in the dashboard’s settings.');
+    if (changed !== original || !json || section !== undefined)
+      await onApply(withSortedThresholds(changed), section);
     onClose();
   };
   // The fields are those of today's panels.
   const converted = useMemo(() => migrate(panel), [panel]);
   const form = {
-    panel: converted,
-    sources: context.sources,
+    json: converted,
     onChange: (changed: Json) => setPanel(withConvertedChange(panel, converted, changed)),
   };
+  const steps = objects(converted['transformations']);
+  const namesBefore = (index: number) => namesAfter(frames, steps.slice(0, index), context);
+  const rows = model.sections.flatMap(({ row }, at): [string, string][] =>
+    row || at > 0 || edited ? [[String(at), row ? text(row.json['title']) || 'Row' : 'No row']] : [],
+  );
+  const shownTab = hasQueries(converted) ? tab : 'Queries';
   const hasChanges = panel !== original || (typed !== undefined && typed !== asText());
   return (
     <FormDialog
@@ -80,19 +117,34 @@ export function PanelEditor({ json, missing, context, onApply, onClose }: Editor
       />
       {typed === undefined ? (
         <div class="dash-editor">
-          <div>
+          <div class="dash-form">
             <div class="dash-preview">
               <PanelView
+                id={edited?.id}
                 json={previewed}
+                onFrames={setFrames}
                 missing={previewed === original ? missing : undefined}
                 scope={context.scope}
                 context={context}
               />
             </div>
-            <Targets {...form} onRun={preview} />
+            {hasQueries(converted) && <ButtonGroup options={TABS} chosen={tab} onChoice={setTab} />}
+            {shownTab === 'Queries' && (
+              <Targets panel={converted} sources={context.sources} onChange={form.onChange} onRun={preview} />
+            )}
+            {shownTab === 'Transformations' && <Transformations {...form} namesBefore={namesBefore} />}
+            {shownTab === 'Overrides' && <Overrides {...form} names={namesBefore(steps.length)} />}
           </div>
-          <div>
-            <Settings {...form} />
+          <div class="dash-form">
+            {model.sections.some(({ row }) => row) && (
+              <SelectField
+                label="Row"
+                options={edited ? rows : [['-1', 'At the top'], ...rows]}
+                value={String(section ?? (edited ? sectionOf(model, edited.id) : -1))}
+                onInput={(chosen) => setSection(Number(chosen) < 0 ? undefined : Number(chosen))}
+              />
+            )}
+            <Settings {...form} sources={context.sources} repeats={repeatChoices(model.dashboard)} />
           </div>
         </div>
       ) : (

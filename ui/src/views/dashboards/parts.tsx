@@ -4,6 +4,7 @@ import type { ComponentChildren } from 'preact';
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { ApiError } from '../../api';
 import { ErrorMessage } from '../../components';
+import { setStarred, useStarred } from '../../dashboard/catalogue';
 import type { Json } from '../../dashboard/frame';
 import { isObject, messageOf } from '../../dashboard/read';
 import { saveFile } from '../../save_file';
@@ -82,8 +83,7 @@ export function FormDialog(props: DialogProps) {
           <button type="button" onClick={() => dialog.current?.close()}>
             {dismiss}
           </button>
-          {/* The second click of a double click must not confirm a question that the first one raised. */}
-          <button type="submit" class="main" onClick={(event) => event.detail > 1 && event.preventDefault()}>
+          <button type="submit" class="main">
             {action}
           </button>
         </div>
@@ -162,6 +162,7 @@ export function Popup({ button, label, class: buttonClass, children }: PopupProp
 
 const GLYPHS = {
   down: 'M4 6l4 4 4-4',
+  star: 'M8 2l1.8 3.9 4.2.5-3.1 2.9.8 4.2L8 11.4l-3.7 2.1.8-4.2L2 6.4l4.2-.5z',
   menu: 'M8 3v.5M8 7.75v.5M8 12.5v.5',
   move: 'M8 2v12M2 8h12M6 3.5L8 2l2 1.5M6 12.5L8 14l2-1.5M3.5 6L2 8l1.5 2M12.5 6L14 8l-1.5 2',
 } as const;
@@ -174,58 +175,19 @@ export function Glyph({ name }: { name: keyof typeof GLYPHS }) {
   );
 }
 
-interface FieldProps {
-  label: string;
-  value: string;
-  onInput: (value: string) => void;
-}
-
-export function TextField({
-  label,
-  onInput,
-  ...input
-}: FieldProps & { required?: boolean; placeholder?: string }) {
+export function Star({ uid, title }: { uid: string; title: string }) {
+  const isOn = useStarred().includes(uid);
   return (
-    <label>
-      {label}
-      <input {...input} autocomplete="off" onInput={(event) => onInput(event.currentTarget.value)} />
-    </label>
-  );
-}
-
-export function CodeField({ label, value, onInput, rows = 14 }: FieldProps & { rows?: number }) {
-  return (
-    <label>
-      {label}
-      <textarea
-        rows={rows}
-        spellcheck={false}
-        value={value}
-        onInput={(event) => onInput(event.currentTarget.value)}
-      />
-    </label>
-  );
-}
-
-/** `options` has the text of each value. A value that isn't among them is offered too, so that it is kept. */
-export function SelectField({
-  label,
-  value,
-  onInput,
-  options,
-}: FieldProps & { options: [string, string][] }) {
-  const all = options.some(([known]) => known === value) ? options : [...options, [value, value]];
-  return (
-    <label>
-      {label}
-      <select value={value} onChange={(event) => onInput(event.currentTarget.value)}>
-        {all.map(([option, name]) => (
-          <option key={option} value={option}>
-            {name}
-          </option>
-        ))}
-      </select>
-    </label>
+    <button
+      type="button"
+      class="plain dash-star"
+      title="Favourite"
+      aria-label={`Favourite: ${title}`}
+      aria-pressed={isOn}
+      onClick={() => setStarred(uid, !isOn)}
+    >
+      <Glyph name="star" />
+    </button>
   );
 }
 

@@ -5,12 +5,13 @@ import { ALL, type Option } from '../../dashboard/interpolate';
 import { text } from '../../dashboard/read';
 import { urlValuesOf, type Variable } from '../../dashboard/variables';
 import { count } from '../../units';
+import { AdHocFilters } from './ad_hoc';
 import { Glyph, Popup } from './parts';
 
 /** More options would make typing slow. The search finds the others. */
 const MAX_LISTED = 200;
 
-interface PickerProps {
+export interface PickerProps {
   variable: Variable;
   onChoice: (values: string[]) => void;
 }
@@ -30,7 +31,15 @@ function Options({ variable, onChoice, close }: PickerProps & { close: () => voi
     return [...(includeAll ? [{ text: 'All', value: ALL }] : []), ...first, ...rest];
   }, []);
   const found = all.filter((option) => option.text.toLowerCase().includes(search.trim().toLowerCase()));
-  const listed = found.slice(0, MAX_LISTED);
+  const typed = search.trim();
+  const isNew =
+    typed &&
+    variable.definition.json['allowCustomValue'] !== false &&
+    !all.some(({ text, value }) => [text, value].includes(typed));
+  const listed = [
+    ...found.slice(0, MAX_LISTED),
+    ...(isNew ? [{ text: `Use “${typed}”`, value: typed }] : []),
+  ];
   const [active, setActive] = useState(() =>
     Math.max(
       0,
@@ -120,9 +129,21 @@ function TextBox({ variable, onChoice }: PickerProps) {
   );
 }
 
+function Switch({ variable: { definition, options, selected }, onChoice }: PickerProps) {
+  const isOn = selected[0]?.value === options[0]?.value;
+  return (
+    <label class="toggle" title={text(definition.json['description'])}>
+      <input type="checkbox" checked={isOn} onChange={() => onChoice([options[Number(isOn)]?.value ?? ''])} />
+      <bdi>{definition.label}</bdi>
+    </label>
+  );
+}
+
 export function Picker({ variable, onChoice }: PickerProps) {
   const { definition, selected, isAll } = variable;
   if (definition.type === 'textbox') return <TextBox {...{ variable, onChoice }} />;
+  if (definition.type === 'switch') return <Switch {...{ variable, onChoice }} />;
+  if (definition.type === 'adhoc') return <AdHocFilters {...{ variable, onChoice }} />;
   const first = selected.slice(0, 3).map((option) => option.text);
   const button = (
     <>

@@ -5,10 +5,17 @@ import { ErrorMessage, Notes } from '../../components';
 import { newDashboard, withNewPanel, withSettings } from '../../dashboard/edit';
 import { type ExploredChart, panelOfChart } from '../../dashboard/explored';
 import { modelOf, sourceOf } from '../../dashboard/model';
-import { getDashboard, listDashboards, type Summary, saveDashboard } from '../../dashboard/requests';
+import {
+  getDashboard,
+  listDashboards,
+  type Summary,
+  saveDashboard,
+  shownText,
+} from '../../dashboard/requests';
 import { useRequest } from '../../query';
 import { navigate, urlOf } from '../../url_state';
-import { FormDialog, SelectField, TextField } from './parts';
+import { SelectField, TextField } from './fields';
+import { FormDialog } from './parts';
 
 export function SaveChartDialog({ chart, onClose }: { chart: ExploredChart; onClose: () => void }) {
   const { data: all = [], error } = useRequest('dashboards', listDashboards);
@@ -18,7 +25,7 @@ export function SaveChartDialog({ chart, onClose }: { chart: ExploredChart; onCl
   const [saved, setSaved] = useState<Summary>();
   const save = async () => {
     const stored = uid ? await getDashboard(uid) : undefined;
-    const model = stored ? withSettings(modelOf(stored.json), { uid }) : newDashboard(newTitle.trim());
+    const model = stored ? withSettings(modelOf(shownText(stored)), { uid }) : newDashboard(newTitle.trim());
     const source = sourceOf(withNewPanel(model, panelOfChart(chart, title)));
     setSaved(await saveDashboard(source, stored?.revision ?? 0));
   };

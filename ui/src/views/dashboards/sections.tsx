@@ -4,7 +4,7 @@ import type { ComponentChildren } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { Empty, Notes } from '../../components';
 import { panelOf } from '../../dashboard/edit';
-import { tabletColumns } from '../../dashboard/grid';
+import { heightOf, tabletColumns } from '../../dashboard/grid';
 import type { Model, Panel } from '../../dashboard/model';
 import { text } from '../../dashboard/read';
 import { type Instance, layoutOf, MAX_COPIES, MAX_REPEATS, type ShownSection } from '../../dashboard/repeats';
@@ -33,6 +33,7 @@ function urlWithPanel(params: URLSearchParams, viewPanel: string | undefined): s
   return urlOf('dashboards', {
     ...Object.fromEntries([...params.keys()].map((name) => [name, params.getAll(name)])),
     viewPanel,
+    panelId: undefined,
   });
 }
 
@@ -74,6 +75,7 @@ function Cell({
       }}
     >
       <PanelView
+        id={panel.id}
         json={panel.json}
         missing={checked.missing.get(panel.id)}
         {...{ scope, context, handle, menu }}
@@ -110,7 +112,7 @@ function Section({
         </h2>
       )}
       {isOpen && (
-        <div class="dash-grid" data-section={index}>
+        <div class="dash-grid" data-section={index} style={{ '--height': heightOf(instances) }}>
           {instances.map((instance) => (
             <Cell key={instance.key} instance={instance} {...props} />
           ))}
@@ -124,10 +126,13 @@ function Alone({ instance, checked, context }: SectionsProps & { instance: Insta
   const { params } = useUrlState();
   return (
     <>
-      <a href={urlWithPanel(params, undefined)}>Show all panels</a>
+      <a class="dash-back" href={urlWithPanel(params, undefined)}>
+        Show all panels
+      </a>
       {instance ? (
         <div class="dash-alone" key={instance.key}>
           <PanelView
+            id={instance.panel.id}
             json={instance.panel.json}
             missing={checked.missing.get(instance.panel.id)}
             scope={instance.scope}
@@ -135,7 +140,9 @@ function Alone({ instance, checked, context }: SectionsProps & { instance: Insta
           />
         </div>
       ) : (
-        <Empty>The dashboard has no panel with the id {params.get('viewPanel')}.</Empty>
+        <Empty>
+          The dashboard has no panel with the id {params.get('viewPanel') ?? params.get('panelId')}.
+        </Empty>
       )}
     </>
   );
@@ -145,14 +152,13 @@ export function Sections(props: SectionsProps) {
   const { checked, context, editing } = props;
   const arranging = useArranging(checked.model, (model) => editing?.onArrange(model));
   const { shown, movedId } = arranging;
+  const { params } = useUrlState();
   const { sections, cut } = useMemo(
     () => layoutOf(shown.sections, context.scope, !!editing),
     [shown, context, !editing],
   );
   // Grafana's newer links have `panel-` before the id.
-  const viewed = useUrlState()
-    .params.get('viewPanel')
-    ?.replace(/^panel-/, '');
+  const viewed = (params.get('viewPanel') ?? params.get('panelId'))?.replace(/^panel-/, '');
   if (viewed && !editing)
     return (
       <Alone
@@ -163,7 +169,7 @@ export function Sections(props: SectionsProps) {
   const box = editing && movedId && panelOf(shown, movedId)?.box;
   const limits = `${MAX_REPEATS} copies of one, and ${count(MAX_COPIES)} in all`;
   return (
-    <div class={`dash-sections ${editing ? 'is-editing' : ''}`}>
+    <div class={`dash-sections ${editing ? 'is-editing' : params.has('autofitpanels') ? 'is-fitted' : ''}`}>
       <Notes
         notes={cut.map(
           (name) => `Not all values of $${name} have their panel: the limit is ${limits}. Select fewer.`,

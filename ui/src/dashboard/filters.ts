@@ -1,0 +1,99 @@
+// Ad hoc filters: label matchers that a dashboard adds to every selector of its queries.
+
+import { codeOf, literal, quoted } from '../logs/logql';
+import type { Json } from './frame';
+import { list, objects, text, Unsupported } from './read';
+
+const MAX_LENGTH = 1_000_000;
+
+export const OPERATORS = ['=', '!=', '=~', '!~'];
+/** Grafana's "one of" and "not one of". */
+const OF_LISTS = new Map([
+  ['=|', '=~'],
+  ['!=|', '!~'],
+]);
+
+export interface Filter {
+  key: string;
+  operator: string;
+  /** Only the operators of lists have several. */
+  values: string[];
+}
+
+/** The filters in a file's variable. */
+export const filtersIn = (given: unknown): Filter[] =>
+  objects(given).map((filter: Json) => {
+    const operator = text(filter['operator']);
+    const values = OF_LISTS.has(operator) ? list(filter['values']) : [filter['value']];
+    return { key: text(filter['key']), operator, values: values.map((value) => text(value)) };
+  });
+
+/** Grafana's URLs have these words in place of their delimiters. */
+const ESCAPES = { '|': '__gfp__', ',': '__gfc__', '#': '__gfh__' };
+
+/** Writes a filter as in Grafana's URLs: `job|=|node`. */
+export const filterText = ({ key, operator, values }: Filter): string =>
+  [key, operator, ...values].map((part) => part.replace(/[|,#]/g, (sign) => ESCAPES[sign as '|'])).join('|');
+
+/** The reverse. What follows a comma is only a label for display. */
+export function parseFilter(given: string): Filter {
+  const plain = (part: string) =>
+    Object.entries(ESCAPES).reduce(
+      (all, [sign, word]) => all.replaceAll(word, sign),
+      part.replace(/,.*/s, ''),
+    );
+  const [key = '', operator = '', ...values] = given.replace(/#.*/s, '').split('|').map(plain);
+  return { key, operator, values };
+}
+
+/** Throws `Unsupported`, because a query without the filter would show other series. */
+export function matcherOf({ key, operator, values }: Filter): string {
+  const ofList = OF_LISTS.get(operator);
+  if (!ofList && !OPERATORS.includes(operator))
+    throw new Unsupported(`the ad hoc operator ${JSON.stringify(operator)}`);
+  const value = ofList ? values.map(literal).join('|') : (values[0] ?? '');
+  return `${/^[a-zA-Z_]\w*$/.test(key) ? key : quoted(key)}${ofList ?? operator}${quoted(value)}`;
+}
+
+/** A comment, a string, a number or a duration, a word, or any other character. */
+const LEXEME =
+  /#.*|"(?:[^"\\]|\\[\s\S])*"?|'(?:[^'\\]|\\[\s\S])*'?|`[^`]*`?|\.?\d[\w.]*|[a-zA-Z_:][\w:]*|\S/g;
+/** The words whose parentheses hold the names of labels. */
+const GROUPING = /^(by|without|on|ignoring|group_left|group_right)$/i;
+const KEYWORD = /^(and|or|unless|atan2|bool|offset|inf|nan|anchored|smoothed)$/i;
+
+/** Where matchers go in PromQL: after the brace of a selector, or with braces of their own after a name. */
+function placesInPromQl(query: string): { at: number; needsBraces: boolean }[] {
+  const code = [...query.matchAll(LEXEME)].filter(([lexeme]) => !lexeme.startsWith('#'));
+  const places = [];
+  let closing = '';
+  for (const [index, { 0: lexeme, index: from }] of code.entries()) {
+    const next = code[index + 1]?.[0] ?? '';
+    if (closing) closing = lexeme === closing ? '' : closing;
+    else if (lexeme === '{') {
+      places.push({ at: from + 1, needsBraces: false });
+      closing = '}';
+    } else if (lexeme === '[') closing = ']';
+    else if (GROUPING.test(lexeme)) closing = next === '(' ? ')' : '';
+    else if (/^[a-zA-Z_:]/.test(lexeme) && !KEYWORD.test(lexeme) && !/^(\(|\{|by|without)$/i.test(next))
+      places.push({ at: from + lexeme.length, needsBraces: true });
+  }
+  return places;
+}
+
+/** Adds filters to every selector of a query. In LogQL, these are the stream selectors. */
+export function withFilters(query: string, filters: Filter[], isLogQl: boolean): string {
+  if (filters.length === 0) return query;
+  const matchers = filters.map(matcherOf).join(', ');
+  const places = isLogQl
+    ? codeOf(query).flatMap(({ text, to }) => (text === '{' ? [{ at: to, needsBraces: false }] : []))
+    : placesInPromQl(query);
+  let [result, end] = ['', 0];
+  for (const { at, needsBraces } of places) {
+    const isEmpty = /^\s*\}/.test(query.slice(at, at + 100));
+    result += query.slice(end, at) + (needsBraces ? `{${matchers}}` : isEmpty ? matchers : `${matchers}, `);
+    end = at;
+    if (result.length > MAX_LENGTH) throw new Error('With the ad hoc filters, the query is too long.');
+  }
+  return result + query.slice(end);
+}

@@ -1,0 +1,37 @@
+// Shows dashboards in turn. The URL is the playlist: `play` is the interval, and `item` or the filters of the list choose them.
+
+import { useEffect, useState } from 'preact/hooks';
+import { Empty, ErrorMessage, Placeholder } from '../../components';
+import { matching } from '../../dashboard/catalogue';
+import { listDashboards } from '../../dashboard/requests';
+import { useRequest } from '../../query';
+import { durationMs } from '../../time';
+import { useUrlState } from '../../url_state';
+import { Dashboard } from './dashboard';
+
+const MIN_MS = 5_000;
+const MAX_MS = 86_400e3;
+
+export function Playlist() {
+  const { params } = useUrlState();
+  const everyMs = durationMs(params.get('play') || '1m') ?? 0;
+  const isValid = everyMs >= MIN_MS && everyMs <= MAX_MS;
+  const [turn, setTurn] = useState(0);
+  useEffect(() => {
+    if (!isValid) return;
+    const timer = setInterval(() => setTurn((before) => before + 1), everyMs);
+    return () => clearInterval(timer);
+  }, [everyMs]);
+  // Each turn lists them again, so a screen that nobody touches follows the tags.
+  const { data: all, error } = useRequest(`dashboards ${turn}`, listDashboards);
+  if (!isValid) return <Empty>The interval “{params.get('play')}” must be a duration from 5s to 1d.</Empty>;
+  if (!all) return error ? <ErrorMessage error={error} /> : <Placeholder height={300} />;
+  const found = matching(all, { search: params.get('search') ?? '', tags: params.getAll('tag') });
+  const uids = params.has('item') ? params.getAll('item') : found.map(({ uid }) => uid);
+  const uid = uids[turn % uids.length];
+  return uid ? (
+    <Dashboard key={uid} uid={uid} isPlayed />
+  ) : (
+    <Empty>No dashboard matches this playlist.</Empty>
+  );
+}
