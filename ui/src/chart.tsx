@@ -1,25 +1,24 @@
-// A chart that can be read and used with a mouse, a finger, a keyboard or a screen reader.
+// The chart of a query's result.
 
 import type { ComponentChild } from 'preact';
-import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type uPlot from 'uplot';
+import { useMemo } from 'preact/hooks';
 import { isDark, styleColourOf } from './colours';
-import { handleKey } from './cursor';
-import { boundText, rowAt } from './heatmap';
-import type { Matrix } from './matrix';
-import { draw, type Extend } from './plot';
+import { heatPicture } from './heatmap';
+import { drawingOf, type Extend, extentOf, paintLayers, paintNonFinite, paintThreshold } from './layers';
+import type { Heatmap, Matrix } from './matrix';
+import type { Area } from './paint';
+import { type Picture, Plot } from './plot';
 import { differing, shortened, shortName } from './series';
 import { useStore } from './store';
-import { clockText, dayText, type Span, zoomTo } from './time';
-import { exactValue, formatValue, type Unit } from './units';
+import type { Span } from './time';
+import { momentText, type Reading, Readout } from './tooltip';
+import { exactValue, formatValue, tickTexts, type Unit } from './units';
 import type { Zone } from './zone';
 
-/** The maximum number of series in the tooltip. */
-const MAX_NAMED = 12;
+export { useWidth } from './width';
+
 /** A tooltip has room for more digits than an axis. */
-const TOOLTIP_PRECISION = 5;
-/** A chart with this many lines is drawn in a separate task, so that input events are handled in between. */
-const MANY_LINES = 50;
+export const TOOLTIP_PRECISION = 5;
 
 export interface ChartProps {
   matrix: Matrix;
@@ -29,7 +28,9 @@ export interface ChartProps {
   /** A description for screen readers. */
   title: string;
   height?: number;
+  /** Drawn as a horizontal line. */
   threshold?: number | undefined;
+  /** Drawn as a mark. */
   markMs?: number | undefined;
   onSelect?: ((span: Span) => void) | undefined;
   /** Called with the time that was clicked, in milliseconds. */
@@ -37,170 +38,98 @@ export interface ChartProps {
   /** Draw a heatmap if the result is a histogram. */
   heat?: boolean;
   /** Renders elements on top of the chart, once its scales are known. */
-  overlay?: (plot: uPlot) => ComponentChild;
+  overlay?: (area: Area) => ComponentChild;
   /** The chart is drawn again whenever this function changes. */
   extend?: Extend;
   /** The tooltip also has each value with all its digits. */
   exact?: boolean;
-  /** One more line for the tooltip of a step. */
+  /** One more line for the tooltip of a step. It may change only together with `extend`. */
   describe?: (step: number) => string | null;
-  /** For a chart whose `extend` draws bars: the time range of each, and the name and colour of each series. */
-  bars?: { heading: (step: number) => string; names: string[]; colours: string[] };
 }
 
-interface Cursor {
-  step: number;
-  yShare: number;
-}
-
-/** Tracks the width of an element. */
-export function useWidth<E extends HTMLElement>() {
-  const ref = useRef<E>(null);
-  const [width, setWidth] = useState(0);
-  useLayoutEffect(() => {
-    const element = ref.current;
-    if (!element) return;
-    setWidth(element.clientWidth);
-    // A hidden element has no width; keep the last one so that its chart is not discarded.
-    const observer = new ResizeObserver(() => setWidth((before) => element.clientWidth || before));
-    observer.observe(element);
-    return () => observer.disconnect();
-  }, []);
-  return [ref, width] as const;
-}
-
-interface ValuesProps {
-  matrix: Matrix;
-  cursor: Cursor;
-  unit: Unit;
-  note: string | null | undefined;
-  exact: boolean | undefined;
-  bars: ChartProps['bars'];
-}
-
-function LineValues({ matrix: { lines }, cursor, unit, note, exact, bars }: ValuesProps) {
-  const by = useMemo(() => differing(lines.map((line) => line.labels)), [lines]);
-  const here = lines.flatMap((line, index) => {
-    const value = line.values[cursor.step] ?? null;
-    const nonFinite = line.nonFinite.find(({ at }) => at === cursor.step);
+/** The largest value comes first. */
+function readingsAt(step: number, names: string[], { matrix, unit, exact }: ChartProps): Reading[] {
+  const rows = matrix.lines.flatMap((line, index) => {
+    const value = line.values[step] ?? null;
+    const nonFinite = line.nonFinite.find(({ at }) => at === step);
     if (value === null && !nonFinite) return [];
+    const text = nonFinite?.value ?? formatValue(value ?? 0, unit, exact ? undefined : TOOLTIP_PRECISION);
+    const digits = exact && value !== null ? exactValue(value) : undefined;
     return [
       {
-        index,
-        name: bars?.names[index] ?? shortName(line.labels, by),
-        value,
-        text: nonFinite
-          ? nonFinite.value
-          : formatValue(value ?? 0, unit, exact ? undefined : TOOLTIP_PRECISION),
+        name: shortened(names[index] ?? '', 42),
+        colour: styleColourOf(index),
+        value: value ?? 0,
+        text,
+        exact: digits === text.replace('−', '-') ? undefined : digits,
       },
     ];
   });
-  here.sort((a, b) => (b.value ?? 0) - (a.value ?? 0));
-  return (
-    <>
-      {note && <div>{note}</div>}
-      {here.slice(0, MAX_NAMED).map(({ index, name, value, text }) => (
-        <div key={index} class="value">
-          <i class="swatch" style={{ background: bars?.colours[index] ?? styleColourOf(index) }} />
-          <bdi>{shortened(name, 42)}</bdi>
-          {exact && value !== null && exactValue(value) !== text.replace('−', '-') && (
-            <span class="faint">{exactValue(value)}</span>
-          )}
-          <b>{text}</b>
-        </div>
-      ))}
-      {here.length === 0 && <div>no value</div>}
-      {here.length > MAX_NAMED && <div class="faint">and {here.length - MAX_NAMED} more</div>}
-    </>
-  );
+  return rows.sort((a, b) => b.value - a.value);
 }
 
-function HeatmapValue({ matrix: { heat }, cursor, unit }: ValuesProps) {
-  if (!heat) return null;
-  const row = rowAt(heat, cursor.yShare);
-  return (
-    <div class="value">
-      {boundText(heat, row, unit)} <b>{formatValue(heat.cells[row]?.[cursor.step] ?? 0)}</b>
-    </div>
-  );
+function linesPicture(props: ChartProps, times: number[]): Picture {
+  const { matrix, unit, zone, threshold, extend, describe } = props;
+  const { layers, axis } = drawingOf(matrix, unit, threshold, extend);
+  const by = differing(matrix.lines.map(({ labels }) => labels));
+  const names = matrix.lines.map(({ labels }) => shortName(labels, by));
+  return {
+    stops: times,
+    axes: [axis],
+    hasGrid: true,
+    overhang: 5,
+    paint(canvas) {
+      paintLayers(canvas, layers, times);
+      paintNonFinite(canvas, matrix, times);
+      if (threshold !== undefined) paintThreshold(canvas, threshold);
+    },
+    tooltip: (step) => (
+      <Readout
+        heading={momentText(times[step] ?? 0, zone)}
+        note={describe?.(step)}
+        rows={readingsAt(step, names, props)}
+      />
+    ),
+    series: matrix.lines.map(({ values }, at) => ({ name: names[at] ?? '', times, values })),
+  };
+}
+
+/** All rows have the same height. Each bucket's bound is written at its upper edge. */
+function bucketsPicture({ bounds, cells }: Heatmap, { matrix, unit, zone }: ChartProps, times: number[]) {
+  const texts = tickTexts(bounds, unit);
+  const rows = cells.map((counts, row) => {
+    const [lower, upper] = [texts[row - 1], texts[row]];
+    const last = lower ? `over ${lower}` : 'all';
+    return { name: bounds[row] === Infinity ? last : `${lower ?? 'up'} to ${upper}`, cells: counts };
+  });
+  const labels = texts.map((label, row) => ({ at: row + 1, label }));
+  const [, max] = extentOf(cells.map((top) => ({ top })));
+  const shading = { min: 0, max, isDrawn: (value: number) => value > 0, written: formatValue };
+  return heatPicture({ times, stepMs: matrix.grid.step * 1e3, rows, labels }, shading, zone);
 }
 
 export function Chart(props: ChartProps) {
-  const {
-    matrix,
-    span,
-    unit,
-    zone,
-    title,
-    height = 200,
-    threshold,
-    markMs,
-    heat = false,
-    extend,
-    onPick,
-    onSelect = zoomTo,
-  } = props;
-  const [box, width] = useWidth<HTMLDivElement>();
-  const plot = useRef<uPlot>(undefined);
-  const [cursor, setCursor] = useState<Cursor>();
-  const [drawn, setDrawn] = useState<uPlot>();
-  const [hovered, setHovered] = useState(false);
+  const { matrix, span, unit, zone, height = 200, threshold, markMs, heat, extend, exact } = props;
+  const { onSelect, onPick, overlay } = props;
+  const timeOf = (step: number) => (matrix.grid.start + step * matrix.grid.step) * 1e3;
   const dark = useStore(isDark);
-  const select = useRef(onSelect);
-  select.current = onSelect;
-  useLayoutEffect(() => {
-    const into = box.current;
-    if (!into || width === 0) return;
-    const onCursor = (step: number | null, yShare: number) => {
-      setCursor(step === null || step >= matrix.grid.count ? undefined : { step, yShare });
-    };
-    const redraw = () => {
-      plot.current?.destroy();
-      plot.current = draw(into, {
-        ...{ matrix, span, unit, zone, width, height, threshold, markMs, heat, extend, onCursor },
-        onSelect: (selected) => select.current(selected),
-        onReady: (ready) => props.overlay && setDrawn(ready),
-      });
-    };
-    if (matrix.lines.length < MANY_LINES) return redraw();
-    const timer = setTimeout(redraw);
-    return () => clearTimeout(timer);
-  }, [matrix, width, height, unit, zone, threshold, markMs, heat, extend, dark]);
-  useLayoutEffect(() => () => plot.current?.destroy(), []);
-  const Values = heat && matrix.heat ? HeatmapValue : LineValues;
-  const controls = { unitMs: 1e3, onZoom: onSelect, onPick };
-  const cursorMs = (matrix.grid.start + (cursor?.step ?? 0) * matrix.grid.step) * 1e3;
+  // The time range changes before its result arrives. Until then, the last result keeps its own axis.
+  const drawn = useMemo(() => {
+    const times = Array.from({ length: matrix.grid.count }, (_, step) => timeOf(step));
+    const picture =
+      heat && matrix.heat ? bucketsPicture(matrix.heat, props, times) : linesPicture(props, times);
+    return { picture, span };
+  }, [matrix, unit, zone, threshold, heat, extend, exact, dark]);
+  const marks = useMemo(() => {
+    const mark = { colour: '', title: 'Marked time', text: '', tags: [] };
+    return markMs === undefined ? [] : [{ ...mark, fromMs: markMs, toMs: markMs }];
+  }, [markMs]);
   return (
-    <div
-      class="chart"
-      role="group"
-      tabIndex={0}
-      aria-label={`Chart: ${title}. Arrow keys read values${props.bars ? '' : ', T shows a table'}.`}
-      onKeyDown={(event) =>
-        plot.current && handleKey(event, plot.current, plot.current.over.clientHeight / 2, controls)
-      }
-      onClick={() => cursor && onPick?.(cursorMs)}
-      onPointerEnter={() => setHovered(true)}
-      onPointerLeave={() => setHovered(false)}
-      onFocus={() => setHovered(true)}
-      onBlur={() => setHovered(false)}
-    >
-      <div ref={box} class="canvas" style={{ height: `${height}px` }} aria-hidden="true" />
-      {drawn && props.overlay?.(drawn)}
-      {cursor && hovered && (
-        <div class={`values ${cursor.step > matrix.grid.count / 2 ? 'on-left' : 'on-right'}`} role="status">
-          <div class="faint">
-            {props.bars?.heading(cursor.step) ?? `${dayText(cursorMs, zone)} ${clockText(cursorMs, zone)}`}
-          </div>
-          <Values
-            {...{ matrix, cursor, unit }}
-            note={props.describe?.(cursor.step)}
-            exact={props.exact}
-            bars={props.bars}
-          />
-        </div>
-      )}
-    </div>
+    <Plot
+      {...{ ...drawn, zone, height, marks, onSelect, overlay }}
+      label={`${props.title}. Arrow keys read values, T shows a table.`}
+      onPick={onPick && (({ stop }) => onPick(timeOf(stop)))}
+    />
   );
 }
 

@@ -1,46 +1,33 @@
 // Values with their units, short enough for an axis.
 
+import { byPowers, bySizes, magnitude, rounded, type Scaled, type Size } from './scaling';
 import { traceFunctionOf } from './trace_metrics';
 
 export type Unit = 'plain' | 'bytes' | 'bytes/s' | 'seconds' | 'ratio' | '/s' | 'time';
 
+export const isBytes = (unit: Unit) => unit === 'bytes' || unit === 'bytes/s';
+
 const LARGE = ['', 'k', 'M', 'G', 'T', 'P', 'E'];
-const BINARY = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB', 'EiB'];
+const BINARY = [' B', ' KiB', ' MiB', ' GiB', ' TiB', ' PiB', ' EiB'];
+const SECONDS: Size[] = [
+  [' µs', 1e-6],
+  [' ms', 1e-3],
+  [' s', 1],
+  [' min', 60, 120],
+  [' h', 3_600, 7_200],
+  [' d', 86_400, 172_800],
+];
 
 /** The significant digits of a value, unless more are asked for. */
 const PRECISION = 3;
 /** A double has no more reliable digits than this. */
 const MAX_PRECISION = 15;
 
-/** Formats with so many significant digits and no trailing zeros. */
-function digits(value: number, precision: number): string {
-  const decimals = Math.max(0, precision - 1 - Math.floor(Math.log10(Math.max(1, Math.abs(value)))));
-  return String(Number(value.toFixed(decimals)));
-}
-
-function scaled(value: number, precision: number, base: number, names: string[], gap: string): string {
-  const power = Math.min(names.length - 1, Math.floor(Math.log(Math.abs(value)) / Math.log(base) + 1e-9));
-  if (power <= 0) return `${small(value, precision)}${names[0] ? gap + names[0] : ''}`;
-  return `${digits(value / base ** power, precision)}${gap}${names[power]}`;
-}
-
-function small(value: number, precision: number): string {
-  const size = Math.abs(value);
-  if (size === 0 || size >= 1) return digits(value, precision);
-  if (size >= 1e-3) return String(Number(value.toPrecision(precision)));
-  return value.toExponential(precision - 2).replace(/\.?0*e/, 'e');
-}
-
-function seconds(value: number, precision: number): string {
-  const size = Math.abs(value);
-  const as = (amount: number, name: string) => `${small(amount, precision)} ${name}`;
-  if (size === 0) return '0 s';
-  if (size < 1e-3) return as(value * 1e6, 'µs');
-  if (size < 1) return as(value * 1e3, 'ms');
-  if (size < 120) return as(value, 's');
-  if (size < 7_200) return as(value / 60, 'min');
-  if (size < 172_800) return as(value / 3_600, 'h');
-  return as(value / 86_400, 'd');
+/** Has so many significant digits and no trailing zeros. Below `least`, it has an exponent. */
+function written([amount, name]: Scaled, precision: number, least = 1e-3): string {
+  if (amount !== 0 && Math.abs(amount) < least)
+    return amount.toExponential(precision - 2).replace(/\.?0*e/, 'e') + name;
+  return rounded(amount, Math.max(0, precision - 1 - magnitude(amount || 1))) + name;
 }
 
 /** Formats a value with its unit, rounded to `precision` significant digits. */
@@ -54,24 +41,28 @@ export function formatValue(value: number, unit: Unit = 'plain', precision = PRE
 function shown(value: number, unit: Unit, precision: number): string {
   switch (unit) {
     case 'bytes':
-      return scaled(value, precision, 1024, BINARY, ' ');
+      return written(byPowers(value, 1024, BINARY), precision);
     case 'bytes/s':
       return `${shown(value, 'bytes', precision)}/s`;
     case 'seconds':
-      return seconds(value, precision);
+      return written(bySizes(value, SECONDS), precision);
     case 'ratio':
-      return `${digits(value * 100, precision)} %`;
+      // A tiny share is shown as none.
+      return written(
+        [Math.abs(value) < 0.01 ? rounded(value * 100, precision - 1) : value * 100, ' %'],
+        precision,
+        0,
+      );
     case '/s':
       // One event in an hour is a usual rate, which needs no exponent.
-      if (Math.abs(value) >= 1e-6 && Math.abs(value) < 1) return `${Number(value.toPrecision(precision))}/s`;
-      return `${shown(value, 'plain', precision)}/s`;
+      return `${written(byPowers(value, 1000, LARGE), precision, 1e-6)}/s`;
     case 'time': {
       // `toJSON` returns null for a date that is out of range.
       const date = new Date(value * 1e3).toJSON()?.slice(0, precision > PRECISION ? 19 : 16);
       return date?.replace('T', ' ') ?? shown(value, 'plain', precision);
     }
     default:
-      return scaled(value, precision, 1000, LARGE, '');
+      return written(byPowers(value, 1000, LARGE), precision);
   }
 }
 

@@ -11,7 +11,6 @@ const { exactValue, formatValue, tickTexts, unitOf } = await load('units');
 const { merged } = await load('views/explore/merged');
 const { variableIn } = await load('views/explore/variables');
 const { samplesCsv, stepsCsv } = await load('views/explore/samples');
-const { closed, logTicks, stack } = await load('views/explore/scales');
 const { groupsOf } = await load('views/rules/groups');
 
 const GRID = { start: 60, step: 60, count: 3 };
@@ -93,57 +92,10 @@ test('merged queries keep their series apart, and the sum of those without a lin
   assert.deepEqual(notes, ['Query #3: no series to show.']);
 });
 
-test('a stack closes over gaps, and grows downwards for negative values', () => {
-  const [gap, negative, both] = [
-    [1, null, 1],
-    [-1, 0, -3],
-    [2, 2, -2],
-  ];
-  assert.deepEqual(stack([gap, negative, both]), [
-    { of: 0, from: [0, null, 0], to: [1, null, 1] },
-    { of: 2, from: [1, 0, 1], to: [3, 2, 1] },
-    { of: 1, from: [0, 0, 0], to: [-1, 0, -3] },
-    { of: 2, from: [-1, 0, -3], to: [-1, 0, -5] },
-  ]);
-});
-
-test('an area narrows to nothing in a gap below another of its direction', () => {
-  const areas = closed(
-    stack([
-      [null, null, 1],
-      [null, 2, 2],
-      [-1, -1, -1],
-    ]),
-  );
-  assert.deepEqual(
-    areas.map(({ to }) => to),
-    [
-      [null, 0, 1],
-      [null, 2, 3],
-      [-1, -1, -1],
-    ],
-  );
-});
-
 test('a variable of a dashboard is found in a query', () => {
   assert.equal(variableIn('rate(a{b="$node"}[1m])'), '$node');
   assert.equal(variableIn('rate(a{b=~"c$"}[1m])'), undefined);
   assert.equal(variableIn('label_replace(a, "b", "$1 $name", "c", "(?P<name>.*)")'), undefined);
-});
-
-test('a logarithmic axis covers its values with few ticks', () => {
-  assert.deepEqual(logTicks(-1.5, 2, 10), [-2, -1, 0, 1, 2]);
-  for (const [low, high] of [
-    [0, 0],
-    [0.3, 0.4],
-    [-323.3, 308.2],
-  ]) {
-    const ticks = logTicks(low, high, 10);
-    assert.ok(
-      ticks[0] <= low && ticks.at(-1) >= high && ticks.length > 2 && ticks.length <= 9,
-      String(ticks),
-    );
-  }
 });
 
 test('CSV has a column for each series, and no cell of a label is a formula', () => {

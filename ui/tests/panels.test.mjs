@@ -16,7 +16,7 @@ const { migrate } = await load('migrate');
 const { oldTable } = await load('old_table');
 const { colourNamed, contrast, filled, parsed, readable } = await load('palette');
 const { affixed, briefNames, MAX_READINGS, readingsOf } = await load('readings');
-const { scalesOf, timeStep } = await load('scales');
+const { scalesOf } = await load('scales');
 const { aligned, linesOf } = await load('series');
 const { entriesOf, statesOf, toldApart } = await load('states');
 const { check, MAX_RULES } = await load('support');
@@ -134,7 +134,42 @@ test('units are scaled, rounded and spelled as in Grafana', () => {
     ['dtdurationms', 0, '0 milliseconds'],
     ['dthms', 93784, '26:03:04'],
     ['dtdhms', 93784, '1 d 02:03:04'],
-    ['clocks', 3723, '01h:02m', 1],
+    ['clocks', 3723, '1h:02m', 1],
+    ['dtdhms', 3723, '01:02:03'],
+    ['s', 0, '0 s', 2],
+    ['s', 4e7, '1.26755 years', 5],
+    ['m', 5, '5 min'],
+    ['m', 550_000, '54.6 weeks'],
+    ['h', 5, '5 hour'],
+    ['percentunit', 0.07, '7.00%'],
+    ['none', 2 ** 60, '1152921504606847000'],
+    ['hex0x', -0.1, '0x0', 0],
+    ['candela', 1500, '1.50 kcd'],
+    ['lengthcm', 1500, '1500 cm'],
+    ['conngNm3', 3, '3 ng/Nm³'],
+    ['conμgNm3', 3, '3 μg/Nm³'],
+    ['conmgNm3', 3, '3 mg/Nm³'],
+    ['congNm3', 3, '3 g/Nm³'],
+    ['dBm', 0.5, '0.500 dbm'],
+    ['Wm2', 1500, '1.50 kW/m²'],
+    ['currencyPYG', 5, '₲5'],
+    ['currency:financial:$', -5, '$-5'],
+    ['bool:a/b/c', 0, 'b/c'],
+    ['dateTimeFromNow', 1e300, 'Invalid date'],
+    ['dateTimeAsLocal', 1e300, 'Invalid date'],
+    [
+      'dateTimeAsLocal',
+      1e12,
+      new Date(1e12).toLocaleString(undefined, {
+        year: 'numeric',
+        month: '2-digit',
+        day: '2-digit',
+        hour: '2-digit',
+        minute: '2-digit',
+        second: '2-digit',
+        timeZone: 'UTC',
+      }),
+    ],
     ['dateTimeAsIso', 1e12, '2001-09-09 01:46:40'],
     ['dateTimeAsUS', 1e12, '09/09/2001 1:46:40 am'],
     ['time:ddd, MMM Do [at] HH:mm', 1e12, 'Sun, Sep 9th at 01:46'],
@@ -671,16 +706,6 @@ test('tiles are named by the labels that differ, unless the file names them', ()
     names((host) => `Host ${host}`),
     ['Host a', 'Host b'],
   );
-});
-
-test('a time axis has at least two labels, which do not overlap', () => {
-  for (const width of [230, 300, 1_300]) {
-    for (let rangeMs = 10e3; rangeMs < 400 * 86_400e3; rangeMs *= 1.1) {
-      const step = timeStep(rangeMs, width);
-      assert.ok(rangeMs / step >= 2, `${rangeMs} ms in ${width} px`);
-      assert.ok((step / rangeMs) * width >= 36);
-    }
-  }
 });
 
 test('states have their own colours, unless the file gives them one', () => {

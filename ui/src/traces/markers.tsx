@@ -1,10 +1,11 @@
 // Exemplars as markers on a chart, which lead to their traces.
 
+import type { Area } from '../paint';
 import { fullName, shortened } from '../series';
 import { clockText } from '../time';
 import { urlOf } from '../url_state';
 import type { Zone } from '../zone';
-import type { Exemplar } from './exemplars';
+import { type Exemplar, spaced } from './exemplars';
 
 /** The number of ordinary links beside the markers, which serve keyboards and screen readers too. */
 export const MAX_LISTED = 5;
@@ -17,6 +18,16 @@ export interface Marker {
   y: number;
   /** An outlier stays at the upper edge, because a longer axis would flatten the lines. */
   isAbove: boolean;
+}
+
+/** Gives a place to the exemplars that lie within or above the area. The first ones get the room if there are many. */
+export function placed<One extends Pick<Marker, 'exemplar' | 'y'>>(all: One[], { box, x: place }: Area) {
+  const inside = all.flatMap((one) => {
+    const x = place(one.exemplar.atMs);
+    if (!(x >= box.left && x <= box.left + box.width && one.y <= box.top + box.height)) return [];
+    return [{ ...one, x, y: Math.max(box.top, one.y), isAbove: one.y < box.top }];
+  });
+  return spaced(inside);
 }
 
 export const traceLink = ({ traceId }: Exemplar) => urlOf('traces', { trace: traceId });

@@ -1,5 +1,6 @@
 // The cells of a heatmap, and the buckets of a histogram.
 
+import type { Cells as HeatCells } from '../../heatmap';
 import type { Zone } from '../../zone';
 import type { Json } from '../frame';
 import { number, object, text } from '../read';
@@ -9,20 +10,7 @@ import { roundStep } from './scales';
 import { repeatNote, type Series, stepOf } from './series';
 import { format, trimmed } from './units';
 
-export interface Row {
-  /** What it counts, such as `100 ms to 250 ms`. */
-  name: string;
-  cells: (number | null)[];
-}
-
-export interface Cells {
-  /** The end of each column. */
-  times: number[];
-  stepMs: number;
-  /** From the bottom up. */
-  rows: Row[];
-  /** Row `n` lies between `n` and `n + 1`. */
-  labels: { at: number; label: string }[];
+export interface Cells extends HeatCells {
   note: string;
 }
 

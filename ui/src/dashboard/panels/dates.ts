@@ -9,10 +9,13 @@ const TOKENS = /\[[^\]]{0,100}\]|YYYY|YY|M{1,4}|Do|DD?|d{3,4}|HH?|hh?|mm?|ss?|S{
 
 export const ISO = 'YYYY-MM-DD HH:mm:ss';
 
+export const INVALID = 'Invalid date';
+export const isInvalid = (ms: number) => Number.isNaN(new Date(ms).getTime());
+
 export function dateText(ms: number, pattern: string, zone: Zone): string {
   const offset = offsetMs(ms, zone) / 60e3;
   const date = new Date(ms + offset * 60e3);
-  if (Number.isNaN(date.getTime())) return 'Invalid date';
+  if (isInvalid(date.getTime())) return INVALID;
   const [day, hour] = [date.getUTCDate(), date.getUTCHours()];
   const numbers: Record<string, number> = {
     M: date.getUTCMonth() + 1,
@@ -58,6 +61,7 @@ const RELATIVE = [
 
 /** `3 hours ago` or `in a day`. */
 export function fromNow(ms: number, nowMs: number): string {
+  if (isInvalid(ms)) return INVALID;
   const seconds = Math.abs(ms - nowMs) / 1e3;
   const [one, many, size] = RELATIVE.find((unit) => Math.round(seconds / unit[2]) < unit[3]) ?? RELATIVE[4];
   const count = Math.round(seconds / size);

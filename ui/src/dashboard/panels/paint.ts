@@ -1,10 +1,9 @@
 // Paints the lines, bars, points and thresholds of a time series.
 
+import { type Canvas, isolated, type Point, paintArea, paintDots, paintStroke, runsOf } from '../../paint';
 import { number, object, text } from '../read';
-import type { Column } from './fields';
 import { clamp } from './options';
 import { type Colour, css, type Theme, visible } from './palette';
-import type { Canvas } from './plot';
 import type { Scale } from './scales';
 import { type Line, stepOf } from './series';
 
@@ -17,25 +16,19 @@ export interface Drawn {
 /** Above this, lines are one device pixel wide and only stacks are filled, which browsers draw much faster. */
 const MANY_POINTS = 30_000;
 
-type Point = [x: number, top: number, base: number];
+const DASHES = new Map([
+  ['dash', [6, 5]],
+  ['dot', [2, 4]],
+]);
 
-/** The parts of a line between its gaps. */
-function runsOf({ line, scale }: Drawn, times: number[], { x, y, box }: Canvas, tops = line.top): Point[][] {
-  const longestMs = number(line.column.custom['insertNulls']) || Infinity;
-  const floor = clamp(y(scale.position(0), scale), box.top, box.top + box.height);
-  const runs: Point[][] = [];
-  let lastMs: number | undefined;
-  tops.forEach((value, at) => {
-    if (value === null) lastMs = undefined;
-    if (typeof value !== 'number') return;
-    const [ms, base] = [times[at] ?? 0, line.base?.[at]];
-    const top = y(scale.position(value), scale);
-    if (lastMs === undefined || ms - lastMs > longestMs) runs.push([]);
-    const bottom = typeof base === 'number' ? y(scale.position(base), scale) : line.base ? top : floor;
-    runs.at(-1)?.push([x(ms), top, bottom]);
-    lastMs = ms;
-  });
-  return runs;
+function partsOf({ line, scale }: Drawn, times: number[], { x, y, box }: Canvas, tops = line.top): Point[][] {
+  const height = (value: number) => y(scale.position(value), scale);
+  const floor = clamp(height(0), box.top, box.top + box.height);
+  const place = (ms: number, value: number, at: number): Point => {
+    const [top, base] = [height(value), line.base?.[at]];
+    return [x(ms), top, typeof base === 'number' ? height(base) : line.base ? top : floor];
+  };
+  return runsOf(times, tops, place, number(line.column.custom['insertNulls']) || Infinity);
 }
 
 function stepped(run: Point[], interpolation: unknown): Point[] {
@@ -61,15 +54,6 @@ function inkOf({ line: { column }, scale, colour }: Drawn, { ctx, box }: Canvas,
   return gradient;
 }
 
-function paintDots({ ctx }: Canvas, points: Point[], size: number) {
-  ctx.beginPath();
-  for (const [x, y] of points) {
-    ctx.moveTo(x, y);
-    ctx.arc(x, y, (size * devicePixelRatio) / 2, 0, 2 * Math.PI);
-  }
-  ctx.fill();
-}
-
 function paintBars(
   { ctx, x: place }: Canvas,
   { column: { custom }, values }: Line,
@@ -82,34 +66,6 @@ function paintBars(
   ctx.globalAlpha = clamp((number(custom['fillOpacity']) ?? 0) / 100, 0.6, 0.9);
   for (const [x, top, base] of points) ctx.fillRect(x + shift, top, width, base - top);
   ctx.globalAlpha = 1;
-}
-
-function paintArea({ ctx }: Canvas, runs: Point[][], opacity: number) {
-  ctx.globalAlpha = opacity;
-  ctx.beginPath();
-  for (const run of runs) {
-    ctx.moveTo(run[0]?.[0] ?? 0, run[0]?.[2] ?? 0);
-    for (const [x, top] of run) ctx.lineTo(x, top);
-    for (const [x, , base] of [...run].reverse()) ctx.lineTo(x, base);
-  }
-  ctx.fill();
-  ctx.globalAlpha = 1;
-}
-
-function paintStroke({ ctx }: Canvas, { custom }: Column, runs: Point[][], width: number) {
-  const style = object(custom['lineStyle'])['fill'];
-  ctx.lineWidth = width;
-  ctx.lineJoin = 'round';
-  ctx.setLineDash(
-    (style === 'dash' ? [6, 5] : style === 'dot' ? [2, 4] : []).map((px) => px * devicePixelRatio),
-  );
-  ctx.beginPath();
-  for (const run of runs) {
-    ctx.moveTo(run[0]?.[0] ?? 0, run[0]?.[1] ?? 0);
-    for (const [x, top] of run) ctx.lineTo(x, top);
-  }
-  ctx.stroke();
-  ctx.setLineDash([]);
 }
 
 function paintThresholds({ line: { column }, scale }: Drawn, { ctx, box, y }: Canvas) {
@@ -148,7 +104,7 @@ export function paintLines(all: Drawn[], times: number[], canvas: Canvas, theme:
   ]) {
     const { column, base, outline } = drawn.line;
     const { custom } = column;
-    const runs = runsOf(drawn, times, canvas);
+    const runs = partsOf(drawn, times, canvas);
     canvas.ctx.fillStyle = canvas.ctx.strokeStyle = inkOf(drawn, canvas, theme);
     if (custom['drawStyle'] === 'bars') {
       paintBars(canvas, drawn.line, times, runs.flat());
@@ -162,18 +118,18 @@ export function paintLines(all: Drawn[], times: number[], canvas: Canvas, theme:
       if (opacity > 0 && (base || !isCrowded)) {
         paintArea(
           canvas,
-          outline ? shaped(runsOf(drawn, times, canvas, outline)) : shapes,
+          outline ? shaped(partsOf(drawn, times, canvas, outline)) : shapes,
           base ? Math.max(opacity * 0.85, 0.25) : opacity * Math.min(1.2 / all.length, 0.6),
         );
       }
       const width = clamp(number(custom['lineWidth']) ?? 1, 0, 4);
       if (width > 0 || (opacity === 0 && custom['showPoints'] !== 'always')) {
-        paintStroke(canvas, column, shapes, isCrowded ? 1 : (0.75 + width / 2) * devicePixelRatio);
+        const dash = DASHES.get(text(object(custom['lineStyle'])['fill']));
+        paintStroke(canvas, shapes, isCrowded ? 1 : (0.75 + width / 2) * devicePixelRatio, dash);
       }
     }
     const hasPoints = custom['drawStyle'] === 'points' || custom['showPoints'] === 'always';
-    // A sample without a neighbour would be invisible in a line.
-    const dots = (hasPoints ? runs : runs.filter((run) => run.length === 1)).flat();
+    const dots = hasPoints ? runs.flat() : isolated(runs);
     paintDots(canvas, dots, hasPoints ? clamp((number(custom['pointSize']) ?? 5) * 0.8, 2, 12) : 4);
   }
 }

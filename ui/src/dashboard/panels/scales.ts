@@ -1,59 +1,22 @@
 // The range and the labels of an axis of values.
 
+import { type Axis, binaryStep, decimalStep, evenAxis, logAxis, secondsStep } from '../../axes';
 import type { Zone } from '../../zone';
 import { number, object, text } from '../read';
 import { extent } from './options';
 import { type Line, stackingOf } from './series';
 import { format, isBinary, isBoolean, trimmed } from './units';
 
-export interface Tick {
-  at: number;
-  label: string;
-}
-
-/** `min`, `max` and ticks are positions, which are linear on the screen. */
-export interface Axis {
-  min: number;
-  max: number;
-  /** Returns about `count` ticks. */
-  ticks: (count: number) => Tick[];
-  side?: 'left' | 'right' | 'hidden';
-  title?: string;
-}
-
 export interface Scale extends Axis {
   position: (value: number) => number;
   value: (position: number) => number;
 }
 
-const ROUND_SECONDS = [15, 30, 60, 120, 300, 600, 1_200, 1_800, 3_600, 7_200, 14_400, 21_600, 43_200, 86_400];
-
 /** The least round step that is at least `rough`. */
 export function roundStep(rough: number, unit = ''): number {
-  if (isBinary(unit) && rough > 1) return 2 ** Math.ceil(Math.log2(rough));
-  const perSecond = unit === 'ms' ? 1e3 : unit === 's' || unit === 'dtdurations' ? 1 : 0;
-  if (perSecond && rough > 10 * perSecond) {
-    const seconds = rough / perSecond;
-    return (
-      perSecond * (ROUND_SECONDS.find((step) => step >= seconds) ?? 86_400 * roundStep(seconds / 86_400))
-    );
-  }
-  const power = 10 ** Math.floor(Math.log10(rough));
-  return power * ([1, 2, 2.5, 5].find((factor) => factor * power >= rough) ?? 10);
-}
-
-const TIME_STEPS_MS = [
-  ...[1, 2, 5, 10, 15, 30].flatMap((count) => [count * 1e3, count * 60e3]),
-  ...[1, 2, 3, 6, 12].map((hours) => hours * 3_600e3),
-  ...[1, 2, 4, 7, 14, 30, 60, 90, 180, 365, 730, 1_825, 3_650].map((days) => days * 86_400e3),
-].sort((a, b) => a - b);
-
-/** The time between the labels of an axis. They move closer together if there would be fewer than two. */
-export function timeStep(rangeMs: number, width: number): number {
-  const withGap = (gap: number) =>
-    TIME_STEPS_MS.find((step) => (step / rangeMs) * width >= (step < 60e3 ? 52 : 34) + gap) ?? rangeMs;
-  const forTwo = TIME_STEPS_MS.filter((step) => step * 2 <= rangeMs).at(-1) ?? 0;
-  return Math.max(withGap(2), Math.min(withGap(22), forTwo));
+  if (unit === 'ms' && rough > 10e3) return 1e3 * secondsStep(rough / 1e3);
+  if (unit === 's' || unit === 'dtdurations') return secondsStep(rough);
+  return isBinary(unit) ? binaryStep(rough) : decimalStep(rough);
 }
 
 /** Labels have as few decimals as are needed to be exact, or else to differ. */
@@ -67,18 +30,8 @@ export function labelled(values: number[], unit: string, zone: Zone): string[] {
 }
 
 export function linearAxis(min: number, max: number, unit: string, zone: Zone): Axis {
-  const ticks = (count: number): Tick[] => {
-    const step = isBoolean(unit)
-      ? Math.ceil((max - min) / 4)
-      : roundStep((max - min) / Math.max(2, count), unit);
-    const first = Math.ceil(min / step - 1e-9);
-    const length = Math.min(50, Math.floor(max / step + 1e-9) - first + 1);
-    // One label alone would not tell the scale.
-    if (length < 2 && count < 6) return ticks(count + 1);
-    const values = Array.from({ length }, (_, at) => Number(((first + at) * step).toPrecision(14)));
-    return labelled(values, unit, zone).map((label, at) => ({ at: values[at] ?? 0, label }));
-  };
-  return { min, max, ticks };
+  const step = (rough: number) => (isBoolean(unit) ? Math.ceil((max - min) / 4) : roundStep(rough, unit));
+  return evenAxis(min, max, step, (values) => labelled(values, unit, zone));
 }
 
 function linearRange(lines: Line[], unit: string): [number, number] {
@@ -136,18 +89,8 @@ function logScale(lines: Line[], unit: string, zone: Zone): Scale {
   const min = hardMin ?? (low > high ? 0 : Math.floor(low + (hasBars ? -1e-9 : 1e-9)));
   const wanted = hardMax ?? Math.ceil(high - 1e-9);
   const max = wanted > min ? wanted : min + 1;
-  const ticks = (count: number) => {
-    const every = Math.ceil((max - min) / Math.max(2, count));
-    const first = Math.ceil(min / every - 1e-9);
-    return Array.from({ length: Math.floor(max / every + 1e-9) - first + 1 }, (_, index) => {
-      const at = (first + index) * every;
-      return {
-        at,
-        label: trimmed(format(value(at), unit, undefined, zone)),
-      };
-    });
-  };
-  return { min, max, ticks, position, value };
+  const labels = (ticks: number[]) => ticks.map((at) => trimmed(format(value(at), unit, undefined, zone)));
+  return { ...logAxis(min, max, base === 10 && type !== 'symlog', labels), position, value };
 }
 
 /** The scales by their keys. The first one is on the left and the others on the right, unless they say otherwise. */

@@ -1,5 +1,7 @@
 // Puts the series of a chart on common times, and stacks them.
 
+import type { Heights } from '../../paint';
+import { type Stacked, stack } from '../../stack';
 import type { Json, Value } from '../frame';
 import { number, object, text } from '../read';
 import { repeatsTimes } from '../transformations/samples';
@@ -10,20 +12,14 @@ export const MAX_SERIES = 500;
 
 /** `undefined` stands at a time that only other series have. Unlike null, it is no gap. */
 export type Samples = (Value | undefined)[];
-type Heights = (number | null | undefined)[];
 
 export interface Series {
   column: Column;
   values: Samples;
 }
 
-export interface Line extends Series {
-  /** Where it is drawn, after its transform and stacking. */
-  top: Heights;
-  /** Where its area ends. Without it, that is zero. */
-  base?: Heights | undefined;
-  /** The top of a stacked area. In a gap below another series it is `base`, so that the stack has no hole. */
-  outline?: Heights;
+/** Its heights are those after its transform and stacking. Without a base, its area ends at zero. */
+export interface Line extends Series, Stacked {
   /** Lines with the same key share an axis. */
   scale: string;
 }
@@ -95,34 +91,6 @@ function heightsOf({ column: { custom }, values }: Series, times: number[]): Hei
   return top;
 }
 
-/** Where a line passes without a sample, what is stacked on it rests on its last one. */
-function stack(lines: Line[], isPercent: boolean) {
-  const sums = new Array<number>(lines[0]?.top.length ?? 0).fill(0);
-  for (const line of lines) {
-    let held = 0;
-    line.base = [...sums];
-    line.top = line.top.map((value, at) => {
-      if (value !== undefined) held = value ?? 0;
-      sums[at] = (sums[at] ?? 0) + held;
-      return typeof value === 'number' ? sums[at] : value;
-    });
-  }
-  if (!isPercent) return;
-  const shares = (heights: Heights) =>
-    heights.map((value, at) => (typeof value === 'number' ? value / Math.abs(sums[at] || Infinity) : value));
-  for (const line of lines) [line.top, line.base] = [shares(line.top), shares(line.base ?? [])];
-}
-
-function close(lines: Line[]) {
-  let above: Heights = [];
-  for (const line of [...lines].reverse()) {
-    line.outline = line.top.map((value, at) =>
-      value === null && typeof above[at] === 'number' ? line.base?.[at] : value,
-    );
-    above = line.outline.map((value, at) => value ?? above[at]);
-  }
-}
-
 export function linesOf(series: Series[], times: number[]): Line[] {
   const lines = series.map(
     (each): Line => ({ ...each, top: heightsOf(each, times), scale: scaleKey(each.column) }),
@@ -146,7 +114,6 @@ export function linesOf(series: Series[], times: number[]): Line[] {
   }
   for (const members of stacks.values()) {
     stack(members, stackingOf(members[0]?.column.custom ?? {}) === 'percent');
-    close(members);
   }
   for (const line of lines) {
     const below = text(line.column.custom['fillBelowTo']);

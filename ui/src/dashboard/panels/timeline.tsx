@@ -1,15 +1,16 @@
 // The state timeline and the status history: a row of coloured states for each series.
 
 import { useMemo } from 'preact/hooks';
+import { rowAxis } from '../../axes';
+import type { Canvas } from '../../paint';
+import { momentText } from '../../tooltip';
 import { withGaps } from '../transformations/samples';
-import { dateText, ISO } from './dates';
 import { columnsOf, isHidden, timesOf } from './fields';
-import { rowAxis } from './heatmap';
 import { WithLegend } from './legend';
 import { clamp, cutNote } from './options';
 import { filled, type Theme } from './palette';
 import { NoData, type ViewProps } from './parts';
-import { type Canvas, type Picture, Plot, Readout } from './plot';
+import { type Picture, Plot, Readout } from './plot';
 import { aligned, repeatNote, stepOf } from './series';
 import { entriesOf, type State, statesOf, toldApart } from './states';
 
@@ -82,7 +83,7 @@ function prepared({ panel, options, frames, context }: ViewProps) {
         const shown = { ...state.shown, value: values[stop] ?? state.shown.value };
         return [{ name: column.name, shown, colour: shown.colour }];
       });
-      return <Readout heading={dateText(ms, ISO, context.zone)} rows={found} />;
+      return <Readout heading={momentText(ms, context.zone)} rows={found} />;
     },
     series: series.map(({ column, values }) => ({ name: column.name, times, values })),
   };

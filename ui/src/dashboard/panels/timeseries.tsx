@@ -1,11 +1,11 @@
 // The time series panel.
 
 import { useMemo } from 'preact/hooks';
+import { MAX_ROWS, momentText } from '../../tooltip';
 import type { Json } from '../frame';
 import { object } from '../read';
 import { reducerName } from '../reducers';
 import { withGaps } from '../transformations/samples';
-import { dateText, ISO } from './dates';
 import { type Context, calculated, columnsOf, isHidden, seriesColour, timesOf } from './fields';
 import { keysOf, useIsolation, WithLegend } from './legend';
 import { linksOf } from './links';
@@ -33,7 +33,9 @@ function rowsAt(all: Drawn[], stop: number, share: number | undefined, tooltip: 
   if (nearest?.isNearest && tooltip['mode'] === 'single') return [nearest];
   // A long list is cut, so it starts with the largest values.
   const order =
-    tooltip['sort'] === 'asc' || tooltip['sort'] === 'desc' ? tooltip['sort'] : rows.length > 16 && 'desc';
+    tooltip['sort'] === 'asc' || tooltip['sort'] === 'desc'
+      ? tooltip['sort']
+      : rows.length > MAX_ROWS && 'desc';
   return order ? rows.sort((a, b) => compare(a.shown.value, b.shown.value, order === 'desc')) : rows;
 }
 
@@ -44,10 +46,13 @@ function exemplarsOf(all: Drawn[]): NonNullable<Picture['exemplars']> {
     return (column.field.exemplars ?? []).map((exemplar) => ({
       exemplar,
       text: joined(column.show(exemplar.value)),
-      share: (scale.position(exemplar.value) - scale.min) / (scale.max - scale.min),
+      position: scale.position(exemplar.value),
+      axis: scale,
     }));
   });
-  return placed.sort((a, b) => b.share - a.share);
+  const share = ({ position, axis }: (typeof placed)[number]) =>
+    (position - axis.min) / (axis.max - axis.min);
+  return placed.sort((a, b) => share(b) - share(a));
 }
 
 function pictureOf(
@@ -71,7 +76,7 @@ function pictureOf(
     exemplars: exemplarsOf(drawn),
     paint: (canvas) => paintLines(drawn, times, canvas, theme),
     tooltip: (stop, share) => (
-      <Readout heading={dateText(times[stop] ?? 0, ISO, zone)} rows={rowsAt(drawn, stop, share, tooltip)} />
+      <Readout heading={momentText(times[stop] ?? 0, zone)} rows={rowsAt(drawn, stop, share, tooltip)} />
     ),
     series: series.map(({ column, values }) => ({ name: column.name, times, values })),
   };

@@ -1,9 +1,10 @@
 // Grafana's units, with its scaling, rounding and spelling.
 
 import { nodeNow } from '../../clock';
-import { pad } from '../../time_text';
-import type { Zone } from '../../zone';
-import { dateText, fromNow, ISO } from './dates';
+import { byPowers, bySizes, magnitude, rounded, type Size } from '../../scaling';
+import { dayText, pad } from '../../time_text';
+import { wallMs, type Zone } from '../../zone';
+import { dateText, fromNow, INVALID, ISO, isInvalid } from './dates';
 
 /** A stat shows the suffix in a smaller font. */
 export interface Formatted {
@@ -22,14 +23,14 @@ export const trimmed = (shown: Formatted) =>
 
 /** Without `decimals`, whole numbers have none, and others have about three significant digits. */
 function fixed(value: number, decimals: number | undefined): string {
-  // The mean of a constant differs from it by a rounding error, which must not add a decimal.
+  // A rounding error, as in the mean of a constant, must not turn 100 into 100.0.
   const size = Number(Math.abs(value).toPrecision(12));
-  const power = Math.floor(Math.log10(size));
-  const automatic = Number.isInteger(size) ? 0 : 1 - power + (size / 10 ** (power - 1) > 2.25 ? 1 : 0);
+  const power = magnitude(size);
+  const automatic = Number.isInteger(value) ? 0 : 1 - power + (size / 10 ** (power - 1) > 2.25 ? 1 : 0);
   const digits = bounded(decimals) ?? Math.min(100, Math.max(0, automatic));
-  const rounded = Math.round(value * 10 ** digits) / 10 ** digits;
-  if (!Number.isFinite(rounded)) return String(value);
-  return String(rounded).includes('e') ? String(rounded) : rounded.toFixed(digits);
+  const text = String(rounded(value, digits));
+  const [whole, fraction = ''] = text.split('.');
+  return digits === 0 || /e|I/.test(text) ? text : `${whole}.${fraction.padEnd(digits, '0')}`;
 }
 
 function suffixed(suffix: string, factor = 1): Format {
@@ -39,10 +40,8 @@ function suffixed(suffix: string, factor = 1): Format {
 /** `first` is the index of the suffix that unscaled values have. */
 function scaled(base: number, suffixes: string[], first = 0): Format {
   return (value, decimals) => {
-    const wanted = value === 0 ? 0 : Math.floor(Math.log10(Math.abs(value)) / Math.log10(base));
-    const power = Math.min(suffixes.length - 1 - first, Math.max(-first, wanted));
-    const size = power < 0 ? value * base ** -power : value / base ** power;
-    return { text: fixed(size, decimals), suffix: suffixes[first + power] ?? '' };
+    const [amount, suffix] = byPowers(value, base, suffixes, first);
+    return { text: fixed(amount, decimals), suffix };
   };
 }
 
@@ -63,9 +62,10 @@ function counted(unit: string): Format {
   return scaled(1_000, suffixes);
 }
 
-function currency(symbol: string, isAfter = false, amount = scaled(1_000, COUNTS)): Format {
-  return (value, decimals, zone) => {
-    const { text, suffix = '' } = amount(Math.abs(value), decimals, zone);
+function currency(symbol: string, isAfter = false): Format {
+  return (value, decimals) => {
+    const [amount, suffix] = byPowers(Math.abs(value), 1_000, COUNTS);
+    const text = fixed(amount, decimals);
     const sign = value < 0 ? '-' : '';
     return isAfter
       ? { prefix: sign, text, suffix: suffix + symbol }
@@ -73,33 +73,34 @@ function currency(symbol: string, isAfter = false, amount = scaled(1_000, COUNTS
   };
 }
 
-/** Units of time, in nanoseconds. */
-const TIMES = {
-  ns: 1,
-  µs: 1e3,
-  ms: 1e6,
-  s: 1e9,
-  min: 6e10,
-  hour: 36e11,
-  day: 864e11,
-  week: 6048e11,
-  year: 31536e12,
-};
-type Time = keyof typeof TIMES;
-
-/** Uses the largest of `units` of which there is at least one. */
-function timed(own: Time, units: Time[]): Format {
+/** The whole amount, in the browser's language. */
+function financial(symbol: string, isAfter: boolean): Format {
   return (value, decimals) => {
-    const ns = value * TIMES[own];
-    const unit =
-      value === 0 ? own : (units.filter((each) => Math.abs(ns) >= TIMES[each]).at(-1) ?? units[0] ?? own);
-    const size = unit === own ? value : ns / TIMES[unit];
-    const plural = unit.length > 2 && Math.abs(size) > 1 ? 's' : '';
-    return { text: fixed(size, decimals), suffix: ` ${unit}${plural}` };
+    const digits = {
+      minimumFractionDigits: bounded(decimals) ?? 0,
+      maximumFractionDigits: bounded(decimals) ?? 1,
+    };
+    return { [isAfter ? 'suffix' : 'prefix']: symbol, text: value.toLocaleString(undefined, digits) };
   };
 }
 
-const seconds = timed('s', ['ns', 'µs', 'ms', 's', 'min', 'hour', 'day', 'week', 'year']);
+/** Takes sizes as `name=size` or `name=size@from`. Names of three letters or more have a plural, but for `singular`. */
+function timed(units: string, singular = ''): Format {
+  const sizes = units.split(' ').map((unit): Size => {
+    const [name = '', size, from = size] = unit.split(/[=@]/);
+    return [name, Number(size), Number(from)];
+  });
+  return (value, decimals) => {
+    const [amount, unit] = bySizes(value, sizes);
+    const plural = unit.length > 2 && unit !== singular && Math.abs(amount) > 1 ? 's' : '';
+    return { text: fixed(amount, decimals), suffix: ` ${unit}${plural}` };
+  };
+}
+
+const inSeconds = timed(
+  'ns=1e-9 µs=1e-6 ms=1e-3 s=1 min=60 hour=3600 day=86400 week=604800 year=31556900@31536e3',
+);
+const seconds: Format = (value, decimals, zone) => inSeconds(value, value === 0 ? 0 : decimals, zone);
 
 const LENGTHS_MS = Object.entries({
   year: 31_536e6,
@@ -132,13 +133,13 @@ function duration(unitMs: number, unit: string): Format {
 const ago = (value: number) => (value < 0 ? ' ago' : '');
 const hms = (s: number) => [s / 3_600, (s / 60) % 60, s % 60].map((part) => pad(Math.floor(part))).join(':');
 
-/** `01h:02m:03s:004ms`. Each decimal adds a unit. */
+/** `1h:02m:03s:004ms`. Each decimal adds a unit. */
 function clock(unitMs: number): Format {
   return (value, decimals = 3) => {
     const ms = Math.abs(value) * unitMs;
     const [h, m, s] = hms(ms / 1e3).split(':');
     const first = [3_600e3, 60e3, 1e3, 0].findIndex((size) => ms >= size);
-    const parts = [`${h}h`, `${m}m`, `${s}s`, `${pad(Math.floor(ms % 1e3), 3)}ms`];
+    const parts = [`${Number(h)}h`, `${m}m`, `${s}s`, `${pad(Math.floor(ms % 1e3), 3)}ms`];
     return {
       prefix: value < 0 ? '-' : '',
       text: parts.slice(first, first + 1 + Math.max(0, decimals)).join(':'),
@@ -146,19 +147,35 @@ function clock(unitMs: number): Format {
   };
 }
 
+const isToday = (ms: number, zone: Zone) => dayText(ms, zone) === dayText(nodeNow(), zone);
+
 function dated(pattern: string, today = pattern): Format {
-  return (ms, _, zone) => {
-    const isToday =
-      today !== pattern && dateText(ms, 'YYYYMMDD', zone) === dateText(nodeNow(), 'YYYYMMDD', zone);
-    return { text: dateText(ms, isToday ? today : pattern, zone) };
-  };
+  return (ms, _, zone) => ({
+    text: dateText(ms, today !== pattern && isToday(ms, zone) ? today : pattern, zone),
+  });
+}
+
+const CLOCK = { hour: '2-digit', minute: '2-digit', second: '2-digit', timeZone: 'UTC' } as const;
+const LOCAL_CLOCK = new Intl.DateTimeFormat(undefined, CLOCK);
+const LOCAL_DATE = new Intl.DateTimeFormat(undefined, {
+  year: 'numeric',
+  month: '2-digit',
+  day: '2-digit',
+  ...CLOCK,
+});
+
+/** In the order and with the signs of the browser's language. */
+function localDate(today: Intl.DateTimeFormat): Format {
+  return (ms, _, zone) => ({
+    text: isInvalid(wallMs(ms, zone))
+      ? INVALID
+      : (isToday(ms, zone) ? today : LOCAL_DATE).format(wallMs(ms, zone)),
+  });
 }
 
 function hex(prefix: string): Format {
   return (value, decimals) => ({
-    text: `${value < 0 ? '-' : ''}${prefix}${Number(fixed(Math.abs(value), decimals))
-      .toString(16)
-      .toUpperCase()}`,
+    text: Number(fixed(value, decimals)).toString(16).toUpperCase().replace(/^-?/, `$&${prefix}`),
   });
 }
 
@@ -188,19 +205,19 @@ const FORMATS = new Map<string, Format>(
     bool: either('True', 'False'),
     bool_yes_no: either('Yes', 'No'),
     bool_on_off: either('On', 'Off'),
-    ns: timed('ns', ['ns', 'µs', 'ms', 's', 'min', 'hour', 'day']),
-    µs: timed('µs', ['µs', 'ms', 's']),
-    ms: timed('ms', ['ms', 's', 'min', 'hour', 'day', 'year']),
+    ns: timed('ns=1 µs=1e3 ms=1e6 s=1e9 min=6e10 hour=36e11 day=864e11'),
+    µs: timed('µs=1 ms=1e3 s=1e6'),
+    ms: timed('ms=1 s=1e3 min=6e4 hour=36e5 day=864e5 year=31536e6'),
     s: seconds,
-    m: timed('min', ['min', 'hour', 'day', 'week', 'year']),
-    h: timed('hour', ['hour', 'day', 'week', 'year']),
-    d: timed('day', ['day', 'week', 'year']),
+    m: timed('min=1 hour=60 day=1440 week=10080 year=525948@604800', 'min'),
+    h: timed('hour=1 day=24 week=168 year=8760', 'hour'),
+    d: timed('day=1 week=7 year=365'),
     timeticks: (value, decimals, zone) => seconds(value / 100, decimals, zone),
     dtdurationms: duration(1, 'milliseconds'),
     dtdurations: duration(1e3, 'seconds'),
     dthms: (value) => ({ text: hms(Math.abs(value)), suffix: ago(value) }),
     dtdhms: (value) => ({
-      text: `${Math.floor(Math.abs(value) / 86_400)} d ${hms(Math.abs(value) % 86_400)}`,
+      text: `${Math.floor(Math.abs(value) / 86_400)} d ${hms(Math.abs(value) % 86_400)}`.replace(/^0 d /, ''),
       suffix: ago(value),
     }),
     clockms: clock(1),
@@ -209,8 +226,8 @@ const FORMATS = new Map<string, Format>(
     dateTimeAsIsoNoDateIfToday: dated(ISO, 'HH:mm:ss'),
     dateTimeAsUS: dated(US),
     dateTimeAsUSNoDateIfToday: dated(US, 'h:mm:ss a'),
-    dateTimeAsLocal: dated(ISO),
-    dateTimeAsLocalNoDateIfToday: dated(ISO, 'HH:mm:ss'),
+    dateTimeAsLocal: localDate(LOCAL_DATE),
+    dateTimeAsLocalNoDateIfToday: localDate(LOCAL_CLOCK),
     dateTimeAsSystem: dated(ISO),
     dateTimeFromNow: (ms) => ({ text: fromNow(ms, nodeNow()) }),
     pressurepsi: scaled(1_000, ['psi', 'ksi', 'Mpsi']),
@@ -238,12 +255,12 @@ define(
   flops=FLOPS mflops=M|FLOPS gflops=G|FLOPS tflops=T|FLOPS pflops=P|FLOPS eflops=E|FLOPS zflops=Z|FLOPS yflops=Y|FLOPS
   watt=W kwatt=k|W megwatt=M|W gwatt=G|W mwatt=m|W voltamp=VA kvoltamp=k|VA voltampreact=VAr kvoltampreact=k|VAr watth=Wh
   watthperkg=Wh/kg kwatth=k|Wh mwatth=M|Wh kwattm=k|W-Min amph=Ah kamph=k|Ah mamph=m|Ah joule=J ev=eV amp=A kamp=k|A
-  mamp=m|A volt=V kvolt=k|V mvolt=m|V dBm=dBm mohm=m|Ω ohm=Ω kohm=k|Ω Mohm=M|Ω farad=F µfarad=µ|F nfarad=n|F pfarad=p|F
+  mamp=m|A volt=V kvolt=k|V mvolt=m|V mohm=m|Ω ohm=Ω kohm=k|Ω Mohm=M|Ω farad=F µfarad=µ|F nfarad=n|F pfarad=p|F
   ffarad=f|F henry=H mhenry=m|H µhenry=µ|H lumens=Lm forceNm=Nm forcekNm=k|Nm forceN=N forcekN=k|N Hs=H/s KHs=k|H/s
   MHs=M|H/s GHs=G|H/s THs=T|H/s PHs=P|H/s EHs=E|H/s massmg=m|g massg=g masskg=k|g lengthmm=m|m lengthm=m lengthkm=k|m
   pressurembar=m|bar pressurebar=bar pressurekbar=k|bar pressurepa=Pa hertz=Hz rothz=Hz rotkhz=k|Hz rotmhz=M|Hz
   rotghz=G|Hz mlitre=m|L litre=L radbq=Bq radci=Ci radgy=Gy radrad=rad radsv=Sv radmsv=m|Sv radusv=µ|Sv radrem=rem
-  radexpckg=C/kg radr=R radsvh=Sv/h radmsvh=m|Sv/h radusvh=µ|Sv/h`,
+  radexpckg=C/kg radr=R radsvh=Sv/h radmsvh=m|Sv/h radusvh=µ|Sv/h candela=cd Wm2=W/m²`,
   si,
 );
 define(
@@ -254,16 +271,16 @@ define(
 define(
   `celsius=°C fahrenheit=°F farenheit=°F kelvin=K humidity=%H pixel=px degree=° radian=rad rotrpm=rpm rotrads=rad/s
   rotdegs=°/s accMS2=m/sec² accFS2=f/sec² accG=g areaM2=m² areaF2=ft² areaMI2=mi² acres=ac hectares=ha conppb=ppb
-  conngm3=ng/m³ conμgm3=μg/m³ conmgm3=mg/m³ congm3=g/m³ conmgdL=mg/dL conmmolL=mmol/L Wm2=W/m² flowgpm=gpm flowcms=cms
+  conngm3=ng/m³ conμgm3=μg/m³ conmgm3=mg/m³ congm3=g/m³ conmgdL=mg/dL conmmolL=mmol/L flowgpm=gpm flowcms=cms
   flowcfs=cfs flowcfm=cfm litreh=L/h flowlpm=L/min flowmlpm=mL/min masslb=lb masst=t lengthin=in lengthft=ft lengthmi=mi
   pressurehpa=hPa pressurekpa=kPa pressurehg="Hg velocityms=m/s velocitykmh=km/h velocitymph=mph velocityknot=kn m3=m³
-  Nm3=Nm³ dm3=dm³ gallons=gal`,
+  Nm3=Nm³ dm3=dm³ gallons=gal lengthcm=cm dBm=dbm conngNm3=ng/Nm³ conμgNm3=μg/Nm³ conmgNm3=mg/Nm³ congNm3=g/Nm³`,
   (symbol) => suffixed(` ${symbol}`),
 );
 const currencies = (codes: string) => codes.replace(/\w+=/g, 'currency$&');
 define(
   currencies(
-    'USD=$ GBP=£ EUR=€ JPY=¥ RUB=₽ UAH=₴ BRL=R$ CZK=czk BTC=฿ ZAR=R INR=₹ KRW=₩ IDR=Rp MYR=RM ILS=₪',
+    'USD=$ GBP=£ EUR=€ JPY=¥ RUB=₽ UAH=₴ BRL=R$ CZK=czk BTC=฿ ZAR=R INR=₹ KRW=₩ IDR=Rp MYR=RM ILS=₪ PYG=₲',
   ),
   (symbol) => currency(symbol),
 );
@@ -286,13 +303,12 @@ function custom(unit: string): Format {
       return SI.includes(prefix) ? si(rest.slice(1), prefix) : si(rest);
     }
     case 'currency': {
-      const [first, symbol = '', place] = rest.split(':');
-      return first === 'financial'
-        ? currency(symbol, place === 'suffix', FORMATS.get('locale'))
-        : currency(rest);
+      const [first, symbol, place] = rest.split(':');
+      if (first !== 'financial' || symbol === undefined) return currency(rest);
+      return symbol ? financial(symbol, place === 'suffix') : suffixed('');
     }
     case 'bool': {
-      const [yes = '', no = '-'] = rest.split('/');
+      const [yes = '', no = '-'] = rest.split(/\/(.*)/s);
       return either(yes, no);
     }
     default:

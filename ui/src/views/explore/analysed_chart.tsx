@@ -5,11 +5,11 @@ import { restricted } from '../../analysis/promql';
 import { findOutliers, keyOf, type Outliers } from '../../analysis/requests';
 import { MAX_OUTLIERS, scoreText, Verdict } from '../../analysis/verdict';
 import { Chart, type ChartProps } from '../../chart';
-import { colourOf, styleColourOf, variable } from '../../colours';
+import { styleColourOf, variable } from '../../colours';
 import { ErrorMessage, Notes } from '../../components';
 import { LabelList } from '../../labels';
+import type { Extend } from '../../layers';
 import type { Matrix, Row } from '../../matrix';
-import type { Extend } from '../../plot';
 import { queryRange, useRequest } from '../../query';
 import { idOf, isDrawn, type SeriesSelection } from '../../selection';
 import { timeMs } from '../../time';
@@ -42,23 +42,24 @@ const lineOf = ({ lines }: Matrix, row: Row | undefined) =>
   lines.findIndex(({ labels, values }) => row && values.length > 0 && idOf(labels) === idOf(row.labels));
 
 /** Fades everything but the stressed lines, and draws the band of the line `focus` behind them. */
-function layers(matrix: Matrix, stressed: number[], focus: number, band: Band | undefined): Extend {
-  return ({ series, bands }, data) => {
-    const first = series.length - matrix.lines.length;
-    if (stressed.length > 0) {
-      for (const [at, line] of series.entries())
-        Object.assign(line, stressed.includes(at - first) ? { width: 2 } : { alpha: 0.2 });
-    }
-    const values = matrix.lines[focus]?.values;
-    if (!band || !values) return;
-    const [colour, alarm] = [colourOf(focus), variable('--bad')];
-    const points = { show: false };
-    const edge = { width: 0, alpha: 0.18, points };
-    series.splice(first, 0, { ...edge }, { ...edge }, { stroke: colour, width: 1, dash: [4, 4], points });
-    data.splice(first, 0, band.upper, band.lower, band.expected);
-    bands?.push({ series: [first, first + 1], fill: colour });
-    series.push({ paths: () => null, points: { show: true, size: 6, fill: alarm, stroke: alarm } });
-    data.push(values.map((value, at) => (isOutside(band, value, at) ? value : null)));
+function layers(stressed: number[], focus: number, band: Band | undefined): Extend {
+  return (lines, rest) => {
+    const faded = stressed.length > 0 && { opacity: 0.2 };
+    const behind = rest.map((layer) => ({ ...layer, ...faded }));
+    const front = lines.map((layer, at) => ({ ...layer, ...(stressed.includes(at) ? { width: 2 } : faded) }));
+    const line = lines[focus];
+    if (!band || !line) return { layers: [...behind, ...front] };
+    const { colour } = line;
+    const unusual = line.top.map((value, at) => (isOutside(band, value ?? null, at) ? value : null));
+    return {
+      layers: [
+        ...behind,
+        { top: band.upper, base: band.lower, colour, opacity: 0.18 },
+        { top: band.expected, colour, width: 1, dash: [4, 4] },
+        ...front,
+        { top: unusual, colour: variable('--bad'), dots: 6 },
+      ],
+    };
   };
 }
 
@@ -147,10 +148,7 @@ export function AnalysedChart({ chart, expression, index, selection }: AnalysedC
   const { matrix, error, loading } = useLinesOf(wanted, chart.matrix, expression);
   const focus = lineOf(matrix, expected.row);
   const stressed = wanted.map((row) => lineOf(matrix, row)).filter((line) => line >= 0);
-  const extend = useMemo(
-    () => layers(matrix, stressed, focus, band),
-    [matrix, String(stressed), focus, band],
-  );
+  const extend = useMemo(() => layers(stressed, focus, band), [matrix, String(stressed), focus, band]);
   const describe = (step: number) => {
     const [lower, upper] = [band?.lower[step], band?.upper[step]];
     if (typeof lower !== 'number' || typeof upper !== 'number') return null;

@@ -1,20 +1,20 @@
 // The exemplars of a histogram or of a TraceQL metrics query, on and below its chart.
 
 import { useMemo } from 'preact/hooks';
-import type uPlot from 'uplot';
 import type { ApiResponse } from '../../api';
-import type { Heatmap, Matrix } from '../../matrix';
+import type { Matrix } from '../../matrix';
 import type { SeriesExemplars } from '../../openapi';
+import type { Area } from '../../paint';
 import { requestQuery, useRequest } from '../../query';
 import { clockText, type TimeRange } from '../../time';
 import { BUCKET, traceFunctionOf } from '../../trace_metrics';
-import { type Exemplar, exemplarsOf, keepsUnit, spaced } from '../../traces/exemplars';
-import { exemplarTitle, MAX_LISTED, Markers, traceLink } from '../../traces/markers';
+import { type Exemplar, exemplarsOf, keepsUnit } from '../../traces/exemplars';
+import { exemplarTitle, MAX_LISTED, Markers, placed, traceLink } from '../../traces/markers';
 import { boundUnitOf, formatValue, type Unit } from '../../units';
 import { useUrlState } from '../../url_state';
 
 interface ExemplarsProps {
-  plot: uPlot;
+  area: Area;
   matrix: Matrix;
   expression: string;
   time: TimeRange;
@@ -23,23 +23,11 @@ interface ExemplarsProps {
   unit: Unit;
 }
 
-function placesOf(exemplars: Exemplar[], plot: uPlot, heat: Heatmap | undefined) {
-  const { offsetLeft, offsetTop, clientWidth, clientHeight } = plot.over;
-  const places = exemplars.flatMap((exemplar) => {
-    // The axis of a heatmap counts buckets.
-    const level = heat ? heat.bounds.filter((bound) => bound < exemplar.value).length + 0.5 : exemplar.value;
-    const [x, y] = [plot.valToPos(exemplar.atMs / 1e3, 'x'), plot.valToPos(level, 'y')];
-    if (!(x >= 0 && x <= clientWidth && y <= clientHeight)) return [];
-    return [{ exemplar, x: offsetLeft + x, y: offsetTop + Math.max(0, y), isAbove: y < 0 }];
-  });
-  return spaced(places);
-}
-
 /** An exemplar of TraceQL's histogram has the count of its bucket as its value, but a heatmap's axis has the bounds. */
 const atBounds = (exemplars: Exemplar[]) =>
   exemplars.map((one) => ({ ...one, value: Number(one.labels[BUCKET]) })).sort((a, b) => b.value - a.value);
 
-export function Exemplars({ plot, matrix, expression, time, isHeat, unit }: ExemplarsProps) {
+export function Exemplars({ area, matrix, expression, time, isHeat, unit }: ExemplarsProps) {
   const { params } = useUrlState();
   const traced = traceFunctionOf(expression);
   const wanted = {
@@ -58,10 +46,16 @@ export function Exemplars({ plot, matrix, expression, time, isHeat, unit }: Exem
     if (traced) return isHeat ? atBounds(matrix.exemplars ?? []) : (matrix.exemplars ?? []);
     return exemplarsOf(data ?? [], isHeat ? [{}] : matrix.lines.map(({ labels }) => labels));
   }, [data, matrix, isHeat]);
-  const places = useMemo(
-    () => placesOf(exemplars, plot, isHeat ? matrix.heat : undefined),
-    [exemplars, plot],
-  );
+  const places = useMemo(() => {
+    const bounds = isHeat && matrix.heat?.bounds;
+    // The axis of a heatmap counts buckets.
+    const levelOf = (value: number) =>
+      bounds ? bounds.filter((bound) => bound < value).length + 0.5 : value;
+    return placed(
+      exemplars.map((exemplar) => ({ exemplar, y: area.y(levelOf(exemplar.value)) })),
+      area,
+    );
+  }, [exemplars, area]);
   if (error) return <p class="help faint">Exemplars could not be loaded: {error.message}</p>;
   if (places.length === 0) return null;
   const valueText = ({ value }: Exemplar) =>

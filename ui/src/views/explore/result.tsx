@@ -123,9 +123,9 @@ function Graph({ matrix, expression, index, time, shape, style, unit, selection,
     span: time,
     zone: time.zone,
     height: isFull ? Math.max(320, innerHeight - 240) : 320,
-    overlay: (plot) =>
+    overlay: (area) =>
       hasExemplars && (
-        <Lazy render={(more) => <more.Exemplars {...{ plot, matrix, expression, time, isHeat, unit }} />} />
+        <Lazy render={(more) => <more.Exemplars {...{ area, matrix, expression, time, isHeat, unit }} />} />
       ),
   };
   if (style) return <Lazy height={320} render={(more) => <more.StyledChart {...{ chart, style }} />} />;

@@ -1,17 +1,17 @@
 // The number of lines over time, by level. Dragging across it, or a click on a bar, narrows the time range.
 
 import { useMemo, useRef } from 'preact/hooks';
-import type uPlot from 'uplot';
-import { Chart } from '../../chart';
 import { variable } from '../../colours';
 import { ErrorMessage, Placeholder } from '../../components';
+import { valueAxis } from '../../layers';
 import { LEVEL_LABEL, LEVELS, type Level, type Line, levelNamed, levelOf, msOf } from '../../logs/lines';
 import { countQuery, literal, quoted, withMetadataFilter } from '../../logs/logql';
 import { queryLogRange } from '../../logs/requests';
-import type { Grid, Matrix } from '../../matrix';
-import type { Extend } from '../../plot';
+import type { Grid } from '../../matrix';
+import { type Picture, Plot } from '../../plot';
 import { gridOf, useRequest } from '../../query';
-import { clockText, dayText, type Span, type TimeRange, zoomTo } from '../../time';
+import { type Span, type TimeRange, zoomTo } from '../../time';
+import { periodText, Readout } from '../../tooltip';
 import { count, plural } from '../../units';
 import type { Zone } from '../../zone';
 import { changeQuery } from './state';
@@ -97,42 +97,50 @@ async function countStored(query: string, span: Span, signal: AbortSignal): Prom
 
 const totalOf = (counts: number[]) => counts.reduce((sum, lines) => sum + lines, 0);
 
+const styleColourOf = (level: Level) => `var(${COLOURS[level]})`;
+
+const spanAt = ({ start, step }: Grid, at: number): Span => ({
+  fromMs: (start + at * step) * 1e3,
+  toMs: (start + (at + 1) * step) * 1e3,
+});
+
 /** The most severe level is at the bottom, where its bars can be compared. */
-function stackedBars(grid: Grid, bars: Bars[]): Extend {
-  const highest = Math.max(
-    1,
-    ...Array.from({ length: grid.count }, (_, at) => totalOf(bars.map(({ counts }) => counts[at] ?? 0))),
-  );
-  const draw = (plot: uPlot) => {
-    const { ctx, bbox } = plot;
-    const x = (at: number) => Math.round(plot.valToPos(grid.start + at * grid.step, 'x', true));
-    const y = (lines: number) => plot.valToPos(lines, 'y', true);
-    ctx.save();
-    ctx.beginPath();
-    ctx.rect(bbox.left, bbox.top, bbox.width, bbox.height);
-    ctx.clip();
-    for (let at = 0; at < grid.count; at++) {
-      const width = x(at + 1) - x(at);
-      let bottom = Math.round(y(0));
-      for (const { level, counts } of bars) {
-        if (!counts[at]) continue;
-        // A single error among a million lines still gets a pixel.
-        const height = Math.max(Math.ceil(devicePixelRatio), Math.round(y(0) - y(counts[at] ?? 0)));
-        bottom -= height;
-        ctx.fillStyle = variable(COLOURS[level]);
-        ctx.fillRect(x(at), bottom, width > 3 ? width - 1 : width, height);
+function pictureOf(grid: Grid, bars: Bars[], zone: Zone): Picture {
+  const stops = Array.from({ length: grid.count }, (_, at) => spanAt(grid, at + 0.5).fromMs);
+  const highest = Math.max(1, ...stops.map((_, at) => totalOf(bars.map(({ counts }) => counts[at] ?? 0))));
+  const axis = valueAxis(0, highest * 1.08, 'plain');
+  return {
+    stops,
+    axes: [{ ...axis, ticks: (most) => axis.ticks(most * 1.4).filter(({ at }) => Number.isInteger(at)) }],
+    hasGrid: true,
+    paint({ ctx, x, y }) {
+      for (let at = 0; at < grid.count; at++) {
+        const { fromMs, toMs } = spanAt(grid, at);
+        const left = Math.round(x(fromMs));
+        const width = Math.round(x(toMs)) - left;
+        let bottom = Math.round(y(0));
+        for (const { level, counts } of bars) {
+          if (!counts[at]) continue;
+          // A single error among a million lines still gets a pixel.
+          const height = Math.max(Math.ceil(devicePixelRatio), Math.round(y(0) - y(counts[at] ?? 0)));
+          bottom -= height;
+          ctx.fillStyle = variable(COLOURS[level]);
+          ctx.fillRect(left, bottom, width > 3 ? width - 1 : width, height);
+        }
       }
-    }
-    ctx.restore();
-  };
-  return (options) => {
-    options.series = options.series.map((_, at) =>
-      at === 0 ? {} : { paths: () => null, points: { show: false } },
-    );
-    options.scales = { ...options.scales, y: { range: () => [0, highest * 1.08] } };
-    const incrs = Array.from({ length: 36 }, (_, at) => ([1, 2, 5][at % 3] ?? 1) * 10 ** Math.floor(at / 3));
-    Object.assign(options.axes?.[1] ?? {}, { incrs, space: 22 });
-    options.hooks = { ...options.hooks, draw: [draw] };
+    },
+    tooltip(at) {
+      const rows = bars
+        .filter(({ counts }) => counts[at])
+        .sort((a, b) => (b.counts[at] ?? 0) - (a.counts[at] ?? 0))
+        .map(({ level, counts }) => ({
+          name: level,
+          colour: styleColourOf(level),
+          text: count(counts[at] ?? 0),
+        }));
+      return <Readout heading={periodText(spanAt(grid, at), zone)} rows={rows} />;
+    },
+    series: bars.map(({ level, counts }) => ({ name: level, times: stops, values: counts })),
   };
 }
 
@@ -144,27 +152,8 @@ function filterByLevel({ names }: Bars) {
 
 function Drawn({ counts, zone }: { counts: Counts; zone: Zone }) {
   const { grid, span, isExact } = counts;
-  const { bars, matrix, extend } = useMemo(() => {
-    const bars = counts.bars.filter(({ counts }) => totalOf(counts) > 0);
-    const lines = bars.map(({ level, counts }) => ({
-      labels: { level },
-      values: counts.map((lines) => lines || null),
-      nonFinite: [],
-    }));
-    // The cursor takes the nearest step, so the steps are the middles of the bars.
-    const matrix: Matrix = {
-      grid: { ...grid, start: grid.start + grid.step / 2 },
-      lines,
-      rows: [],
-      notes: [],
-    };
-    return { bars, matrix, extend: stackedBars(grid, bars) };
-  }, [counts]);
-  const colours = bars.map(({ level }) => `var(${COLOURS[level]})`);
-  const heading = (at: number) => {
-    const [fromMs, toMs] = [(grid.start + at * grid.step) * 1e3, (grid.start + (at + 1) * grid.step) * 1e3];
-    return `${dayText(fromMs, zone)} ${clockText(fromMs, zone)} to ${clockText(toMs, zone)}`;
-  };
+  const bars = counts.bars.filter(({ counts }) => totalOf(counts) > 0);
+  const picture = useMemo(() => pictureOf(grid, bars, zone), [counts, zone]);
   const total = totalOf(bars.map(({ counts }) => totalOf(counts)));
   return (
     <>
@@ -175,7 +164,7 @@ function Drawn({ counts, zone }: { counts: Counts; zone: Zone }) {
             {plural(total, 'line')}
           </b>
         </li>
-        {bars.map((bar, at) => (
+        {bars.map((bar) => (
           <li key={bar.level}>
             <button
               type="button"
@@ -183,19 +172,17 @@ function Drawn({ counts, zone }: { counts: Counts; zone: Zone }) {
               title="Show only this level"
               onClick={() => filterByLevel(bar)}
             >
-              <i class="swatch" style={{ background: colours[at] }} />
+              <i class="swatch" style={{ background: styleColourOf(bar.level) }} />
               {bar.level} <span class="faint wide">{count(totalOf(bar.counts))}</span>
             </button>
           </li>
         ))}
       </ul>
-      <Chart
-        {...{ matrix, span, zone, extend }}
-        bars={{ heading, colours, names: bars.map(({ level }) => level) }}
-        title="lines by level"
-        unit="plain"
+      <Plot
+        {...{ picture, span, zone }}
+        label="lines by level. Arrow keys read values."
         height={HEIGHT_PX}
-        onPick={(ms) => zoomTo({ fromMs: ms - grid.step * 500, toMs: ms + grid.step * 500 })}
+        onPick={({ stop }) => zoomTo(spanAt(grid, stop))}
       />
     </>
   );

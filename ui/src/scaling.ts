@@ -1,0 +1,31 @@
+// Scales a value to the size of a unit, and rounds it. The web UI's units and Grafana's are both built on this.
+
+/** An amount, and the name of what it counts. */
+export type Scaled = [amount: number, name: string];
+
+/** Each of `names` is `base` times the one before it. `own` is the index of the one that `value` counts. */
+export function byPowers(value: number, base: number, names: string[], own = 0): Scaled {
+  const wanted = value === 0 ? 0 : Math.floor(Math.log10(Math.abs(value)) / Math.log10(base));
+  const power = Math.min(names.length - 1 - own, Math.max(-own, wanted));
+  return [value / base ** power, names[own + power] ?? ''];
+}
+
+/** A unit is used for values of at least `from`, which is its size unless it is given. */
+export type Size = [name: string, size: number, from?: number];
+
+/** For units of uneven sizes, in ascending order. Zero has the unit of size 1. */
+export function bySizes(value: number, sizes: Size[]): Scaled {
+  const reached = sizes.filter(([, size, from = size]) => (Math.abs(value) || 1) >= from);
+  const [name, size] = reached.at(-1) ?? sizes[0] ?? ['', 1];
+  // A double has 1000 exactly, but not 0.001.
+  return [size < 1 ? value * Math.round(1 / size) : value / size, name];
+}
+
+/** The exponent of the first digit. */
+export const magnitude = (value: number) => Math.floor(Math.log10(Math.abs(value)));
+
+/** Rounds to at most so many decimals. */
+export function rounded(value: number, decimals: number): number {
+  const result = Math.round(value * 10 ** decimals) / 10 ** decimals;
+  return Number.isFinite(result) ? result : value;
+}
