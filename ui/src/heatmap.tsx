@@ -41,6 +41,7 @@ export function heatPicture({ times, stepMs, rows, labels }: Cells, shading: Sha
     hasGrid: false,
     paint({ ctx, x, y }) {
       ctx.fillStyle = variable('--heat');
+      const isDense = x(stepMs) - x(0) < 1;
       rows.forEach(({ cells }, row) => {
         // Whole pixels leave no seams. Large cells have a gap between them.
         const top = Math.round(y(row + 1));
@@ -49,6 +50,8 @@ export function heatPicture({ times, stepMs, rows, labels }: Cells, shading: Sha
           if (value === null || !isDrawn(value)) return;
           const left = Math.round(x((times[at] ?? 0) - stepMs));
           const width = Math.round(x(times[at] ?? 0)) - left;
+          // Cells that share a pixel would add up to a darker stripe.
+          if (isDense) ctx.clearRect(left, top, 1, Math.max(1, height));
           ctx.globalAlpha = opacity(shareOf(value));
           ctx.fillRect(
             left,

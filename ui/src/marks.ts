@@ -1,5 +1,6 @@
 // What a chart over time marks besides its series, such as a deploy.
 
+import { clamp } from './clamp';
 import type { Canvas } from './paint';
 
 /** A point in time, or a time range. Its texts are foreign text. */
@@ -31,6 +32,7 @@ export function paintMarks({ ctx, box, x }: Canvas, marks: Mark[], ink: Ink) {
   const bottom = box.top + box.height;
   // Each colour is filled once. Otherwise many bands on top of each other would hide the series.
   const shapes = new Map<string, Record<'bands' | 'lines' | 'feet', Path2D>>();
+  let count = 0;
   for (const { fromMs, toMs, colour } of marks) {
     const [left, right] = [Math.max(box.left, x(fromMs)), Math.min(box.left + box.width, x(toMs))];
     if (!(left <= right)) continue;
@@ -41,6 +43,7 @@ export function paintMarks({ ctx, box, x }: Canvas, marks: Mark[], ink: Ink) {
       own.feet.rect(left, bottom - 3 * px, right - left, 3 * px);
       continue;
     }
+    count++;
     const middle = Math.round(left) + (Math.round(px) % 2) / 2;
     own.lines.moveTo(middle, bottom);
     own.lines.lineTo(middle, box.top);
@@ -54,8 +57,10 @@ export function paintMarks({ ctx, box, x }: Canvas, marks: Mark[], ink: Ink) {
     ctx.fillStyle = ctx.strokeStyle = ink(colour);
     ctx.globalAlpha = 0.12;
     ctx.fill(bands);
-    ctx.globalAlpha = 1;
+    // Many lines are fainter, for the same reason.
+    ctx.globalAlpha = clamp(box.width / px / (20 * count), 0.12, 1);
     ctx.stroke(lines);
+    ctx.globalAlpha = 1;
     ctx.fill(feet);
   }
 }

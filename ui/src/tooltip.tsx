@@ -4,10 +4,11 @@ import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import type { Ink, Mark } from './marks';
 import { clockText, dayText, type Span } from './time_text';
+import { plural } from './units';
 import type { Zone } from './zone';
 
 export const MAX_ROWS = 16;
-const MAX_MARKS = 4;
+const MAX_MARKS = 3;
 
 /** Floats beside a point of its parent, within the window, because a small chart has no room for it. */
 export function Tooltip(props: { left: number; top: number; children: ComponentChildren }) {
@@ -90,7 +91,9 @@ export function MarkList({ marks, ink, zone }: { marks: Mark[]; ink: Ink; zone: 
           <div class="faint">{cut(mark.tags.join(' · '), 120)}</div>
         </div>
       ))}
-      {marks.length > MAX_MARKS && <div class="faint">and {marks.length - MAX_MARKS} more annotations</div>}
+      {marks.length > MAX_MARKS && (
+        <div class="annotation faint">and {plural(marks.length - MAX_MARKS, 'more annotation')}</div>
+      )}
     </>
   );
 }

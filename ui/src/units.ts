@@ -46,13 +46,11 @@ function shown(value: number, unit: Unit, precision: number): string {
       return `${shown(value, 'bytes', precision)}/s`;
     case 'seconds':
       return written(bySizes(value, SECONDS), precision);
-    case 'ratio':
+    case 'ratio': {
       // A tiny share is shown as none.
-      return written(
-        [Math.abs(value) < 0.01 ? rounded(value * 100, precision - 1) : value * 100, ' %'],
-        precision,
-        0,
-      );
+      const percent = Math.abs(value) < 0.01 ? rounded(value * 100, precision - 1) : value * 100;
+      return written([percent, ' %'], precision, 0);
+    }
     case '/s':
       // One event in an hour is a usual rate, which needs no exponent.
       return `${written(byPowers(value, 1000, LARGE), precision, 1e-6)}/s`;

@@ -155,22 +155,15 @@ function dated(pattern: string, today = pattern): Format {
   });
 }
 
-const CLOCK = { hour: '2-digit', minute: '2-digit', second: '2-digit', timeZone: 'UTC' } as const;
-const LOCAL_CLOCK = new Intl.DateTimeFormat(undefined, CLOCK);
-const LOCAL_DATE = new Intl.DateTimeFormat(undefined, {
-  year: 'numeric',
-  month: '2-digit',
-  day: '2-digit',
-  ...CLOCK,
-});
-
 /** In the order and with the signs of the browser's language. */
-function localDate(today: Intl.DateTimeFormat): Format {
-  return (ms, _, zone) => ({
-    text: isInvalid(wallMs(ms, zone))
-      ? INVALID
-      : (isToday(ms, zone) ? today : LOCAL_DATE).format(wallMs(ms, zone)),
-  });
+function localDate(hasDateToday: boolean): Format {
+  const time = { hour: '2-digit', minute: '2-digit', second: '2-digit', timeZone: 'UTC' } as const;
+  const whole = new Intl.DateTimeFormat([], { year: 'numeric', month: '2-digit', day: '2-digit', ...time });
+  const today = hasDateToday ? whole : new Intl.DateTimeFormat([], time);
+  return (ms, _, zone) => {
+    const wall = wallMs(ms, zone);
+    return { text: isInvalid(wall) ? INVALID : (isToday(ms, zone) ? today : whole).format(wall) };
+  };
 }
 
 function hex(prefix: string): Format {
@@ -226,8 +219,8 @@ const FORMATS = new Map<string, Format>(
     dateTimeAsIsoNoDateIfToday: dated(ISO, 'HH:mm:ss'),
     dateTimeAsUS: dated(US),
     dateTimeAsUSNoDateIfToday: dated(US, 'h:mm:ss a'),
-    dateTimeAsLocal: localDate(LOCAL_DATE),
-    dateTimeAsLocalNoDateIfToday: localDate(LOCAL_CLOCK),
+    dateTimeAsLocal: localDate(true),
+    dateTimeAsLocalNoDateIfToday: localDate(false),
     dateTimeAsSystem: dated(ISO),
     dateTimeFromNow: (ms) => ({ text: fromNow(ms, nodeNow()) }),
     pressurepsi: scaled(1_000, ['psi', 'ksi', 'Mpsi']),
