@@ -418,6 +418,7 @@ test('series get a value or null at every step, and Grafana’s names', () => {
   assert.deepEqual(names('__auto', { job: 'a' }, { zone: 'b' }), ['{job="a"}', '{zone="b"}']);
   assert.deepEqual(names('__auto', { __name__: 'up' }), ['up']);
   assert.deepEqual(names('__auto', up), ['{__name__="up", job="a", zone="z"}']);
+  assert.deepEqual(names('__auto', up, { ...up, job: 'b' }), ['{job="a"}', '{job="b"}']);
 });
 
 test('a table has a column for each label, and one for the values of its query', () => {

@@ -78,7 +78,7 @@ test('reducers skip null and NaN unless they ask for a position or a count', () 
       mean: 5,
       median: 5,
     },
-    ...{ sum: 20, count: 5, countAll: 7, range: 6, diff: 4, diffperc: 200, delta: 12, step: -4, variance: 5 },
+    ...{ sum: 20, count: 5, countAll: 7, range: 6, diff: 4, diffperc: 200, delta: 6, step: -4, variance: 5 },
     ...{
       p1: 2,
       p50: 6,
@@ -196,7 +196,7 @@ test('later overrides win and see new names, and data is not searched for variab
   ]);
   assert.deepEqual(
     [column.name, joined(column.show(2)), joined(calculated(column, 'count'))],
-    ['$host on db1', '2 s', '1'],
+    ['$host on db1', '2 s', '1 s'],
   );
 });
 

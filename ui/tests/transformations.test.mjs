@@ -10,7 +10,7 @@ const { nameOf } = await load('frame');
 const { matcherOf } = await load('panels/overrides');
 const { isReducer } = await load('reducers');
 const { SUPPORTED } = await load('supported');
-const { withGaps } = await load('transformations/samples');
+const { samplesOnly, withGaps } = await load('transformations/samples');
 
 const typeOf = (name, values) => (name === 'Time' ? 'time' : typeof values.find((value) => value !== null));
 const table = (refId, columns) => ({
@@ -91,8 +91,8 @@ test('groups are aggregated, and a field is calculated from them', () => {
   ];
   assert.deepEqual(after([disks], ...steps), [
     ['mount', ['/', '/a']],
-    ['used', [5, null]],
-    ['used * 2', [10, null]],
+    ['used', [5, 4]],
+    ['used * 2', [10, 8]],
   ]);
 });
 
@@ -113,7 +113,7 @@ test('series become rows and columns', () => {
     ],
   );
   assert.deepEqual(reduced, [
-    ['Field', ['out']],
+    ['Field', ['Value']],
     ['dev', ['x']],
     ['way', ['out']],
     ['Max', [30]],
@@ -238,6 +238,125 @@ test('text is converted to numbers', () => {
   assert.deepEqual(
     after([table('A', { code: ['1,200', 'x', null] })], ['convertFieldType', { conversions }]),
     [['code', [1_200, null, null]]],
+  );
+});
+
+test('a field by which rows are grouped can be counted', () => {
+  const versions = table('A', { version: ['1', '2', '1'] });
+  const by = (...aggregations) =>
+    after([versions], ['groupBy', { fields: { version: { operation: 'groupby', aggregations } } }]);
+  assert.deepEqual(by('count')[1], ['version (count)', [2, 1]]);
+  assert.equal(by('count', 'last').length, 1);
+});
+
+test('arithmetic makes NaN of a row that a join added, and the table keeps that row', () => {
+  const binary = { left: 'Value #A', operator: '+', right: 'Value #B' };
+  const sum = (mode) =>
+    after(
+      [CPU, MEMORY],
+      ['joinByField', { byField: 'pod', mode }],
+      ['calculateField', { mode: 'binary', binary }],
+    ).at(-1)[1];
+  assert.deepEqual(sum('outer'), [Number.NaN, 11, Number.NaN]);
+  assert.deepEqual(sum('outerTabular'), [11, 2, 30]);
+  const options = {
+    mode: 'binary',
+    binary: { left: 'in', operator: '/', right: 'out' },
+    replaceFields: true,
+  };
+  const shown = (step) => samplesOnly(transform(SERIES, [step], String)[0]).fields[1].values;
+  assert.deepEqual(shown({ id: 'calculateField', options }), [0.1, Number.NaN, 0.1]);
+  assert.deepEqual(shown({ id: 'joinByField' }), [1, null, 3]);
+  const least = { reduce: { reducer: 'min', include: ['in'] }, replaceFields: true };
+  assert.deepEqual(shown({ id: 'calculateField', options: least }), [1, null, 3]);
+});
+
+test('a numbered name holds for the next step, and is derived anew at the end', () => {
+  const steps = [
+    ['joinByField', { byField: 'pod' }],
+    ['filterFieldsByName', { include: { names: ['Time 2', 'node 2'] } }],
+    ['organize', { renameByName: { 'node 2': 'Node' } }],
+  ];
+  assert.deepEqual(
+    after([CPU, MEMORY], ...steps).map(([name]) => name),
+    ['Time', 'Node'],
+  );
+});
+
+test('frames with the same keys are joined row by row, and numeric texts are sorted', () => {
+  const joined = (one, other) =>
+    after(
+      [table('A', { k: one, x: [1, 2] }), table('B', { k: other, y: [3, 4] })],
+      ['joinByField', { byField: 'k' }],
+    ).map(([, values]) => values.join());
+  assert.deepEqual(joined(['a', 'a'], ['a', 'a']), ['a,a', '1,2', '3,4']);
+  assert.deepEqual(joined(['10', '9'], ['9', '2']), ['2,9,10', ',2,1', '4,3,']);
+});
+
+test('a step can refer to the frame that an earlier one made, and other topics are skipped', () => {
+  const refIds = (...steps) => transform([CPU, MEMORY], steps, String).map(({ refId }) => refId);
+  assert.deepEqual(refIds({ id: 'reduce' }), ['reduce-A-B']);
+  assert.deepEqual(refIds({ id: 'merge' }, { id: 'filterByRefId', options: { include: 'A|B' } }), []);
+  assert.deepEqual(refIds({ id: 'merge', topic: 'series' }), ['merge-A-B']);
+  for (const topic of ['annotations', 'alertStates'])
+    assert.deepEqual(refIds({ id: 'merge', topic }), ['A', 'B']);
+});
+
+test('a missing value neither has nor lacks a substring', () => {
+  const filters = [{ fieldName: 'pod', config: { id: 'notSubstring', options: { value: 'A' } } }];
+  assert.deepEqual(after([table('A', { pod: ['a', 'b', null] })], ['filterByValue', { filters }]), [
+    ['pod', ['b']],
+  ]);
+});
+
+test('a table is transposed, with or without a column of names', () => {
+  assert.deepEqual(after([table('A', { pod: ['a', 'b'], cpu: [1, 2], disk: [3, null] })], ['transpose']), [
+    ['Field', ['cpu', 'disk']],
+    ['a', [1, 3]],
+    ['b', [2, null]],
+  ]);
+  const names = { firstFieldName: 'What', restFieldsName: 'Row' };
+  assert.deepEqual(after([table('A', { cpu: [1], pod: ['a'] })], ['transpose', names]), [
+    ['What', ['cpu', 'pod']],
+    ['Row 1', ['1', 'a']],
+  ]);
+});
+
+test('a table is partitioned into series, which labels or the names of frames tell apart', () => {
+  const usage = table('A', { node: ['n1', 'n2', 'n1'], disk: ['a', 'a', 'b'], used: [1, 2, 3] });
+  const parts = (options, ...before) => {
+    const frames = transform([usage], [...before, { id: 'partitionByValues', options }], String);
+    return frames.map(
+      (frame) =>
+        `${nameOf(frame.fields.at(-1), frame, frames)}: ${frame.fields.at(-1).values} in ${frame.fields.length}`,
+    );
+  };
+  assert.deepEqual(parts({ fields: ['node'] }), ['used n1: 1,3 in 2', 'used n2: 2 in 2']);
+  assert.deepEqual(
+    parts({ fields: ['node', 'disk'], keepFields: true, naming: { asLabels: false, withNames: true } }),
+    ['node=n1 disk=a used: 1 in 3', 'node=n1 disk=b used: 3 in 3', 'node=n2 disk=a used: 2 in 3'],
+  );
+  const rename = { id: 'organize', options: { renameByName: { used: 'Used' } } };
+  assert.deepEqual(parts({ fields: ['node'] }, rename), ['Used n1: 1,3 in 2', 'Used n2: 2 in 2']);
+  assert.deepEqual(parts({ fields: ['absent'] }), ['used: 1,2,3 in 3']);
+  const many = table('A', { k: Array.from({ length: 10_001 }, (_, at) => `k${at}`) });
+  assert.throws(() => after([many], ['partitionByValues', { fields: ['k'] }]), /over 10000 frames/);
+  assert.throws(() => after([many], ['transpose']), /over 10000 fields/);
+});
+
+test('times are made of numbers and texts, and are written in a zone', () => {
+  const converted = (columns, conversion) =>
+    after(
+      [table('A', columns)],
+      ['convertFieldType', { conversions: [{ targetField: Object.keys(columns)[0], ...conversion }] }],
+    )[0][1];
+  const toTime = { destinationType: 'time', timezone: 'Asia/Tokyo' };
+  assert.deepEqual(converted({ at: ['1970-01-02 09:00', '5000', 'x'] }, toTime), [86_400e3, 5_000, null]);
+  assert.deepEqual(converted({ at: [60] }, { ...toTime, dateFormat: 'X' }), [60e3]);
+  assert.throws(() => converted({ at: ['1/2'] }, { ...toTime, dateFormat: 'D/M' }), /in the format "D\/M"/);
+  assert.deepEqual(
+    converted({ Time: [0] }, { ...toTime, destinationType: 'string', dateFormat: 'MMM D, HH:mm' }),
+    ['Jan 1, 09:00'],
   );
 });
 

@@ -19,6 +19,14 @@ export interface Field {
   labels?: Labels | undefined;
   /** The name that the query's `legendFormat` or a transformation gave it. An override can replace it. */
   displayName?: string | undefined;
+  /** The name, such as `pod 2`, by which the next transformation still knows it after other fields were removed. */
+  heldName?: string | undefined;
+  /** Whether a transformation chose `displayName`. The panel's default display name then doesn't replace it. */
+  isRenamed?: boolean | undefined;
+  /** Whether its nulls fill the rows that only other fields had. Arithmetic makes NaN of these, and zero of other nulls. */
+  isPadded?: boolean | undefined;
+  /** The settings that a transformation took from the data. They replace the panel's defaults. */
+  config?: Json | undefined;
   /** Those of a TraceQL metrics query. */
   exemplars?: Exemplar[];
   /** The lines of a log query, by the values of this field. */
@@ -76,7 +84,8 @@ function labelsText(labels: Labels, only: string | undefined): string {
 
 /** The name by which legends, overrides and transformations know a field, as Grafana derives it. */
 export function nameOf(field: Field, frame: Frame, frames: readonly Frame[]): string {
-  if (field.displayName) return field.displayName;
+  const given = field.displayName || field.heldName;
+  if (given) return given;
   if (field.type === 'time' && !field.labels) return field.name;
   const { onlyLabel, namesDiffer } = namingOf(frames);
   const parts = [

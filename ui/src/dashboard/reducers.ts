@@ -38,9 +38,9 @@ function median(numbers: number[]): number {
   return ((all[Math.floor(middle)] ?? 0) + (all[Math.ceil(middle)] ?? 0)) / 2;
 }
 
-/** The increase of a counter, which starts from zero again whenever it falls. */
+/** The sum of the increases. Grafana leaves out the one that follows a fall. */
 const delta = (numbers: number[]) =>
-  sum(steps(numbers).map((step, at) => (step < 0 ? (numbers[at + 1] ?? 0) : step)));
+  sum(steps(numbers).filter((step, at, all) => step >= 0 && (all[at - 1] ?? 0) >= 0));
 
 function lastNotNull(values: Values): Value {
   for (let at = values.length - 1; at >= 0; at--) {

@@ -5,6 +5,7 @@ import type { Series as ApiSeries, HistogramSample, QueryResult, Sample } from '
 import { BUCKET, bucketBoundsOf, type TracedSeries } from '../trace_metrics';
 import { type Field, type Frame, nameOf } from './frame';
 import type { SampleQuery } from './queries';
+import { grouped } from './transformations/columns';
 
 const MAX_BUCKETS = 500;
 
@@ -163,6 +164,23 @@ function seriesFrame(query: SampleQuery, { labels, timesMs, values, exemplars }:
   };
 }
 
+/** Names the series of a query that have a metric's name by the labels in which they differ. A single one has all. */
+function nameAutomatically(own: Frame[], all: Frame[]) {
+  const named = own.flatMap((frame) => {
+    const field = frame.fields[1];
+    return field?.labels?.['__name__'] ? [{ frame, field, labels: field.labels }] : [];
+  });
+  const isCommon = ([name, value]: [string, string]) =>
+    own.length > 1 && named.every(({ labels }) => labels[name] === value);
+  const common = new Map(Object.entries(named[0]?.labels ?? {}).filter(isCommon));
+  for (const { frame, field, labels } of named) {
+    const differing = Object.fromEntries(Object.entries(labels).filter(([name]) => !common.has(name)));
+    // An instant and a range query of one target return the same series twice, and then no label differs.
+    const shown = Object.keys(differing).length > 0 ? differing : labels;
+    field.displayName ??= nameOf({ ...field, name: 'Value', labels: shown }, frame, all);
+  }
+}
+
 /** A row for each sample, with a column for each label. */
 function tableFrame(refId: string, all: Series[], valueName: string, isSorted: boolean): Frame {
   const rows = all
@@ -202,11 +220,7 @@ export function framesOf(results: Result[]): Frame[] {
       if (query.legend === '__auto') automatic.push(...own);
     }
   }
-  // The metric's name is among the labels, so an automatic legend doesn't repeat it.
-  for (const frame of automatic) {
-    const field = frame.fields[1];
-    if (field?.labels?.['__name__']) field.displayName ??= nameOf({ ...field, name: 'Value' }, frame, frames);
-  }
+  for (const own of grouped(automatic, ({ refId }) => refId).values()) nameAutomatically(own, frames);
   // Loki's data source sorts the labels of a table, and always names its values after the query.
   const ofLoki = new Set(results.filter(({ query }) => query.isLogQl).map(({ query }) => query.refId));
   const isAlone = [...tables.keys()].filter((refId) => !ofLoki.has(refId)).length === 1;

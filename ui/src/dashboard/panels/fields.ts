@@ -3,8 +3,9 @@
 import type { Zone } from '../../zone';
 import { type Field, type Frame, type Json, nameOf, type Value } from '../frame';
 import { patternOf } from '../patterns';
-import { isObject, number, object, objects, text } from '../read';
+import { isObject, list, number, object, objects, text } from '../read';
 import { keepsUnit, reduce } from '../reducers';
+import { SUPPORTED } from '../supported';
 import { timeOf } from '../transformations/columns';
 import { mappingOf } from './mappings';
 import { clamp, defaultsOf, extent } from './options';
@@ -40,6 +41,8 @@ export interface Column {
   config: Json;
   custom: Json;
   unit: string;
+  /** Whether the panel shows one figure for a field. Its unit is then meant for that figure, even if it is a count. */
+  isFigure: boolean;
   /** The configured limits, or else those of the data. */
   min: number;
   max: number;
@@ -53,21 +56,39 @@ export interface Column {
 type Configured = Pick<Column, 'field' | 'frame' | 'name' | 'config' | 'custom'>;
 
 const PALETTE_TYPES = ['timeseries', 'piechart', 'barchart', 'histogram'];
+const FIGURE_TYPES = ['stat', 'gauge', 'bargauge', 'piechart'];
+/** An override adds to these lists, and its own items come first. */
+const LISTS = ['mappings', 'links'];
 const DEFAULT_THRESHOLDS = { steps: [{ color: 'green' }, { color: 'red', value: 80 }] };
+
+/** The panel's defaults that apply to a field, and the settings that the field brings along. */
+function startOf(field: Field, defaults: Json): Map<string, unknown> {
+  const config = new Map(Object.entries(defaults));
+  if (field.type === 'time') for (const key of ['displayName', 'noValue', 'mappings']) config.delete(key);
+  if (field.type !== 'number') config.delete('decimals');
+  if (field.isRenamed) config.delete('displayName');
+  const { thresholds, ...own } = field.config ?? {};
+  for (const [key, value] of Object.entries(own)) config.set(key, value);
+  // Thresholds from the data start with the panel's base colour.
+  const [base = DEFAULT_THRESHOLDS.steps[0]] = objects(object(defaults['thresholds'])['steps']);
+  if (thresholds) config.set('thresholds', { steps: [base, ...list(object(thresholds)['steps'])] });
+  return config;
+}
 
 /** Returns a function that configures a field. */
 function configurer(panel: Json, frames: Frame[], { interpolate }: Context) {
   const defaults = defaultsOf(panel);
-  const rules = objects(object(panel['fieldConfig'])['overrides']).map((rule) => ({
-    matches: matcherOf(object(rule['matcher']), interpolate),
-    properties: objects(rule['properties']),
-    isFinal: rule['final'] === true,
-  }));
+  const isForSeries = ({ matcher }: Json) => (text(object(matcher)['scope']) || 'series') === 'series';
+  const rules = objects(object(panel['fieldConfig'])['overrides'])
+    .filter(isForSeries)
+    .map((rule) => ({
+      matches: matcherOf(object(rule['matcher']), interpolate),
+      properties: objects(rule['properties']),
+      isFinal: rule['final'] === true,
+    }));
   return (field: Field, frame: Frame): Configured => {
-    const config = new Map(Object.entries(defaults));
+    const config = startOf(field, defaults);
     const custom = new Map(Object.entries(object(defaults['custom'])));
-    if (field.type === 'time') for (const key of ['displayName', 'noValue']) config.delete(key);
-    if (field.type !== 'number' && !isDate(text(config.get('unit')))) config.delete('unit');
     const derived = nameOf(field, frame, frames);
     const named = () => expand(text(config.get('displayName')), { field, frame, name: derived }, interpolate);
     let name = named() || derived;
@@ -75,7 +96,9 @@ function configurer(panel: Json, frames: Frame[], { interpolate }: Context) {
       if (!rule.matches(field, frame, name)) continue;
       for (const { id, value, pattern } of rule.properties) {
         const [first = '', second = '', third] = text(id).split('.');
-        if (!second) config.set(first, value);
+        if (LISTS.includes(first) && Array.isArray(value))
+          config.set(first, [...value, ...list(config.get(first))].slice(0, SUPPORTED.maxRules));
+        else if (!second) config.set(first, value);
         else if (first === 'custom')
           custom.set(second, third ? { ...object(custom.get(second)), [third]: value } : value);
         if (id !== 'displayName') continue;
@@ -132,7 +155,7 @@ function columnOf(
   limits: [number, number],
   mode: string,
   context: Context,
-): Column {
+): Omit<Column, 'isFigure'> {
   const { theme, zone } = context;
   const { config, field, name } = base;
   const [min, max] = limits;
@@ -150,20 +173,24 @@ function columnOf(
       return schemeColour(mode.slice(11), shareOf({ min, max }, size), theme);
     return stepAt(steps, size)?.colour ?? GREY;
   };
+  // A label's value is only read as a number if it has been given a unit.
+  const isText = unit === 'string' || (!unit && field.type !== 'number' && field.type !== 'boolean');
   const written = (value: Value, size: number): Formatted => {
     if (value === null || value === '') return { text: text(config['noValue']) };
     if (typeof value === 'boolean' && !isBoolean(unit)) return { text: String(value) };
-    // A label's value is only read as a number if it has been given a unit.
-    if (typeof value === 'string' && (!unit || unit === 'string' || Number.isNaN(size)))
-      return { text: value };
+    if (isText || (typeof value === 'string' && Number.isNaN(size))) return { text: String(value) };
     return format(size, unit, decimals, zone);
   };
   const show = (value: Value, index = place): Shown => {
-    const size = value === null || value === '' ? Number.NaN : Number(value);
+    const size = value === null || value === '' || isText ? Number.NaN : Number(value);
     const mapped = mapping(value);
-    const words = text(mapped?.['text']);
+    const words = mapped?.['text'];
     const colour = colourNamed(mapped?.['color'], theme) ?? colourOf(size, index);
-    return { ...(words ? { text: words, isMapped: true } : written(value, size)), value, colour };
+    return {
+      ...(typeof words === 'string' ? { text: words, isMapped: true } : written(value, size)),
+      value,
+      colour,
+    };
   };
   const colour = /^(fixed|shades|palette)/.test(mode) ? colourOf(0, place) : undefined;
   return { ...base, unit, min, max, steps, colour, show };
@@ -175,12 +202,14 @@ export function columnsOf(panel: Json, frames: Frame[], context: Context): Colum
   const numeric = frames.flatMap(({ fields }) => fields.filter(({ type }) => type === 'number'));
   const limits = extent(numeric.map(({ values }) => values));
   const usual = PALETTE_TYPES.includes(text(panel['type'])) ? 'palette-classic' : 'thresholds';
+  const isFigure = FIGURE_TYPES.includes(text(panel['type']));
   let place = 0;
   return frames.flatMap((frame) =>
     frame.fields.map((field) => {
       const base = configure(field, frame);
       const mode = text(object(base.config['color'])['mode']) || usual;
-      return columnOf(base, field.type === 'number' ? place++ : place, limitsOf(base, limits), mode, context);
+      const index = field.type === 'number' ? place++ : place;
+      return { ...columnOf(base, index, limitsOf(base, limits), mode, context), isFigure };
     }),
   );
 }
@@ -195,8 +224,14 @@ export function calculated(column: Column, reducer: string, values = column.fiel
   const isZero = column.config['nullValueMode'] === 'null as zero';
   const result = reduce(reducer, isZero ? values.map((value) => value ?? 0) : values);
   const shown = column.show(result);
-  if (keepsUnit(reducer) || typeof result !== 'number') return shown;
-  const plain = format(result, reducer === 'diffperc' ? 'percent' : '', undefined, 'UTC');
+  if (column.isFigure || keepsUnit(reducer) || typeof result !== 'number') return shown;
+  const isShare = reducer === 'diffperc';
+  const plain = format(
+    result,
+    isShare ? 'percent' : '',
+    isShare ? number(column.config['decimals']) : undefined,
+    'UTC',
+  );
   return { ...plain, value: result, colour: shown.colour };
 }
 

@@ -26,6 +26,8 @@ function upgraded(old: Json): Json {
   }
   if (!isRange)
     return { type: 'value', options: { [text(old['value'], String(number(old['value'])))]: result } };
+  // The old editor left empty rows behind.
+  if (number(old['from']) === undefined && number(old['to']) === undefined) return {};
   return { type: 'range', options: { from: old['from'], to: old['to'], result } };
 }
 
@@ -35,7 +37,6 @@ function compiled(mapping: Json): Mapping {
   switch (mapping['type']) {
     case 'range': {
       const [from, to] = [number(options['from']), number(options['to'])];
-      if (from === undefined && to === undefined) return () => undefined;
       return (value) => {
         const size = Number.parseFloat(String(value));
         return size >= (from ?? -Infinity) && size <= (to ?? Infinity) ? result : undefined;
@@ -43,10 +44,13 @@ function compiled(mapping: Json): Mapping {
     }
     case 'regex': {
       const pattern = patternOf(text(options['pattern']));
-      const replacement = text(result['text']);
+      const replacement = result['text'];
       return (value) =>
         typeof value === 'string' && pattern.test(value)
-          ? { ...result, text: replacement && pattern.replace(value, replacement) }
+          ? {
+              ...result,
+              text: typeof replacement === 'string' ? pattern.replace(value, replacement) : undefined,
+            }
           : undefined;
     }
     case 'special':

@@ -3,6 +3,7 @@
 import type { Json } from '../frame';
 import { isObject, list, number, object, objects, text } from '../read';
 import { isReducer } from '../reducers';
+import { SUPPORTED } from '../supported';
 import { fromGraph } from './migrate_graph';
 import { defaultsOf, hasOptions } from './options';
 
@@ -167,6 +168,9 @@ function fromTable(old: Json): Json {
 
 /** Rewrites a panel of an old type or schema. It never throws: what can't be shown is refused when it is drawn. */
 export function migrate(panel: Json): Json {
+  // Grafana gives a panel its new type at once, but converts its settings only when it is first shown.
+  const { autoMigrateFrom: type, ...rest } = panel;
+  if (SUPPORTED.oldPanels.includes(text(type))) return migrate({ ...rest, type });
   switch (panel['type']) {
     case 'graph':
       return fromGraph(panel);

@@ -26,7 +26,8 @@ function byValue(options: Json): Matcher {
   const passes = (value: Value) =>
     reducer.startsWith('allIs')
       ? value === true
-      : value !== null && compare(Number(value), number(options['value']) ?? Number.NaN);
+      : (value !== null || op === 'neq') &&
+        compare(Number(value ?? Number.NaN), number(options['value']) ?? Number.NaN);
   // An unknown calculation is refused even if there is no field.
   reduce(reducer, []);
   return (field) => passes(reduce(reducer, field.values));

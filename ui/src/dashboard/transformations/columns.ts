@@ -31,9 +31,18 @@ export function fieldNamed(name: string, frame: Frame, frames: readonly Frame[])
 
 /** The field under its present name, such as `pod 2`, which would change when other fields are removed. */
 export function keepingName(field: Field, frame: Frame, frames: readonly Frame[]): Field {
-  const displayName = nameOf(field, frame, frames);
-  return displayName === field.name ? field : { ...field, displayName };
+  return { ...field, heldName: nameOf(field, frame, frames) };
 }
+
+export const renamed = (field: Field, displayName: string): Field => ({
+  ...field,
+  displayName,
+  isRenamed: true,
+});
+
+/** The `refId` of a frame that a transformation made of several. Later steps and overrides can refer to it. */
+export const refIdOf = (id: string, frames: readonly Frame[]): string =>
+  [id, ...frames.map(({ refId }) => refId)].join('-');
 
 /** The frame with these rows, in this order. */
 export function withRows(frame: Frame, rows: readonly number[]): Frame {

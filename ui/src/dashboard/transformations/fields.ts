@@ -2,9 +2,19 @@
 
 import { type Field, type Frame, type Json, nameOf, type Value } from '../frame';
 import { patternOf } from '../patterns';
-import { list, number, object, objects, text, Unsupported } from '../read';
+import { list, number, object, text, Unsupported } from '../read';
 import { reduce, reducerName } from '../reducers';
-import { checkSize, fieldNamed, hasRawName, keepingName, lengthOf, rowsOf, timeOf } from './columns';
+import {
+  checkSize,
+  fieldNamed,
+  grouped,
+  hasRawName,
+  keepingName,
+  lengthOf,
+  renamed,
+  rowsOf,
+  timeOf,
+} from './columns';
 import { joinByField } from './joins';
 
 type Test = (field: Field, name: string) => boolean;
@@ -26,15 +36,20 @@ export function filterFieldsByName(frames: Frame[], options: Json): Frame[] {
     return !exclude?.(field, name) && (include?.(field, name) ?? true);
   };
   return frames
-    .map((frame) => ({ ...frame, fields: frame.fields.filter((field) => isKept(field, frame)) }))
+    .map((frame) => {
+      const kept = frame.fields.filter((field) => isKept(field, frame));
+      return { ...frame, fields: kept.map((field) => keepingName(field, frame, frames)) };
+    })
     .filter(({ fields }) => fields.length > 0);
 }
 
 export function filterByRefId(frames: Frame[], options: Json): Frame[] {
-  const [include, exclude] = ['include', 'exclude'].map((key) =>
-    text(options[key]) ? patternOf(text(options[key])) : undefined,
+  const [include, exclude] = [text(options['include']), text(options['exclude'])];
+  const matches = (source: string, refId: string) =>
+    source.startsWith('/') ? patternOf(source).test(refId) : source.split('|').includes(refId);
+  return frames.filter(
+    ({ refId }) => !(exclude && matches(exclude, refId)) && (!include || matches(include, refId)),
   );
-  return frames.filter(({ refId }) => !exclude?.test(refId) && (include?.test(refId) ?? true));
 }
 
 export function organize(frames: Frame[], options: Json): Frame[] {
@@ -42,21 +57,16 @@ export function organize(frames: Frame[], options: Json): Frame[] {
   if (mode !== 'manual') throw new Unsupported(`the field order "${mode}"`);
   const mapOf = (key: string) => new Map(Object.entries(object(options[key])));
   const chosen = (key: string) => ({ names: [...mapOf(key)].flatMap(([name, is]) => (is ? [name] : [])) });
-  const [positions, renamed] = [mapOf('indexByName'), mapOf('renameByName')];
-  const named = frames.map((frame) => ({
-    ...frame,
-    fields: frame.fields.map((field) => keepingName(field, frame, frames)),
-  }));
-  const kept = filterFieldsByName(named, {
+  const [positions, newNames] = [mapOf('indexByName'), mapOf('renameByName')];
+  const kept = filterFieldsByName(frames, {
     include: chosen('includeByName'),
     exclude: chosen('excludeByName'),
   });
-  const positionOf = (field: Field) =>
-    number(positions.get(field.displayName ?? field.name)) ?? Number.MAX_SAFE_INTEGER;
-  const rename = (field: Field) => ({
-    ...field,
-    displayName: text(renamed.get(field.displayName ?? field.name)) || field.displayName,
-  });
+  const positionOf = (field: Field) => number(positions.get(field.heldName ?? '')) ?? Number.MAX_SAFE_INTEGER;
+  const rename = (field: Field) => {
+    const name = text(newNames.get(field.heldName ?? ''));
+    return name ? renamed(field, name) : field;
+  };
   return kept.map((frame) => ({
     ...frame,
     fields: [...frame.fields].sort((one, other) => positionOf(one) - positionOf(other)).map(rename),
@@ -68,7 +78,7 @@ export function renameByRegex(frames: Frame[], options: Json): Frame[] {
   const rename = (field: Field, frame: Frame) => {
     const name = nameOf(field, frame, [frame]);
     if (!pattern.test(name)) return field;
-    return { ...field, displayName: pattern.replace(name, text(options['renamePattern'], '$1')) };
+    return renamed(field, pattern.replace(name, text(options['renamePattern'], '$1')));
   };
   return frames.map((frame) => ({ ...frame, fields: frame.fields.map((field) => rename(field, frame)) }));
 }
@@ -111,43 +121,12 @@ export function labelsToFields(frames: Frame[], options: Json): Frame[] {
             ),
           );
       }
-      return { name, type: field.type, values: field.values };
+      return { ...field, name, labels: undefined, displayName: undefined, isRenamed: false };
     };
     const fields = frame.fields.map(unlabelled);
-    return { ...frame, fields: [...fields, ...columns.values()] };
+    const byLabel = grouped(columns.values(), ({ name }) => name);
+    return { ...frame, fields: [...fields, ...[...byLabel.values()].flat()] };
   });
-}
-
-const CONVERSIONS = new Map<string, [Field['type'], (value: Value) => Value]>([
-  // Grafana drops the separators of thousands.
-  [
-    'number',
-    [
-      'number',
-      (value) => number(typeof value === 'string' ? value.replaceAll(',', '') : Number(value)) ?? null,
-    ],
-  ],
-  ['string', ['string', String]],
-  ['boolean', ['boolean', Boolean]],
-]);
-
-export function convertFieldType(frames: Frame[], options: Json): Frame[] {
-  let converted = frames;
-  for (const conversion of objects(options['conversions'])) {
-    const destination = text(conversion['destinationType']);
-    if (!destination) continue;
-    const [type, convert] = CONVERSIONS.get(destination) ?? [];
-    if (!type || !convert) throw new Unsupported(`the conversion to "${destination}"`);
-    converted = converted.map((frame, _, all) => {
-      const target = fieldNamed(text(conversion['targetField']), frame, all);
-      const values = target?.values.map((value) => (value === null ? null : convert(value))) ?? [];
-      return {
-        ...frame,
-        fields: frame.fields.map((field) => (field === target ? { ...field, type, values } : field)),
-      };
-    });
-  }
-  return converted;
 }
 
 const OPERATORS = new Map<string, (left: number, right: number) => number>([
@@ -178,19 +157,11 @@ function binary(options: Json, frames: Frame[]): Calculation {
   const operands = [operandOf(options['left']), operandOf(options['right'])];
   const valuesOf = (frame: Frame) => {
     const [left, right] = operands.map((operand) => {
-      const constant = number(operand);
-      return (
-        fieldNamed(operand, frame, frames)?.values ??
-        (constant === undefined ? undefined : rowsOf(frame).map(() => constant))
-      );
+      const [field, constant] = [fieldNamed(operand, frame, frames), number(operand)];
+      if (field) return field.values.map((value) => Number(value ?? (field.isPadded ? Number.NaN : 0)));
+      return constant === undefined ? undefined : rowsOf(frame).map(() => constant);
     });
-    return (
-      right &&
-      left?.map((one, row) => {
-        const other = right[row] ?? null;
-        return one === null || other === null ? null : operator(Number(one), Number(other));
-      })
-    );
+    return right && left?.map((one, row) => operator(one, right[row] ?? Number.NaN));
   };
   return { name: operands.join(` ${sign} `), valuesOf };
 }
@@ -216,8 +187,8 @@ export function calculateField(given: Frame[], options: Json): Frame[] {
   const isSeries = options['timeSeries'] !== false;
   const mode = text(options['mode']) || 'reduceRow';
   // A calculation with a fixed number applies to each series.
-  const isFixed =
-    mode === 'binary' && typeof object(object(options['binary'])['right'])['fixed'] === 'string';
+  const { right } = object(options['binary']);
+  const isFixed = mode === 'binary' && number(object(right)['fixed'] ?? right) !== undefined;
   const frames = isSeries && !isFixed && given.every(timeOf) ? joinByField(given, {}) : given;
   if (mode !== 'binary' && mode !== 'reduceRow') throw new Unsupported(`the calculation mode "${mode}"`);
   const calculation =
@@ -229,7 +200,8 @@ export function calculateField(given: Frame[], options: Json): Frame[] {
     if (!values) return options['replaceFields'] ? [] : frame;
     const time = timeOf(frame);
     const kept = options['replaceFields'] ? (time && isSeries ? [time] : []) : frame.fields;
-    const name = text(options['alias']) || calculation.name;
-    return { ...frame, fields: [...kept, { name, displayName: name, type: 'number', values }] };
+    const alias = text(options['alias']);
+    const field: Field = { name: alias || calculation.name, type: 'number', values };
+    return { ...frame, fields: [...kept, alias ? renamed(field, alias) : field] };
   });
 }

@@ -10,39 +10,49 @@ import {
   keyOf,
   lengthOf,
   MAX_CELLS,
+  refIdOf,
   rowsOf,
   timeOf,
   withRows,
 } from './columns';
 import { repeatsTimes, withGaps } from './samples';
 
-const refIdOf = (name: string, frames: readonly Frame[]) =>
-  [name, ...new Set(frames.map(({ refId }) => refId))].join('-');
-
 /** A row of a join: its key, and the row of each frame that has it. */
 type Joined = [key: Value, rows: (number | undefined)[]];
 
-/** `outer` has one row for each key. The other modes pair all rows with equal keys, as SQL does. */
-function joinedRows(keys: Field[], mode: string): Joined[] {
-  const indexes = keys.map(({ values }) => grouped(values.keys(), (row) => values[row] ?? null));
+const rowsByKey = ({ values }: Field) => grouped(values.keys(), (row) => values[row] ?? null);
+
+/** One row for each key, with the last row of each frame that has it. Numeric keys are sorted. */
+function alignedRows(keys: Field[]): Joined[] {
+  const [first = []] = keys.map(({ values }) => values);
+  const isSame = ({ values }: Field) =>
+    values.length === first.length && values.every((value, row) => value === first[row]);
+  const byKey = ([one]: Joined, [other]: Joined) => Number(one) - Number(other) || 0;
+  // Frames with the very same keys are put side by side, so a key that repeats keeps all its rows.
+  if (keys.every(isSame)) return first.map((key, row): Joined => [key, keys.map(() => row)]).sort(byKey);
+  const indexes = keys.map(rowsByKey);
   const all = [...new Set(indexes.flatMap((index) => [...index.keys()]))];
-  if (keys[0]?.type !== 'string') all.sort((one, other) => Number(one) - Number(other));
   checkSize(all.length, keys.length);
-  const joined: Joined[] = [];
-  for (const key of all) {
-    const found = indexes.map((index) => index.get(key));
-    if (mode === 'inner' && found.includes(undefined)) continue;
-    const choices = found.map((rows) => (mode === 'outer' ? rows?.slice(-1) : rows) ?? [undefined]);
-    const count = choices.reduce((product, rows) => product * rows.length, 1);
-    checkSize(joined.length + count, keys.length);
-    for (let combination = 0; combination < count; combination++) {
-      let size = count;
-      const choose = (rows: (number | undefined)[]) => {
-        size /= rows.length;
-        return rows[Math.floor(combination / size) % rows.length];
-      };
-      joined.push([key, choices.map(choose)]);
-    }
+  return all.map((key): Joined => [key, indexes.map((index) => index.get(key)?.at(-1))]).sort(byKey);
+}
+
+/** Pairs all rows with equal keys, as SQL does. With `keepsAll`, the rows without a partner follow. */
+function pairedRows(keys: Field[], keepsAll: boolean): Joined[] {
+  let joined = keys[0]?.values.map((key, row): Joined => [key, [row]]) ?? [];
+  for (const [before, field] of keys.slice(1).entries()) {
+    const index = rowsByKey(field);
+    const partners = (key: Value) => (key === null ? [] : (index.get(key) ?? []));
+    checkSize(
+      joined.reduce((count, [key]) => count + (partners(key).length || 1), 0),
+      keys.length,
+    );
+    const pairs = joined.flatMap(([key, rows]) => partners(key).map((row): Joined => [key, [...rows, row]]));
+    const paired = new Set(pairs.map(([key]) => key));
+    const single = [
+      ...joined.map(([key, rows]): Joined => [key, [...rows, undefined]]),
+      ...[...index].flatMap(([key, rows]) => rows.map((row): Joined => [key, [...Array(before + 1), row]])),
+    ];
+    joined = keepsAll ? pairs.concat(single.filter(([key]) => !paired.has(key))) : pairs;
   }
   return joined;
 }
@@ -56,10 +66,10 @@ export function joinByField(frames: Frame[], options: Json): Frame[] {
     return key ? [{ frame, key }] : [];
   });
   if (!sides[0]) return frames;
-  const rows = joinedRows(
-    sides.map(({ key }) => key),
-    text(options['mode']) || 'outer',
-  );
+  const mode = text(options['mode']) || 'outer';
+  const keys = sides.map(({ key }) => key);
+  const isEmpty = mode === 'inner' && sides.length < frames.length;
+  const rows = isEmpty ? [] : mode === 'outer' ? alignedRows(keys) : pairedRows(keys, mode !== 'inner');
   checkSize(
     rows.length,
     sides.reduce((sum, { frame }) => sum + frame.fields.length, 0),
@@ -71,7 +81,9 @@ export function joinByField(frames: Frame[], options: Json): Frame[] {
         ...field,
         name: field.name === 'Value' && frame.name ? frame.name : field.name,
         // With labels, even none, time fields are numbered like other fields of equal name.
-        labels: field.labels ?? {},
+        labels: { ...(frame.name && field.name !== 'Value' && { name: frame.name }), ...field.labels },
+        heldName: undefined,
+        isPadded: mode === 'outer' || field.isPadded,
         values: rows.map(([, of]) => field.values[of[side] ?? -1] ?? null),
       })),
   );
@@ -123,10 +135,15 @@ export function merge(given: Frame[]): Frame[] {
   const fields = columns.map(([name, namesakes]): Field => {
     const [first = fieldOf(name, [])] = namesakes;
     // The name from a query's legend stays if it is true of the whole column. One from a transformation is lost.
-    const isNamed = first.labels && namesakes.every(({ displayName }) => displayName === first.displayName);
+    const isNamed =
+      first.labels &&
+      !first.isRenamed &&
+      namesakes.every(({ displayName }) => displayName === first.displayName);
     return {
       ...first,
       labels: undefined,
+      isRenamed: false,
+      isPadded: true,
       displayName: isNamed ? first.displayName : undefined,
       values: rows.map((row) => row.get(name) ?? null),
     };
@@ -135,14 +152,22 @@ export function merge(given: Frame[]): Frame[] {
 }
 
 /** Puts all fields side by side, without matching rows. */
-export function concatenate(given: Frame[]): Frame[] {
+export function concatenate(given: Frame[], options: Json): Frame[] {
   if (given.length < 2) return given;
   const frames = given.map(withGaps);
   const length = Math.max(...frames.map(lengthOf));
-  const fields = frames.flatMap((frame) => frame.fields);
+  const marked = (field: Field, { name }: Frame): Field => {
+    if (!name || options['frameNameMode'] === 'drop') return field;
+    if (options['frameNameMode'] === 'label')
+      return { ...field, labels: { ...field.labels, [text(options['frameNameLabel'], 'frame')]: name } };
+    return { ...field, name: field.name === 'Value' ? name : `${name} · ${field.name}` };
+  };
+  const fields = frames.flatMap((frame) =>
+    frame.fields.map((field) => ({ ...marked(field, frame), isPadded: true })),
+  );
   checkSize(length, fields.length);
   const rows = Array.from({ length }, (_, row) => row);
-  return [withRows({ refId: refIdOf('concatenate', frames), fields }, rows)];
+  return [withRows({ refId: '', fields }, rows)];
 }
 
 /** One row for each sample, the newest first. Tables of several series stay as they are. */
@@ -154,9 +179,7 @@ export function seriesToRows(frames: Frame[]): Frame[] {
       .filter(({ type }) => type === 'number')
       .flatMap((field) => {
         const name = nameOf(field, frame, frames);
-        return field.values.flatMap((value, row) =>
-          value === null ? [] : [{ time: Number(times[row]), name, value }],
-        );
+        return field.values.map((value, row) => ({ time: Number(times[row]), name, value }));
       });
   });
   samples.sort((one, other) => other.time - one.time);

@@ -4,7 +4,7 @@ import { type Field, type Frame, type Json, nameOf, type Value } from '../frame'
 import { patternOf } from '../patterns';
 import { list, number, object, objects, text, Unsupported } from '../read';
 import { reduce, reducerName } from '../reducers';
-import { checkSize, fieldNamed, fieldOf, grouped, keepingName, keyOf, rowsOf, withRows } from './columns';
+import { fieldNamed, fieldOf, grouped, keyOf, refIdOf, rowsOf, withRows } from './columns';
 
 /** A missing value and NaN come first. */
 function compare(one: Value = null, other: Value = null): number {
@@ -68,7 +68,7 @@ function conditionOf(config: Json): (value: Value) => boolean {
     case 'substring':
       return contains;
     case 'notSubstring':
-      return (value) => !contains(value);
+      return (value) => typeof value === 'string' && value !== '' && !contains(value);
     case 'regex': {
       // Unlike elsewhere, Grafana doesn't anchor this expression.
       const pattern = patternOf(`/${given}/`);
@@ -100,20 +100,29 @@ export function filterByValue(frames: Frame[], options: Json): Frame[] {
   });
 }
 
+/** A field by which rows are grouped can only be counted. Files keep its other calculations from before it was chosen. */
+function aggregationsOf({ operation, aggregations }: Json): unknown[] {
+  const ids = [...new Set(list(aggregations))];
+  return operation === 'aggregate' || (operation === 'groupby' && ids.join() === 'count') ? ids : [];
+}
+
 export function groupBy(frames: Frame[], options: Json): Frame[] {
   const settings = new Map(Object.entries(object(options['fields'])));
   if (![...settings.values()].some((setting) => object(setting)['operation'] === 'groupby')) return frames;
   return frames.flatMap((frame) => {
     const columns = frame.fields.map((field) => {
       const name = nameOf(field, frame, frames);
-      return { field, name, setting: object(settings.get(name) ?? settings.get(field.name)) };
+      const setting = object(settings.get(name) ?? settings.get(field.name));
+      // With several frames, Grafana names the results without labels, so that they can be merged.
+      return { field, name: frames.length > 1 ? (field.displayName ?? field.name) : name, setting };
     });
-    const doing = (operation: string) => columns.filter(({ setting }) => setting['operation'] === operation);
-    const keys = doing('groupby').map(({ field }) => keepingName(field, frame, frames));
+    const keys = columns
+      .filter(({ setting }) => setting['operation'] === 'groupby')
+      .map(({ field }) => field);
     if (keys.length === 0) return [];
     const groups = [...grouped(rowsOf(frame), (row) => keyOf(keys, row)).values()];
-    const aggregated = doing('aggregate').flatMap(({ field, name, setting }) =>
-      [...new Set(list(setting['aggregations']))].map((id): Field => {
+    const aggregated = columns.flatMap(({ field, name, setting }) =>
+      aggregationsOf(setting).map((id): Field => {
         const values = groups.map((rows) =>
           reduce(
             text(id),
@@ -121,7 +130,9 @@ export function groupBy(frames: Frame[], options: Json): Frame[] {
           ),
         );
         const made = fieldOf(`${name} (${text(id)})`, values);
-        return /^(first|last)/.test(text(id)) ? { ...made, type: field.type } : made;
+        return /^(first|last)/.test(text(id))
+          ? { ...made, type: field.type, isPadded: !/Null/.test(text(id)) && field.isPadded }
+          : made;
       }),
     );
     const firsts = withRows(
@@ -132,6 +143,10 @@ export function groupBy(frames: Frame[], options: Json): Frame[] {
   });
 }
 
+/** Grafana's table has NaN where values give no result, and nothing where there is no value. */
+const resultOf = (id: string, values: Value[]): Value =>
+  reduce(id, values) ?? (values.length === 0 || id === 'first' || id === 'last' ? null : Number.NaN);
+
 /** Makes a row of each series, or with `reduceFields` reduces each field to one value. */
 export function reduceSeries(frames: Frame[], options: Json): Frame[] {
   const matcher = text(object(options['fields'])['id']);
@@ -140,18 +155,21 @@ export function reduceSeries(frames: Frame[], options: Json): Frame[] {
   if (ids.length === 0 || frames.length === 0) return frames;
   if (options['mode'] === 'reduceFields') {
     const reduced = (field: Field) =>
-      ids.map((id) => ({
-        ...field,
-        labels: ids.length > 1 ? { ...field.labels, reducer: reducerName(id) } : field.labels,
-        values: [reduce(id, field.values)],
-      }));
+      ids.map(
+        (id): Field => ({
+          ...field,
+          type: /^(first|last|allValues|uniqueValues)/.test(id) ? field.type : 'number',
+          labels: ids.length > 1 ? { ...field.labels, reducer: reducerName(id) } : field.labels,
+          values: [reduce(id, field.values)],
+        }),
+      );
     const isKept = ({ type }: Field) => type !== 'time' || options['includeTimeField'] === true;
     return frames.map((frame) => ({ ...frame, fields: frame.fields.filter(isKept).flatMap(reduced) }));
   }
   const series = frames.flatMap((frame) =>
     frame.fields
       .filter(({ type }) => type !== 'time')
-      .map((field) => ({ ...field, name: nameOf(field, frame, frames) })),
+      .map((field) => (options['labelsToFields'] ? field : { ...field, name: nameOf(field, frame, frames) })),
   );
   const labels = options['labelsToFields']
     ? new Set(series.flatMap((field) => Object.keys(field.labels ?? {})))
@@ -170,40 +188,9 @@ export function reduceSeries(frames: Frame[], options: Json): Frame[] {
     ...ids.map((id) =>
       fieldOf(
         reducerName(id),
-        series.map(({ values }) => reduce(id, values)),
+        series.map(({ values }) => resultOf(id, values)),
       ),
     ),
   ];
-  return [{ refId: 'reduce', fields }];
-}
-
-const EMPTY_CELLS = new Map<unknown, Value>([
-  ['zero', 0],
-  ['true', true],
-  ['false', false],
-]);
-
-/** Turns three columns into a table with one of them down the side and one across the top. */
-export function groupingToMatrix(frames: Frame[], options: Json): Frame[] {
-  const [frame] = frames;
-  if (!frame || frames.length > 1) return frames;
-  const [across, down] = [text(options['columnField']) || 'Time', text(options['rowField']) || 'Time'];
-  const [columnField, rowField, valueField] = [across, down, text(options['valueField']) || 'Value'].map(
-    (name) => fieldNamed(name, frame, frames),
-  );
-  if (!columnField || !rowField || !valueField) return frames;
-  const keys = [...new Set(rowField.values)];
-  const columns = [...grouped(rowsOf(frame), (row) => String(columnField.values[row]))];
-  checkSize(keys.length, columns.length);
-  const empty = EMPTY_CELLS.get(options['emptyValue']) ?? null;
-  const fields = columns.map(([name, rows]) => {
-    const cells = new Map(rows.map((row) => [rowField.values[row], valueField.values[row]]));
-    return { name, type: valueField.type, values: keys.map((key) => cells.get(key) ?? empty) };
-  });
-  return [
-    {
-      refId: frame.refId,
-      fields: [{ name: `${down}\\${across}`, type: rowField.type, values: keys }, ...fields],
-    },
-  ];
+  return [{ refId: refIdOf('reduce', frames), fields }];
 }

@@ -7,12 +7,14 @@ import { checkSize, rowsOf, timeOf, withRows } from './columns';
 /** The time field of a series remembers the query's steps, so that a chart can show the gaps again. */
 type TimeField = Field & { steps?: readonly Value[] };
 
+/** A frame passes this only once, because a null that a transformation made is a row like any other. */
 export function samplesOnly(frame: Frame): Frame {
-  const [time, value, ...others] = frame.fields;
-  if (time?.type !== 'time' || !value || others.length > 0) return frame;
-  const stepped: TimeField = { steps: time.values, ...time };
-  const series = { ...frame, fields: [stepped, value] };
-  if (!value.values.includes(null)) return series;
+  const [time, ...others]: TimeField[] = frame.fields;
+  if (time?.type !== 'time' || time.steps) return frame;
+  const value = others.length === 1 ? others[0] : undefined;
+  const stepped: TimeField = { ...time, steps: value ? time.values : [] };
+  const series = { ...frame, fields: [stepped, ...others] };
+  if (!value?.values.includes(null)) return series;
   return withRows(
     series,
     rowsOf(frame).filter((row) => value.values[row] !== null),
@@ -22,7 +24,7 @@ export function samplesOnly(frame: Frame): Frame {
 /** The frame with a row of nulls at each step that it lacks. */
 export function withGaps(frame: Frame): Frame {
   const time: TimeField | undefined = timeOf(frame);
-  if (!time?.steps) return frame;
+  if (!time?.steps?.length) return frame;
   const present = new Set(time.values);
   const values = [...time.values, ...time.steps.filter((step) => !present.has(step))];
   if (values.length === time.values.length) return frame;
