@@ -102,7 +102,7 @@ RUN_TESTS := env RUST_TEST_THREADS=$${RUST_TEST_THREADS:-2} $(CARGO) test $(LOCK
 endif
 
 # What tests need is installed, so none may skip itself.
-test test-long test-conda test-senders: export QUORATE_TEST_REQUIRE := 1
+test test-long test-conda test-senders test-grafana: export QUORATE_TEST_REQUIRE := 1
 
 # The runner comes last, so that its summary is the last line. The web UI is tested with the program that was built for
 # the runner. BESIDE names a target to run at the same time as the web UI's tests.
@@ -118,6 +118,10 @@ test: ## Run the quick tests: all unit tests, the simulation, the web UI, and a 
 test-ui: ## Run the tests of the web UI, against the binary of `make build`
 	@scripts/ui.sh test
 
+.PHONY: test-grafana
+test-grafana: ## Compare the values that dashboards show with those of Grafana's npm packages
+	@scripts/ui.sh test-grafana
+
 # A long test is an ignored one, unless the start of its name says that it is ignored for another reason.
 .PHONY: test-long
 test-long: export QUORATE_SIM_SECONDS ?= 300
@@ -129,6 +133,7 @@ test-long: ## Run the long tests: the other fault tests, more seeds of the simul
 		$(RUN_TESTS) --no-fail-fast -- --ignored --skip ::child_ --skip ::conda_ --skip ::manual_ --skip log_senders:: || failed=1; \
 		$(RUN_TESTS) -- no_seed_breaks_a_rule || failed=1; \
 		$(MAKE) --no-print-directory test-senders || failed=1; \
+		$(MAKE) --no-print-directory test-grafana || failed=1; \
 		$(MAKE) --no-print-directory mutants || failed=1; \
 		$(MAKE) --no-print-directory rustdoc || failed=1; \
 		exit $$failed

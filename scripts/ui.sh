@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks, tests or builds the web UI:
 #
-#   scripts/ui.sh check|test|build|pictures
+#   scripts/ui.sh check|test|test-grafana|build|pictures
 #
 # Building Quorate doesn't need this, because ui/dist is committed. It requires Node.js 20.19 or newer and npm. Packages
 # are installed when package-lock.json has changed.
@@ -22,13 +22,20 @@ if ! usable; then
     echo "SKIPPED: $what of the web UI" >&2
     exit 0
 fi
-if [[ ! node_modules/.package-lock.json -nt package-lock.json ]]; then
-    npm ci --ignore-scripts --no-audit --no-fund --loglevel error
-    touch node_modules/.package-lock.json
-fi
+
+install_packages() {
+    if [[ ! node_modules/.package-lock.json -nt package-lock.json ]]; then
+        npm ci --ignore-scripts --no-audit --no-fund --loglevel error
+        touch node_modules/.package-lock.json
+    fi
+}
+
+install_packages
 case "$what" in
     check) npm run --silent check ;;
     test) npm test --silent ;;
+    # Grafana's packages are large, so only this test installs them.
+    test-grafana) cd oracle && install_packages && npm test --silent ;;
     build) npm run --silent build ;;
     pictures) npm run --silent pictures ;;
     *)

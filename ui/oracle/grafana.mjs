@@ -1,0 +1,81 @@
+// Grafana's packages, with the registries that its application fills when it starts.
+
+import { createRequire } from 'node:module';
+
+// The package's ES modules need a bundler.
+export const grafana = createRequire(import.meta.url)('@grafana/data');
+
+// Transformations and dates look for these globals of a browser.
+globalThis.window = {};
+globalThis.navigator ??= { languages: ['en-US'], language: 'en-US' };
+grafana.setTimeZoneResolver(() => 'utc');
+
+const TRANSFORMERS = new Map(Object.values(grafana.standardTransformers).map((each) => [each.id, each]));
+grafana.standardTransformersRegistry.setInit(() =>
+  Array.from(TRANSFORMERS.values(), (each) => ({ ...each, transformation: () => each })),
+);
+
+/** The other transformations are part of Grafana's application, which is no package. */
+export const hasTransformation = (id) => grafana.standardTransformersRegistry.getIfExists(id) !== undefined;
+
+/** Runs transformations. They change their options and their frames, so they get copies. */
+export const transformed = (frames, steps) =>
+  new Promise((next, error) =>
+    grafana.transformDataFrame(structuredClone(steps), structuredClone(frames)).subscribe({ next, error }),
+  );
+
+const isNumber = ({ type }) => type === 'number';
+const property = (id, process, shouldApply = () => true) => ({ id, path: id, process, shouldApply });
+const custom = (path) => ({
+  ...property(`custom.${path}`, grafana.identityOverrideProcessor),
+  path,
+  isCustom: true,
+});
+
+/** When it loads a file, the application lets the first threshold start at minus infinity. */
+const thresholdsOf = (given) =>
+  given && {
+    ...given,
+    steps: given.steps?.map((step, at) => (at === 0 ? { ...step, value: -Infinity } : step)),
+  };
+
+/** The standard options of fields, and the fields to which the application applies their defaults. */
+const fieldConfigRegistry = new grafana.FieldConfigOptionsRegistry(() => [
+  ...['unit', 'noValue'].map((id) => property(id, grafana.stringOverrideProcessor)),
+  ...['min', 'max', 'decimals'].map((id) => property(id, grafana.numberOverrideProcessor, isNumber)),
+  ...['color', 'fieldMinMax', 'nullValueMode'].map((id) => property(id, grafana.identityOverrideProcessor)),
+  {
+    ...property('displayName', grafana.displayNameOverrideProcessor),
+    settings: { expandTemplateVars: true },
+  },
+  property('thresholds', thresholdsOf),
+  property('mappings', grafana.valueMappingsOverrideProcessor, ({ type }) => type !== 'time'),
+  ...['hidden', 'hideFrom', 'hideFrom.viz', 'hideFrom.legend'].map(custom),
+]);
+
+export const theme = grafana.createTheme();
+
+/** The frames with a panel's defaults and overrides, and with a function `display` in each field. */
+export const configured = (data, { defaults = {}, overrides = [] } = {}, replaceVariables = (text) => text) =>
+  grafana.applyFieldOverrides({
+    data,
+    fieldConfig: structuredClone({ defaults, overrides }),
+    fieldConfigRegistry,
+    replaceVariables,
+    theme,
+    timeZone: 'utc',
+  });
+
+/** One of our frames as Grafana's. */
+export const dataFrameOf = ({ refId, name, fields }) => ({
+  refId,
+  name,
+  length: fields[0]?.values.length ?? 0,
+  fields: fields.map(({ name, type, values, labels, displayName }) => ({
+    name,
+    type,
+    labels,
+    values: [...values],
+    config: displayName ? { displayNameFromDS: displayName } : {},
+  })),
+});
