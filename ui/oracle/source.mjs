@@ -69,6 +69,11 @@ function tableOf(refId, own, valueName) {
   return { refId, length: rows.length, fields };
 }
 
+function histogramsOf(own) {
+  const keyOf = ({ fields }) => JSON.stringify({ ...fields[1].labels, le: undefined });
+  return [...new Set(own.map(keyOf))].map((key) => own.filter((frame) => keyOf(frame) === key));
+}
+
 /** One frame with the count of each bucket. The made-up buckets are sorted, and have the same times. */
 function bucketsOf(own) {
   const counts = own.map(({ fields: [, field] }, at) => {
@@ -92,6 +97,6 @@ export function dataFramesOf(answers) {
   return [
     ...inFormat('time_series').flatMap(framesOf),
     ...tables.map((query) => tableOf(query.refId, framesOf(query), valueNameOf(query))),
-    ...inFormat('heatmap').map((query) => bucketsOf(framesOf(query))),
+    ...inFormat('heatmap').flatMap((query) => histogramsOf(framesOf(query)).map(bucketsOf)),
   ];
 }

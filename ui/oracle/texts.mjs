@@ -29,7 +29,10 @@ export function ourTexts(panel, answers, interpolate, schemaVersion) {
     const tables = panel.options?.transform ? quorate.oldTable(sampled, panel.options) : sampled;
     return columnsOf(panel, tables, context)
       .filter((column) => column.field.values.length > 0 && !column.custom.hidden && !isHidden(column, 'viz'))
-      .map((column) => [column.name, ...column.field.values.map((value) => joined(column.show(value)))]);
+      .map((column) => [
+        column.name,
+        ...column.field.values.map((value) => joined(column.show(value)).trim()),
+      ]);
   }
   return columnsOf(panel, frames.map(quorate.withGaps), context)
     .filter(
@@ -64,7 +67,7 @@ const replacerOf = (interpolate) => (template, scoped) => {
 
 /** Times are compared in seconds. Grafana adds milliseconds if a column spans less than a minute. */
 const cellOf = (field, value) => {
-  const text = grafana.formattedValueToString(field.display(value));
+  const text = grafana.formattedValueToString(field.display(value)).trim();
   return field.type === 'time' ? text.replace(/\.000$/, '') : text;
 };
 

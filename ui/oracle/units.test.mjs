@@ -24,10 +24,18 @@ const UNITS = [
   ...['pods', 'farenheit', ''],
 ];
 const isDate = (unit) => /^(dateTime|time:)/.test(unit);
+/** Some versions of Node.js put a narrow space before `AM`. */
+const plain = (text) => text.replaceAll('\u202f', ' ');
 
 test('numbers are written as in Grafana in every unit', (context) => {
   mock.timers.enable({ apis: ['Date'], now: NOW_MS });
-  const comparison = new Comparison({});
+  const comparison = new Comparison({
+    'A duration below its smallest unit is zero. Grafana writes nothing.': ({ unit, ours, theirs }) =>
+      /^dtduration/.test(unit) && /^0 /.test(ours) && /^( ago)?$/.test(theirs),
+    'A clock can be negative. Grafana writes zero.': ({ unit, value }) => /^clock/.test(unit) && value < 0,
+    'A clock can be longer than dates reach.': ({ unit, theirs }) =>
+      /^clock/.test(unit) && theirs.includes('Invalid date'),
+  });
   for (const unit of UNITS) {
     const random = new Random(unit);
     const values = isDate(unit)
@@ -47,8 +55,8 @@ test('numbers are written as in Grafana in every unit', (context) => {
       const theirs = grafana.getValueFormat(unit)(value, decimals, undefined, 'utc');
       comparison.add(
         { unit, value, decimals },
-        joined(format(value, unit, decimals, 'UTC')),
-        grafana.formattedValueToString(theirs),
+        plain(joined(format(value, unit, decimals, 'UTC'))),
+        plain(grafana.formattedValueToString(theirs)),
       );
     }
   }

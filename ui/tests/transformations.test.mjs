@@ -302,6 +302,13 @@ test('a step can refer to the frame that an earlier one made, and other topics a
     assert.deepEqual(refIds({ id: 'merge', topic }), ['A', 'B']);
 });
 
+test('a new name can have the labels of its field, which stay text', () => {
+  const frames = [series('A', 'in', { dev: '$1' }, [1])];
+  const name = (...step) => after(frames, step)[1][0];
+  assert.equal(name('renameByRegex', { renamePattern: `$1 \${__field.labels.dev}` }), 'in $1');
+  assert.equal(name('organize', { renameByName: { in: `on \${__field.labels.dev}` } }), 'on $1');
+});
+
 test('a missing value neither has nor lacks a substring', () => {
   const filters = [{ fieldName: 'pod', config: { id: 'notSubstring', options: { value: 'A' } } }];
   assert.deepEqual(after([table('A', { pod: ['a', 'b', null] })], ['filterByValue', { filters }]), [

@@ -1,6 +1,7 @@
 // The transformations that choose, rename, order and add fields.
 
 import { type Field, type Frame, type Json, nameOf, type Value } from '../frame';
+import { expand } from '../panels/templates';
 import { patternOf } from '../patterns';
 import { list, number, object, text, Unsupported } from '../read';
 import { reduce, reducerName } from '../reducers';
@@ -52,6 +53,10 @@ export function filterByRefId(frames: Frame[], options: Json): Frame[] {
   );
 }
 
+/** A new name can have the variables of its field, as a display name can. */
+const newNameOf = (template: string, field: Field, frame: Frame, encode?: (text: string) => string) =>
+  expand(template, { field, frame, name: nameOf(field, frame, [frame]) }, String, encode);
+
 export function organize(frames: Frame[], options: Json): Frame[] {
   const mode = text(options['orderByMode']) || 'manual';
   if (mode !== 'manual') throw new Unsupported(`the field order "${mode}"`);
@@ -63,13 +68,15 @@ export function organize(frames: Frame[], options: Json): Frame[] {
     exclude: chosen('excludeByName'),
   });
   const positionOf = (field: Field) => number(positions.get(field.heldName ?? '')) ?? Number.MAX_SAFE_INTEGER;
-  const rename = (field: Field) => {
+  const rename = (field: Field, frame: Frame) => {
     const name = text(newNames.get(field.heldName ?? ''));
-    return name ? renamed(field, name) : field;
+    return name ? renamed(field, newNameOf(name, field, frame)) : field;
   };
   return kept.map((frame) => ({
     ...frame,
-    fields: [...frame.fields].sort((one, other) => positionOf(one) - positionOf(other)).map(rename),
+    fields: [...frame.fields]
+      .sort((one, other) => positionOf(one) - positionOf(other))
+      .map((field) => rename(field, frame)),
   }));
 }
 
@@ -78,7 +85,9 @@ export function renameByRegex(frames: Frame[], options: Json): Frame[] {
   const rename = (field: Field, frame: Frame) => {
     const name = nameOf(field, frame, [frame]);
     if (!pattern.test(name)) return field;
-    return renamed(field, pattern.replace(name, text(options['renamePattern'], '$1')));
+    const literally = (value: string) => value.split('$').join('$$');
+    const replacement = newNameOf(text(options['renamePattern'], '$1'), field, frame, literally);
+    return renamed(field, pattern.replace(name, replacement));
   };
   return frames.map((frame) => ({ ...frame, fields: frame.fields.map((field) => rename(field, frame)) }));
 }
