@@ -60,7 +60,7 @@ const DIST = new URL('../dist/', import.meta.url);
 async function fromDist(context) {
   if (process.env.QUORATE_UI !== 'dist') return;
   await context.route(
-    ({ pathname }) => !/^\/(api|-|alertmanager|tempo|jaeger|loki|tenants|metrics$)/.test(pathname),
+    ({ pathname }) => !/^\/(api|-|alertmanager|tempo|jaeger|loki|tenants|d-solo|metrics$)/.test(pathname),
     async (route) => {
       const name = new URL(route.request().url()).pathname.slice(1);
       const answer = await route.fetch();

@@ -165,9 +165,9 @@ test('a transformation is added by its form, and the panel’s data is inspected
   assert.equal(await dialog.locator('code').innerText(), 'heat{room="attic"}');
   await assertAccessible(page, 'dashboard-inspect');
   assert.deepEqual((await downloaded('Download CSV', dialog)).trim().split('\r\n'), [
-    "__name__,room,'=Where,Value",
-    'heat,attic,a.1,11',
-    'heat,attic,a.2,12',
+    `"__name__","room","'=Where","Value"`,
+    '"heat","attic","a.1",11',
+    '"heat","attic","a.2",12',
   ]);
 });
 

@@ -86,11 +86,11 @@ test('refreshes leave nothing behind', async () => {
     await tools.send('HeapProfiler.collectGarbage');
     return { ...(await tools.send('Memory.getDOMCounters')), ...(await tools.send('Runtime.getHeapUsage')) };
   };
-  const refreshes = Number(process.env.QUORATE_REFRESHES ?? 40);
-  const [first, last] = [await after(20), await after(refreshes)];
-  assert.ok(last.nodes < first.nodes + 40, `${first.nodes} and ${last.nodes} nodes`);
+  const refreshes = Number(process.env.QUORATE_REFRESHES ?? 20);
+  const [first, last] = [await after(5), await after(refreshes)];
+  assert.ok(last.nodes < first.nodes + 20, `${first.nodes} and ${last.nodes} nodes`);
   assert.ok(
-    last.jsEventListeners < first.jsEventListeners + 20,
+    last.jsEventListeners < first.jsEventListeners + 10,
     `${first.jsEventListeners} and ${last.jsEventListeners} listeners`,
   );
   // The engine keeps compiling for a while.

@@ -27,7 +27,12 @@ const OF_TAGS: Setting[] = [
   { label: 'One tag is enough', path: 'target.matchAny', kind: 'switch' },
 ];
 const OF_QUERY: Setting[] = [
-  { label: 'Query', path: 'target.expr', placeholder: 'changes(process_start_time_seconds[2m])' },
+  {
+    label: 'Query',
+    path: 'target.expr',
+    isWide: true,
+    placeholder: 'changes(process_start_time_seconds[2m])',
+  },
   { label: 'Title', path: 'titleFormat', placeholder: '{{job}} restarted' },
   { label: 'Text', path: 'textFormat' },
   { label: 'Labels as tags', path: 'tagKeys', placeholder: 'job,instance' },

@@ -83,7 +83,11 @@ function pageVariables(uid: string, title: string, { from, to, zone }: TimeRange
     __timezone:
       zone === 'local' ? Intl.DateTimeFormat().resolvedOptions().timeZone : zone === 'UTC' ? 'utc' : zone,
     __url_time_range: String(
-      new URLSearchParams({ from, to, timezone: zone === 'local' ? 'browser' : zone }),
+      new URLSearchParams({
+        from,
+        to,
+        timezone: zone === 'local' ? 'browser' : zone.replace(/^UTC$/, 'utc'),
+      }),
     ),
     __url: pathname + search,
     '__url.path': `./d/${uid}`,

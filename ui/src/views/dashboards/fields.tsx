@@ -16,9 +16,10 @@ interface TextProps extends FieldProps {
   required?: boolean | undefined;
   placeholder?: string | undefined;
   suggestions?: string[] | undefined;
+  isWide?: boolean | undefined;
 }
 
-export function TextField({ label, onInput, suggestions = [], ...input }: TextProps) {
+export function TextField({ label, onInput, suggestions = [], isWide, ...input }: TextProps) {
   const id = useId();
   const typed = input.value.toLowerCase();
   const offered =
@@ -27,7 +28,7 @@ export function TextField({ label, onInput, suggestions = [], ...input }: TextPr
       : suggestions;
   return (
     <>
-      <label>
+      <label class={isWide ? 'is-wide' : undefined}>
         {label}
         <input
           type="text"

@@ -21,6 +21,8 @@ export interface Setting {
   placeholder?: string;
   required?: boolean;
   suggestions?: string[];
+  /** For a long text, such as a query. */
+  isWide?: boolean;
 }
 
 export interface FormProps {
@@ -60,7 +62,7 @@ function Field({ json, onChange, setting }: FormProps & { setting: Setting }) {
     return (
       <div class="dash-choices" role="group" aria-label={label}>
         <b>{label}</b>
-        {Object.entries({ ...choicesOf(...words), ...choices }).map(([word, name]) => (
+        {Object.entries({ ...choices, ...choicesOf(...words), ...choices }).map(([word, name]) => (
           <SwitchField
             key={word}
             label={name}

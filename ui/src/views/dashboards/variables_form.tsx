@@ -40,7 +40,7 @@ const SELECTION: Setting[] = [
 const BY_TYPE: Record<string, Setting[]> = {
   query: [
     LANGUAGE,
-    { label: 'Query', path: 'query', placeholder: 'label_values(up, instance)' },
+    { label: 'Query', path: 'query', isWide: true, placeholder: 'label_values(up, instance)' },
     { label: 'Regular expression', path: 'regex', placeholder: '/(.*):9100/' },
     {
       label: 'Order',
@@ -51,7 +51,7 @@ const BY_TYPE: Record<string, Setting[]> = {
     },
     ...SELECTION,
   ],
-  custom: [{ label: 'Values', path: 'query', placeholder: 'a, b, text : value' }, ...SELECTION],
+  custom: [{ label: 'Values', path: 'query', isWide: true, placeholder: 'a, b, text : value' }, ...SELECTION],
   interval: [
     { label: 'Values', path: 'query', placeholder: '1m, 10m, 1h' },
     { label: 'Offer auto', path: 'auto', kind: 'switch' },
