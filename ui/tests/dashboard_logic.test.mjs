@@ -414,6 +414,7 @@ test('series get a value or null at every step, and Grafana’s names', () => {
   const up = { __name__: 'up', job: 'a', zone: 'z' };
   assert.deepEqual(names('', up, {}), ['up{job="a", zone="z"}', 'the query']);
   assert.deepEqual(names('{{ job }}/{{constructor}}', up), ['a/']);
+  assert.deepEqual(names('{{{{job}}}}', up), ['}}']);
   assert.deepEqual(names('__auto', { job: 'a' }, { job: 'b' }), ['a', 'b']);
   assert.deepEqual(names('__auto', { job: 'a' }, { zone: 'b' }), ['{job="a"}', '{zone="b"}']);
   assert.deepEqual(names('__auto', { __name__: 'up' }), ['up']);

@@ -11,6 +11,7 @@ import type { DashboardTime } from './intervals';
 import { type Query, queriesOf } from './queries';
 import { list, messageOf, number, object, objects, text } from './read';
 import { panelData } from './requests';
+import { withLabels } from './results';
 import { type Sources, typeOf } from './sources';
 
 const MAX_LAYERS = 20;
@@ -100,11 +101,7 @@ export function foundIn(layer: Json, frames: Frame[], stepMs: number, scope: Sco
   const keys = text(target['tagKeys']).split(/\s*,\s*/);
   const describe = (labels: Record<string, string>, otherwise: string) => {
     const own = new Map(Object.entries(labels));
-    const filled = (key: string) =>
-      displayed(text(target[key]), scope).replace(
-        /\{\{([^{}]{1,200})\}\}/g,
-        (_, name: string) => own.get(name.trim()) ?? '',
-      );
+    const filled = (key: string) => withLabels(displayed(text(target[key]), scope), labels);
     return {
       title: filled('titleFormat') || text(layer['name']),
       text: filled('textFormat') || otherwise,

@@ -136,12 +136,16 @@ export function seriesLine({ __name__: name = '', ...labels }: Labels): string {
 
 const labelOf = (labels: Labels, name: string) => (Object.hasOwn(labels, name) ? (labels[name] ?? '') : '');
 
+/** Fills in `{{label}}`. */
+export const withLabels = (template: string, labels: Labels) =>
+  template.replace(/\{\{(.{1,200}?)\}\}/g, (_, label: string) => labelOf(labels, label.trim()));
+
 function legendOf({ legend, expr, format, isLogQl }: SampleQuery, labels: Labels): string | undefined {
   if (format === 'heatmap' && labels['le']) return labels['le'];
   if (legend === '__auto' && Object.keys(labels).length > 0) return undefined;
   const name =
     legend && legend !== '__auto'
-      ? legend.replace(/\{\{([^{}]{1,200})\}\}/g, (_, label: string) => labelOf(labels, label.trim()))
+      ? withLabels(legend, labels)
       : selectorOf(labels);
   return name === '{}' && (!isLogQl || legend) ? expr : name || undefined;
 }
@@ -206,13 +210,14 @@ function tableFrame(refId: string, all: Series[], valueName: string, isSorted: b
   };
 }
 
-/** The frames of a panel: first its series, then its tables. There are none if no query returned anything. */
+/** The frames of a panel: first its series, then its buckets, then its tables. There are none if no query returned anything. */
 export function framesOf(results: Result[]): Frame[] {
   if (results.every(({ series }) => series.length === 0)) return [];
   const frames: Frame[] = [];
   const automatic: Frame[] = [];
   const tables = new Map<string, Series[]>();
-  for (const { query, series } of results) {
+  const place = ({ query }: Result) => Number(query.format === 'heatmap');
+  for (const { query, series } of [...results].sort((a, b) => place(a) - place(b))) {
     if (query.format === 'table') tables.set(query.refId, [...(tables.get(query.refId) ?? []), ...series]);
     else {
       const own = series.map((one) => seriesFrame(query, one));

@@ -47,7 +47,7 @@ export function InspectDialog({ title, panel, data, queries, scope, context, onC
     try {
       return {
         tables: tablesOf(
-          transform(data.frames, stage === STAGES[0] ? steps : [], interpolate, context.schemaVersion),
+          transform(data.frames, stage === STAGES[0] ? steps : [], interpolate, context.schemaVersion, zone),
         ),
         problems: [],
       };

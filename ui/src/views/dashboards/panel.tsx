@@ -98,8 +98,8 @@ function Transformed({ panel, data, scope, schemaVersion, ...rest }: ContentProp
     [scope],
   );
   const frames = useMemo(
-    () => transform(data.frames, objects(panel['transformations']), interpolate, schemaVersion),
-    [data, panel, interpolate, schemaVersion],
+    () => transform(data.frames, objects(panel['transformations']), interpolate, schemaVersion, rest.zone),
+    [data, panel, interpolate, schemaVersion, rest.zone],
   );
   return <PanelContent {...{ panel, frames, interpolate, span: data.span, cuts: data.cuts, ...rest }} />;
 }

@@ -23,9 +23,15 @@ pub(crate) fn check_reducers(ids: &Value, missing: &mut Missing) {
     list(ids).iter().for_each(|id| check_reducer(id, missing));
 }
 
+/// Grafana gives an old panel its new type at once, but converts its settings only when it is first shown.
+fn type_of(panel: &Value) -> &str {
+    let old = text(&panel["autoMigrateFrom"]);
+    if SUPPORTED.old_panels.contains(&old) { old } else { text(&panel["type"]) }
+}
+
 /// Returns false for an unknown type, whose other keys mean nothing to us.
 pub(crate) fn check_type(panel: &Value, missing: &mut Missing) -> bool {
-    let kind = text(&panel["type"]);
+    let kind = type_of(panel);
     if panel["libraryPanel"].is_object() && kind.is_empty() {
         missing.add(named("library panel", text(&panel["libraryPanel"]["name"])));
         return false;
@@ -38,7 +44,7 @@ pub(crate) fn check_type(panel: &Value, missing: &mut Missing) -> bool {
 }
 
 pub(crate) fn check_options(panel: &Value, missing: &mut Missing) {
-    let (kind, options) = (text(&panel["type"]), &panel["options"]);
+    let (kind, options) = (type_of(panel), &panel["options"]);
     let has_options = options.as_object().is_some_and(|keys| !keys.is_empty());
     match kind {
         "timeseries" => check_reducers(&options["legend"]["calcs"], missing),

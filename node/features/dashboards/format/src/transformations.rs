@@ -59,7 +59,7 @@ fn check_options(id: &str, options: &Value, missing: &mut Missing) {
         "convertFieldType" => {
             for conversion in list(&options["conversions"]) {
                 missing.unless_in(
-                    &["number", "string", "boolean"],
+                    &["number", "string", "boolean", "time"],
                     "conversion to",
                     &conversion["destinationType"],
                 );
