@@ -15,8 +15,6 @@ import { momentText, type Reading, Readout } from './tooltip';
 import { exactValue, formatValue, tickTexts, type Unit } from './units';
 import type { Zone } from './zone';
 
-export { useWidth } from './width';
-
 /** A tooltip has room for more digits than an axis. */
 export const TOOLTIP_PRECISION = 5;
 

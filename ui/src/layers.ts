@@ -2,6 +2,7 @@
 
 import { type Axis, binaryStep, decimalStep, evenAxis, secondsStep } from './axes';
 import { colourOf, variable } from './colours';
+import { extent } from './extent';
 import type { Matrix } from './matrix';
 import { type Canvas, type Heights, isolated, paintArea, paintDots, paintStroke, runsOf } from './paint';
 import { isBytes, tickTexts, type Unit } from './units';
@@ -33,17 +34,8 @@ export type Extend = (lines: Layer[], rest: Layer[]) => Drawing;
 const MANY_POINTS = 10_000;
 
 /** The least and the greatest height. Without any, the least is the greater one. */
-export function extentOf(layers: Pick<Layer, 'top' | 'base'>[]): [number, number] {
-  let [low, high] = [Infinity, -Infinity];
-  for (const heights of layers.flatMap(({ top, base }) => [top, base ?? []])) {
-    for (const height of heights) {
-      if (typeof height !== 'number') continue;
-      if (height < low) low = height;
-      if (height > high) high = height;
-    }
-  }
-  return [low, high];
-}
+export const extentOf = (layers: Pick<Layer, 'top' | 'base'>[]) =>
+  extent(layers.flatMap(({ top, base }) => [top, base ?? []]));
 
 /** The range of the y axis. It starts at zero for rates and durations, but may zoom in on plain values and bytes. */
 function rangeOf([low, high]: [number, number], unit: Unit, threshold?: number): [number, number] {

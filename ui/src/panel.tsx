@@ -3,7 +3,7 @@
 import type { ComponentChildren, RefObject } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import type { Labels, Params } from './api';
-import { Chart, useWidth } from './chart';
+import { Chart } from './chart';
 import { styleColourOf } from './colours';
 import {
   Empty,
@@ -23,6 +23,7 @@ import { type Column, Table } from './table';
 import { currentZone, type Span, type TimeRange, timeText } from './time';
 import { exactValue, formatValue, type Unit, unitOf } from './units';
 import { setParams, toggled, urlOf, useUrlState } from './url_state';
+import { useWidth } from './width';
 
 const HEIGHT_PX = 170;
 /** The maximum number of series in the legend. The table lists all of them. */

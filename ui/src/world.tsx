@@ -2,7 +2,6 @@
 
 import { COUNTRIES, OUTLINE } from 'virtual:atlas';
 import { useMemo, useRef, useState } from 'preact/hooks';
-import { useWidth } from './chart';
 import { IconButton } from './components';
 import { LOCATION_LABELS, locationOf } from './location';
 import type { Row } from './matrix';
@@ -11,6 +10,7 @@ import { differing, shortened, shortName } from './series';
 import { type Column, Table } from './table';
 import { count, formatValue, type Unit } from './units';
 import { useDebouncedParam } from './url_state';
+import { useWidth } from './width';
 
 const MAX_DOTS = 1_000;
 const MAX_ZOOM = 16;

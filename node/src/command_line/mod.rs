@@ -13,7 +13,7 @@ use quorate_access::ClusterIds;
 use quorate_cli::print;
 use quorate_cluster::{Identity, IdentityError};
 use quorate_config::{Config, ServerArgs};
-use quorate_server::{node, server};
+use quorate_server::{allocator, node, server};
 
 use stateful_set::StatefulSetCommand;
 
@@ -93,6 +93,13 @@ pub fn run() -> ExitCode {
     let command = parsed
         .unwrap_or_else(|error| error.format(&mut command()).exit())
         .command;
+    let is_server = matches!(
+        command,
+        Command::Server(_) | Command::StatefulSet(StatefulSetCommand::Node(_))
+    );
+    if is_server {
+        allocator::limit_heaps();
+    }
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
         builder.worker_threads(workers());
@@ -104,10 +111,6 @@ pub fn run() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let is_server = matches!(
-        command,
-        Command::Server(_) | Command::StatefulSet(StatefulSetCommand::Node(_))
-    );
     let outcome = runtime.block_on(async {
         match command {
             Command::Server(args) => server::run(args.load()?, node::start).await,

@@ -1,13 +1,14 @@
 // The bar chart and the histogram.
 
 import { useMemo } from 'preact/hooks';
+import { extent } from '../../extent';
 import type { Json } from '../frame';
 import { list, number, object, text } from '../read';
 import { reducerName } from '../reducers';
 import { bucketsOf } from './buckets';
 import { type Column, calculated, columnsOf, isHidden, seriesColour } from './fields';
 import { keysOf, WithLegend } from './legend';
-import { cutNote, extent, isFiniteNumber, strings } from './options';
+import { cutNote, isFiniteNumber, strings } from './options';
 import { css, visible } from './palette';
 import { exact, fittedNames, NoData, type ViewProps } from './parts';
 import { type Picture, Plot, Readout } from './plot';

@@ -1,11 +1,12 @@
 // The cells of a heatmap, and the buckets of a histogram.
 
+import { extent } from '../../extent';
 import type { Cells as HeatCells } from '../../heatmap';
 import type { Zone } from '../../zone';
 import type { Json } from '../frame';
 import { number, object, text } from '../read';
 import { grouped } from '../transformations/columns';
-import { clamp, cutNote, extent, isFiniteNumber } from './options';
+import { clamp, cutNote, isFiniteNumber } from './options';
 import { roundStep } from './scales';
 import { repeatNote, type Series, stepOf } from './series';
 import { format, trimmed } from './units';

@@ -1,5 +1,6 @@
 // Applies a panel's defaults and overrides to its fields, and turns their values into text and colour.
 
+import { extent } from '../../extent';
 import type { Zone } from '../../zone';
 import { type Field, type Frame, type Json, nameOf, type Value } from '../frame';
 import { patternOf } from '../patterns';
@@ -8,7 +9,7 @@ import { keepsUnit, reduce } from '../reducers';
 import { SUPPORTED } from '../supported';
 import { timeOf } from '../transformations/columns';
 import { mappingOf } from './mappings';
-import { clamp, defaultsOf, extent } from './options';
+import { clamp, defaultsOf } from './options';
 import { matcherOf } from './overrides';
 import { type Colour, colourNamed, GREY, schemeColour, shaded, type Theme } from './palette';
 import { expand } from './templates';

@@ -1,13 +1,13 @@
 // The heatmap panel. It has the page's one colour for heat, whatever scheme the file names.
 
 import { useMemo } from 'preact/hooks';
+import { extent } from '../../extent';
 import { heatColour, heatPicture } from '../../heatmap';
 import { durationMs } from '../../time';
 import { number, object, text } from '../read';
 import { withGaps } from '../transformations/samples';
 import { type Cells, cellsOfRows, countedCells } from './buckets';
 import { columnsOf, timesOf } from './fields';
-import { extent } from './options';
 import { NOTE_HEIGHT, NoData, Note, type ViewProps } from './parts';
 import { Plot } from './plot';
 import { aligned, stepOf } from './series';

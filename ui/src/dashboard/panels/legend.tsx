@@ -2,12 +2,13 @@
 
 import type { ComponentChildren } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
+import { widthOf } from '../../width';
 import type { Json, Value } from '../frame';
 import { number, object, text } from '../read';
 import type { Link } from './links';
 import { clamp } from './options';
 import type { Colour } from './palette';
-import { exact, fittedNames, LinkMarks, NOTE_HEIGHT, Note, Swatch, type ViewProps, widthOf } from './parts';
+import { exact, fittedNames, LinkMarks, NOTE_HEIGHT, Note, Swatch, type ViewProps } from './parts';
 import { compare, SortHeader, type Sorting } from './sorting';
 
 export interface Entry {

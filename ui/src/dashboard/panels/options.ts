@@ -21,19 +21,6 @@ export function expectOneOf(known: string[], what: string, value: unknown) {
   if (typeof value === 'string' && value !== '' && !known.includes(value)) refuse(what, value);
 }
 
-/** The least and the greatest finite number. Without any, the least is the greater one. */
-export function extent(lists: Iterable<Iterable<unknown>>): [number, number] {
-  let [min, max] = [Infinity, -Infinity];
-  for (const values of lists) {
-    for (const value of values) {
-      if (!isFiniteNumber(value)) continue;
-      if (value < min) min = value;
-      if (value > max) max = value;
-    }
-  }
-  return [min, max];
-}
-
 export const isFiniteNumber = (value: unknown): value is number => Number.isFinite(value);
 
 /** The note of a panel that leaves something out. */

@@ -6,6 +6,7 @@ import type { Mark } from '../../marks';
 import { shortened, shortenedApart } from '../../series';
 import type { Span } from '../../time';
 import { urlState } from '../../url_state';
+import { widthOf } from '../../width';
 import type { Frame, Json, Value } from '../frame';
 import { addressOf } from '../links';
 import { type Context, emptyColumn } from './fields';
@@ -106,17 +107,6 @@ export function useReadings({ panel, frames, context }: ViewProps) {
     if (!column || !shown || shown.text === '') return found;
     return { readings: [{ name: '', shown, column, links: [], isReduced: true }], note: '' };
   }, [panel, frames, context]);
-}
-
-let ruler: CanvasRenderingContext2D | null | undefined;
-
-/** The width of a text in pixels. Digits have equal widths on the page, so each is measured as a zero. */
-export function widthOf(text: string, size: number, weight = 400): number {
-  ruler ??= document.createElement('canvas').getContext('2d');
-  if (!ruler) return text.length * size * 0.6;
-  const font = `${weight} 100px system-ui, sans-serif`;
-  if (ruler.font !== font) ruler.font = font;
-  return (ruler.measureText(text.replace(/\d/g, '0')).width * size) / 100;
 }
 
 /** The most characters of a name that fit. */

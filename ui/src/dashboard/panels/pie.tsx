@@ -1,12 +1,13 @@
 // The pie chart.
 
 import { useMemo } from 'preact/hooks';
+import { widthOf } from '../../width';
 import { object } from '../read';
 import { isHidden } from './fields';
 import { keysOf, WithLegend } from './legend';
 import { isFiniteNumber, strings } from './options';
 import { filled, visible } from './palette';
-import { exact, NoData, type ViewProps, widthOf } from './parts';
+import { exact, NoData, type ViewProps } from './parts';
 import { readingsOf } from './readings';
 import { compare } from './sorting';
 import { format, joined } from './units';

@@ -1,9 +1,9 @@
 // The range and the labels of an axis of values.
 
 import { type Axis, binaryStep, decimalStep, evenAxis, logAxis, secondsStep } from '../../axes';
+import { extent } from '../../extent';
 import type { Zone } from '../../zone';
 import { number, object, text } from '../read';
-import { extent } from './options';
 import { type Line, stackingOf } from './series';
 import { format, isBinary, isBoolean, trimmed } from './units';
 

@@ -1,12 +1,14 @@
 // The stat panel: large figures, with a sparkline below them.
 
+import { extent } from '../../extent';
 import type { Span } from '../../time';
+import { widthOf } from '../../width';
 import { text } from '../read';
 import { reduce } from '../reducers';
 import { timesOf } from './fields';
-import { clamp, defaultsOf, extent, isFiniteNumber } from './options';
+import { clamp, defaultsOf, isFiniteNumber } from './options';
 import { css, filled, readable, visible } from './palette';
-import { exact, fittedNames, Linked, NoData, Tiles, useReadings, type ViewProps, widthOf } from './parts';
+import { exact, fittedNames, Linked, NoData, Tiles, useReadings, type ViewProps } from './parts';
 import { affixed, briefNames, type Reading } from './readings';
 import { stepOf } from './series';
 import { type Formatted, format, joined } from './units';

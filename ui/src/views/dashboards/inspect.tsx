@@ -1,7 +1,6 @@
 // The dialog that shows the queries of a panel as they were sent, and its data as a table or a file.
 
 import { useMemo, useState } from 'preact/hooks';
-import { useWidth } from '../../chart';
 import { ButtonGroup, Notes } from '../../components';
 import { csvOf, tablesOf } from '../../dashboard/csv';
 import type { Json } from '../../dashboard/frame';
@@ -12,6 +11,7 @@ import { messageOf, objects } from '../../dashboard/read';
 import { transform } from '../../dashboard/transform';
 import { saveFile } from '../../save_file';
 import { durationText, timeText } from '../../time';
+import { useWidth } from '../../width';
 import type { Zone } from '../../zone';
 import type { Context } from './context';
 import type { Loaded } from './panel_data';

@@ -3,7 +3,7 @@
 import { useMemo, useState } from 'preact/hooks';
 import { type ApiError, get } from '../../api';
 import type { Ast } from '../../ast';
-import { Chart, type ChartProps, useWidth } from '../../chart';
+import { Chart, type ChartProps } from '../../chart';
 import {
   ButtonGroup,
   Empty,
@@ -29,6 +29,7 @@ import { durationText, type TimeRange, timeText } from '../../time';
 import { isTraceMetrics } from '../../trace_metrics';
 import { boundUnitOf, count, exactValue, plural, type Unit, unitOf } from '../../units';
 import { setParams, toggled, urlOf, useUrlState } from '../../url_state';
+import { useWidth } from '../../width';
 import { WorldMap } from '../../world_map';
 import type { Zone } from '../../zone';
 import { type Choice, keyIn, paramOf, SHAPES, type Shape, STYLES, type Style, UNITS } from './choices';

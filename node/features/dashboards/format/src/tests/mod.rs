@@ -142,6 +142,12 @@ fn missing(panel: Value) -> Vec<String> {
 }
 
 #[test]
+fn a_panel_that_grafana_has_yet_to_convert_is_checked_as_the_old_one() {
+    let panel = json!({"type": "timeseries", "autoMigrateFrom": "graph", "xaxis": {"mode": "series"}});
+    assert_eq!(missing(panel), ["the x-axis mode \"series\""]);
+}
+
+#[test]
 fn only_queries_for_a_prometheus_or_a_loki_are_shown() {
     let of = |source: Value, target: Value| {
         missing(json!({"type": "stat", "datasource": source, "targets": [target]})).join(", ")
