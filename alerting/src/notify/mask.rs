@@ -4,9 +4,8 @@ use std::collections::HashMap;
 
 use quorate_yaml::{Diagnostic, Key, Node, Value, scalar};
 
-use super::receivers::is_secret_key;
+use super::receivers::{MASK, is_secret_key, without_exponent};
 
-pub(super) const MASK: &str = "<secret>";
 /// `amtool` refuses a configuration that has no address where Alertmanager shows one.
 pub(super) const MASKED_URL: &str = "https://<secret>";
 
@@ -174,7 +173,7 @@ fn single(text: &str) -> String {
     if is_boolean || text.parse::<i64>().is_ok() {
         text.to_owned()
     } else {
-        scalar(text)
+        without_exponent(text).unwrap_or_else(|| scalar(text))
     }
 }
 

@@ -7,13 +7,25 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_yaml::{Diagnostic, Node, Value};
 
-use super::mask::{Hide, MASK, MASKED_URL, Replaced, has_mask, parse, write_all};
+use super::mask::{Hide, MASKED_URL, Replaced, has_mask, parse, write_all};
 use super::newer::{entries, items};
+use super::receivers::MASK;
 
 /// Addresses that are only shown in a notification.
 const SHOWN_URLS: [&str; 5] = ["avatar_url", "client_url", "icon_url", "image_url", "thumb_url"];
-/// How the keys end that decide who gets a request, or who can read it.
-const DESTINATIONS: [&str; 9] = [
+/// Parts of a notification, whose keys the user chooses.
+const CONTENTS: [&str; 7] = [
+    "actions",
+    "attachments",
+    "attributes",
+    "details",
+    "fields",
+    "payload",
+    "props",
+];
+/// How the keys end that decide who gets a request, who can read it, or whether it has a password.
+const DESTINATIONS: [&str; 10] = [
+    "auth_username",
     "url",
     "smarthost",
     "endpoint",
@@ -31,6 +43,16 @@ const DEFAULTS: [(&str, &str); 4] = [
     ("proxy_from_environment", "false"),
     ("smtp_require_tls", "true"),
 ];
+
+/// The sections of `global` that an integration replaces as a whole by one of its own, even by an empty one.
+const SECTIONS: [(&str, &str); 2] = [
+    ("/http_config/", "http_config"),
+    ("/smtp_tls_config/", "tls_config"),
+];
+/// The most bytes of all paths in a configuration. A long key is repeated in the path of everything below it.
+const MAX_PATH_BYTES: usize = 32 << 20;
+/// The most values in `global`, which is compared for each kind of integration.
+const MAX_GLOBAL_VALUES: usize = 500;
 
 /// The scalars of an integration or of a section, by their paths.
 struct Unit<'a> {
@@ -127,18 +149,35 @@ impl<'a> Unit<'a> {
     /// The same, if they go to the same place.
     fn restore(&self, old: &Unit<'a>, replaced: &mut Replaced<'a>) -> Result<(), Diagnostic> {
         self.take_secrets(old, replaced)?;
+        let destination = self.destination("", replaced);
         match self.masks().next() {
-            Some((_, mask)) if self.destination("", replaced) != old.destination("", replaced) => {
-                Err(refusal(mask.node, MOVED))
-            }
+            Some((_, mask)) if destination != old.destination("", replaced) => Err(refusal(mask.node, MOVED)),
+            Some((_, mask)) if has_templated_host(&destination) => Err(refusal(mask.node, TEMPLATED)),
             _ => Ok(()),
         }
+    }
+
+    /// Whether an integration of this kind uses a key of `global`, because it has none of its own.
+    fn inherits(&self, kind: &str, key: &str) -> bool {
+        let own: &[&str] = match key.split_once('_') {
+            Some(("http", "config")) => return section(self.node, key).is_none(),
+            Some((service, _)) if service != service_of(kind) => return false,
+            Some(("slack", _)) => &["api_url", "app_token"],
+            Some((_, own)) => &[own],
+            None => &[],
+        };
+        let mut paths = own
+            .iter()
+            .flat_map(|own| [format!("/{own}"), format!("/{own}_file")]);
+        !paths.any(|path| self.leaves.contains_key(&path))
     }
 }
 
 const NOT_STORED: &str = "no secret is stored in this place";
 const MOVED: &str =
     "an address, a proxy or a setting of TLS has changed, so the stored secret would go elsewhere";
+const TEMPLATED: &str = "a template decides on the host that the stored secret would go to";
+const TOO_LARGE: &str = "the configuration has too many or too long keys to find the stored secrets";
 const AMBIGUOUS: &str = "it is not clear which of the stored integrations this is";
 
 fn refusal(node: &Node, why: &str) -> Diagnostic {
@@ -149,12 +188,51 @@ fn refusal(node: &Node, why: &str) -> Diagnostic {
     }
 }
 
+fn section<'a>(node: &'a Node, key: &str) -> Option<&'a Node> {
+    node.get(key).filter(|own| !matches!(own.value, Value::Null))
+}
+
+/// Templates can be edited too, and so can the alerts that they read.
+fn has_templated_host(destination: &Settings<'_>) -> bool {
+    let has_host = |start: &str| {
+        start
+            .split_once("://")
+            .is_some_and(|(_, rest)| rest.contains(['/', '?']))
+    };
+    let mut starts = destination
+        .iter()
+        .filter_map(|(_, text)| Some(text.split_once("{{")?.0));
+    starts.any(|start| !has_host(start))
+}
+
+/// Parses a configuration whose paths are small enough to be written out.
+fn parse_bounded(text: &str) -> Result<Node, Diagnostic> {
+    let root = parse(text)?;
+    let (mut bytes, mut left) = (0, vec![(0, &root)]);
+    while let Some((path, node)) = left.pop() {
+        bytes += path;
+        match &node.value {
+            _ if bytes > MAX_PATH_BYTES => return Err(refusal(&root, TOO_LARGE)),
+            Value::Mapping(all) => {
+                left.extend(all.iter().map(|(key, value)| (path + 1 + key.name.len(), value)))
+            }
+            Value::Sequence(all) => left.extend(all.iter().map(|item| (path + "/99999".len(), item))),
+            Value::Null | Value::Scalar(_) => {}
+        }
+    }
+    Ok(root)
+}
+
+fn first_key(path: &str) -> &str {
+    path.split('/').nth(1).unwrap_or_default()
+}
+
 fn last_key(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or_default()
 }
 
 fn is_destination(path: &str) -> bool {
-    let is_shown = SHOWN_URLS.contains(&last_key(path)) || path.starts_with("/actions/");
+    let is_shown = SHOWN_URLS.contains(&last_key(path)) || CONTENTS.contains(&first_key(path));
     path.contains("tls_config/") || (!is_shown && DESTINATIONS.iter().any(|end| path.ends_with(end)))
 }
 
@@ -240,10 +318,23 @@ impl<'a> Config<'a> {
                 leaves: BTreeMap::new(),
             },
         };
-        Config {
-            global,
-            receivers: receivers_of(root),
+        let mut receivers = receivers_of(root);
+        for (prefix, key) in SECTIONS {
+            if global.destination(prefix, &Replaced::new()).is_empty() {
+                continue;
+            }
+            // Having the section drops the global proxy or CA, so that counts as a setting of TLS.
+            for unit in receivers.values_mut().flat_map(BTreeMap::values_mut).flatten() {
+                let own = section(unit.node, key).map(|node| Leaf {
+                    node,
+                    text: key,
+                    is_secret: false,
+                });
+                unit.leaves
+                    .extend(own.map(|own| (format!("/{key}/tls_config/"), own)));
+            }
         }
+        Config { global, receivers }
     }
 
     /// The global settings that decide where the requests of a service go.
@@ -253,24 +344,20 @@ impl<'a> Config<'a> {
         settings
     }
 
-    /// Where the integrations send their requests that may inherit a key of `global`.
-    fn heirs(&self, key: &str, replaced: &Replaced<'a>) -> BTreeSet<Settings<'a>> {
+    /// The services and the own destinations of the integrations that inherit a key of `global`.
+    fn heirs(&self, key: &str, replaced: &Replaced<'a>) -> BTreeSet<(&'a str, Settings<'a>)> {
         let mut found = BTreeSet::new();
-        for (kind, units) in self.receivers.values().flatten() {
-            let inherits = |unit: &&Unit<'_>| match key {
-                "http_config" => unit.node.get(key).is_none_or(|own| entries(own).is_empty()),
-                _ => service_of(key) == service_of(kind),
-            };
-            for unit in units.iter().filter(inherits) {
-                let mut settings = unit.destination("", replaced);
-                settings.extend(self.global_destination(service_of(kind), replaced));
-                found.insert(settings);
-            }
+        for (&kind, units) in self.receivers.values().flatten() {
+            let heirs = units.iter().filter(|unit| unit.inherits(kind, key));
+            found.extend(heirs.map(|unit| (service_of(kind), unit.destination("", replaced))));
         }
         found
     }
 
     fn restore(&self, old: &Config<'a>, replaced: &mut Replaced<'a>) -> Result<(), Diagnostic> {
+        if self.global.leaves.len() > MAX_GLOBAL_VALUES {
+            return Err(refusal(self.global.node, TOO_LARGE));
+        }
         self.global.take_secrets(&old.global, replaced)?;
         let gone = Vec::from_iter(
             old.receivers
@@ -296,19 +383,23 @@ impl<'a> Config<'a> {
                 }
             }
         }
-        let masks = self
-            .global
-            .masks()
-            .map(|(path, mask)| (path.split('/').nth(1).unwrap_or_default(), mask));
+        let masks = self.global.masks().map(|(path, mask)| (first_key(path), mask));
         for (key, mask) in BTreeMap::from_iter(masks) {
-            let mut known = old.heirs(key, replaced);
-            known.insert(old.global_destination(service_of(key), replaced));
+            let (heirs, known) = (self.heirs(key, replaced), old.heirs(key, replaced));
             // Without an heir, a new address could otherwise be stored first and be used by the next edit.
-            let own = self.global_destination(service_of(key), replaced);
-            if own != old.global_destination(service_of(key), replaced)
-                || !self.heirs(key, replaced).is_subset(&known)
-            {
+            let services = BTreeSet::from_iter(heirs.iter().map(|heir| heir.0).chain([service_of(key)]));
+            let is_moved = |service| {
+                self.global_destination(service, replaced) != old.global_destination(service, replaced)
+            };
+            // A further heir without a destination of its own sends to where its service did.
+            let is_known = |heir: &(&'a str, Settings<'a>)| {
+                known.contains(heir) || (heir.1.is_empty() && heir.0 == service_of(key))
+            };
+            if services.into_iter().any(is_moved) || !heirs.iter().all(is_known) {
                 return Err(refusal(mask.node, MOVED));
+            }
+            if heirs.iter().any(|heir| has_templated_host(&heir.1)) {
+                return Err(refusal(mask.node, TEMPLATED));
             }
         }
         Ok(())
@@ -317,7 +408,7 @@ impl<'a> Config<'a> {
 
 /// The configuration `text` with the secrets of the `stored` one in place of its masks.
 pub fn restore_secrets(text: &str, stored: &str) -> Result<String, Diagnostic> {
-    let (root, old_root) = (parse(text)?, parse(stored)?);
+    let (root, old_root) = (parse_bounded(text)?, parse_bounded(stored)?);
     let mut replaced = Replaced::new();
     Config::new(&root).restore(&Config::new(&old_root), &mut replaced)?;
     for (key, section) in entries(&root) {
@@ -376,6 +467,14 @@ receivers:
             ("a@example.org", "b@example.org"),
             ("max_alerts: 1", "max_alerts: 2"),
             ("name: \"pager\"", "name: phone"),
+            (
+                "routing_key",
+                "details: {runbook_url: 'http://wiki/'}\n        routing_key",
+            ),
+            (
+                "message: ",
+                "api_key: own\n        api_url: http://own/\n        message: ",
+            ),
             ("max_alerts: 2", "max_alerts: 2\n      - url: http://new/"),
             (
                 "max_alerts: 2",
@@ -412,6 +511,76 @@ receivers:
         ] {
             assert!(after(&[edit]).unwrap_err().contains(MOVED), "{edit:?}");
         }
+    }
+
+    #[test]
+    fn no_secret_reaches_a_host_by_inheritance_or_by_a_template() {
+        let mail = "smtp_smarthost: 'mail:25', smtp_auth_password: hunter2";
+        let (login, proxy) = (
+            "http_config: {basic_auth: {password: p}}",
+            "http_config: {proxy_url: 'http://p/'}",
+        );
+        for (global, stored, edited, why) in [
+            (
+                mail,
+                "email_configs: [{smarthost: 'b:25', auth_password: own}]",
+                "email_configs: [{smarthost: 'b:25'}]",
+                MOVED,
+            ),
+            (
+                mail,
+                "email_configs: [{smarthost: 'b:25'}]",
+                "email_configs: [{smarthost: 'b:25', auth_username: u}]",
+                MOVED,
+            ),
+            (
+                login,
+                "webhook_configs: [{url: 'http://b/', http_config: {}}]",
+                "webhook_configs: [{url: 'http://b/'}]",
+                MOVED,
+            ),
+            (
+                proxy,
+                "webhook_configs: [{url: 'http://b/'}]",
+                "webhook_configs: [{url: <secret>, http_config: {}}]",
+                MOVED,
+            ),
+            (
+                "",
+                "webhook_configs: [{url: '{{ template \"base\" . }}/key'}]",
+                "webhook_configs: [{url: <secret>}]",
+                TEMPLATED,
+            ),
+            (
+                login,
+                "webhook_configs: [{url: 'http://b{{ .X }}/'}]",
+                "webhook_configs: [{url: 'http://b{{ .X }}/'}]",
+                TEMPLATED,
+            ),
+        ] {
+            let global = format!("global: {{{global}}}\n");
+            let receivers = |integrations: &str| format!("receivers: [{{name: r, {integrations}}}]");
+            let refused = restore_secrets(
+                &(mask_secrets(&global) + &receivers(edited)),
+                &(global + &receivers(stored)),
+            );
+            assert!(refused.unwrap_err().what.contains(why), "{edited}");
+        }
+    }
+
+    #[test]
+    fn a_number_that_grafana_gave_an_exponent_is_whole_again() {
+        let text = "route: {receiver: r}\nreceivers: [{name: r, telegram_configs: [{bot_token: t, chat_id: -1.00123456789e+12}]}]";
+        assert!(
+            super::super::NotifyConfig::read_stored(text, &[]).is_ok_and(|config| config.warnings.is_empty())
+        );
+        assert!(mask_secrets(text).contains("chat_id: -1001234567890\n"));
+    }
+
+    #[test]
+    fn a_long_key_above_many_values_is_refused() {
+        let text = format!("? {}\n: [{}<secret>]", "k".repeat(100_000), "a,".repeat(1_000));
+        assert!(restore_secrets(&text, "").unwrap_err().what.contains(TOO_LARGE));
     }
 
     #[test]

@@ -13,7 +13,7 @@ use super::json::JsonTemplate;
 use crate::notify::render::Text;
 
 /// What a configuration that was read back from the cluster has in the place of a secret.
-const MASK: &str = "<secret>";
+pub(in crate::notify) const MASK: &str = "<secret>";
 
 /// The diagnostics of a configuration, by severity.
 #[derive(Default)]
@@ -71,6 +71,12 @@ impl Secret {
             Source::File(_) => None,
         }
     }
+}
+
+/// Grafana passes numbers through floats, and writes a large one with an exponent.
+pub(in crate::notify) fn without_exponent(text: &str) -> Option<String> {
+    let number = text.parse::<f64>().ok().filter(|_| text.contains("e+"))?;
+    (number.fract() == 0.0 && number.abs() < 1e15).then(|| number.to_string())
 }
 
 /// The keys of an integration, of a mapping in it, or of `global`.

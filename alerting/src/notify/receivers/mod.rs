@@ -47,7 +47,7 @@ pub use email::{AddressError, Mailbox};
 
 pub(super) use globals::Globals;
 use keys::Keys;
-pub(super) use keys::Report;
+pub(super) use keys::{MASK, Report, without_exponent};
 
 use sending::Sending;
 

@@ -6,7 +6,7 @@ use quorate_http_config::HttpConfig;
 use serde_json::json;
 
 use super::json::with_optional;
-use super::keys::Secret;
+use super::keys::{Secret, Source, without_exponent};
 use super::{Globals, Keys, Receiver, Sending, Verdict};
 use crate::notify::exchange::join_url;
 use crate::notify::render::{Limit, Text};
@@ -33,7 +33,15 @@ impl Receiver for Telegram {
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let bot_token = keys.secret("bot_token").or(globals.telegram_bot_token.clone());
-        let chat_id = keys.secret("chat_id");
+        let chat_id = keys
+            .secret("chat_id")
+            .map(|id| match id.inline().and_then(without_exponent) {
+                Some(whole) => Secret {
+                    source: Source::Inline(whole.into()),
+                    ..id
+                },
+                None => id,
+            });
         let is_chat = |id: &str| id.starts_with('@') || id.parse::<i64>().is_ok_and(|id| id != 0);
         if chat_id
             .as_ref()
@@ -43,6 +51,7 @@ impl Receiver for Telegram {
             keys.reject("`chat_id` takes the number of a chat, or the @name of a channel");
         }
         let message_thread_id = keys.string("message_thread_id").filter(|id| id != "0");
+        let message_thread_id = message_thread_id.map(|id| without_exponent(&id).unwrap_or(id));
         if message_thread_id
             .as_ref()
             .is_some_and(|id| id.parse::<i64>().is_err())

@@ -12,10 +12,10 @@ use crate::decide::{Decision, Limits};
 use crate::request::Response;
 use crate::rows::{self, ANNOTATION_IDS, Rows};
 
-const MAX_TEXT_BYTES: usize = 4 << 10;
+const MAX_TEXT_BYTES: usize = 64 << 10;
 const MAX_TAGS: usize = 20;
 /// The most bytes of a tag, and of the uid of a dashboard.
-const MAX_NAME_BYTES: usize = 128;
+const MAX_NAME_BYTES: usize = 512;
 /// The year 9999.
 const MAX_TIME_MS: i64 = 253_402_300_799_999;
 /// A lower time is in 1973 or earlier, so its sender has meant seconds.
@@ -50,7 +50,7 @@ pub(crate) fn change(
     let (id, rows) = match change {
         AnnotationChange::Add(annotation) => add((tenant, request_id), annotation, stored, limits, now_ms)?,
         AnnotationChange::Update(id, patch) => (*id, update(tenant, (*id, patch), stored, limits, now_ms)?),
-        AnnotationChange::Delete(id) => (*id, vec![Row::new(rows::annotation_key(tenant, *id), None)]),
+        AnnotationChange::Delete(id) => (*id, delete(tenant, *id, stored)),
     };
     let response = Response::Annotated(id);
     Ok(Decision { rows, response })
@@ -69,20 +69,46 @@ fn add(
             return Ok((id, Vec::new()));
         }
     }
-    let counter = [ANNOTATION_IDS, tenant.as_bytes()].concat();
-    let last_id: u64 = match rows::find(stored, &counter) {
+    let last_id: u64 = match rows::find(stored, ANNOTATION_IDS) {
         Some(value) => rows::decode(value)?.0,
-        None if rows::below(stored, ANNOTATION_IDS).len() < limits.tenants => 0,
-        None => return Err(limits.too_many_tenants("annotations")),
+        None => 0,
     };
+    let is_first = rows::find(stored, &marker(tenant)).is_none();
+    // One of these rows is the counter.
+    if is_first && rows::below(stored, ANNOTATION_IDS).len() > limits.tenants {
+        return Err(limits.too_many_tenants("annotations"));
+    }
     let annotation = Annotation {
         id: last_id + 1,
         created_at_ms: now_ms,
         ..given.clone()
     };
     let mut changed = put(tenant, (request_id, annotation), stored, limits, now_ms)?;
-    changed.push(Row::new(counter, Some(rows::encode(&(last_id + 1)).into())));
+    changed.push(Row::new(
+        ANNOTATION_IDS.to_vec(),
+        Some(rows::encode(&(last_id + 1)).into()),
+    ));
+    changed.extend(is_first.then(|| Row::new(marker(tenant), Some(rows::encode(&()).into()))));
     Ok((last_id + 1, changed))
+}
+
+fn marker(tenant: &str) -> Vec<u8> {
+    [ANNOTATION_IDS, tenant.as_bytes()].concat()
+}
+
+/// A tenant that deletes its last annotation makes room for another tenant.
+fn delete(tenant: &str, id: u64, stored: &Rows) -> Vec<Row> {
+    let key = rows::annotation_key(tenant, id);
+    let is_last = rows::below(stored, &rows::tenant_annotations(tenant))
+        .iter()
+        .all(|row| row.0 == key);
+    Vec::from_iter(
+        is_last
+            .then(|| marker(tenant))
+            .into_iter()
+            .chain([key])
+            .map(|key| Row::new(key, None)),
+    )
 }
 
 fn update(

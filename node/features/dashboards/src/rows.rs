@@ -15,7 +15,7 @@ pub const PREFIX: &[u8] = b"\x0b/dashboards";
 const VERSIONS: &[u8] = b"\x09/versions";
 /// The keys of annotations begin with it.
 const ANNOTATIONS: &[u8] = b"\x0c/annotations";
-/// With the name of a tenant, this is the key of the last id that one of its annotations got.
+/// The key of the last id that an annotation got. With the name of a tenant, it marks that the tenant has annotations.
 pub(crate) const ANNOTATION_IDS: &[u8] = b"\x0c/annotations\0";
 /// The version of a value.
 const VERSION: u8 = 1;

@@ -31,6 +31,13 @@ const CHANGES: QueueOptions = QueueOptions {
     max_running: Bound::NONE,
     ..TEXTS
 };
+/// A search reads all annotations of its tenant, and each refresh of a dashboard can send twenty.
+const SEARCHES: QueueOptions = QueueOptions {
+    max_running: Bound::NONE,
+    max_running_per_tenant: Bound::fixed(2),
+    max_waiting_per_tenant: Bound::fixed(256),
+    ..QueueOptions::new("annotation_searches", "searches for annotations")
+};
 /// The longest wait for a permit.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -41,6 +48,7 @@ pub struct Dashboards {
     gate: Arc<Gate>,
     texts: FairQueue,
     changes: FairQueue,
+    searches: FairQueue,
 }
 
 impl Dashboards {
@@ -52,12 +60,13 @@ impl Dashboards {
             gate,
             texts: FairQueue::new(TEXTS),
             changes: FairQueue::new(CHANGES),
+            searches: FairQueue::new(SEARCHES),
         }
     }
 
     /// Its queues, for metrics.
-    pub fn queues(&self) -> [&FairQueue; 2] {
-        [&self.texts, &self.changes]
+    pub fn queues(&self) -> [&FairQueue; 3] {
+        [&self.texts, &self.changes, &self.searches]
     }
 
     fn level(&self) -> Result<u32, ApiError> {
@@ -195,6 +204,7 @@ impl DashboardApi for Dashboards {
         filter: AnnotationFilter,
     ) -> BoxFuture<'a, Result<Vec<Annotation>, ApiError>> {
         async move {
+            let _permit = acquire(&self.searches, tenant).await?;
             match self.ask(Request::Annotations(tenant.to_owned(), filter)).await? {
                 Response::Annotations(found) => Ok(found),
                 _ => Err(unexpected()),

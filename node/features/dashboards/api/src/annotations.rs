@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// A stored annotation. Times are Unix milliseconds.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Annotation {
-    /// Greater than 0, and than every id that the tenant has had. The leader sets it.
+    /// Greater than 0, and than every earlier id in the cluster. The leader sets it.
     pub id: u64,
     /// The uid of the dashboard that it belongs to. It is empty for one that dashboards find by its tags.
     pub dashboard: String,
@@ -84,6 +84,16 @@ pub struct AnnotationFilter {
     pub limit: usize,
 }
 
+/// As in Grafana, a tag is a key and perhaps a value after a colon, and a key alone finds every value.
+fn tag_matches(wanted: &str, tag: &str) -> bool {
+    fn parts(tag: &str) -> (&str, &str) {
+        let (key, value) = tag.split_once(':').unwrap_or((tag, ""));
+        (key.trim(), value.trim())
+    }
+    let ((key, value), found) = (parts(wanted), parts(tag));
+    key == found.0 && (value.is_empty() || value == found.1)
+}
+
 impl AnnotationFilter {
     /// The filter for one id.
     pub fn of_id(id: u64) -> AnnotationFilter {
@@ -96,7 +106,8 @@ impl AnnotationFilter {
 
     /// Whether it selects an annotation.
     pub fn matches(&self, annotation: &Annotation) -> bool {
-        let mut found = self.tags.iter().map(|tag| annotation.tags.contains(tag));
+        let has = |wanted: &String| annotation.tags.iter().any(|tag| tag_matches(wanted, tag));
+        let mut found = self.tags.iter().map(has);
         self.id.is_none_or(|id| id == annotation.id)
             && self.from_ms.is_none_or(|from_ms| annotation.end_ms >= from_ms)
             && self.to_ms.is_none_or(|to_ms| annotation.time_ms <= to_ms)

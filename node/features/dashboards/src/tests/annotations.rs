@@ -63,8 +63,9 @@ fn rows_and_requests_have_their_golden_bytes() {
     ]
     .concat();
     let rows = Vec::from_iter(group.rows.iter().map(|(key, value)| (&key[..], &value[..])));
-    let expected: [(&[u8], &[u8]); 2] = [
-        (b"\x0c/annotations\0t", b"\x01\x01"),
+    let expected: [(&[u8], &[u8]); 3] = [
+        (b"\x0c/annotations\0", b"\x01\x01"),
+        (b"\x0c/annotations\0t", b"\x01"),
         (b"\x0c/annotationst\0\0\0\0\0\0\0\0\x01", &value),
     ];
     assert_eq!(rows, expected);
@@ -149,11 +150,11 @@ fn the_earliest_additions_make_way_at_the_limits_of_their_tenant() {
         }
     }
     let left = ["a", "ab", "b"].map(|tenant| ids(&mut group, tenant, AnnotationFilter::default()));
-    assert_eq!(left, [vec![3, 2, 1], vec![4, 3, 2], vec![3, 2]]);
+    assert_eq!(left, [vec![3, 2, 1], vec![7, 6, 5], vec![10, 9]]);
     for (tenant, annotation, reason) in [
         ("c", note("x"), "3 tenants may have annotations"),
         ("a", note(""), "needs a text"),
-        ("a", note(&format!("{long}x")), "4096 bytes"),
+        ("a", note(&format!("{}x", long.repeat(16))), "65536 bytes"),
         (
             "a",
             Annotation {
@@ -174,19 +175,43 @@ fn the_earliest_additions_make_way_at_the_limits_of_their_tenant() {
         let error = change(&mut group, tenant, AnnotationChange::Add(annotation)).unwrap_err();
         assert!(error.message.contains(reason), "{error}");
     }
+    for id in [9, 10] {
+        change(&mut group, "b", AnnotationChange::Delete(id)).unwrap();
+    }
+    change(&mut group, "c", AnnotationChange::Add(note("x"))).unwrap();
+}
+
+#[test]
+fn a_tag_is_found_by_its_key_and_its_trimmed_value() {
+    let annotation = Annotation {
+        tags: vec!["name: shop".into()],
+        ..note("x")
+    };
+    for (tag, is_found) in [
+        ("name", true),
+        ("name:shop", true),
+        ("name:sho", false),
+        ("shop", false),
+    ] {
+        let filter = AnnotationFilter {
+            tags: vec![tag.into()],
+            ..AnnotationFilter::default()
+        };
+        assert_eq!(filter.matches(&annotation), is_found, "{tag}");
+    }
 }
 
 proptest! {
     #[test]
     fn changes_act_as_on_a_map(steps in prop::collection::vec((0..2_usize, 0..3_u8, 1..6_u64, ".{1,9}"), 0..40)) {
         let mut group = Group::new(Limits::STANDARD);
-        let mut models = [(); 2].map(|()| (BTreeMap::new(), 0));
+        let (mut models, mut last_id) = ([BTreeMap::new(), BTreeMap::new()], 0);
         for (at, kind, id, text) in steps {
-            let (tenant, (model, last_id)) = (["a", "ab"][at], &mut models[at]);
+            let (tenant, model) = (["a", "ab"][at], &mut models[at]);
             let asked = match kind {
                 0 => {
-                    *last_id += 1;
-                    model.insert(*last_id, text.clone());
+                    last_id += 1;
+                    model.insert(last_id, text.clone());
                     AnnotationChange::Add(note(&text))
                 }
                 1 => {
