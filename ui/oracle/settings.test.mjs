@@ -26,7 +26,7 @@ const PARTS = {
   transformation: 'DataTransformerConfig',
 };
 /** Settings that Grafana reads, although the Classic schema lacks them. */
-const UNDECLARED = { annotation: ['mappings'], panel: ['timeTo'] };
+const UNDECLARED = { annotation: ['mappings', 'target.timeRegion'], panel: ['timeTo'] };
 
 const panelTypesOf = (type) =>
   typesOf(`composable/${type === 'dashlist' ? 'dashboardlist' : type.replace('-', '')}/panelcfg`);

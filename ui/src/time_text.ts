@@ -128,7 +128,11 @@ export function timeMs(
   const full = clock
     ? `${day}T${trimmed.padStart(trimmed.length === 4 || trimmed.length === 7 ? trimmed.length + 1 : 0, '0')}`
     : trimmed;
-  const iso = full.replace(' ', 'T');
+  // Grafana's links may have no separators.
+  const iso = full
+    .replace(' ', 'T')
+    .replace(/^(\d{4})(\d\d)(\d\d)(?=T|$)/, '$1-$2-$3')
+    .replace(/T(\d\d)(\d\d)(\d\d)$/, 'T$1:$2:$3');
   if (!/^\d{4}-\d{2}-\d{2}/.test(iso)) return undefined;
   const hasZone = /(Z|[+-]\d{2}:?\d{2})$/.test(iso.slice(10));
   const whole = iso.length === 10 ? `${iso}T00:00` : iso;

@@ -207,7 +207,11 @@ test('an ad hoc filter narrows every query, and is kept in the URL', async () =>
   await show({
     uid: 'ad-hoc',
     title: 'Ad hoc',
-    templating: { list: [{ name: 'Filters', type: 'adhoc' }] },
+    templating: {
+      list: [
+        { name: 'Filters', type: 'adhoc', baseFilters: [{ key: 'room', operator: '=', value: 'cellar' }] },
+      ],
+    },
     panels,
   });
   await shows('Heat', 47);
@@ -322,6 +326,25 @@ test('queries and alerts become annotations, and the alert list names the alerts
   await until('no marks', () =>
     page.evaluate(() => [...document.querySelectorAll('.dash-body *')].every(({ marks }) => !marks?.length)),
   );
+});
+
+test('posted annotations are found by tags although the file names no type', async () => {
+  await annotate({ text: 'by Flux', tags: ['name: shop'], time: Date.now() - 60e3 });
+  const list = [{ enable: true, datasource: { uid: '-- Grafana --' }, target: { tags: ['name:shop'] } }];
+  await show(
+    {
+      uid: 'tags',
+      title: 'Tags',
+      annotations: { list },
+      panels: [panel(1, 'timeseries', 'Heat', [0, 0, 12, 8], 'heat')],
+    },
+    '&_dash.hideVariables=true',
+  );
+  assert.deepEqual(
+    (await marks())[0].map(({ text }) => text),
+    ['by Flux'],
+  );
+  assert.equal(await page.getByRole('group', { name: 'Variables' }).count(), 0);
 });
 
 test('a link keeps the time range and the variables', async () => {

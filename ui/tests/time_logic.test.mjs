@@ -86,3 +86,8 @@ test('a day in another zone follows its changes of the clocks, and weeks and fis
     assert.deepEqual([iso(fromMs), iso(toMs + 1)], [from, end], `${text} in ${zone}`);
   }
 });
+
+test('a time may lack its separators, as in Grafana’s links', () => {
+  const times = ['20261201T120000', '20261203'].map((text) => iso(timeMs(text, NOW_MS, 'UTC')));
+  assert.deepEqual(times, ['2026-12-01T12:00', '2026-12-03T00:00']);
+});

@@ -37,15 +37,17 @@ const DESTINATIONS: [&str; 10] = [
     "proxy_from_environment",
 ];
 /// The values that a client may add or leave out, because they are the defaults.
-const DEFAULTS: [(&str, &str); 4] = [
+const DEFAULTS: [(&str, &str); 5] = [
+    ("require_tls", "true"),
     ("insecure_skip_verify", "false"),
     ("follow_redirects", "true"),
     ("proxy_from_environment", "false"),
     ("smtp_require_tls", "true"),
 ];
 
-/// The sections of `global` that an integration replaces as a whole by one of its own, even by an empty one.
-const SECTIONS: [(&str, &str); 2] = [
+/// The parts of `global` that an integration replaces as a whole by one of its own, even by an empty one.
+const SECTIONS: [(&str, &str); 3] = [
+    ("/smtp_require_tls", "require_tls"),
     ("/http_config/", "http_config"),
     ("/smtp_tls_config/", "tls_config"),
 ];
@@ -375,7 +377,12 @@ impl<'a> Config<'a> {
                     .get(name)
                     .or(renamed)
                     .and_then(|kinds| kinds.get(kind));
-                restore_integrations(units, stored.map_or(&[], Vec::as_slice), replaced)?;
+                restore_integrations(units, stored.map_or(&[], Vec::as_slice), replaced).map_err(
+                    |refused| Diagnostic {
+                        what: format!("in `{kind}` of the receiver {name:?}: {}", refused.what),
+                        ..refused
+                    },
+                )?;
                 if self.global_destination(service_of(kind), replaced)
                     != old.global_destination(service_of(kind), replaced)
                 {
@@ -465,6 +472,7 @@ receivers:
         for edit in [
             ("45s", "20s"),
             ("a@example.org", "b@example.org"),
+            ("to: ", "require_tls: true\n        to: "),
             ("max_alerts: 1", "max_alerts: 2"),
             ("name: \"pager\"", "name: phone"),
             (
@@ -520,7 +528,14 @@ receivers:
             "http_config: {basic_auth: {password: p}}",
             "http_config: {proxy_url: 'http://p/'}",
         );
+        let plain = format!("{mail}, smtp_require_tls: false");
         for (global, stored, edited, why) in [
+            (
+                &*plain,
+                "email_configs: [{require_tls: true}]",
+                "email_configs: [{to: a}]",
+                MOVED,
+            ),
             (
                 mail,
                 "email_configs: [{smarthost: 'b:25', auth_password: own}]",

@@ -28,7 +28,8 @@ const MAX_MIB: f64 = 96.0;
 const UNUSUAL_FOR_S: i64 = 5 * MINUTE_S;
 /// After this many failed evaluations in a row, the node counts as refusing.
 const MAX_FAILURES_IN_A_ROW: usize = 5;
-const RULE_TIMEOUT: Duration = Duration::from_secs(180);
+/// A rule may take five minutes for its first fits.
+const RULE_TIMEOUT: Duration = Duration::from_secs(330);
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {

@@ -66,14 +66,17 @@ interface Setting {
 type Found = Omit<Mark, 'colour'> & { panelId?: number };
 
 async function posted(layer: Json, { uid, scope, time }: Setting, signal: AbortSignal): Promise<Found[]> {
-  const { type, tags, matchAny, limit } = targetOf(layer);
+  const { type, tags, matchAny, limit, queryType } = targetOf(layer);
+  // The node's check has warned of these.
+  if (queryType === 'timeRegions') return [];
+  const isByTags = type ? type !== 'dashboard' : list(tags).length > 0;
   const wanted = Math.min(MAX_MARKS, Math.floor(number(limit) || DEFAULT_LIMIT));
   const search = new URLSearchParams({
     from: String(Math.floor(time.fromMs)),
     to: String(Math.ceil(time.toMs)),
     limit: String(wanted),
   });
-  if (type === 'tags') {
+  if (isByTags) {
     // A variable with several values gives a tag for each.
     for (const tag of list(tags).flatMap((tag) => interpolate(text(tag), scope, 'join:\0').split('\0')))
       search.append('tags', tag);
@@ -91,7 +94,7 @@ async function posted(layer: Json, { uid, scope, time }: Setting, signal: AbortS
     title: text(layer['name']),
     text: one.text,
     tags: one.tags,
-    ...(type !== 'tags' && one.panelId > 0 && { panelId: one.panelId }),
+    ...(!isByTags && one.panelId > 0 && { panelId: one.panelId }),
   }));
 }
 

@@ -230,7 +230,8 @@ function selectionOf({ definition, options, problem, allValue }: Variable, choic
     // An empty value says that the user has removed all filters of the file.
     const own =
       given.length > 0 ? given.filter(Boolean).map(parseFilter) : filtersIn(definition.json['filters']);
-    const filters = [...filtersIn(definition.json['baseFilters']), ...own].filter(({ key }) => key);
+    // In Grafana, `baseFilters` only narrow what is suggested.
+    const filters = own.filter(({ key }) => key);
     const isUsable = definition.source === 'loki' || isPrometheus(definition.source);
     const adHoc = { isForLoki: definition.source === 'loki', filters: isUsable ? filters : [] };
     return { selected: own.map((filter) => optionOf(filterText(filter))), adHoc };

@@ -80,6 +80,7 @@ interface LoadedProps {
 
 function Loaded({ stored, isEarlier, isReadOnly, onSaved }: LoadedProps) {
   const { uid, json, report } = stored;
+  const { params } = useUrlState();
   const begun = useStore(drafts).get(draftKeyOf(uid));
   const draft = isReadOnly ? undefined : begun;
   const unedited = useMemo(() => checkedOf(shownText(stored), report), [json]);
@@ -123,7 +124,7 @@ function Loaded({ stored, isEarlier, isReadOnly, onSaved }: LoadedProps) {
       {about && <p class="faint dash-description">{about}</p>}
       {isEarlier && <EarlierVersion stored={stored} />}
       {toolbar}
-      {pickers.length + switches.length > 0 && (
+      {pickers.length + switches.length > 0 && params.get('_dash.hideVariables') !== 'true' && (
         <div class="controls dash-variables" role="group" aria-label="Variables">
           {pickers.map((variable) => {
             const { name } = variable.definition;

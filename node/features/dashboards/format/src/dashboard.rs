@@ -72,7 +72,7 @@ impl Dashboard {
         }
         let mut json: Value = serde_json::from_str(file.trim_start_matches('\u{feff}'))?;
         let mut resource_name = Value::Null;
-        let is_v2 = |json: &Value| json["elements"].is_object();
+        let is_v2 = |json: &Value| json["elements"].is_object() && !json["panels"].is_array();
         let is_wrapped = json["dashboard"].is_object();
         if is_wrapped {
             json = json["dashboard"].take();

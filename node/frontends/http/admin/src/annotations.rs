@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::dashboards::respond_with;
 
-const MAX_BODY_BYTES: u64 = 64 << 10;
+const MAX_BODY_BYTES: u64 = 256 << 10;
 /// Grafana's default.
 const DEFAULT_LIMIT: usize = 100;
 const MAX_LIMIT: usize = 1_000;
@@ -55,6 +55,7 @@ pub(super) fn section() -> Section {
         route(&[Post], "/api/annotations", add)
             .guard(WRITE, "annotations")
             .describe("Add an annotation", 200, Json(DONE))
+            .details("Grafana's field `data`, which its dashboards don't show, isn't stored.")
             .request(Json(Schema::of_request::<Posted>())),
         route(&[Post], "/api/annotations/graphite", add_graphite)
             .guard(WRITE, "annotations")
@@ -135,7 +136,7 @@ struct Done {
 #[derive(Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct Posted {
-    /// What happened, in at most 4,096 bytes. A new annotation needs it.
+    /// What happened, in at most 64 KiB. A new annotation needs it.
     text: Option<String>,
     /// At most 20.
     tags: Option<Vec<String>>,

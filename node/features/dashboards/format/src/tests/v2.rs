@@ -72,6 +72,14 @@ fn a_panel_is_the_same_in_each_version_of_the_schema() {
 }
 
 #[test]
+fn a_classic_file_may_have_elements_too() {
+    let report = parse(&json!({"title": "T", "elements": {}, "panels": [{"type": "text"}]}))
+        .unwrap()
+        .report();
+    assert_eq!((report.panels, report.classic), (1, None));
+}
+
+#[test]
 fn nested_rows_and_tabs_become_rows() {
     let row = |title: &str, layout: Value| kind("Row", json!({"title": title, "layout": layout}));
     let mut tabs = [
@@ -106,7 +114,7 @@ fn nested_rows_and_tabs_become_rows() {
         expected
     );
     assert!(
-        matches!(&warnings[..], [one, two] if one.starts_with("Conditions") && two.contains("twice")),
+        matches!(&warnings[..], [one, two, three] if one.starts_with("Conditions") && two.contains("doesn't place") && three.contains("twice")),
         "{warnings:?}"
     );
 }

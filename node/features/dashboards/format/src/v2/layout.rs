@@ -21,6 +21,7 @@ const CONDITIONS: &str =
 const REPEATS: &str = "A row or tab is repeated within a repeated one. Only the inner one is repeated here.";
 const NAMES: &str =
     "Rows or tabs have variables of the same name. The first one applies to the whole dashboard here.";
+const UNPLACED: &str = "The file has panels that its layout doesn't place, or places in a `GridLayoutRow` of Grafana 12.0. They are left out.";
 const PLACES: &str =
     "The layout refers to a panel twice, or to one that the file lacks. Those places are left out.";
 
@@ -61,6 +62,13 @@ impl<'a> Flat<'a> {
         };
         flat.add_variables(spec);
         flat.add(&spec["layout"], &Around::default());
+        if flat
+            .elements
+            .as_object()
+            .is_some_and(|all| all.len() > flat.placed.len())
+        {
+            flat.warnings.insert(UNPLACED);
+        }
         flat
     }
 
@@ -126,6 +134,9 @@ impl<'a> Flat<'a> {
         self.top += u64::from(has_row);
         let (mut panels, mut bottom) = (Vec::new(), self.top);
         for (at, item) in list(&layout["spec"]["items"]).iter().enumerate() {
+            if item["kind"] == "GridLayoutRow" {
+                continue;
+            }
             let item = &item["spec"];
             self.note_conditions(item);
             let name = text(&item["element"]["name"]);
