@@ -4,6 +4,7 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { repeatRequests } from './api';
 import { nodeNow } from './clock';
 import { ButtonGroup, IconButton } from './components';
+import { isKiosk } from './kiosk';
 import { ROUTES } from './routes';
 import { useStore } from './store';
 import {
@@ -19,6 +20,8 @@ import {
 import { now, setParams, useUrlState } from './url_state';
 
 const SPANS = ['15m', '1h', '6h', '1d', '7d'];
+/** Nobody can refresh a screen on a wall by hand. */
+const KIOSK_REFRESH = '1m';
 const REFRESHES = ['off', '10s', '30s', '1m', '5m'];
 
 /** Advances the time periodically, except while the tab is hidden or text is selected. */
@@ -87,7 +90,11 @@ export function TimeControls() {
   const { view, params } = useUrlState();
   const time = useTimeRange();
   const defaults = useStore(viewDefaults);
-  const refresh = params.get('refresh') ?? defaults?.refresh ?? ROUTES[view].refresh ?? 'off';
+  const refresh =
+    params.get('refresh') ??
+    defaults?.refresh ??
+    ROUTES[view].refresh ??
+    (isKiosk(params) ? KIOSK_REFRESH : 'off');
   useRefresh(durationMs(refresh) ?? 0);
   const isPreset = (span: string) => time.from === `now-${span}` && time.to === 'now';
   // A phone has room for one row. The second one starts open if the buttons don't tell the time range.

@@ -330,7 +330,9 @@ test('queries and alerts become annotations, and the alert list names the alerts
 
 test('posted annotations are found by tags although the file names no type', async () => {
   await annotate({ text: 'by Flux', tags: ['name: shop'], time: Date.now() - 60e3 });
-  const list = [{ enable: true, datasource: { uid: '-- Grafana --' }, target: { tags: ['name:shop'] } }];
+  const list = [
+    { enable: true, datasource: { uid: '-- Grafana --' }, target: { tags: ['name:shop'], limit: 1 } },
+  ];
   await show(
     {
       uid: 'tags',
@@ -344,6 +346,7 @@ test('posted annotations are found by tags although the file names no type', asy
     (await marks())[0].map(({ text }) => text),
     ['by Flux'],
   );
+  await page.getByText('Only the newest 1 are shown').waitFor();
   assert.equal(await page.getByRole('group', { name: 'Variables' }).count(), 0);
 });
 

@@ -322,7 +322,7 @@ test('panels are added, edited, moved, resized and removed, and unknown keys sur
   await page.locator('.cm-content').fill('min(heat)');
   await page.locator('.dash-preview canvas').first().waitFor();
   await page.getByLabel('Unit').selectOption('celsius');
-  await page.getByLabel('Max', { exact: true }).fill('40');
+  await page.getByRole('spinbutton', { name: 'Max' }).fill('40');
   await button('Add a threshold').click();
   await page.locator('.cm-tooltip').waitFor({ state: 'detached' });
   await assertAccessible(page, 'dashboard-editor');

@@ -135,7 +135,7 @@ test('Grafana’s time ranges work, and an invalid one is marked', async () => {
   assert.equal(await field.inputValue(), '2026-01-01 12:00 to 2026-01-01 13:00');
   for (const [from, isInvalid] of [
     ['now-1d/d', 'false'],
-    ['now/fy', 'true'],
+    ['now/x', 'true'],
   ]) {
     await visit(`hosts?from=${from}`);
     assert.equal(await field.getAttribute('aria-invalid'), isInvalid);

@@ -111,7 +111,7 @@ test("the proxy's own error responses are explained", async () => {
     await page.goto(`${origin}/kept/`);
     await page.getByRole('heading', { name: /The cluster is healthy/ }).waitFor();
     await context.addCookies([{ name: 'trouble', value, url: origin }]);
-    await page.getByRole('alert').getByText(words).waitFor();
+    await page.getByRole('alert').getByText(words).first().waitFor();
     assert.equal(await page.getByRole('dialog').count(), 0);
     await context.close();
   }

@@ -10,6 +10,7 @@ import { after, before, test } from 'node:test';
 import { assertAccessible } from './accessibility.mjs';
 import { goToView, launch, open, refresh, settled } from './browser.mjs';
 import { Cluster, freeAddresses, QUIET, QUORATE, until } from './cluster.mjs';
+import { instant, panel, store } from './dashboard_fixture.mjs';
 
 let browser;
 before(async () => {
@@ -172,6 +173,9 @@ test('a cluster forms, and loses one node after the other', async (t) => {
     });
   });
 
+  const panels = [panel(1, 'stat', 'Processes', [0, 0, 12, 4], instant('count(process_start_time_seconds)'))];
+  await store({ url: () => url }, { uid: 'alone', title: 'Alone', panels });
+
   await t.test('the unreachable node is named without a click, and the map has its zone', async () => {
     kill(2);
     await says(/^Node 3 is unreachable\. The cluster is still available/);
@@ -237,6 +241,12 @@ test('a cluster forms, and loses one node after the other', async (t) => {
     await received.getByRole('link', { name: /^Explore/ }).click();
     await page.getByRole('button', { name: 'Query local data' }).click();
     await page.locator('.result canvas').waitFor();
+  });
+
+  await t.test('a dashboard shows local data, and says so', async () => {
+    await page.goto(`${url}/dashboards?uid=alone`);
+    await page.getByText('There is no majority. These are the data of one replica').waitFor();
+    await page.locator('.dash-panel [data-value]').waitFor();
   });
   assert.deepEqual(errors, []);
 });

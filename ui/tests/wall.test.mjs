@@ -65,11 +65,25 @@ test('a playlist shows the dashboards of a tag in turn', async () => {
   await own.page.goto(`${cluster.url()}/dashboards?play=1h&tag=wall&kiosk`);
   for (const name of ['Second', 'Wall', 'Second']) {
     await own.page.getByRole('heading', { name, exact: true }).waitFor();
+    await own.page.waitForFunction(isDrawnInSight);
     await own.page.clock.fastForward('01:00:00');
   }
+  await own.page.goto(`${cluster.url()}/dashboards?play=1h&item=deleted&item=third`);
+  await own.page.getByRole('heading', { name: 'Not on the wall' }).waitFor();
   await own.context.close();
   await visit('dashboards?play=1s');
   await page.getByText('must be a duration from 5s to 1d').waitFor();
+});
+
+test('a kiosk without a refresh interval follows changes of its dashboard', async () => {
+  const own = await open(browser);
+  await own.page.clock.install();
+  await own.page.goto(`${await store(cluster, { uid: 'quiet', title: 'Before', panels: [] })}&kiosk`);
+  await own.page.getByRole('heading', { name: 'Before' }).waitFor();
+  await store(cluster, { uid: 'quiet', title: 'After', panels: [] });
+  await own.page.clock.fastForward('02:00');
+  await own.page.getByRole('heading', { name: 'After' }).waitFor();
+  await own.context.close();
 });
 
 test('refreshes leave nothing behind', async () => {

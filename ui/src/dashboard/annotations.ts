@@ -1,6 +1,7 @@
 // The annotations of a dashboard: those that were posted to the node, and those that its queries find.
 
 import { request } from '../api';
+import { silentSinceMs } from '../liveness';
 import { msOf } from '../logs/lines';
 import type { Mark } from '../marks';
 import type { Annotation } from '../openapi';
@@ -65,7 +66,12 @@ interface Setting {
 
 type Found = Omit<Mark, 'colour'> & { panelId?: number };
 
-async function posted(layer: Json, { uid, scope, time }: Setting, signal: AbortSignal): Promise<Found[]> {
+async function posted(
+  layer: Json,
+  { uid, scope, time }: Setting,
+  notes: string[],
+  signal: AbortSignal,
+): Promise<Found[]> {
   const { type, tags, matchAny, limit, queryType } = targetOf(layer);
   // The node's check has warned of these.
   if (queryType === 'timeRegions') return [];
@@ -88,6 +94,7 @@ async function posted(layer: Json, { uid, scope, time }: Setting, signal: AbortS
     // A cluster stores none until its upgrade is finalized, and a node of an earlier release lacks the route.
     (error) => (error.code === 'disabled' || error.status === 404 ? [] : Promise.reject(error)),
   );
+  if (found.length === wanted) notes.push(`Only the newest ${count(wanted)} are shown.`);
   return found.map((one) => ({
     fromMs: one.time,
     toMs: one.timeEnd,
@@ -165,10 +172,11 @@ export async function marksOf(
   const load = async (layer: Json): Promise<PlacedMark[]> => {
     const own: string[] = [];
     const found = await (isPosted(layer)
-      ? posted(layer, setting, signal)
+      ? posted(layer, setting, own, signal)
       : queried(layer, setting, own, signal)
     ).catch((error) => {
-      own.push(messageOf(error));
+      // The view says so already if the node doesn't respond.
+      if (!silentSinceMs.get()) own.push(messageOf(error));
       return [];
     });
     notes.push(...own.map((note) => `Annotations “${text(layer['name'])}”: ${note}`));

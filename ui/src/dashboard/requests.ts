@@ -4,7 +4,7 @@ import { type ApiResponse, get, type Labels, type Params, request, withParams } 
 import { type Ast, childrenOf } from '../ast';
 import { getLabels, getLabelValues, MAX_PAGE_LINES, requestLoki, searchLines } from '../logs/requests';
 import type { Dashboard, DashboardReport } from '../openapi';
-import { requestQuery } from '../query';
+import { LOCAL, requestQuery } from '../query';
 import type { Span } from '../time';
 import { type TraceMetrics, traceMetricsUrl, traceSeriesOf } from '../trace_metrics';
 import { count, plural } from '../units';
@@ -156,11 +156,17 @@ interface Fetched {
 }
 
 async function fetchPromQl(query: SampleQuery, signal: AbortSignal): Promise<Fetched> {
-  const response = await requestQuery(...requestOf(query), { signal });
+  const [path, params] = requestOf(query);
+  const notes: string[] = [];
+  const response = await requestQuery(path, params, { signal }).catch((error) => {
+    if (error.code !== 'no_quorum') throw error;
+    notes.push('There is no majority. These are the data of one replica, which may lack the newest samples.');
+    return requestQuery(path, { ...params, ...LOCAL }, { signal });
+  });
   const { data, warnings = [] }: ApiResponse<ApiResult> = await response.json();
   const isCut = response.headers.has('Quorate-Truncated');
   // The last warning says so in the words of the API.
-  return { data, notes: isCut ? warnings.slice(0, -1) : warnings, isCut };
+  return { data, notes: [...notes, ...(isCut ? warnings.slice(0, -1) : warnings)], isCut };
 }
 
 async function fetchTraceQl(

@@ -68,7 +68,9 @@ export function AnnotationsForm({ json: dashboard, onChange }: FormProps) {
     onChange(
       withValue(dashboard, ['annotations', 'list'], [...all.filter(({ builtIn }) => builtIn), ...layers]),
     );
-  const create = () => ({ name: 'Deploys', enable: true, iconColor: 'purple', ...ofKind('tags', sources) });
+  // The switches of two with one name would act together.
+  const name = all.some((layer) => layer['name'] === 'Deploys') ? `Annotations ${all.length + 1}` : 'Deploys';
+  const create = () => ({ name, enable: true, iconColor: 'purple', ...ofKind('tags', sources) });
   return (
     <Items<Json>
       name="annotation"

@@ -162,13 +162,13 @@ function Remarks({ data, panel }: { data: Loaded; panel: Json }) {
 }
 
 /** The age of a panel's values, once it has missed two refreshes. */
-function useOverdueMs(isCurrent: boolean): number | undefined {
+function useOverdueMs(isCurrent: boolean, askedMs = 0): number | undefined {
   const nowMs = useStore(now);
   const last = useRef({ currentMs: nowMs, seenMs: nowMs, missed: 0 }).current;
   if (isCurrent) Object.assign(last, { currentMs: nowMs, missed: 0 });
   else if (last.seenMs !== nowMs) last.missed++;
   last.seenMs = nowMs;
-  return last.missed >= 2 ? nowMs - last.currentMs : undefined;
+  return last.missed >= 2 ? nowMs - Math.max(last.currentMs, askedMs) : undefined;
 }
 
 interface PanelViewProps {
@@ -201,9 +201,17 @@ export function PanelView({ id = 0, json, scope, context, missing, handle, menu,
   // A copy stands for another value if the options of its variable change.
   const copy = JSON.stringify([...scope].filter(([name, binding]) => binding !== context.scope.get(name)));
   const intent = useMemo(() => ({}), [json, context.selection, copy, width]);
-  const { data, isCurrent } = usePanelData(missing ? undefined : plan.wanted, intent, isInSight);
+  const { data, isCurrent } = usePanelData(
+    missing ? undefined : plan.wanted,
+    intent,
+    isInSight,
+    context.clockMs,
+  );
   useLayoutEffect(() => data && onFrames?.(data.frames), [data]);
-  const overdueMs = useOverdueMs(!isInSight || !data || (isCurrent && context.clockMs === now.get()));
+  const overdueMs = useOverdueMs(
+    !isInSight || !data || (isCurrent && context.clockMs === now.get()),
+    data?.clockMs,
+  );
   const all = useContext(Marks);
   const marks = useMemo(() => all.filter(({ isFor }) => isFor(id)), [all, id]);
   const [isInspected, setInspected] = useState(false);

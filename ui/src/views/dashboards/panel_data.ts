@@ -52,6 +52,8 @@ export interface Loaded extends PanelData {
   key: string;
   intent: object;
   span: Span;
+  /** The view's time when it was asked for. */
+  clockMs: number;
   /** A metric without series, if the panel is empty. */
   absent?: string | undefined;
 }
@@ -60,12 +62,18 @@ export interface Loaded extends PanelData {
  * Returns the last data. Leaving the viewport aborts the requests, and so does a new `intent`, which stands for what
  * the user has chosen. The clock alone doesn't, or a query that is slower than the auto-refresh would never finish.
  */
-export function usePanelData(wanted: Wanted | undefined, intent: object, isInSight: boolean) {
+export function usePanelData(
+  wanted: Wanted | undefined,
+  intent: object,
+  isInSight: boolean,
+  clockMs: number,
+) {
   const key = JSON.stringify(wanted);
   const [data, setData] = useState<Loaded>();
-  const latest = useRef({ key, wanted, intent });
+  const latest = useRef({ key, wanted, intent, clockMs });
   const isRunning = isInSight && !!latest.current.wanted && latest.current.key !== data?.key;
-  if (!isRunning || !wanted || latest.current.intent !== intent) latest.current = { key, wanted, intent };
+  if (!isRunning || !wanted || latest.current.intent !== intent)
+    latest.current = { key, wanted, intent, clockMs };
   const asked = latest.current;
   useLayoutEffect(() => {
     if (!asked.wanted || !isInSight || asked.key === data?.key) return;
@@ -78,7 +86,8 @@ export function usePanelData(wanted: Wanted | undefined, intent: object, isInSig
       const absent = isEmpty
         ? await missingMetric(queries, span, stop.signal).catch(() => undefined)
         : undefined;
-      if (!stop.signal.aborted) setData({ ...found, key: asked.key, intent, span, absent });
+      if (!stop.signal.aborted)
+        setData({ ...found, key: asked.key, intent, span, absent, clockMs: asked.clockMs });
     };
     load();
     return () => stop.abort();

@@ -11,6 +11,8 @@ import { Dashboard } from './dashboard';
 
 const MIN_MS = 5_000;
 const MAX_MS = 86_400e3;
+/** A dashboard that is still loading stays for at most this many more intervals. */
+const MAX_WAITS = 3;
 
 export function Playlist() {
   const { params } = useUrlState();
@@ -19,16 +21,28 @@ export function Playlist() {
   const [turn, setTurn] = useState(0);
   useEffect(() => {
     if (!isValid) return;
-    const timer = setInterval(() => setTurn((before) => before + 1), everyMs);
+    let waits = 0;
+    const timer = setInterval(() => {
+      // With a slow node, no dashboard would ever be seen.
+      if (document.querySelector('.dash .loading, .dash.loading') && ++waits <= MAX_WAITS) return;
+      waits = 0;
+      setTurn((before) => before + 1);
+    }, everyMs);
     return () => clearInterval(timer);
   }, [everyMs]);
-  // Each turn lists them again, so a screen that nobody touches follows the tags.
-  const { data: all, error } = useRequest(`dashboards ${turn}`, listDashboards);
+  // Each turn lists them again, so a screen that nobody touches follows the tags. While that fails, the dashboard stays.
+  const { data, error } = useRequest(`dashboards ${turn}`, async (signal) => ({
+    all: await listDashboards(signal),
+    turn,
+  }));
   if (!isValid) return <Empty>The interval “{params.get('play')}” must be a duration from 5s to 1d.</Empty>;
-  if (!all) return error ? <ErrorMessage error={error} /> : <Placeholder height={300} />;
+  if (!data) return error ? <ErrorMessage error={error} /> : <Placeholder height={300} />;
+  const { all } = data;
   const found = matching(all, { search: params.get('search') ?? '', tags: params.getAll('tag') });
-  const uids = params.has('item') ? params.getAll('item') : found.map(({ uid }) => uid);
-  const uid = uids[turn % uids.length];
+  const uids = params.has('item')
+    ? params.getAll('item').filter((item) => all.some(({ uid }) => uid === item))
+    : found.map(({ uid }) => uid);
+  const uid = uids[data.turn % uids.length];
   return uid ? (
     <Dashboard key={uid} uid={uid} isPlayed />
   ) : (

@@ -28,6 +28,8 @@ const MAX_BODY_BYTES: u64 = 256 << 10;
 /// Grafana's default.
 const DEFAULT_LIMIT: usize = 100;
 const MAX_LIMIT: usize = 1_000;
+/// A time with twelve digits is in milliseconds.
+const MAX_SECONDS: i64 = 100_000_000_000;
 /// The most tags of a search.
 const MAX_TAGS: usize = 100;
 
@@ -326,7 +328,10 @@ async fn add_graphite(State(app): State<App>, request: Request) -> Response {
             .into_iter()
             .chain(event.data.filter(|data| !data.is_empty()));
         Ok(AnnotationChange::Add(Annotation {
-            time_ms: event.when.unwrap_or(0).saturating_mul(1_000),
+            time_ms: match event.when.unwrap_or(0) {
+                MAX_SECONDS.. => return Err(invalid("when", "give seconds since 1970")),
+                when => when.saturating_mul(1_000),
+            },
             text: Vec::from_iter(lines).join("\n"),
             tags: match event.tags {
                 Some(GraphiteTags::List(tags)) => tags,
