@@ -47,7 +47,7 @@ function keeping(name: string, at: number, max: number): string {
   const end = Math.min(name.length, Math.max(max - 1, at + Math.ceil(max / 4)));
   const tail = end < name.length ? '…' : '';
   if (end < max) return name.slice(0, end) + tail;
-  const head = name.slice(0, max >= 12 ? Math.floor(max / 4) : 0);
+  const head = name.slice(0, max >= 7 ? Math.max(2, Math.floor(max / 4)) : 0);
   return `${head}…${name.slice(end - (max - head.length - 1 - tail.length), end)}${tail}`;
 }
 

@@ -282,6 +282,10 @@ test('an override finds a metric as Value, ignores unknown properties, and makes
   assert.ok(name.startsWith('__name__="up"') && name.length <= MAX_EXPANDED);
 });
 
+test('the text for no value may be a number', () => {
+  assert.equal(columnWith({ noValue: 0 }).show(null).text, '0');
+});
+
 test('mappings of both schemas replace the text, and the first one wins', () => {
   const column = columnWith({
     noValue: 'none',

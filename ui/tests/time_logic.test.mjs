@@ -38,7 +38,7 @@ test('Grafana’s expressions follow the calendar of the time zone', () => {
 test('what is no time is refused', () => {
   for (const text of [
     '',
-    'now/fy',
+    'now/x',
     'now-',
     'now+99999999y',
     `now+${'9'.repeat(30)}d`,

@@ -178,7 +178,8 @@ function columnOf(
   // A label's value is only read as a number if it has been given a unit.
   const isText = unit === 'string' || (!unit && field.type !== 'number' && field.type !== 'boolean');
   const written = (value: Value, size: number): Formatted => {
-    if (value === null || value === '') return { text: text(config['noValue']) };
+    if (value === null || value === '')
+      return { text: text(config['noValue'], String(number(config['noValue']) ?? '')) };
     if (typeof value === 'boolean' && !isBoolean(unit)) return { text: String(value) };
     if (isText || (typeof value === 'string' && Number.isNaN(size))) return { text: String(value) };
     return format(size, unit, decimals, zone);

@@ -11,7 +11,7 @@ import { Dashboard } from './dashboard';
 
 const MIN_MS = 5_000;
 const MAX_MS = 86_400e3;
-/** A dashboard that is still loading stays for at most this many more intervals. */
+/** A dashboard that is still without values stays for at most this many more intervals. */
 const MAX_WAITS = 3;
 
 export function Playlist() {
@@ -24,7 +24,11 @@ export function Playlist() {
     let waits = 0;
     const timer = setInterval(() => {
       // With a slow node, no dashboard would ever be seen.
-      if (document.querySelector('.dash .loading, .dash.loading') && ++waits <= MAX_WAITS) return;
+      if (
+        document.querySelector('.dash-panel.loading .placeholder, .dash.loading > .placeholder') &&
+        ++waits <= MAX_WAITS
+      )
+        return;
       waits = 0;
       setTurn((before) => before + 1);
     }, everyMs);
