@@ -67,7 +67,7 @@ tags:
   name: Rules in LogQL
 - description: >-
     These routes follow version 2 of Alertmanager's API. Give `amtool` or
-    Prometheus the URL `http://NODE:7400/alertmanager`.
+    Prometheus the URL `http://NODE:7400/alertmanager`, and Grafana `http://NODE:7400/mimir`.
   name: Alertmanager
 - description: These routes follow version 2 of Alertmanager's API.
   name: Silences
@@ -83,6 +83,10 @@ tags:
     These routes are Quorate's own. They store [Grafana's dashboard
     files](../guides/dashboards.md), unchanged and by tenant.
   name: Dashboards
+- description: >-
+    These routes follow Grafana's API. Dashboards [show what they
+    store](../guides/dashboards.md#mark-deploys-and-alerts).
+  name: Annotations
 - description: The routes below `/api/v1/admin` return 503 unless `enable_admin_api` is set.
   name: Storage
 - description: These routes are Quorate's own. They work without a majority.
@@ -737,7 +741,7 @@ paths:
       - Notification configuration
       x-role: rules@TENANT
     post:
-      description: "`warnings` names the keys that have no effect. A key that names a file of the nodes needs `admin@*`."
+      description: "`warnings` names the keys that have no effect. A key that names a file of the nodes needs `admin@*`. `<secret>` keeps the stored secret, unless the place that it is sent to has changed."
       operationId: post_alertmanager_api_v1_alerts
       parameters:
       - $ref: "#/components/parameters/tenant"
@@ -1275,6 +1279,420 @@ paths:
       tags:
       - Alertmanager
       x-role: read@TENANT
+  /api/annotations:
+    get:
+      description: The newest are first.
+      operationId: get_api_annotations
+      parameters:
+      - description: The start of the time range, in milliseconds since 1970.
+        in: query
+        name: from
+        required: false
+        schema:
+          type: integer
+      - description: Its end.
+        in: query
+        name: to
+        required: false
+        schema:
+          type: integer
+      - description: A tag that they must have.
+        in: query
+        name: tags
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: "`true` makes one of the tags enough."
+        in: query
+        name: matchAny
+        required: false
+        schema:
+          type: boolean
+      - description: The dashboard that they belong to.
+        in: query
+        name: dashboardUID
+        required: false
+        schema:
+          type: string
+      - description: The panel that they belong to.
+        in: query
+        name: panelId
+        required: false
+        schema:
+          type: integer
+      - description: "`alert` gives none, because alerts have their own history."
+        in: query
+        name: type
+        required: false
+        schema:
+          type: string
+      - description: "The most to return. Default: 100. At most 1,000."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: "#/components/schemas/Annotation"
+                type: array
+          description: List annotations
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List annotations
+      tags:
+      - Annotations
+      x-role: read@TENANT
+    post:
+      description: Grafana's field `data`, which its dashboards don't show, isn't stored.
+      operationId: post_api_annotations
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              description: Clients written in Go send 0 or `null` for what they leave out.
+              properties:
+                dashboardId:
+                  description: Refused without `dashboardUID`, because dashboards have no numbers here.
+                  type: integer
+                dashboardUID:
+                  description: The dashboard that shows it. Without one, dashboards find it by its tags.
+                  type: string
+                panelId:
+                  description: The only panel of that dashboard that shows it.
+                  type: integer
+                tags:
+                  description: At most 20.
+                  items:
+                    type: string
+                  type: array
+                text:
+                  description: What happened, in at most 64 KiB. A new annotation needs it.
+                  type: string
+                time:
+                  description: "In milliseconds since 1970. Default: now."
+                  type: integer
+                timeEnd:
+                  description: The end of a time range.
+                  type: integer
+              type: object
+        description: Add an annotation
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/AnnotationChange"
+          description: Add an annotation
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Add an annotation
+      tags:
+      - Annotations
+      x-role: write@TENANT
+  /api/annotations/graphite:
+    post:
+      operationId: post_api_annotations_graphite
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                data:
+                  description: The rest of it.
+                  type: string
+                tags:
+                  anyOf:
+                  - items:
+                      type: string
+                    type: array
+                  - type: string
+                  description: A list, or words between spaces.
+                what:
+                  description: The first line of the text.
+                  type: string
+                when:
+                  description: "In seconds since 1970. Default: now."
+                  type: integer
+              required:
+              - what
+              type: object
+        description: Add an annotation in Graphite's format
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/AnnotationChange"
+          description: Add an annotation in Graphite's format
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Add an annotation in Graphite's format
+      tags:
+      - Annotations
+      x-role: write@TENANT
+  "/api/annotations/{id}":
+    delete:
+      operationId: delete_api_annotations_id
+      parameters:
+      - description: The id of the annotation.
+        in: path
+        name: id
+        required: true
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/AnnotationChange"
+          description: Delete an annotation
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete an annotation
+      tags:
+      - Annotations
+      x-role: write@TENANT
+    get:
+      operationId: get_api_annotations_id
+      parameters:
+      - description: The id of the annotation.
+        in: path
+        name: id
+        required: true
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Annotation"
+          description: Get an annotation
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get an annotation
+      tags:
+      - Annotations
+      x-role: read@TENANT
+    patch:
+      description: >-
+        Only the times, the text and the tags can change. What is left out stays, but
+        `PUT` without `tags` removes them.
+      operationId: patch_api_annotations_id
+      parameters:
+      - description: The id of the annotation.
+        in: path
+        name: id
+        required: true
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              description: Clients written in Go send 0 or `null` for what they leave out.
+              properties:
+                dashboardId:
+                  description: Refused without `dashboardUID`, because dashboards have no numbers here.
+                  type: integer
+                dashboardUID:
+                  description: The dashboard that shows it. Without one, dashboards find it by its tags.
+                  type: string
+                panelId:
+                  description: The only panel of that dashboard that shows it.
+                  type: integer
+                tags:
+                  description: At most 20.
+                  items:
+                    type: string
+                  type: array
+                text:
+                  description: What happened, in at most 64 KiB. A new annotation needs it.
+                  type: string
+                time:
+                  description: "In milliseconds since 1970. Default: now."
+                  type: integer
+                timeEnd:
+                  description: The end of a time range.
+                  type: integer
+              type: object
+        description: Change an annotation
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/AnnotationChange"
+          description: Change an annotation
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Change an annotation
+      tags:
+      - Annotations
+      x-role: write@TENANT
+    put:
+      description: >-
+        Only the times, the text and the tags can change. What is left out stays, but
+        `PUT` without `tags` removes them.
+      operationId: put_api_annotations_id
+      parameters:
+      - description: The id of the annotation.
+        in: path
+        name: id
+        required: true
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              description: Clients written in Go send 0 or `null` for what they leave out.
+              properties:
+                dashboardId:
+                  description: Refused without `dashboardUID`, because dashboards have no numbers here.
+                  type: integer
+                dashboardUID:
+                  description: The dashboard that shows it. Without one, dashboards find it by its tags.
+                  type: string
+                panelId:
+                  description: The only panel of that dashboard that shows it.
+                  type: integer
+                tags:
+                  description: At most 20.
+                  items:
+                    type: string
+                  type: array
+                text:
+                  description: What happened, in at most 64 KiB. A new annotation needs it.
+                  type: string
+                time:
+                  description: "In milliseconds since 1970. Default: now."
+                  type: integer
+                timeEnd:
+                  description: The end of a time range.
+                  type: integer
+              type: object
+        description: Change an annotation
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/AnnotationChange"
+          description: Change an annotation
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Change an annotation
+      tags:
+      - Annotations
+      x-role: write@TENANT
   /api/beta/sketches:
     post:
       description: Send distributions to `sockets.statsd_listen` instead.
@@ -3504,6 +3922,12 @@ paths:
         required: true
         schema:
           type: string
+      - description: "The revision of one of its versions. Default: the newest."
+        in: query
+        name: revision
+        required: false
+        schema:
+          type: integer
       - $ref: "#/components/parameters/tenant"
       responses:
         "200":
@@ -3550,6 +3974,65 @@ paths:
       - basic: []
       - certificate: []
       summary: Get a dashboard
+      tags:
+      - Dashboards
+      x-role: read@TENANT
+  "/api/v1/dashboards/{uid}/versions":
+    get:
+      description: >-
+        The newest is first. To go back to one, get it by its `revision`, and save its
+        `json`.
+      operationId: get_api_v1_dashboards_uid_versions
+      parameters:
+      - description: The uid of the dashboard.
+        in: path
+        name: uid
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      $ref: "#/components/schemas/Dashboard"
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the versions of a dashboard
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the versions of a dashboard
       tags:
       - Dashboards
       x-role: read@TENANT
@@ -19889,6 +20372,630 @@ paths:
       tags:
       - Pushgateway
       x-role: write@TENANT
+  /mimir/alertmanager/api/v2/alerts:
+    get:
+      description: >-
+        The field `deliveries` is Quorate's own. It shows the state of each
+        notification.
+      operationId: get_mimir_alertmanager_api_v2_alerts
+      parameters:
+      - description: A label matcher, such as `severity="page"`. All must match.
+        in: query
+        name: filter
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: The name of a receiver, or a regular expression for it.
+        in: query
+        name: receiver
+        required: false
+        schema:
+          type: string
+      - description: A matcher for the labels of receivers, which include `name`.
+        in: query
+        name: receiver_matchers
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: "`false` leaves out alerts that are neither silenced nor inhibited."
+        in: query
+        name: active
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out silenced alerts."
+        in: query
+        name: silenced
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out inhibited alerts."
+        in: query
+        name: inhibited
+        required: false
+        schema:
+          type: boolean
+      - description: "Has no effect: an alert is routed as soon as it is accepted."
+        in: query
+        name: unprocessed
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: "#/components/schemas/RoutedAlert"
+                type: array
+          description: List routed alerts
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List routed alerts
+      tags:
+      - Alertmanager
+      x-role: read@TENANT
+    post:
+      description: If some alerts are invalid, the status is 400 and the valid ones are accepted.
+      operationId: post_mimir_alertmanager_api_v2_alerts
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              items:
+                $ref: "#/components/schemas/PostedAlert"
+              type: array
+        description: Send alerts
+        required: true
+      responses:
+        "200":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/JsonString413"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Send alerts
+      tags:
+      - Alertmanager
+      x-role: write@TENANT
+  /mimir/alertmanager/api/v2/alerts/groups:
+    get:
+      operationId: get_mimir_alertmanager_api_v2_alerts_groups
+      parameters:
+      - description: A label matcher, such as `severity="page"`. All must match.
+        in: query
+        name: filter
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: The name of a receiver, or a regular expression for it.
+        in: query
+        name: receiver
+        required: false
+        schema:
+          type: string
+      - description: A matcher for the labels of receivers, which include `name`.
+        in: query
+        name: receiver_matchers
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: "`false` leaves out alerts that are neither silenced nor inhibited."
+        in: query
+        name: active
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out silenced alerts."
+        in: query
+        name: silenced
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out inhibited alerts."
+        in: query
+        name: inhibited
+        required: false
+        schema:
+          type: boolean
+      - description: "Has no effect: an alert is routed as soon as it is accepted."
+        in: query
+        name: unprocessed
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out groups that a time interval mutes."
+        in: query
+        name: muted
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: "#/components/schemas/AlertGroup"
+                type: array
+          description: List alerts by notification group
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List alerts by notification group
+      tags:
+      - Alertmanager
+      x-role: read@TENANT
+  /mimir/alertmanager/api/v2/receivers:
+    get:
+      operationId: get_mimir_alertmanager_api_v2_receivers
+      parameters:
+      - description: A matcher for the labels of receivers, which include `name`.
+        in: query
+        name: receiver_matchers
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: "#/components/schemas/Receiver"
+                type: array
+          description: List receivers
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List receivers
+      tags:
+      - Alertmanager
+      x-role: read@TENANT
+  "/mimir/alertmanager/api/v2/silence/{id}":
+    delete:
+      operationId: delete_mimir_alertmanager_api_v2_silence_id
+      parameters:
+      - description: The id of the silence.
+        in: path
+        name: id
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/JsonString404"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Expire a silence
+      tags:
+      - Silences
+      x-role: rules@TENANT
+    get:
+      operationId: get_mimir_alertmanager_api_v2_silence_id
+      parameters:
+      - description: The id of the silence.
+        in: path
+        name: id
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Silence"
+          description: Get a silence
+          headers:
+            ETag:
+              description: The revision, for `If-Match`.
+              schema:
+                type: string
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/JsonString404"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get a silence
+      tags:
+      - Silences
+      x-role: read@TENANT
+  /mimir/alertmanager/api/v2/silences:
+    get:
+      operationId: get_mimir_alertmanager_api_v2_silences
+      parameters:
+      - description: Return only silences that have exactly this matcher.
+        in: query
+        name: filter
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: "`false` leaves out active silences."
+        in: query
+        name: active
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out silences that have not started."
+        in: query
+        name: pending
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out expired silences."
+        in: query
+        name: expired
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: "#/components/schemas/Silence"
+                type: array
+          description: List silences
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List silences
+      tags:
+      - Silences
+      x-role: read@TENANT
+    post:
+      description: With `id`, the request updates that silence.
+      operationId: post_mimir_alertmanager_api_v2_silences
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PostedSilence"
+        description: Create or update a silence
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  silenceID:
+                    type: string
+                required:
+                - silenceID
+                type: object
+          description: Create or update a silence
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/JsonString404"
+        "412":
+          $ref: "#/components/responses/JsonString412"
+        "413":
+          $ref: "#/components/responses/JsonString413"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Create or update a silence
+      tags:
+      - Silences
+      x-role: rules@TENANT
+  /mimir/alertmanager/api/v2/status:
+    get:
+      description: "`config.original` is the notification configuration with its secrets masked."
+      operationId: get_mimir_alertmanager_api_v2_status
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/AlertmanagerStatus"
+          description: Get the Alertmanager status
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the Alertmanager status
+      tags:
+      - Alertmanager
+      x-role: read@TENANT
+  /mimir/api/v1/alerts:
+    delete:
+      operationId: delete_mimir_api_v1_alerts
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Delete the notification configuration
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "412":
+          $ref: "#/components/responses/Json412"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete the notification configuration
+      tags:
+      - Notification configuration
+      x-role: rules@TENANT
+    get:
+      description: Secrets read `<secret>`.
+      operationId: get_mimir_api_v1_alerts
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: >-
+            The body holds the configuration as a string in `alertmanager_config`, and
+            templates by name in `template_files`.
+          headers:
+            ETag:
+              description: The revision, for `If-Match`.
+              schema:
+                type: string
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the notification configuration
+      tags:
+      - Notification configuration
+      x-role: rules@TENANT
+    post:
+      description: "`warnings` names the keys that have no effect. A key that names a file of the nodes needs `admin@*`. `<secret>` keeps the stored secret, unless the place that it is sent to has changed."
+      operationId: post_mimir_api_v1_alerts
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
+      requestBody:
+        content:
+          application/yaml: {}
+        description: >-
+          The body holds the configuration as a string in `alertmanager_config`, and
+          templates by name in `template_files`.
+        required: true
+      responses:
+        "201":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Set the notification configuration
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "412":
+          $ref: "#/components/responses/Json412"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Set the notification configuration
+      tags:
+      - Notification configuration
+      x-role: rules@TENANT
+  /mimir/api/v1/status/buildinfo:
+    get:
+      operationId: get_mimir_api_v1_status_buildinfo
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    additionalProperties: {}
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Tell Grafana that the configuration can be edited
+        "401":
+          $ref: "#/components/responses/Json401"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Tell Grafana that the configuration can be edited
+      tags:
+      - Notification configuration
+      x-role: any
   /opentelemetry/v1/logs:
     post:
       operationId: post_opentelemetry_v1_logs
@@ -22498,6 +23605,56 @@ components:
       - activeAlertmanagers
       - droppedAlertmanagers
       type: object
+    Annotation:
+      description: Times are in milliseconds since 1970.
+      properties:
+        created:
+          type: integer
+        dashboardUID:
+          description: Empty unless it belongs to one dashboard.
+          type: string
+        id:
+          type: integer
+        login:
+          description: Who created it.
+          type: string
+        panelId:
+          description: 0 unless it belongs to one panel.
+          type: integer
+        tags:
+          items:
+            type: string
+          type: array
+        text:
+          type: string
+        time:
+          type: integer
+        timeEnd:
+          type: integer
+        updated:
+          type: integer
+      required:
+      - id
+      - dashboardUID
+      - panelId
+      - time
+      - timeEnd
+      - text
+      - tags
+      - login
+      - created
+      - updated
+      type: object
+    AnnotationChange:
+      properties:
+        id:
+          type: integer
+        message:
+          type: string
+      required:
+      - message
+      - id
+      type: object
     ArchiveReads:
       description: What a node has read from the archive since its start.
       properties:
@@ -22925,6 +24082,11 @@ components:
       properties:
         bytes:
           type: integer
+        classic:
+          description: >-
+            For a file in Grafana's schema V2, the same dashboard in the Classic schema, to
+            which `report` refers.
+          type: string
         json:
           description: The text that was saved, byte for byte. It may begin with a byte order mark.
           type: string

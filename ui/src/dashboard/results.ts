@@ -143,10 +143,7 @@ export const withLabels = (template: string, labels: Labels) =>
 function legendOf({ legend, expr, format, isLogQl }: SampleQuery, labels: Labels): string | undefined {
   if (format === 'heatmap' && labels['le']) return labels['le'];
   if (legend === '__auto' && Object.keys(labels).length > 0) return undefined;
-  const name =
-    legend && legend !== '__auto'
-      ? withLabels(legend, labels)
-      : selectorOf(labels);
+  const name = legend && legend !== '__auto' ? withLabels(legend, labels) : selectorOf(labels);
   return name === '{}' && (!isLogQl || legend) ? expr : name || undefined;
 }
 
