@@ -461,14 +461,14 @@ receivers:
             text = text.replacen(old, new, 1);
         }
         let restored = restore_secrets(&text, STORED).map_err(|diagnostic| diagnostic.what)?;
-        let secrets = ["hunter2", "genie\"", "a/one", "a/two", "0123", "pager/v2"].into_iter();
+        let secrets = ["hunter2", "genie\n", "a/one", "a/two", "0123", "pager/v2"].into_iter();
         let found = BTreeMap::from_iter(secrets.filter_map(|secret| Some((restored.find(secret)?, secret))));
         Ok(Vec::from_iter(found.into_values()).join(" "))
     }
 
     #[test]
     fn a_mask_keeps_its_secret_through_other_changes() {
-        let all = "hunter2 genie\" a/one a/two 0123 pager/v2";
+        let all = "hunter2 genie\n a/one a/two 0123 pager/v2";
         for edit in [
             ("45s", "20s"),
             ("a@example.org", "b@example.org"),
@@ -532,8 +532,8 @@ receivers:
         for (global, stored, edited, why) in [
             (
                 &*plain,
-                "email_configs: [{require_tls: true}]",
-                "email_configs: [{to: a}]",
+                "email_configs: [{require_tls: true, auth_password: own}]",
+                "email_configs: [{auth_password: <secret>}]",
                 MOVED,
             ),
             (

@@ -8,8 +8,7 @@ use quorate_dashboards_api::{Annotation, AnnotationChange, AnnotationFilter, Ann
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 
-use crate::decide::{Decision, Limits};
-use crate::request::Response;
+use crate::limits::Limits;
 use crate::rows::{self, ANNOTATION_IDS, Rows};
 
 const MAX_TEXT_BYTES: usize = 64 << 10;
@@ -39,21 +38,19 @@ pub(crate) fn find(
     Ok(found)
 }
 
-/// A repetition of a request has the same `request_id`, and changes nothing more.
+/// The id of the annotation, and the rows to commit. A repetition of a request has the same `request_id`, and changes nothing more.
 pub(crate) fn change(
     (tenant, request_id): (&str, u64),
     change: &AnnotationChange,
     stored: &Rows,
     limits: Limits,
     now_ms: i64,
-) -> Result<Decision, ApiError> {
-    let (id, rows) = match change {
+) -> Result<(u64, Vec<Row>), ApiError> {
+    Ok(match change {
         AnnotationChange::Add(annotation) => add((tenant, request_id), annotation, stored, limits, now_ms)?,
         AnnotationChange::Update(id, patch) => (*id, update(tenant, (*id, patch), stored, limits, now_ms)?),
         AnnotationChange::Delete(id) => (*id, delete(tenant, *id, stored)),
-    };
-    let response = Response::Annotated(id);
-    Ok(Decision { rows, response })
+    })
 }
 
 fn add(

@@ -8,48 +8,10 @@ use quorate_dashboards_api::Summary;
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 
+use crate::limits::{Limits, counted_bytes};
 use crate::request::{Change, Draft, Request, Response};
 use crate::rows::{self, PREFIX, Rows, Stored, find};
 use crate::{annotations, versions};
-
-/// A dashboard counts for at least this many bytes. That bounds the number of rows, which every flush and every new leader
-/// copies.
-pub(crate) const MIN_BYTES: usize = 4 << 10;
-
-/// What a tenant may store. Bytes are those of rows, so they are counted after compression. Tenants share no limit of bytes, so
-/// none can use up the room of another.
-#[derive(Debug, Clone, Copy)]
-pub struct Limits {
-    /// The most dashboards of a tenant.
-    pub tenant_dashboards: usize,
-    /// The most bytes of a tenant's dashboards. Their earlier versions may take as many, and so may its annotations.
-    pub tenant_bytes: usize,
-    /// The most earlier versions of a dashboard.
-    pub versions: usize,
-    /// The most annotations of a tenant.
-    pub annotations: usize,
-    /// The most tenants with dashboards, and with annotations. Every replica of the rules group holds theirs in memory.
-    pub tenants: usize,
-}
-
-impl Limits {
-    /// The limits of every cluster.
-    pub const STANDARD: Limits = Limits {
-        tenant_dashboards: 1_000,
-        tenant_bytes: 8 << 20,
-        versions: 20,
-        annotations: 10_000,
-        tenants: 1_000,
-    };
-
-    pub(crate) fn too_many_tenants(self, things: &str) -> ApiError {
-        let what = format!(
-            "{} tenants may have {things}, and that many have them; ask the cluster's operator",
-            self.tenants
-        );
-        ApiError::new(ErrorCode::TooLarge, what)
-    }
-}
 
 /// What follows from a request.
 #[derive(Debug)]
@@ -132,7 +94,9 @@ pub fn decide(request: &Request, stored: &Rows, limits: Limits, now_ms: i64) -> 
             Ok(Response::Annotations(annotations::find(tenant, filter, stored)?).into())
         }
         Request::Annotate(tenant, id, change) => {
-            annotations::change((tenant, *id), change, stored, limits, now_ms)
+            let (id, rows) = annotations::change((tenant, *id), change, stored, limits, now_ms)?;
+            let response = Response::Annotated(id);
+            Ok(Decision { rows, response })
         }
     }
 }
@@ -204,10 +168,6 @@ fn check_revision(uid: &str, expected: Option<u64>, old: Option<&Summary>) -> Re
         (Some(_), None) => format!("the dashboard {uid:?} was deleted; save it as a new one"),
     };
     Err(ApiError::new(ErrorCode::Conflict, what))
-}
-
-pub(crate) fn counted_bytes(key: &[u8], value: &[u8]) -> usize {
-    MIN_BYTES.max(key.len() + value.len())
 }
 
 fn check_limits(

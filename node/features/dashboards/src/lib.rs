@@ -5,6 +5,7 @@
 
 mod annotations;
 mod decide;
+mod limits;
 mod request;
 mod rows;
 mod service;
@@ -12,7 +13,8 @@ mod service;
 mod tests;
 mod versions;
 
-pub use decide::{Decision, Limits, decide};
+pub use decide::{Decision, decide};
+pub use limits::Limits;
 pub use request::{Change, DashboardGroup, Draft, Request, Response};
 pub use rows::{PREFIX, Packed, is_own_key, read_row, tenant_prefix};
 pub use service::Dashboards;

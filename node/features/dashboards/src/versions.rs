@@ -5,7 +5,7 @@ use quorate_api::ApiError;
 use quorate_cluster::table::Row;
 use quorate_dashboards_api::Summary;
 
-use crate::decide::{Limits, counted_bytes};
+use crate::limits::{Limits, counted_bytes};
 use crate::rows::{self, Rows, Stored};
 
 /// The rows that keep the value of a dashboard that is being replaced, and that remove the versions beyond the limits.

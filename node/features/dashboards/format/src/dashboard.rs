@@ -4,15 +4,13 @@ use serde_json::Value;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::json::{list, shortened, text};
-use crate::panels::panels_of;
+use crate::panels::{MAX_PANELS, panels_of};
 use crate::queries::Queries;
 use crate::report::Report;
 use crate::{v2, warnings};
 
 /// The size of the largest file. Node Exporter Full has about a quarter of it.
 pub const MAX_BYTES: usize = 2 << 20;
-/// The maximum number of panels and rows in a file.
-pub const MAX_PANELS: usize = 2_000;
 /// Grafana has at most 40 characters, but published files have more.
 const MAX_UID_CHARS: usize = 128;
 const MAX_TITLE_CHARS: usize = 255;

@@ -26,7 +26,11 @@ pub(crate) fn check_reducers(ids: &Value, missing: &mut Missing) {
 /// Grafana gives an old panel its new type at once, but converts its settings only when it is first shown.
 fn type_of(panel: &Value) -> &str {
     let old = text(&panel["autoMigrateFrom"]);
-    if SUPPORTED.old_panels.contains(&old) { old } else { text(&panel["type"]) }
+    if SUPPORTED.old_panels.contains(&old) {
+        old
+    } else {
+        text(&panel["type"])
+    }
 }
 
 /// Returns false for an unknown type, whose other keys mean nothing to us.

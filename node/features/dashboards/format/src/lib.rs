@@ -19,7 +19,8 @@ mod transformations;
 mod v2;
 mod warnings;
 
-pub use dashboard::{Dashboard, Error, MAX_BYTES, MAX_PANELS};
+pub use dashboard::{Dashboard, Error, MAX_BYTES};
+pub use panels::MAX_PANELS;
 pub use queries::{Queries, Query, Variable};
 pub use references::reference_at;
 pub use report::{Problem, Report};

@@ -6,6 +6,9 @@ use serde_json::Value;
 
 use crate::json::{list, text};
 
+/// The maximum number of panels and rows in a file.
+pub const MAX_PANELS: usize = 2_000;
+
 /// A panel or a row.
 pub(crate) struct Panel<'a> {
     /// A JSON pointer into the dashboard.

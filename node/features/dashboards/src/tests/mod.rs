@@ -11,7 +11,7 @@ use quorate_proto::ErrorCode;
 mod annotations;
 mod versions;
 
-use crate::decide::MIN_BYTES;
+use crate::limits::MIN_BYTES;
 use crate::rows::{Stored, decode_revision};
 use crate::{Change, Draft, Limits, Packed, Request, Response, decide};
 

@@ -33,6 +33,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("GET", "/influx/health", Nothing),
     ("GET", "/api/v1/status/buildinfo", Login),
     ("GET", "/alertmanager/api/v1/status/buildinfo", Login),
+    ("GET", "/mimir/api/v1/status/buildinfo", Login),
     ("GET", "/api/v1/features", Login),
     ("GET", "/api/v1/format_query?query=up", Login),
     ("GET", "/api/v1/parse_query?query=up", Login),

@@ -5,8 +5,8 @@ use std::collections::{BTreeSet, HashSet};
 use serde_json::{Value, json};
 
 use super::{parts, without_nulls};
-use crate::MAX_PANELS;
 use crate::json::{list, shortened, text};
+use crate::panels::MAX_PANELS;
 
 const COLUMNS: u64 = 24;
 /// The height of a row of the grid with its gap, in pixels.
