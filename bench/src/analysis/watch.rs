@@ -156,7 +156,8 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
     })?;
     gauges.write(
         &Tenant::new("watch", node.targets.clone()),
-        end_s + HOUR_S - args.days * DAY_S,
+        // The present is up to two hours after `end_s`, and the retention counts from it.
+        end_s + 2 * HOUR_S + 5 * MINUTE_S - args.days * DAY_S,
         plain_s,
     )?;
     node.await_quiet(Duration::from_secs(args.quiet_seconds))?;
