@@ -474,7 +474,7 @@ receivers:
             ("a@example.org", "b@example.org"),
             ("to: ", "require_tls: true\n        to: "),
             ("max_alerts: 1", "max_alerts: 2"),
-            ("name: \"pager\"", "name: phone"),
+            ("name: pager", "name: phone"),
             (
                 "routing_key",
                 "details: {runbook_url: 'http://wiki/'}\n        routing_key",
@@ -491,7 +491,7 @@ receivers:
         ] {
             assert_eq!(after(&[edit]).as_deref(), Ok(all), "{edit:?}");
         }
-        let first = "- url: \"<secret>\"\n        max_alerts: 1\n      ";
+        let first = "- url: \"https://<secret>\"\n        max_alerts: 1\n      ";
         assert_eq!(after(&[(first, "")]), Ok(all.replace("a/one ", "")));
     }
 
