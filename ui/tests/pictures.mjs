@@ -19,7 +19,7 @@ try {
     await fetch(`${cluster.url(round % 3)}/api/v1/query?query=sum(traffic)`);
     await new Promise((resolve) => setTimeout(resolve, 250));
   }
-  const { page } = await open(browser, { width: 1_280, height: 1_005 });
+  const { page } = await open(browser, { width: 1_280, height: 895 });
   await page.goto(`${cluster.url()}/?from=now-${PAST_S - 20}s`);
   await settled(page);
   await until(
