@@ -38,7 +38,7 @@ struct State<I> {
     term: u64,
     /// On a follower, when it last confirmed its leader. On a leader, when it sent what a majority last confirmed.
     leadership: LastTime<I>,
-    /// On a leader, when it sent what all members last confirmed.
+    /// On a leader, when it sent what all members last confirmed, apart from absent ones.
     all_members: LastTime<I>,
     /// On a leader, at most one for each member.
     members: Vec<Accepted<I>>,
@@ -102,7 +102,7 @@ impl<R: AsyncRuntime> Confirmations<R> {
         }
     }
 
-    /// Notes that all members have confirmed this leader of `term` whenever `confirmed` rises.
+    /// Notes that all members but the absent ones have confirmed this leader of `term` whenever `confirmed` rises.
     pub(crate) fn lead(&self, term: u64, confirmed: &SharedTime<R::Instant>) {
         let mut state = self.state.lock();
         if state.enter(term) {

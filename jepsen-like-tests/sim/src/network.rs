@@ -35,6 +35,8 @@ const VOTE: u32 = 2;
 pub(crate) const PRE_VOTE: u32 = 3;
 pub(crate) const TRANSFER_LEADER: u32 = 4;
 pub(crate) const NODE_HEARTBEAT: u32 = 11;
+/// A version and a length.
+const EMPTY_LIST_BYTES: usize = 2;
 
 /// Messages in flight in one stream at most.
 const WINDOW: usize = 64;
@@ -94,6 +96,8 @@ struct HubState {
     listeners: BTreeMap<(Address, Address), Vec<oneshot::Sender<()>>>,
     /// How many messages of each kind were sent.
     sent: BTreeMap<u32, u64>,
+    /// How many of the node heartbeats named a group.
+    naming_heartbeats: u64,
     /// Control messages of this kind are lost.
     lost_kind: Option<u32>,
     conditions: Conditions,
@@ -116,6 +120,7 @@ impl Hub {
             cuts: BTreeMap::new(),
             listeners: BTreeMap::new(),
             sent: BTreeMap::new(),
+            naming_heartbeats: 0,
             lost_kind: None,
             conditions,
             impairments: Impairments::default(),
@@ -180,6 +185,11 @@ impl Hub {
         let state = self.state.lock();
         let chosen = state.sent.iter().filter(|(kind, _)| is_chosen(**kind));
         chosen.map(|(_, count)| count).sum()
+    }
+
+    /// How many node heartbeats have named a group so far. The others only find out whether a node is down.
+    pub(crate) fn naming_heartbeats(&self) -> u64 {
+        self.state.lock().naming_heartbeats
     }
 
     /// Loses all control messages of one kind from now on, or of none.
@@ -503,6 +513,9 @@ impl Network for Link {
             };
             hub.state.lock().listeners.remove(&(from, place));
             let path = hub.connect(from, place, false)?;
+            if kind == NODE_HEARTBEAT && payload.len() > EMPTY_LIST_BYTES {
+                hub.state.lock().naming_heartbeats += 1;
+            }
             if !hub.admit(kind) || !hub.carry_along(&path, Size::Other(payload.len())).await {
                 return std::future::pending().await;
             }

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_raft_log::{AsyncRuntime, Group, Role};
+use quorate_raft_log::{AsyncRuntime, Group, LogPosition, Role};
 
 use crate::content::Order;
 use crate::network::{Address, Conditions, HEARTBEAT, NODE_HEARTBEAT, PRE_VOTE, TRANSFER_LEADER};
@@ -37,6 +37,8 @@ const REPORTS_WITHIN: Duration = Duration::from_millis(1_300);
 const PAUSES_WITHIN: Duration = Duration::from_millis(600);
 /// A write's last progress, and two heartbeats that find no more.
 const WAKES_WITHIN: Duration = Duration::from_millis(1_200);
+/// Two seconds of failed heartbeats, and an attempt to replicate that was under way.
+const ABSENT_WITHIN: Duration = Duration::from_secs(8);
 /// How long a sync hangs. It is less than the stall timeout, so the log's watchdog doesn't help.
 const HANGS: Duration = Duration::from_secs(4);
 
@@ -59,6 +61,8 @@ pub(crate) enum Trap {
     CutLeader(Lost),
     /// One follower is cut off from the leader, and still reaches the others.
     CutFollower(Lost),
+    /// One follower misses a write, and stays cut off from the leader until it is absent.
+    FollowerAbsent,
     /// The leader's disk hangs in a write.
     LeaderDiskHangs,
     /// The disks of all followers hang in a write.
@@ -75,6 +79,7 @@ pub(crate) fn traps(seed: u64) -> Vec<Trap> {
         Trap::LeaderDiskHangs,
         Trap::FollowerDisksHang,
         Trap::OfferLost,
+        Trap::FollowerAbsent,
     ];
     for lost in [Lost::FromLeader, Lost::ToLeader, Lost::Both] {
         all.extend([Trap::CutLeader(lost), Trap::CutFollower(lost)]);
@@ -227,6 +232,7 @@ impl Idle {
                 hub.heal(&links);
                 self.keeps_leader()
             }
+            Trap::FollowerAbsent => self.follower_absent().await,
             Trap::LeaderDiskHangs => {
                 self.with_hung_disks(&[self.leader], self.sends_own_heartbeats())
                     .await
@@ -284,12 +290,34 @@ impl Idle {
                 self.world.hub.heal(&links);
                 limit += BACKOFF;
             }
-            let is_applied = || groups(&self.world).all(|group| group.applied() >= Some(position));
-            let applied = within(limit, is_applied).await;
-            let late = format!("a follower has not applied {position} after {limit:?}");
-            require(applied, "commit_not_applied", late)?;
+            self.all_apply(position, limit).await?;
         }
         Ok(())
+    }
+
+    async fn follower_absent(&self) -> Result<(), Broken> {
+        let (hub, links) = (&self.world.hub, self.links(&self.followers[..1], Lost::Both));
+        hub.cut(&links);
+        let written = self.write().await;
+        R::sleep(ABSENT_WITHIN).await;
+        let own_heartbeats = || hub.sent(|kind| kind == HEARTBEAT);
+        let before = own_heartbeats();
+        R::sleep(QUIET).await;
+        let sent = own_heartbeats() - before;
+        hub.heal(&links);
+        let Ok(WriteResponse::Done(position, ..)) = written else {
+            return Err(("not_live", "a majority commits no write".into()));
+        };
+        let detail = format!("the group sent {sent} heartbeats of its own while a follower was absent");
+        require(sent == 0, "not_quiescent", detail)?;
+        self.all_apply(position, APPLIES_WITHIN + BACKOFF).await
+    }
+
+    async fn all_apply(&self, position: LogPosition, limit: Duration) -> Result<(), Broken> {
+        let is_applied = || groups(&self.world).all(|group| group.applied() >= Some(position));
+        let applied = within(limit, is_applied).await;
+        let late = format!("a follower has not applied {position} after {limit:?}");
+        require(applied, "commit_not_applied", late)
     }
 
     fn keeps_leader(&self) -> Result<(), Broken> {
@@ -313,7 +341,8 @@ impl Idle {
 
     /// Only openraft's own heartbeats stop if openraft hangs, so no others may keep the followers waiting.
     async fn sends_own_heartbeats(&self) -> Result<(), Broken> {
-        let sent = || [NODE_HEARTBEAT, HEARTBEAT].map(|kind| self.world.hub.sent(|other| other == kind));
+        let hub = &self.world.hub;
+        let sent = || [hub.naming_heartbeats(), hub.sent(|kind| kind == HEARTBEAT)];
         R::sleep(WAKES_WITHIN).await;
         let before = sent();
         R::sleep(WAKES_WITHIN).await;
@@ -354,6 +383,6 @@ mod tests {
         for trap in (0..200).flat_map(traps) {
             *times.entry(format!("{trap:?}")).or_insert(0) += 1;
         }
-        assert!(times.len() == 11 && times.values().all(|n| *n >= 4), "{times:?}");
+        assert!(times.len() == 12 && times.values().all(|n| *n >= 4), "{times:?}");
     }
 }

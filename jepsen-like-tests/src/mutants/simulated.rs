@@ -27,7 +27,9 @@ const fn bug(name: &'static str, expected: &'static [&'static str]) -> Simulated
 /// Every planted bug of the log and the store, but for those that take what the simulation leaves out: a crash
 /// inside a call of the store (`meta_before_slab`, `snapshot_not_atomic`) and bit rot (`wal_checksum_skipped`).
 /// Those that real nodes show too are explained at [`MUTANTS`](super::MUTANTS).
-const SIMULATED: [Simulated; 30] = [
+const SIMULATED: [Simulated; 31] = [
+    // RFT-17: replication to an absent member doesn't go on when its node is back.
+    bug("absent_member_not_woken", &["commit_not_applied"]),
     // After a power cut, a node may itself find that its log lacks what it has acknowledged, and refuse to go on.
     bug(
         "ack_before_fsync",

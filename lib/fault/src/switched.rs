@@ -6,6 +6,7 @@ use std::sync::{Once, OnceLock};
 
 /// All planted bugs.
 pub const MUTANTS: &[&str] = &[
+    "absent_member_not_woken",
     "ack_before_fsync",
     "ack_before_quorum",
     "acknowledged_before_commit",

@@ -31,8 +31,8 @@ use crate::contact::Contact;
 use crate::log::{DeviceOp, LogDevice, LogStore, LogView, LogWriter, RecoveredLog};
 use crate::machine::{Machine, MachineState, SnapshotOut, StateMachine};
 use crate::net::{
-    Contradictions, LeaderFlags, Network, OnContradiction, PeerFactory, Peers, PurgeHolds, SentCommitted,
-    Server, Spares, Transfers,
+    AbsentMembers, Contradictions, LeaderFlags, Network, OnContradiction, PeerFactory, Peers, PurgeHolds,
+    SentCommitted, Server, Spares, Transfers,
 };
 use crate::position::{GroupId, LogKey, LogPosition, ReplicaId};
 use crate::runtime::TokioRuntime;
@@ -47,7 +47,7 @@ pub use read_quorum::LastVote;
 pub use status::{GroupStatus, Leadership, Role, WaitError};
 
 pub(crate) use departure::LeftRequest;
-pub(crate) use quiescence::{Confirmation, Standing};
+pub(crate) use quiescence::{Confirmation, NodeHeartbeats, Standing};
 pub(crate) use status::OnGroupFatal;
 
 /// Why a group could not be opened.
@@ -187,6 +187,7 @@ impl<R: AsyncRuntime> Group<R> {
             contact: contact.clone(),
             flags: LeaderFlags::default(),
             confirmations: Confirmations::new(log.replica, config.election_timeout_max()),
+            absent: AbsentMembers::default(),
             sent_committed: SentCommitted::default(),
             spares: Arc::new(Spares::new(
                 Duration::from_millis(config.spare_lag_ms),
@@ -282,6 +283,8 @@ impl<R: AsyncRuntime> Group<R> {
         if let Err(error) = self.inner.raft.shutdown().await {
             tracing::warn!(log = %self.inner.log, %error, "the group did not stop cleanly");
         }
+        // openraft doesn't end the streams that wait for them.
+        self.inner.peers.absent.set(Vec::new());
         self.inner.activity.note_change();
     }
 }

@@ -3,6 +3,8 @@
 //! - **A leader** is named in node heartbeats while all members have its whole log, or while it makes progress. Otherwise
 //!   openraft sends heartbeats of its own. Those stop if openraft hangs on its disk, and their responses wait for the
 //!   followers' disks.
+//! - **A member whose node is down** is *absent* if the others are a majority. The leader waits neither for its
+//!   confirmations nor for its log, and sends it nothing but its part of node heartbeats (`net/absent.rs`).
 //! - **A follower** confirms a heartbeat only if it has the vote and the entries that the leader believes it to have.
 //!   Otherwise it gets one of openraft's, which repairs the difference. A newer commit index is passed to openraft.
 //! - **A leader without a quorum** is named in none, and sends none of its own (`check_quorum.rs`).
@@ -30,7 +32,7 @@ use crate::config::GroupConfig;
 use crate::confirmations::Source;
 use crate::log::StoredVote;
 use crate::net::frame::{self, GroupHeartbeat};
-use crate::position::LogPosition;
+use crate::position::{LogPosition, ReplicaId};
 use crate::type_config::{TypeConfig, log_id, position, random_fraction};
 
 type Metrics<R> = RaftMetrics<TypeConfig<R>>;
@@ -43,6 +45,17 @@ pub(crate) enum Standing<I> {
     QuiescentLeader,
     /// Nothing, for as long as this time of its leader's heartbeats keeps rising.
     QuiescentFollower(SharedTime<I>),
+}
+
+/// The node heartbeats that are being put together, as one group sees them.
+pub(crate) trait NodeHeartbeats<I> {
+    /// It rises whenever all of them were confirmed, apart from those for nodes that are down.
+    fn confirmed(&self) -> &SharedTime<I>;
+
+    /// Whether the node of a member is down. That node gets a heartbeat from now on, even if no group is named in it.
+    fn is_down(&mut self, member: ReplicaId) -> bool;
+
+    fn add(&mut self, heartbeat: GroupHeartbeat);
 }
 
 /// What a follower makes of its part of a node heartbeat.
@@ -121,13 +134,11 @@ impl<R: AsyncRuntime> GroupInner<R> {
         self.activity.note_change();
     }
 
-    /// Does what is due at `now`, and returns when to call it next. `send` takes this group's part of node heartbeats,
-    /// and `confirmed` rises whenever all of those were confirmed.
+    /// Does what is due at `now`, and returns when to call it next.
     pub(crate) fn run_timers(
         self: &Arc<Self>,
         now: R::Instant,
-        confirmed: &SharedTime<R::Instant>,
-        send: impl FnMut(GroupHeartbeat),
+        heartbeats: &mut impl NodeHeartbeats<R::Instant>,
     ) -> (R::Instant, Standing<R::Instant>) {
         let beat = self.quiescence.beats.next(now, self.config.heartbeat_rest());
         let timers = &mut *self.quiescence.timers.lock();
@@ -143,17 +154,20 @@ impl<R: AsyncRuntime> GroupInner<R> {
             if timers.next_heartbeat.is_none_or(|at| at <= now) {
                 (timers.last_heartbeat, timers.next_heartbeat) = (now, Some(beat));
                 if self.check_quorum() {
+                    self.peers.absent.set(Vec::new());
                     timers.next_heartbeat = Some(now + interval);
-                } else if !self.add_heartbeats(timers, confirmed, send) {
+                } else if let Some(named) = self.add_heartbeats(timers, heartbeats) {
+                    standing = named;
+                } else {
+                    self.peers.absent.set(Vec::new());
                     self.send_own_heartbeats();
-                } else if timers.busy_at.is_none() {
-                    standing = Standing::QuiescentLeader;
                 }
             }
             timers.next_heartbeat
         } else {
             timers.next_heartbeat = None;
             self.peers.flags.is_paused.store(false, Relaxed);
+            self.peers.absent.set(Vec::new());
             let left = self.run_election_timer(timers, now);
             if let Some(heard) = self.contact.shared().filter(|_| timers.campaign_at.is_none()) {
                 standing = Standing::QuiescentFollower(heard);
@@ -209,34 +223,43 @@ impl<R: AsyncRuntime> GroupInner<R> {
         }
     }
 
-    /// Gives `send` a heartbeat for each other member. Returns false if the group has to send its own instead.
+    /// Adds a heartbeat for each other member. Returns `None` if the group has to send its own instead.
     fn add_heartbeats(
         &self,
         timers: &mut Timers<R::Instant>,
-        confirmed: &SharedTime<R::Instant>,
-        mut send: impl FnMut(GroupHeartbeat),
-    ) -> bool {
+        heartbeats: &mut impl NodeHeartbeats<R::Instant>,
+    ) -> Option<Standing<R::Instant>> {
         let metrics = self.quiescence.metrics.borrow_watched();
         let (ServerState::Leader, Some(members)) = (metrics.state, &metrics.replication) else {
-            return false;
+            return None;
         };
         let (term, own) = (metrics.current_term, self.log.replica);
+        let others = members.keys().copied().filter(|member| *member != own);
+        let down: Vec<ReplicaId> = others.filter(|member| heartbeats.is_down(*member)).collect();
+        let mut voters = metrics.membership_config.membership().get_joint_config().iter();
+        let has_majority =
+            voters.all(|set| set.iter().filter(|id| down.contains(id)).count() * 2 < set.len());
+        let absent = if has_majority { down } else { Vec::new() };
         let applied = metrics.last_applied.map(|id| id.index);
-        let mut reached = members.values().map(|id| id.map(|id| id.index)).chain([applied]);
+        let present = members.iter().filter(|(member, _)| !absent.contains(member));
+        let mut reached = present.map(|(_, id)| id.map(|id| id.index)).chain([applied]);
         let is_busy = reached.any(|index| index < metrics.last_log_index)
             || self.inflight.available_permits() < self.config.max_inflight_bytes;
         let before = std::mem::replace(&mut timers.busy_at, is_busy.then_some(applied));
         let is_stuck = (is_busy && before == Some(applied)) || self.is_stalled();
         let has_offered = timers.offered_in == Some(term) && !mutant!("quiescent_after_offer");
         if has_offered || (is_stuck && !mutant!("quiescent_while_stuck")) {
-            return false;
+            return None;
         }
+        self.peers.absent.set(absent);
         let commit = metrics.cluster_committed.as_ref().map(position);
         self.peers.sent_committed.note(commit);
-        self.peers.confirmations.lead(term, confirmed);
-        self.contact.share(confirmed);
+        if has_majority {
+            self.peers.confirmations.lead(term, heartbeats.confirmed());
+            self.contact.share(heartbeats.confirmed());
+        }
         for (member, matched) in members.iter().filter(|(member, _)| **member != own) {
-            send(GroupHeartbeat {
+            heartbeats.add(GroupHeartbeat {
                 group: self.log.group,
                 member: *member,
                 term,
@@ -245,7 +268,11 @@ impl<R: AsyncRuntime> GroupInner<R> {
                 commit,
             });
         }
-        true
+        Some(if has_majority && !is_busy {
+            Standing::QuiescentLeader
+        } else {
+            Standing::Active
+        })
     }
 
     /// Has openraft send heartbeats to all members.

@@ -4,14 +4,16 @@
 //! would say. The peer compares it with its replica, and answers which groups it can't confirm. Neither side wakes a
 //! group for that, so an idle group is *quiescent*: it has no timer, runs no task, and sends no message. While all groups
 //! of a node are quiescent, the same messages are repeated without a look at them ([`crate::activity`]).
+//! A peer that is down changes nothing in that: its heartbeat only finds out when it is back.
 //!
 //! Nothing is agreed on for this. A group stays quiescent only for as long as its leader goes on naming it and its
 //! followers go on confirming. Every doubt ends in Raft's own heartbeats or in an election (`group/quiescence.rs`).
 
 mod receiver;
 mod sender;
+mod silence;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -21,10 +23,13 @@ use tokio::sync::mpsc;
 
 use crate::activity::{Activity, RECHECK_AFTER, SharedTime, Version};
 use crate::beats::Beats;
-use crate::group::{Group, GroupInner, Standing};
+use crate::group::{Group, GroupInner, NodeHeartbeats, Standing};
+use crate::net::frame::GroupHeartbeat;
 use crate::net::{Network, Target};
+use crate::position::ReplicaId;
 pub(crate) use receiver::HeartbeatReceiver;
 use sender::{HeartbeatRound, HeartbeatSender, NodeHeartbeat};
+use silence::Peer;
 
 /// How long the task sleeps while there is no group.
 const WITHOUT_GROUPS: Duration = Duration::from_secs(60);
@@ -58,7 +63,7 @@ impl<R: AsyncRuntime> Liveness<R> {
 }
 
 struct Timers<R: AsyncRuntime> {
-    sender: Arc<HeartbeatSender>,
+    sender: Arc<HeartbeatSender<R>>,
     activity: Arc<Activity>,
     beats: Beats<R::Instant>,
     groups: Vec<Weak<GroupInner<R>>>,
@@ -75,6 +80,40 @@ struct Idle<R: AsyncRuntime> {
     round: Arc<HeartbeatRound<R>>,
     /// When the leaders of the other groups were last heard of, and how long they may be silent.
     leaders: Vec<(SharedTime<R::Instant>, Duration)>,
+}
+
+/// The round that is being put together, while it is the turn of one group.
+struct Turn<'a, R: AsyncRuntime> {
+    group: &'a Arc<GroupInner<R>>,
+    sender: &'a HeartbeatSender<R>,
+    down: &'a BTreeSet<Peer>,
+    messages: &'a mut BTreeMap<Peer, NodeHeartbeat<R>>,
+    confirmed: &'a SharedTime<R::Instant>,
+}
+
+impl<R: AsyncRuntime> Turn<'_, R> {
+    fn message_to(&mut self, replica: ReplicaId) -> &mut NodeHeartbeat<R> {
+        let group = self.group.log.group;
+        let target = Target { group, replica };
+        let peer = self.sender.peer_of(target);
+        let new = || NodeHeartbeat::new(peer, self.down.contains(&peer), target, &self.group.config);
+        self.messages.entry(peer).or_insert_with(new)
+    }
+}
+
+impl<R: AsyncRuntime> NodeHeartbeats<R::Instant> for Turn<'_, R> {
+    fn confirmed(&self) -> &SharedTime<R::Instant> {
+        self.confirmed
+    }
+
+    fn is_down(&mut self, member: ReplicaId) -> bool {
+        self.message_to(member).is_down()
+    }
+
+    fn add(&mut self, heartbeat: GroupHeartbeat) {
+        let group = Arc::downgrade(self.group);
+        self.message_to(heartbeat.member).add(heartbeat, group);
+    }
 }
 
 impl<R: AsyncRuntime> Timers<R> {
@@ -120,17 +159,17 @@ impl<R: AsyncRuntime> Timers<R> {
         let (version, confirmed) = (self.activity.version(), SharedTime::new());
         let (mut due, mut rest, mut is_idle) = (now + WITHOUT_GROUPS, WITHOUT_GROUPS, true);
         let (mut messages, mut leaders) = (BTreeMap::new(), Vec::<(SharedTime<_>, Duration)>::new());
+        let down = self.sender.down_peers(now);
         self.groups.retain(|weak| {
             let Some(group) = weak.upgrade() else { return false };
-            let (next, standing) = group.run_timers(now, &confirmed, |heartbeat| {
-                let target = Target {
-                    group: heartbeat.group,
-                    replica: heartbeat.member,
-                };
-                let peer = self.sender.peer_of(target);
-                let new = || NodeHeartbeat::new(peer, target, &group.config);
-                messages.entry(peer).or_insert_with(new).add(heartbeat, weak);
-            });
+            let mut turn = Turn {
+                group: &group,
+                sender: &self.sender,
+                down: &down,
+                messages: &mut messages,
+                confirmed: &confirmed,
+            };
+            let (next, standing) = group.run_timers(now, &mut turn);
             (due, rest) = (due.min(next), rest.min(group.config.heartbeat_rest()));
             match standing {
                 Standing::Active => is_idle = false,

@@ -10,18 +10,18 @@ use openraft::AsyncRuntime;
 use parking_lot::Mutex;
 use quorate_fault::mutant;
 
+use super::silence::{Peer, Silence};
 use crate::activity::{Activity, SharedTime};
 use crate::config::GroupConfig;
 use crate::group::GroupInner;
 use crate::net::frame::{self, FrameError, GroupHeartbeat, Unconfirmed};
 use crate::net::{Control, Network, NetworkError, Target};
 
-/// A peer's node. A replica on an unknown node stands for a node of its own.
-type Peer = Result<u64, Target>;
-
 /// The heartbeats for one peer.
 pub(super) struct NodeHeartbeat<R: AsyncRuntime> {
     peer: Peer,
+    /// Whether the peer was down when the groups were named. They then don't count on its response.
+    is_down: bool,
     /// Any replica on that peer.
     target: Target,
     /// Without a response in this time, the next heartbeat is sent early.
@@ -35,9 +35,10 @@ pub(super) struct NodeHeartbeat<R: AsyncRuntime> {
 }
 
 impl<R: AsyncRuntime> NodeHeartbeat<R> {
-    pub(super) fn new(peer: Peer, target: Target, config: &GroupConfig) -> Self {
+    pub(super) fn new(peer: Peer, is_down: bool, target: Target, config: &GroupConfig) -> Self {
         Self {
             peer,
+            is_down,
             target,
             interval: Duration::from_millis(config.heartbeat_interval_ms),
             lease: config.election_timeout_max(),
@@ -47,9 +48,13 @@ impl<R: AsyncRuntime> NodeHeartbeat<R> {
         }
     }
 
-    pub(super) fn add(&mut self, heartbeat: GroupHeartbeat, group: &Weak<GroupInner<R>>) {
+    pub(super) fn is_down(&self) -> bool {
+        self.is_down
+    }
+
+    pub(super) fn add(&mut self, heartbeat: GroupHeartbeat, group: Weak<GroupInner<R>>) {
         self.heartbeats.push(heartbeat);
-        self.groups.push(group.clone());
+        self.groups.push(group);
     }
 
     fn send(&self, network: &dyn Network) -> BoxFuture<'static, Result<Unconfirmed, NetworkError>> {
@@ -79,6 +84,10 @@ impl<R: AsyncRuntime> NodeHeartbeat<R> {
                 Err(_) if may_be_older => group.send_own_heartbeats(),
                 Err(_) => group.peers.note_missed(),
             }
+            if self.is_down {
+                // The next heartbeats end the member's absence.
+                group.peers.note_missed();
+            }
         }
     }
 }
@@ -86,7 +95,7 @@ impl<R: AsyncRuntime> NodeHeartbeat<R> {
 /// The heartbeats for all peers.
 pub(super) struct HeartbeatRound<R: AsyncRuntime> {
     pub(super) messages: Vec<NodeHeartbeat<R>>,
-    /// When they were last sent and then confirmed by every peer for every group.
+    /// When they were last sent and then confirmed for every group, by every peer that isn't down.
     pub(super) confirmed: SharedTime<R::Instant>,
 }
 
@@ -100,20 +109,26 @@ struct Tally {
 }
 
 /// The way to the peers.
-pub(super) struct HeartbeatSender {
+pub(super) struct HeartbeatSender<R: AsyncRuntime> {
     network: Arc<dyn Network>,
     activity: Arc<Activity>,
     /// The peers whose version is known to take node heartbeats.
     responsive: Mutex<BTreeSet<Peer>>,
+    silence: Mutex<Silence<R::Instant>>,
 }
 
-impl HeartbeatSender {
+impl<R: AsyncRuntime> HeartbeatSender<R> {
     pub(super) fn new(network: Arc<dyn Network>, activity: Arc<Activity>) -> Self {
         Self {
             network,
             activity,
             responsive: Mutex::default(),
+            silence: Mutex::new(Silence::new()),
         }
+    }
+
+    pub(super) fn down_peers(&self, now: R::Instant) -> BTreeSet<Peer> {
+        self.silence.lock().down(now)
     }
 
     pub(super) fn peer_of(&self, target: Target) -> Peer {
@@ -121,21 +136,16 @@ impl HeartbeatSender {
     }
 
     /// Sends a new round. Each group learns of each response.
-    pub(super) fn send<R: AsyncRuntime>(self: &Arc<Self>, round: &Arc<HeartbeatRound<R>>, now: R::Instant) {
+    pub(super) fn send(self: &Arc<Self>, round: &Arc<HeartbeatRound<R>>, now: R::Instant) {
         self.spawn(round, now, false);
     }
 
     /// Sends a round again. The groups learn of the responses only if some don't confirm them all.
-    pub(super) fn repeat<R: AsyncRuntime>(self: &Arc<Self>, round: &Arc<HeartbeatRound<R>>, now: R::Instant) {
+    pub(super) fn repeat(self: &Arc<Self>, round: &Arc<HeartbeatRound<R>>, now: R::Instant) {
         self.spawn(round, now, true);
     }
 
-    fn spawn<R: AsyncRuntime>(
-        self: &Arc<Self>,
-        round: &Arc<HeartbeatRound<R>>,
-        sent: R::Instant,
-        is_repeat: bool,
-    ) {
+    fn spawn(self: &Arc<Self>, round: &Arc<HeartbeatRound<R>>, sent: R::Instant, is_repeat: bool) {
         let tally = Arc::new(Mutex::new(Tally::default()));
         for position in 0..round.messages.len() {
             let (sender, round, tally) = (self.clone(), round.clone(), tally.clone());
@@ -147,9 +157,12 @@ impl HeartbeatSender {
                 let response = in_time.unwrap_or(Err(NetworkError::Timeout(message.interval)));
                 sender.count(&round, &mut tally.lock(), position, &response, sent, is_repeat);
                 if is_late
-                    && let Ok(response @ Ok(_)) = R::timeout_at(sent + message.lease, call).await
+                    && let Ok(response @ (Ok(_) | Err(NetworkError::Refused(_)))) =
+                        R::timeout_at(sent + message.lease, call).await
                     && !mutant!("late_heartbeat_ignored")
                 {
+                    sender.silence.lock().note_response(message.peer);
+                    sender.activity.note_change();
                     message.notify_groups(&response, sent, sender.may_be_older(message.peer, &response));
                 }
             }));
@@ -157,7 +170,7 @@ impl HeartbeatSender {
     }
 
     /// Takes what has come of the message at `position` within one interval.
-    fn count<R: AsyncRuntime>(
+    fn count(
         &self,
         round: &HeartbeatRound<R>,
         tally: &mut Tally,
@@ -167,6 +180,20 @@ impl HeartbeatSender {
         is_repeat: bool,
     ) {
         let message = &round.messages[position];
+        let may_be_older = self.may_be_older(message.peer, response);
+        let is_silent = response.is_err() && !may_be_older;
+        if is_silent {
+            (self.silence.lock()).note_failure(message.peer, sent, message.lease);
+        } else {
+            self.silence.lock().note_response(message.peer);
+        }
+        if message.is_down {
+            if !is_silent {
+                self.activity.note_change();
+                message.notify_groups(response, sent, may_be_older);
+            }
+            return;
+        }
         let is_confirmed = response.as_ref().is_ok_and(Vec::is_empty);
         tally.has_failed |= !is_confirmed;
         if is_repeat && !tally.has_failed {
@@ -176,12 +203,12 @@ impl HeartbeatSender {
             for unnotified in tally.unnotified.drain(..) {
                 round.messages[unnotified].notify_groups(&Ok(Vec::new()), sent, false);
             }
-            message.notify_groups(response, sent, self.may_be_older(message.peer, response));
+            message.notify_groups(response, sent, may_be_older);
         }
         tally.responses += 1;
         if tally.has_failed {
             self.activity.note_change();
-        } else if tally.responses == round.messages.len() {
+        } else if tally.responses == round.messages.iter().filter(|other| !other.is_down).count() {
             round.confirmed.raise(sent);
         }
     }

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use openraft::async_runtime::Select2;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -22,6 +22,7 @@ use openraft::{AsyncRuntime, Instant, OptionalSend, RaftNetworkFactory, Snapshot
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use super::absent::Attempts;
 use super::commits::{COMMIT_WAIT, paced};
 use super::frame::{self, Control, FrameError, TransferCall, TransferReply, VoteCall, VoteReply};
 use super::heartbeats::Heartbeats;
@@ -64,6 +65,7 @@ impl<R: AsyncRuntime> PeerFactory<R> {
             target,
             snapshots: SnapshotSender::new(network.clone(), target, config.clone(), transfers.clone()),
             matching: Matching::default(),
+            attempts: Attempts::default(),
             heartbeats: heartbeats.then(|| Heartbeats::new(self.0.clone(), target)),
         }
     }
@@ -87,6 +89,7 @@ pub(crate) struct Peer<R: AsyncRuntime> {
     target: Target,
     snapshots: SnapshotSender<R>,
     matching: Matching,
+    attempts: Attempts,
     /// Sends AppendEntries as control messages, so that they never wait behind bulk.
     heartbeats: Option<Arc<Heartbeats<R>>>,
 }
@@ -169,6 +172,9 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
             let Some(mut first) = input.next().await else {
                 return Ok(Box::pin(stream::empty()) as Responses<'s, R>);
             };
+            if self.attempts.begin() {
+                self.peers.absent.wait_for::<R>(self.target.replica).await;
+            }
             if self.peers.is_paused() {
                 return Err(unreachable("this leader has no quorum, and sends no entries"));
             }
@@ -177,6 +183,7 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
                 .respond(&self.peers, self.target.replica, &mut first)
                 .await
             {
+                self.attempts.reset();
                 return Ok(Box::pin(stream::iter([Ok(response)])) as Responses<'s, R>);
             }
             let wait = (self.peers.config.spare_lag_ms == 0).then_some(COMMIT_WAIT);
@@ -209,7 +216,9 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
                 Err(_) => return Err(unreachable(NetworkError::Timeout(limit))),
             };
             self.matching = Matching::Sent;
-            Ok(with_deadline::<R>(responses, sent, limit))
+            let attempts = self.attempts.clone();
+            let responses = responses.inspect_ok(move |_| attempts.reset());
+            Ok(with_deadline::<R>(responses.boxed(), sent, limit))
         })
     }
 }
@@ -313,6 +322,17 @@ impl<R: AsyncRuntime> NetSnapshot<C<R>> for Peer<R> {
         else {
             return Err(Unreachable::from_string("the local snapshot has no content to send").into());
         };
+        if self.attempts.begin() && self.peers.absent.contains(self.target.replica) {
+            // An open snapshot keeps deleted rows on disk. openraft takes a new one for the next attempt.
+            drop(reader);
+            self.attempts.reset();
+            return Err(
+                match R::select2(cancel, self.peers.absent.wait_for::<R>(self.target.replica)).await {
+                    Select2::First(closed) => closed.into(),
+                    Select2::Second(()) => Unreachable::from_string("its node was down").into(),
+                },
+            );
+        }
         self.peers.flags.snapshots_sent.fetch_add(1, Relaxed);
         let at = position(last);
         let header = SnapshotHeader {
@@ -331,6 +351,7 @@ impl<R: AsyncRuntime> NetSnapshot<C<R>> for Peer<R> {
             Select2::First(closed) => return Err(closed.into()),
             Select2::Second(response) => response.map_err(Unreachable::from_string)?,
         };
+        self.attempts.reset();
         let vote = frame::decode(&response).map_err(|e: FrameError| Unreachable::from_string(e))?;
         Ok(SnapshotResponse {
             vote: frame::from_stored(vote),

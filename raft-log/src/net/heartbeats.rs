@@ -56,6 +56,9 @@ impl<R: AsyncRuntime> Heartbeats<R> {
         {
             return Ok(Err(rejection));
         }
+        if peers.absent.contains(member) {
+            return Err(unreachable("its node is down"));
+        }
         if peers
             .confirmations
             .response_counts(term, member, Source::NodeHeartbeat)

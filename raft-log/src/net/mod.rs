@@ -1,5 +1,6 @@
 //! How replicas talk: the transport a node provides, the messages, and openraft's view of both.
 
+mod absent;
 mod client;
 mod commits;
 mod contradiction;
@@ -25,6 +26,7 @@ use thiserror::Error;
 
 use crate::position::{GroupId, ReplicaId};
 
+pub(crate) use absent::AbsentMembers;
 pub(crate) use client::PeerFactory;
 pub(crate) use commits::SentCommitted;
 pub(crate) use contradiction::{Contradictions, OnContradiction};

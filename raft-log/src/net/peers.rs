@@ -11,7 +11,7 @@ use quorate_fault::mutant;
 
 use super::commits::SentCommitted;
 use super::hold::PurgeHolds;
-use super::{Control, Network, NetworkError, Spares, Target, Transfers};
+use super::{AbsentMembers, Control, Network, NetworkError, Spares, Target, Transfers};
 use crate::activity::Activity;
 use crate::config::{GroupConfig, MAX_ROUND_TRIP};
 use crate::confirmations::{Confirmations, Source};
@@ -35,6 +35,7 @@ pub(crate) struct Peers<R: AsyncRuntime> {
     pub(crate) activity: Arc<Activity>,
     pub(crate) contact: Arc<Contact<R>>,
     pub(crate) confirmations: Confirmations<R>,
+    pub(crate) absent: AbsentMembers,
     pub(crate) sent_committed: SentCommitted,
     pub(crate) spares: Arc<Spares<R>>,
     /// `None` if the group's snapshots are small.

@@ -302,3 +302,93 @@ fn a_lease_that_was_renewed_from_node_heartbeats_ends_with_their_confirmations()
         cluster.shutdown().await;
     });
 }
+
+/// How often the leader has tried to reach `node` by something else than a node heartbeat, in 10 s.
+async fn attempts_to_reach(cluster: &Cluster<Rt>, node: Node) -> u64 {
+    let before = cluster.hub.attempts(node);
+    Rt::sleep(Duration::from_secs(10)).await;
+    cluster.hub.attempts(node) - before
+}
+
+#[test]
+fn a_group_is_quiescent_while_a_member_is_down_and_sends_it_the_log_when_it_is_back() {
+    for is_purged in [false, true] {
+        SimRuntime::with_seed(1).block_on(async {
+            let (mut cluster, leader) = quiescent().await;
+            let (group, down) = (cluster.group(leader), cluster.others(leader)[0]);
+            let term = group.status().term;
+            cluster.power_cut(down, 0).await;
+            group.propose("two".into()).await.unwrap();
+            let last = group.propose("three".into()).await.unwrap().position;
+            if is_purged {
+                cluster.machine(leader).flush();
+                group.purge(last.index).await.unwrap();
+            }
+            rest().await;
+            rest().await;
+            assert_eq!(group.status().purged.is_some(), is_purged);
+
+            let heartbeats = cluster.hub.recorded(HEARTBEAT).len();
+            let attempts = attempts_to_reach(&cluster, down).await;
+            assert!(attempts <= 1, "{attempts} attempts");
+            let began = Moment::now();
+            group.propose("four".into()).await.unwrap();
+            assert!(began.elapsed() < SOON, "{:?}", began.elapsed());
+            assert_eq!(cluster.hub.recorded(HEARTBEAT).len(), heartbeats);
+
+            cluster.start(down).await;
+            // A snapshot is taken anew after a pause of up to a second.
+            Rt::sleep(if is_purged { 7 } else { 3 } * BEAT).await;
+            assert_eq!(
+                cluster.machine(down).applied().commands,
+                ["one", "two", "three", "four"]
+            );
+            assert_eq!((group.status().term, group.quorum_lost()), (term, None));
+            cluster.shutdown().await;
+        });
+    }
+}
+
+/// The heartbeats of one group are confirmed, and must not stand for another one whose other members are down.
+#[test]
+fn a_group_whose_majority_is_down_has_no_quorum_beside_one_that_has() {
+    SimRuntime::with_seed(1).block_on(async {
+        let mut cluster = Cluster::<Rt>::new(5, WriterMode::Task);
+        let leader = form_and_rest(&mut cluster).await;
+        let nodes = [leader, cluster.others(leader)[0], cluster.others(leader)[1]];
+        let mut replicas = Vec::new();
+        for node in nodes {
+            let (log, replica) = (cluster.log(node), cluster.replica(node));
+            cluster.hub.home(GROUP + 1, replica, node);
+            let machine = TestMachine::open(MachineDisk::default());
+            let opened = log.open_group(GROUP + 1, replica, machine, cluster.config.clone());
+            replicas.push(opened.await.unwrap());
+        }
+        let small = replicas.swap_remove(0);
+        small
+            .initialize(&nodes.map(|node| cluster.replica(node)))
+            .await
+            .unwrap();
+        rest().await;
+        assert_eq!(small.status().role, Role::Leader);
+
+        cluster.power_cut(nodes[1], 0).await;
+        rest().await;
+        assert_eq!(small.quorum_lost(), None);
+        cluster.power_cut(nodes[2], 0).await;
+        for _ in 0..3 {
+            rest().await;
+            assert!(small.quorum_lost().is_some());
+            assert_eq!(cluster.group(leader).quorum_lost(), None);
+        }
+
+        cluster.start(nodes[1]).await;
+        let (log, replica) = (cluster.log(nodes[1]), cluster.replica(nodes[1]));
+        let machine = TestMachine::open(MachineDisk::default());
+        let opened = log.open_group(GROUP + 1, replica, machine, cluster.config.clone());
+        opened.await.unwrap();
+        Rt::sleep(5 * BEAT).await;
+        small.propose_within("x".into(), BEAT).await.unwrap();
+        cluster.shutdown().await;
+    });
+}

@@ -51,6 +51,8 @@ struct State<R: AsyncRuntime> {
     /// Snapshots stop before this frame.
     snapshot_gate: watch::Sender<Option<u64>>,
     recorded: Vec<(Target, u32, Bytes)>,
+    /// How many messages, streams and snapshots were begun for each node.
+    begun: BTreeMap<Node, u64>,
 }
 
 impl<R: AsyncRuntime> Hub<R> {
@@ -67,6 +69,7 @@ impl<R: AsyncRuntime> Hub<R> {
             bulk_stalled: watch::channel(false).0,
             snapshot_gate: watch::channel(None).0,
             recorded: Vec::new(),
+            begun: BTreeMap::new(),
         };
         let snapshot_frames = watch::channel(0).0;
         Arc::new(Self {
@@ -173,13 +176,22 @@ impl<R: AsyncRuntime> Hub<R> {
             .collect()
     }
 
-    fn reach(&self, from: Node, to: Target) -> Result<(Node, Arc<RaftLog<R>>), NetworkError> {
+    /// How often a node was tried with something else than a node heartbeat.
+    pub fn attempts(&self, node: Node) -> u64 {
+        let heartbeats = self.recorded(NODE_HEARTBEAT);
         let state = self.state.lock();
+        let is_its = |to: &Target| state.homes.get(&(to.group, to.replica)) == Some(&node);
+        state.begun[&node] - heartbeats.iter().filter(|(to, _)| is_its(to)).count() as u64
+    }
+
+    fn reach(&self, from: Node, to: Target) -> Result<(Node, Arc<RaftLog<R>>), NetworkError> {
+        let mut state = self.state.lock();
         let down = |why: &str| NetworkError::Unreachable(format!("{to:?}: {why}"));
         let node = *state
             .homes
             .get(&(to.group, to.replica))
             .ok_or_else(|| down("no such replica"))?;
+        *state.begun.entry(node).or_default() += 1;
         if state.cut.contains(&(from, node)) {
             return Err(down("link cut"));
         }

@@ -1,0 +1,77 @@
+//! Which peers are down: those that haven't responded to node heartbeats for some time.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use openraft::Instant;
+
+use crate::net::Target;
+
+/// A peer's node. A replica on an unknown node stands for a node of its own.
+pub(super) type Peer = Result<u64, Target>;
+
+/// Until a peer has been silent for this long, groups try everything to reach it. Failovers are over by then.
+const DOWN_AFTER: Duration = Duration::from_secs(2);
+
+/// Heartbeats to one peer that have failed in a row.
+struct Failures<I> {
+    first: I,
+    last: I,
+    /// Without a further failure by then, nothing is known of the peer.
+    valid_until: I,
+}
+
+/// The peers whose last heartbeat has failed.
+pub(super) struct Silence<I>(BTreeMap<Peer, Failures<I>>);
+
+impl<I: Instant> Silence<I> {
+    pub(super) fn new() -> Self {
+        Self(BTreeMap::new())
+    }
+
+    /// Notes that a heartbeat which was sent at `sent` has no response. The next one is sent within a `lease`.
+    pub(super) fn note_failure(&mut self, peer: Peer, sent: I, lease: Duration) {
+        let known = self.0.get(&peer).filter(|known| sent < known.valid_until);
+        let failures = Failures {
+            first: known.map_or(sent, |known| known.first),
+            last: sent,
+            valid_until: sent + 2 * lease,
+        };
+        self.0.insert(peer, failures);
+    }
+
+    pub(super) fn note_response(&mut self, peer: Peer) {
+        self.0.remove(&peer);
+    }
+
+    pub(super) fn down(&mut self, now: I) -> BTreeSet<Peer> {
+        self.0.retain(|_, failures| now < failures.valid_until);
+        let down = (self.0.iter()).filter(|(_, failures)| failures.first + DOWN_AFTER <= failures.last);
+        down.map(|(peer, _)| *peer).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    type Moment = <crate::TokioRuntime as openraft::AsyncRuntime>::Instant;
+
+    #[test]
+    fn a_peer_is_down_only_while_its_heartbeats_keep_failing() {
+        let (start, lease) = (Moment::now(), Duration::from_millis(375));
+        let at = |beat: u32| start + Duration::from_millis(250) * beat;
+        let mut silence = Silence::new();
+        let mut is_down_after = |beats: std::ops::RangeInclusive<u32>, now| {
+            beats.for_each(|beat| silence.note_failure(Ok(2), at(beat), lease));
+            silence.down(at(now)).contains(&Ok(2))
+        };
+        assert!(!is_down_after(0..=7, 8));
+        assert!(is_down_after(8..=8, 9));
+        assert!(!is_down_after(9..=9, 12), "nobody has asked it lately");
+        assert!(!is_down_after(12..=19, 20));
+        assert!(is_down_after(20..=20, 20));
+        silence.note_response(Ok(2));
+        assert!(silence.down(at(20)).is_empty());
+    }
+}

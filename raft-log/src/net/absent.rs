@@ -1,0 +1,71 @@
+//! Members whose nodes are down, while their group has a majority without them.
+//!
+//! Each group would try to reach such a member by itself, with heartbeats and with the entries that it lacks. One node
+//! heartbeat finds out for all groups when it is back, so they wait for that instead.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
+use openraft::AsyncRuntime;
+use parking_lot::Mutex;
+use quorate_fault::mutant;
+use tokio::sync::Notify;
+
+use crate::position::ReplicaId;
+
+/// Replication is tried this often all the same. It may work where node heartbeats are answered too late to count.
+const RETRY_ABSENT: Duration = Duration::from_secs(15);
+
+/// The absent members of a group that is led here.
+#[derive(Default)]
+pub(crate) struct AbsentMembers {
+    members: Mutex<Vec<ReplicaId>>,
+    changed: Notify,
+}
+
+impl AbsentMembers {
+    pub(crate) fn set(&self, members: Vec<ReplicaId>) {
+        let mut known = self.members.lock();
+        if *known != members {
+            *known = members;
+            if !mutant!("absent_member_not_woken") {
+                self.changed.notify_waiters();
+            }
+        }
+    }
+
+    pub(super) fn contains(&self, member: ReplicaId) -> bool {
+        self.members.lock().contains(&member)
+    }
+
+    /// Waits while a member is absent, until it is time to try it all the same.
+    pub(super) async fn wait_for<R: AsyncRuntime>(&self, member: ReplicaId) {
+        let is_back = async {
+            loop {
+                let changed = self.changed.notified();
+                if !self.contains(member) {
+                    return;
+                }
+                changed.await;
+            }
+        };
+        let _ = R::timeout(RETRY_ABSENT, is_back).await;
+    }
+}
+
+/// Whether the last attempt to replicate to a member is without a response.
+#[derive(Clone, Default)]
+pub(super) struct Attempts(Arc<AtomicBool>);
+
+impl Attempts {
+    /// Begins an attempt. Returns whether the last one has failed.
+    pub(super) fn begin(&self) -> bool {
+        self.0.swap(true, Relaxed)
+    }
+
+    /// Lets the next attempt begin at once.
+    pub(super) fn reset(&self) {
+        self.0.store(false, Relaxed);
+    }
+}
