@@ -7,12 +7,14 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use futures_util::stream::{BoxStream, SelectAll};
-use futures_util::{Stream, StreamExt as _};
+use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use quorate_proto::internal::{AppendFrame, AppendFrames};
 use tokio::sync::mpsc;
 
 /// A message is sent once it holds this number of bytes, whatever else is ready.
 const MESSAGE_BYTES: usize = 1 << 20;
+/// Or once it has waited this often for more frames, so that a busy node holds none back for long.
+const MAX_WAITS: u32 = 32;
 
 /// The frames of one stream.
 pub type Frames = BoxStream<'static, AppendFrame>;
@@ -25,8 +27,8 @@ pub struct Gather {
     streams: SelectAll<Frames>,
     ready: Vec<AppendFrame>,
     bytes: usize,
-    /// Other tasks had a turn since the first of `ready` came.
-    waited: bool,
+    /// How often other tasks had a turn since the first of `ready` came.
+    waits: u32,
 }
 
 impl Gather {
@@ -39,7 +41,7 @@ impl Gather {
             streams: SelectAll::new(),
             ready: Vec::new(),
             bytes: 0,
-            waited: false,
+            waits: 0,
         };
         (join, gather)
     }
@@ -66,6 +68,7 @@ impl Stream for Gather {
     type Item = AppendFrames;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<AppendFrames>> {
+        let before = self.ready.len();
         self.take_ready(cx);
         if self.ready.is_empty() {
             return if self.closed && self.streams.is_empty() {
@@ -74,13 +77,18 @@ impl Stream for Gather {
                 Poll::Pending
             };
         }
-        if !self.waited && self.bytes < MESSAGE_BYTES {
-            // Lets the other groups that were woken at the same time add their frames.
-            self.waited = true;
-            cx.waker().wake_by_ref();
-            return Poll::Pending;
+        if self.ready.len() > before && self.waits < MAX_WAITS && self.bytes < MESSAGE_BYTES {
+            // The groups that were woken together need different numbers of steps to make their frames. The runtime
+            // wakes a task that yields only when the others have nothing left to do.
+            self.waits += 1;
+            if std::pin::pin!(tokio::task::yield_now())
+                .poll_unpin(cx)
+                .is_pending()
+            {
+                return Poll::Pending;
+            }
         }
-        self.waited = false;
+        self.waits = 0;
         self.bytes = 0;
         let frames = std::mem::take(&mut self.ready);
         Poll::Ready(Some(AppendFrames { frames }))
@@ -113,5 +121,22 @@ mod tests {
         assert_eq!(gather.next().await.unwrap().frames, [frame(3)]);
         drop((late, join));
         assert_eq!(gather.next().await, None);
+    }
+
+    #[tokio::test]
+    async fn frames_that_tasks_make_one_after_another_travel_together() {
+        let (join, mut gather) = Gather::new();
+        let (send, frames) = mpsc::unbounded_channel();
+        let frames = tokio_stream::wrappers::UnboundedReceiverStream::new(frames);
+        join.send(frames.boxed()).unwrap();
+        fn chain(send: mpsc::UnboundedSender<AppendFrame>, left: u64) {
+            send.send(frame(left)).unwrap();
+            if left > 1 {
+                tokio::spawn(async move { chain(send, left - 1) });
+            }
+        }
+        chain(send, 10);
+        let first = tokio::spawn(async move { gather.next().await.unwrap() });
+        assert_eq!(first.await.unwrap().frames.len(), 10);
     }
 }

@@ -12,8 +12,7 @@ use quorate_cluster::{CurrentView, Leaders};
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::{ForwardRequest, ForwardResponse};
 use quorate_storage::check_part;
-use tokio::sync::{Semaphore, mpsc};
-use tokio_stream::wrappers::ReceiverStream;
+use tokio_stream::StreamExt as _;
 use tonic::{Status, Streaming};
 
 use super::{Batchers, Committed, Origin};
@@ -26,26 +25,18 @@ pub fn serve_forwards(
     leaders: Arc<Leaders>,
     batchers: Arc<Batchers>,
     view: Arc<CurrentView>,
-    mut parts: Streaming<ForwardRequest>,
+    parts: Streaming<ForwardRequest>,
 ) -> BoxStream<'static, Result<ForwardResponse, Status>> {
-    let (replies, out) = mpsc::channel(FORWARDS_IN_FLIGHT);
-    let turns = Arc::new(Semaphore::new(FORWARDS_IN_FLIGHT));
-    tokio::spawn(async move {
-        while let Ok(Some(part)) = parts.message().await {
-            let Ok(turn) = turns.clone().acquire_owned().await else {
-                return;
-            };
-            let (leaders, batchers, view, replies) =
-                (leaders.clone(), batchers.clone(), view.clone(), replies.clone());
-            tokio::spawn(async move {
-                let reply = serve_forwarded(&leaders, &batchers, &view, part).await;
-                // The peer may have gone; its part is stored all the same.
-                let _ = replies.send(Ok(reply)).await;
-                drop(turn);
-            });
-        }
+    // A task for each part would cost a wake-up for each, and part the replies that are ready together.
+    let parts = parts.map_while(Result::ok);
+    let replies = parts.map(move |part| {
+        let (leaders, batchers, view) = (leaders.clone(), batchers.clone(), view.clone());
+        async move { Ok(serve_forwarded(&leaders, &batchers, &view, part).await) }
     });
-    Box::pin(ReceiverStream::new(out))
+    Box::pin(futures_util::StreamExt::buffer_unordered(
+        replies,
+        FORWARDS_IN_FLIGHT,
+    ))
 }
 
 /// Commits one forwarded part. An error says why not, and which node leads.
