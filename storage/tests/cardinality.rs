@@ -74,6 +74,10 @@ fn a_flush_takes_the_samples_out_of_memory_and_a_restart_keeps_the_counts() {
     let hosts: Vec<String> = (0..2000).map(|host| format!("host-{host}:9100")).collect();
     let series: Vec<(&str, &str)> = hosts.iter().map(|host| ("up", host.as_str())).collect();
     write(&node.shard, 1, "acme", &series, BASE_MS);
+    write(&node.shard, 2, "acme", &series, BASE_MS + 1);
+    let regular = count(&node.shard, "acme", BASE_MS);
+    assert_eq!((regular.memory.chunks, regular.head_chunks), (0, 2000));
+    write(&node.shard, 3, "acme", &series, BASE_MS + 3);
     let before = count(&node.shard, "acme", BASE_MS);
     assert!(before.memory.chunks >= 2000 * 16, "{:?}", before.memory);
     assert!(before.memory.total() < 2000 * 400, "{:?}", before.memory);

@@ -25,6 +25,10 @@ const RESUME_PERCENT: u64 = 90;
 const RELIEVE_PERCENT: u64 = 80;
 /// Shortest time between two returns of freed memory to the kernel. Each one walks over the whole heap.
 const TRIM_PAUSE: Duration = Duration::from_secs(5);
+/// Memory is returned this often in any case. A flush frees the heads of a shard, and the process doesn't grow by that.
+const TRIM_INTERVAL: Duration = Duration::from_secs(30);
+/// That interval is at least this many times as long as the last return took, because allocations wait for it.
+const TRIM_INTERVAL_FACTOR: u32 = 1_000;
 /// Above the budget there is no pause once queries have freed this share of it. Each thread has a heap of its own, so the
 /// next query doesn't use that memory.
 const URGENT_TRIM_PERCENT: u64 = 5;
@@ -182,16 +186,18 @@ pub async fn monitor_memory(memory: Arc<MemoryBudget>, stop: CancellationToken) 
     tracing::info!(budget_bytes = memory.bytes(), "memory budget");
     limit_kept_memory((memory.bytes() / BUDGET_PER_KEPT_BYTE).clamp(KEPT_BYTES.0, KEPT_BYTES.1));
     let (mut trimmed, mut left, mut was_wanted) = (Instant::now(), 0, false);
+    let mut due = trimmed + TRIM_INTERVAL;
     loop {
         // What a flush or a query has freed stays resident until the allocator is made to return it.
         let is_wanted =
             resident_bytes().is_some_and(|resident| memory.wants_trim(resident, trimmed.elapsed(), left));
         // The work that made the process grow may still have held its memory the last time.
-        if is_wanted || (was_wanted && trimmed.elapsed() >= TRIM_PAUSE) {
+        if is_wanted || (was_wanted && trimmed.elapsed() >= TRIM_PAUSE) || Instant::now() >= due {
             was_wanted = is_wanted;
-            let trimming = memory.clone();
+            let (trimming, began) = (memory.clone(), Instant::now());
             let _ = tokio::task::spawn_blocking(move || trimming.trim()).await;
             (trimmed, left) = (Instant::now(), resident_bytes().unwrap_or(0));
+            due = trimmed + TRIM_INTERVAL.max((trimmed - began) * TRIM_INTERVAL_FACTOR);
         }
         match resident_bytes() {
             Some(resident) => {

@@ -28,6 +28,11 @@ impl Chain {
         room: 0,
         blocks: 0,
     };
+
+    #[inline]
+    pub(crate) fn is_empty(self) -> bool {
+        self.blocks == 0
+    }
 }
 
 /// Which of [`BLOCK_WORDS`] the block of this number in its chain has.

@@ -48,6 +48,9 @@ pub(crate) struct Chunk {
 
 /// The chunk that a series' next sample goes to. Its first timestamp and then its bits are a chain of the shard's
 /// [`Arena`]. The previous sample is kept by the caller.
+///
+/// Most series repeat one value at a fixed interval. While a chunk is such a *run*, it has no chain: `word` is the
+/// value, and the timestamps follow from the last one.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OpenChunk {
     pub(super) chain: Chain,
@@ -100,7 +103,7 @@ impl OpenChunk {
     #[must_use]
     pub(crate) fn append(&mut self, arena: &mut Arena, last: Sample, sample: Sample) -> bool {
         if self.count == 0 {
-            self.begin(arena, sample);
+            self.begin(sample);
             return true;
         }
         let Ok(delta) = u32::try_from(sample.0.wrapping_sub(last.0)) else {
@@ -108,6 +111,13 @@ impl OpenChunk {
         };
         if self.is_full() {
             return false;
+        }
+        if self.chain.is_empty() {
+            if sample.1 == self.word && (delta == self.delta || self.count == 1) {
+                (self.delta, self.count) = (delta, self.count + 1);
+                return true;
+            }
+            self.encode_run(arena, last.0);
         }
         self.count += 1;
         let time = if delta == self.delta {
@@ -132,10 +142,34 @@ impl OpenChunk {
     }
 
     /// Gives an empty chunk its first sample.
-    pub(crate) fn begin(&mut self, arena: &mut Arena, sample: Sample) {
-        arena.push(&mut self.chain, sample.0 as u64);
-        arena.push(&mut self.chain, sample.1);
-        self.count = 1;
+    pub(crate) fn begin(&mut self, sample: Sample) {
+        (self.word, self.count) = (sample.1, 1);
+    }
+
+    /// The first timestamp of a run.
+    fn run_first_ms(&self, last_ms: i64) -> i64 {
+        last_ms - i64::from(self.delta) * (i64::from(self.count) - 1)
+    }
+
+    /// Gives a run its chain, with the bits that its samples would have got one by one.
+    #[inline(never)]
+    fn encode_run(&mut self, arena: &mut Arena, last_ms: i64) {
+        let first_ms = self.run_first_ms(last_ms);
+        arena.push(&mut self.chain, first_ms as u64);
+        arena.push(&mut self.chain, std::mem::take(&mut self.word));
+        if self.count == 1 {
+            return;
+        }
+        let delta = std::mem::take(&mut self.delta);
+        let time = self.time_code(arena, delta);
+        self.put(arena, time);
+        // One bit says that the second value is the same, and two that a further sample is.
+        let mut zeros = 2 * u32::from(self.count) - 3;
+        while zeros > 0 {
+            let count = zeros.min(64);
+            self.put(arena, (0, count));
+            zeros -= count;
+        }
     }
 
     /// The code of a new distance between timestamps, at most 32 bits. What a longer one has before them is written.
@@ -188,43 +222,55 @@ impl OpenChunk {
         }
     }
 
-    /// A sealed copy; the chunk stays open. `last_ms` is the timestamp appended last.
-    pub(crate) fn seal(&self, arena: &Arena, last_ms: i64) -> Chunk {
-        let copy = self.copy(arena);
-        let first_ms = copy.first_ms();
-        let mut out = Vec::with_capacity(copy.bytes() + 32);
+    /// Seals the samples, of which there is at least one, and forgets them. `last_ms` is the timestamp appended last.
+    pub(crate) fn seal(&mut self, arena: &mut Arena, last_ms: i64) -> Chunk {
+        if self.chain.is_empty() {
+            self.encode_run(arena, last_ms);
+        }
+        let bytes = self.bytes(arena);
+        let (first_ms, bits) = split_first_ms(&bytes);
+        let mut out = Vec::with_capacity(bits.len() + 32);
         let lost = mutant!("last_sample_of_chunk") && self.is_full();
         out.push(CODEC_XOR);
         put_u64(&mut out, u64::from(self.count) - u64::from(lost));
         put_i64(&mut out, first_ms);
-        out.extend_from_slice(copy.bits());
+        out.extend_from_slice(bits);
         seal(&mut out);
+        let samples = u32::from(self.count);
+        arena.free(self.chain);
+        *self = Self::EMPTY;
         Chunk {
             first_ms,
             last_ms,
-            samples: u32::from(self.count),
+            samples,
             bytes: out.into(),
         }
     }
 
-    /// The samples as they are now, for a reader.
-    pub(crate) fn copy(&self, arena: &Arena) -> OpenCopy {
+    /// The first timestamp and the bits of a chunk that is no run.
+    fn bytes(&self, arena: &Arena) -> Vec<u8> {
         let mut bytes = arena.read(self.chain, self.word);
         bytes.truncate(bytes.len() - usize::from(64 - self.word_bits) / 8);
-        OpenCopy {
+        bytes
+    }
+
+    /// The samples as they are now, for a reader. There is at least one, and the last is at `last_ms`.
+    pub(crate) fn copy(&self, arena: &Arena, last_ms: i64) -> OpenCopy {
+        if self.chain.is_empty() {
+            return OpenCopy::Run {
+                count: self.count,
+                delta: self.delta,
+                first: (self.run_first_ms(last_ms), self.word),
+            };
+        }
+        OpenCopy::Encoded {
             count: self.count,
-            bytes,
+            bytes: self.bytes(arena),
         }
     }
 
-    /// Forgets the samples and gives their memory back to the arena.
-    pub(crate) fn clear(&mut self, arena: &mut Arena) {
-        arena.free(self.chain);
-        *self = Self::EMPTY;
-    }
-
     /// The value bits at a timestamp.
-    pub(crate) fn find(&self, arena: &Arena, timestamp_ms: i64) -> Option<u64> {
+    pub(crate) fn find(&self, arena: &Arena, last_ms: i64, timestamp_ms: i64) -> Option<u64> {
         let mut found = None;
         let visit = |t, v| {
             if t == timestamp_ms {
@@ -232,7 +278,7 @@ impl OpenChunk {
             }
             t < timestamp_ms
         };
-        self.copy(arena).decode(visit).ok()?;
+        self.copy(arena, last_ms).decode(visit).ok()?;
         found
     }
 }
@@ -245,35 +291,50 @@ fn join(first: Code, second: Code) -> Code {
 
 /// What an open chunk held at a moment. It never leaves memory, so it has no checksum.
 #[derive(Clone, Debug)]
-pub(crate) struct OpenCopy {
-    count: u8,
-    /// The first timestamp, then the bits.
-    bytes: Vec<u8>,
+pub(crate) enum OpenCopy {
+    /// The bytes are the first timestamp, then the bits.
+    Encoded { count: u8, bytes: Vec<u8> },
+    /// The first sample is repeated after each `delta` milliseconds.
+    Run { count: u8, delta: u32, first: Sample },
+}
+
+/// The first timestamp and the bits of an open chunk.
+fn split_first_ms(bytes: &[u8]) -> (i64, &[u8]) {
+    let split = bytes.split_first_chunk::<FIRST_BYTES>();
+    split.map_or((i64::MAX, &[]), |(first, bits)| {
+        (i64::from_be_bytes(*first), bits)
+    })
 }
 
 impl OpenCopy {
     pub(crate) fn first_ms(&self) -> i64 {
-        self.bytes
-            .first_chunk()
-            .map_or(i64::MAX, |first| i64::from_be_bytes(*first))
-    }
-
-    fn bits(&self) -> &[u8] {
-        self.bytes.get(FIRST_BYTES..).unwrap_or_default()
+        match self {
+            Self::Encoded { bytes, .. } => split_first_ms(bytes).0,
+            Self::Run { first, .. } => first.0,
+        }
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        self.bits().len()
+        match self {
+            Self::Encoded { bytes, .. } => split_first_ms(bytes).1.len(),
+            Self::Run { .. } => size_of::<u64>(),
+        }
     }
 
     /// [`decode`] of these samples.
     #[inline]
-    pub(crate) fn decode(&self, visit: impl FnMut(i64, u64) -> bool) -> Result<(), ChunkError> {
-        let bits = BitReader {
-            bytes: self.bits(),
-            at: 0,
-        };
-        decode_xor(bits, usize::from(self.count), self.first_ms(), visit).ok_or(ChunkError::Malformed)
+    pub(crate) fn decode(&self, mut visit: impl FnMut(i64, u64) -> bool) -> Result<(), ChunkError> {
+        match self {
+            Self::Encoded { count, bytes } => {
+                let (first_ms, bytes) = split_first_ms(bytes);
+                let bits = BitReader { bytes, at: 0 };
+                decode_xor(bits, usize::from(*count), first_ms, visit).ok_or(ChunkError::Malformed)
+            }
+            Self::Run { count, delta, first } => {
+                (0..i64::from(*count)).all(|at| visit(first.0 + at * i64::from(*delta), first.1));
+                Ok(())
+            }
+        }
     }
 }
 
@@ -293,14 +354,12 @@ pub(crate) fn encode_in(samples: &[Sample], arena: &mut Arena) -> Vec<Chunk> {
     for sample in samples {
         if !open.append(arena, last, *sample) {
             chunks.push(open.seal(arena, last.0));
-            open.clear(arena);
-            open.begin(arena, *sample);
+            open.begin(*sample);
         }
         last = *sample;
     }
     if !open.is_empty() {
         chunks.push(open.seal(arena, last.0));
-        open.clear(arena);
     }
     chunks
 }
@@ -504,7 +563,45 @@ mod tests {
         assert!(chunk.bytes.len() < 80, "{}", chunk.bytes.len());
     }
 
+    /// Appends samples to one chunk. With `is_encoded`, it is never a run.
+    fn open_chunk(samples: &[Sample], is_encoded: bool, arena: &mut Arena) -> OpenChunk {
+        let mut open = OpenChunk::EMPTY;
+        open.begin(samples[0]);
+        if is_encoded {
+            open.encode_run(arena, samples[0].0);
+        }
+        for two in samples.windows(2) {
+            assert!(open.append(arena, two[0], two[1]));
+        }
+        open
+    }
+
     proptest! {
+        #[test]
+        fn a_run_takes_no_memory_and_changes_no_byte(
+            first_ms in prop_oneof![Just(i64::MIN + 1), -1i64 << 42..1 << 42],
+            delta in prop_oneof![1..300_000u32, 1..=u32::MAX],
+            bits: u64,
+            count in 1..=SAMPLES_MAX,
+            rest in proptest::collection::vec((1..30_000i64, 0..3u64), 0..4),
+        ) {
+            let mut samples = Vec::from_iter((0..count as i64).map(|at| (first_ms + at * i64::from(delta), bits)));
+            let (mut arena, mut last_ms) = (Arena::default(), samples[count - 1].0);
+            let (run, mut read) = (open_chunk(&samples, false, &mut arena), Vec::new());
+            prop_assert_eq!(arena.bytes(), 0);
+            run.copy(&arena, last_ms).decode(|t, v| { read.push((t, v)); true }).unwrap();
+            prop_assert_eq!(&read, &samples);
+
+            for (step, xor) in rest.into_iter().take(SAMPLES_MAX - count) {
+                last_ms += step;
+                samples.push((last_ms, bits ^ xor));
+            }
+            let [chunk, expected] = [false, true].map(|is| open_chunk(&samples, is, &mut arena).seal(&mut arena, last_ms));
+            prop_assert_eq!(&chunk.bytes, &expected.bytes);
+            prop_assert_eq!(decode_all(&chunk.bytes).unwrap(), samples);
+            prop_assert_eq!(arena.bytes(), 0);
+        }
+
         #[test]
         fn round_trip(samples in samples_strategy()) {
             let mut back = Vec::new();
@@ -519,8 +616,8 @@ mod tests {
                 for (t, v) in &part {
                     prop_assert!(open.append(&mut arena, last, (*t, *v)));
                     last = (*t, *v);
-                    prop_assert_eq!(open.find(&arena, *t), Some(*v));
-                    prop_assert_eq!(open.find(&arena, *t - 1).is_some(), part.iter().any(|s| s.0 == *t - 1));
+                    prop_assert_eq!(open.find(&arena, *t, *t), Some(*v));
+                    prop_assert_eq!(open.find(&arena, *t, *t - 1).is_some(), part.iter().any(|s| s.0 == *t - 1));
                 }
                 back.extend(part);
             }

@@ -93,14 +93,13 @@ impl Head {
             // The arena is exhausted, which takes billions of samples. The tree of late samples has no such limit.
             self.insert_late(sample.0, sample.1);
         } else {
-            self.open.begin(arena, sample);
+            self.open.begin(sample);
         }
     }
 
     fn seal_open(&mut self, arena: &mut Arena) {
         if !self.open.is_empty() {
             let chunk = self.open.seal(arena, self.newest_ms);
-            self.open.clear(arena);
             self.rest.get_or_insert_default().sealed.push(chunk);
         }
     }
@@ -144,7 +143,7 @@ impl Head {
     /// The value bits of a float at a timestamp.
     pub(crate) fn lookup(&self, arena: &Arena, timestamp_ms: i64) -> Result<Option<u64>, ChunkError> {
         if !self.open.is_empty() {
-            let found = self.open.find(arena, timestamp_ms);
+            let found = self.open.find(arena, self.newest_ms, timestamp_ms);
             if found.is_some() {
                 return Ok(found);
             }
@@ -178,7 +177,7 @@ impl Head {
             }
         }
         if !self.open.is_empty() && self.newest_ms >= start_ms {
-            out.open = Some(self.open.copy(arena)).filter(|open| open.first_ms() <= end_ms);
+            out.open = Some(self.open.copy(arena, self.newest_ms)).filter(|open| open.first_ms() <= end_ms);
         }
     }
 
@@ -201,7 +200,6 @@ impl Head {
             // Mostly the only one; `push` alone would make room for four.
             chunks.reserve_exact(1);
             chunks.push(self.open.seal(arena, self.newest_ms));
-            self.open.clear(arena);
         }
         let disjoint = chunks.windows(2).all(|two| two[0].last_ms < two[1].first_ms);
         if disjoint && rest.late.is_empty() {
