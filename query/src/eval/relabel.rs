@@ -41,6 +41,10 @@ pub(super) fn relabel<'q>(
     labels: Vec<Labels>,
     columns: impl Columns<'q> + 'q,
 ) -> Result<Vector<'q>, EvalError> {
+    // Series that only lose the name of their one metric keep their order, and nothing has to be hashed.
+    if labels.is_sorted_by(|one, next| one < next) {
+        return Vector::new(&ctx.memory, labels, columns);
+    }
     let mut last_of: HashMap<&Labels, usize> = HashMap::with_capacity(labels.len());
     for (series, set) in labels.iter().enumerate() {
         last_of.insert(set, series);

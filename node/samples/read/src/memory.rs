@@ -31,6 +31,8 @@ const BEFORE_DEADLINE: Duration = Duration::from_millis(100);
 const BUDGET_PER_SHARED_BYTE: u64 = 6;
 /// Reads of the archive share this part of that amount in addition.
 const SHARED_PER_ARCHIVE_BYTE: u64 = 2;
+/// The threads of a query may select this part of the shared amount at once, and of the limit of one query.
+const BYTES_PER_SELECTED_BYTE: u64 = 8;
 
 /// What memory is for. The largest lease of each of the first three purposes may always grow: a query waits for its
 /// parts, which must not wait for queries, and rules must not wait for dashboards.
@@ -123,6 +125,12 @@ impl QueryMemory {
 
     pub(crate) fn budget(&self) -> &MemoryBudget {
         &self.budget
+    }
+
+    /// How much the threads of a query may select together, before the query reserves memory for it.
+    pub(crate) fn bytes_for_threads(&self) -> usize {
+        let bytes = self.shared_bytes.min(self.per_query_bytes) / BYTES_PER_SELECTED_BYTE;
+        usize::try_from(bytes).unwrap_or(usize::MAX)
     }
 
     /// An empty lease for what a replica of another kind reads.

@@ -1,11 +1,13 @@
 //! How many shards a query reads at the same time.
 //!
 //! A query waits for memory only between two rounds, so it reads one shard in each while the results are large. Shards
-//! whose reads mostly wait, for a distant node or for a replica that lags, are read together.
+//! whose reads mostly wait, for a distant node or for a replica that lags, are read together. Shards whose reads
+//! mostly work are divided among the query's threads, as far as the node has memory for their results.
 
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
+use std::thread;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -24,19 +26,26 @@ const GROWTH: usize = 4;
 const ROUND_BYTES: usize = 8 << 20;
 /// Reading shards together gains little until a round has waited this long.
 const LONG_WAIT: Duration = Duration::from_millis(20);
+/// A shard that takes less work than this is read sooner than another thread starts and ends.
+const WORK_FOR_THREADS: Duration = Duration::from_micros(300);
 
 /// The results of `read` for `shards`, in their order. Those of missing shards are empty. It blocks while it reads.
-pub(crate) fn read_shards<T: Default, F: Future<Output = Result<T, ApiError>>>(
-    runtime: &Handle,
+pub(crate) fn read_shards<T: Default + Send, F: Future<Output = Result<T, ApiError>>>(
+    (runtime, threads): (&Handle, usize),
     (memory, session): (&Arc<QueryMemory>, &Session),
     shards: impl IntoIterator<Item = u32>,
     bytes_of: impl Fn(&T) -> usize,
-    read: impl Fn(u32) -> F,
+    read: impl Fn(u32) -> F + Sync,
 ) -> impl Iterator<Item = Result<T, ApiError>> {
-    let mut rounds = Rounds::new(shards.into_iter().filter(|shard| !session.is_missing(*shard)));
+    let shards = shards.into_iter().filter(|shard| !session.is_missing(*shard));
+    let mut rounds = Rounds::new(shards, threads, memory.bytes_for_threads());
     let round = move || {
         let received = session.received(memory);
-        let results = runtime.block_on(rounds.next(&bytes_of, &read))?;
+        let results = if rounds.uses_threads() {
+            rounds.next_on_threads(runtime, &bytes_of, &read)
+        } else {
+            runtime.block_on(rounds.next(&bytes_of, &read))
+        }?;
         // A list of labels is far smaller than the series that another node has sent for it.
         rounds.note_bytes(received.bytes() as usize / results.len());
         Some(results)
@@ -49,14 +58,34 @@ struct Rounds<I> {
     shards: I,
     most: usize,
     largest_bytes: usize,
+    threads: usize,
+    /// The most shards of the next round on several threads.
+    most_on_threads: usize,
+    /// What the results of a round on several threads may take.
+    bytes_for_threads: usize,
+    /// Whether reading a shard has taken enough work for a thread.
+    is_much_work: bool,
+}
+
+type Results<T> = Vec<(u32, Result<T, ApiError>)>;
+
+async fn read_all<T, F: Future<Output = Result<T, ApiError>>>(
+    shards: impl Iterator<Item = u32>,
+    read: &impl Fn(u32) -> F,
+) -> Results<T> {
+    join_all(shards.map(|shard| async move { (shard, read(shard).await) })).await
 }
 
 impl<I: Iterator<Item = u32>> Rounds<I> {
-    fn new(shards: I) -> Self {
+    fn new(shards: I, threads: usize, bytes_for_threads: usize) -> Self {
         Rounds {
             shards,
             most: 1,
             largest_bytes: 1,
+            threads,
+            most_on_threads: threads.min(GROWTH),
+            bytes_for_threads,
+            is_much_work: false,
         }
     }
 
@@ -69,16 +98,61 @@ impl<I: Iterator<Item = u32>> Rounds<I> {
         &mut self,
         bytes_of: impl Fn(&T) -> usize,
         read: impl Fn(u32) -> F,
-    ) -> Option<Vec<(u32, Result<T, ApiError>)>> {
-        let (count, read) = ((ROUND_BYTES / self.largest_bytes).clamp(1, self.most), &read);
-        let reads = self.shards.by_ref().take(count);
-        let (results, waited) = with_wait(join_all(
-            reads.map(|shard| async move { (shard, read(shard).await) }),
-        ))
-        .await;
+    ) -> Option<Results<T>> {
+        let (count, began) = (
+            (ROUND_BYTES / self.largest_bytes).clamp(1, self.most),
+            Instant::now(),
+        );
+        let (results, waited) = with_wait(read_all(self.shards.by_ref().take(count), &read)).await;
         if waited >= LONG_WAIT {
             self.most = (count * GROWTH).min(SHARDS_AT_A_TIME);
         }
+        self.is_much_work = began.elapsed() >= waited + WORK_FOR_THREADS * count as u32;
+        self.finish(results, bytes_of)
+    }
+
+    fn uses_threads(&self) -> bool {
+        self.is_much_work && self.most == 1 && self.threads.min(self.shards_for_threads()) > 1
+    }
+
+    fn shards_for_threads(&self) -> usize {
+        (self.bytes_for_threads / self.largest_bytes).min(self.most_on_threads.min(SHARDS_AT_A_TIME))
+    }
+
+    /// Blocks while it reads.
+    fn next_on_threads<T: Send, F: Future<Output = Result<T, ApiError>>>(
+        &mut self,
+        runtime: &Handle,
+        bytes_of: impl Fn(&T) -> usize,
+        read: impl Fn(u32) -> F + Sync,
+    ) -> Option<Results<T>> {
+        let count = self.shards_for_threads();
+        self.most_on_threads = count * GROWTH;
+        let shards: Vec<u32> = self.shards.by_ref().take(count).collect();
+        let work = |share: &[u32]| runtime.block_on(read_all(share.iter().copied(), &read));
+        let mut shares = shards.chunks(shards.len().div_ceil(self.threads).max(1));
+        let own = shares.next()?;
+        let results = thread::scope(|scope| {
+            let start = |share| {
+                let builder = thread::Builder::new().name("query".to_owned());
+                (share, builder.spawn_scoped(scope, move || work(share)))
+            };
+            let others: Vec<_> = shares.map(start).collect();
+            let mut results = work(own);
+            for (share, other) in others {
+                results.extend(match other {
+                    Ok(other) => other
+                        .join()
+                        .unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
+                    Err(_) => work(share),
+                });
+            }
+            results
+        });
+        self.finish(results, bytes_of)
+    }
+
+    fn finish<T>(&mut self, results: Results<T>, bytes_of: impl Fn(&T) -> usize) -> Option<Results<T>> {
         for result in results.iter().flat_map(|(_, result)| result) {
             self.note_bytes(bytes_of(result));
         }
@@ -105,7 +179,7 @@ mod tests {
 
     /// The number of shards in each round, if each read takes `delay` and returns `bytes`.
     async fn rounds_of(shards: u32, delay: Duration, bytes: usize) -> Vec<usize> {
-        let (mut rounds, mut counts, mut order) = (Rounds::new(0..shards), Vec::new(), Vec::new());
+        let (mut rounds, mut counts, mut order) = (Rounds::new(0..shards, 1, 0), Vec::new(), Vec::new());
         let read = |_| async move {
             tokio::time::sleep(delay).await;
             Ok(bytes)
@@ -132,6 +206,45 @@ mod tests {
         assert_eq!(rounds_of(4, LONG_WAIT / 2, 1_000).await, [1; 4]);
         assert_eq!(rounds_of(4, LONG_WAIT, ROUND_BYTES + 1).await, [1; 4]);
         assert_eq!(rounds_of(8, LONG_WAIT, ROUND_BYTES / 3).await, [1, 3, 3, 1]);
+    }
+
+    /// For each round, its shards and the threads that have read them, if each read works long and returns `bytes`.
+    fn working_rounds(threads: usize, bytes: usize) -> Vec<(Vec<u32>, usize)> {
+        let runtime = tokio::runtime::Builder::new_multi_thread().build().unwrap();
+        let (mut rounds, mut all) = (Rounds::new(0..8, threads, 1_000), Vec::new());
+        let read = |_| async {
+            thread::sleep(WORK_FOR_THREADS);
+            Ok(thread::current().id())
+        };
+        loop {
+            let round = if rounds.uses_threads() {
+                rounds.next_on_threads(runtime.handle(), |_| bytes, read)
+            } else {
+                runtime.block_on(rounds.next(|_| bytes, read))
+            };
+            let Some(round) = round else { return all };
+            let (shards, readers): (Vec<u32>, std::collections::HashSet<_>) =
+                round.into_iter().map(|(shard, id)| (shard, id.unwrap())).unzip();
+            all.push((shards, readers.len()));
+        }
+    }
+
+    #[test]
+    fn work_is_divided_among_threads_in_order_as_far_as_there_is_memory() {
+        assert_eq!(
+            working_rounds(2, 10),
+            [(vec![0], 1), (vec![1, 2], 2), (Vec::from_iter(3..8), 2)]
+        );
+        assert_eq!(
+            working_rounds(8, 300),
+            [(vec![0], 1), (vec![1, 2, 3], 3), (vec![4, 5, 6], 3), (vec![7], 1)]
+        );
+        for (threads, bytes) in [(1, 10), (8, 501)] {
+            assert_eq!(
+                working_rounds(threads, bytes),
+                Vec::from_iter((0..8).map(|shard| (vec![shard], 1)))
+            );
+        }
     }
 
     #[tokio::test]

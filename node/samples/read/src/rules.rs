@@ -77,6 +77,7 @@ impl RuleQueries for Queries {
                             .lease_in(tier, Purpose::Rule, &session.tenant, deadline),
                         view: view.clone(),
                         runtime: runtime.clone(),
+                        threads: 1,
                         query: Some(rule.query.clone()),
                         is_read_once: false,
                     };

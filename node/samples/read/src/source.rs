@@ -46,6 +46,8 @@ pub(super) struct ClusterSource {
     pub memory: Arc<Lease>,
     /// Runs what has to be awaited.
     pub runtime: Handle,
+    /// The most threads that select series at once.
+    pub threads: usize,
     /// The query, if parts of it may be evaluated where the shards are.
     pub query: Option<Arc<ParsedQuery>>,
     /// See [`ShardQuery::is_read_once`].
@@ -80,7 +82,7 @@ impl ClusterSource {
         };
         let shards = self.shards_of(request.matchers);
         read_shards(
-            &self.runtime,
+            (&self.runtime, self.threads),
             (self.reader.memory(), &self.session),
             shards,
             |found: &Vec<_>| cursors_bytes(found),
@@ -170,6 +172,7 @@ impl Stored for ClusterSource {
             view: self.view.clone(),
             memory: self.memory.clone(),
             runtime: self.runtime.clone(),
+            threads: options.threads,
             query: query.map(Arc::new),
             // Two weeks of samples would replace what dashboards read, and the fits are cached instead.
             is_read_once: true,

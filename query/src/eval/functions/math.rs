@@ -51,7 +51,11 @@ fn asinh(value: f64) -> f64 {
     if value.abs() > ROOT_IS_ITSELF {
         return (value.abs().ln() + LN_2).copysign(value);
     }
-    value.asinh()
+    // `f64::asinh` calls `hypot`, whose newest version would keep the program from starting with a glibc before 2.35.
+    let square = value * value;
+    (value.abs() + square / (1.0 + (1.0 + square).sqrt()))
+        .ln_1p()
+        .copysign(value)
 }
 
 fn acosh(value: f64) -> f64 {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::{ControlFlow, Range};
 
+use quorate_series::labels::canonical_pairs;
 use quorate_series::{Labels, Matcher};
 use roaring::RoaringBitmap;
 use rocksdb::{DBPinnableSlice, ReadOptions};
@@ -123,6 +124,16 @@ impl IndexedSeries<'_, '_> {
         let labels = written.and_then(|()| Labels::from_canonical(self.buffer).ok());
         labels.ok_or_else(|| self.reader.damaged("the labels of a series are malformed"))
     }
+
+    /// The value of one label.
+    fn label(&mut self, name: &str) -> Result<Option<&str>, StorageError> {
+        let malformed = || self.reader.damaged("the labels of a series are malformed");
+        let at = (self.position % ROW_SERIES) as usize;
+        self.row.write(at, self.buffer).ok_or_else(malformed)?;
+        let pair = canonical_pairs(self.buffer).find(|pair| pair.name == name.as_bytes());
+        pair.map(|pair| std::str::from_utf8(pair.value).map_err(|_| malformed()))
+            .transpose()
+    }
 }
 
 /// Reads one index block.
@@ -196,7 +207,7 @@ impl<'a> IndexBlockReader<'a> {
             return rows.into_iter().try_for_each(|number| {
                 self.each_of_row(number, |mut found| {
                     if positions.contains(found.position) {
-                        values.extend(found.labels()?.get(name).map(str::to_owned));
+                        values.extend(found.label(name)?.map(str::to_owned));
                     }
                     Ok(())
                 })

@@ -106,7 +106,7 @@ async fn read(
         let read = |shard| reader.read_extras(&session, shard, &query);
         // All results are kept, so reading them together takes no more memory.
         for found in read_shards(
-            &runtime,
+            (&runtime, 1),
             (reader.memory(), &session),
             session.shards().to_vec(),
             |_| 0,

@@ -289,7 +289,9 @@ impl Queries {
             .memory()
             .lease_in(tier, Purpose::Query, &caller.tenant, deadline);
         let _waiting = memory.cancel_on_drop();
+        let threads = self.threads(tier);
         let source = ClusterSource {
+            threads,
             memory,
             reader: self.reader.clone(),
             session: Arc::new(session.reading_from(oldest_ms, tier)),
@@ -299,7 +301,6 @@ impl Queries {
             is_read_once: false,
         };
         let limits = self.limits;
-        let threads = self.threads(tier);
         let span = info_span!(target: OWN_SPANS, "evaluate", db.query.text = &*query.text);
         run_blocking(permit, deadline, move |abort| {
             let _entered = span.entered();
@@ -350,7 +351,7 @@ impl Queries {
         caller: Caller,
         params: MetaParams,
         length: fn(&T) -> usize,
-        read: impl AsyncFn(&Reader, &Session, ShardQuery<'_>) -> Result<Vec<T>, ApiError> + Send + 'static,
+        read: impl AsyncFn(&Reader, &Session, ShardQuery<'_>) -> Result<Vec<T>, ApiError> + Send + Sync + 'static,
     ) -> Result<QueryResponse<Vec<T>>, ApiError> {
         let mut sets = parsing::parse_matches(&caller.tenant, params.matches.clone()).await?;
         if let Some(usage) = &self.usage {
@@ -365,7 +366,7 @@ impl Queries {
         let selectors: Vec<&[Matcher]> = sets.iter().map(Vec::as_slice).collect();
         let session = self.session(&caller, params.read, &selectors, deadline).await;
         let (view, session) = session.map_err(|e| permit.failed(e))?;
-        let (reader, runtime) = (self.reader.clone(), Handle::current());
+        let (reader, runtime, threads) = (self.reader.clone(), Handle::current(), self.threads(Tier::Local));
         let (start_ms, end_ms) = (params.start_ms, params.end_ms);
         let most = params.max_results.unwrap_or(usize::MAX);
         let session = Arc::new(session);
@@ -392,7 +393,13 @@ impl Queries {
                 let shards = shards_of(&view.ring, reads.shards(), &reads.tenant, matchers);
                 let bytes_of = |items: &Vec<T>| items.iter().map(|item| length(item) + LISTED_BYTES).sum();
                 let read = |shard| read(&reader, &reads, query(shard));
-                for of_shard in read_shards(&runtime, (reader.memory(), &reads), shards, bytes_of, read) {
+                for of_shard in read_shards(
+                    (&runtime, threads),
+                    (reader.memory(), &reads),
+                    shards,
+                    bytes_of,
+                    read,
+                ) {
                     if let Some(abort) = abort() {
                         return Err(aborted(abort, "reading labels"));
                     }

@@ -144,6 +144,7 @@ async fn begin(
         session: Arc::new(session.reading_from(params.start_ms, tier)),
         view,
         runtime: Handle::current(),
+        threads: 1,
         query: None,
         is_read_once: false,
     };
