@@ -3,10 +3,12 @@
 mod append;
 mod copy;
 mod deltas;
+mod list;
 
 use std::ops::Range;
 use std::time::Duration;
 
+pub use self::list::SeriesList;
 use crate::error::too_many_samples;
 use crate::extras::{ExemplarEntry, ExemplarRef, MetadataEntry, MetadataRef};
 use crate::histogram::{HistogramRef, Histograms};
@@ -405,22 +407,33 @@ impl Batch {
     }
 }
 
-/// Appends one label field of a `TimeSeries`.
-fn push_label(bytes: &mut Vec<u8>, name: &str, value: &str, max_bytes: usize) -> Result<(), DecodeError> {
+/// The length of a `Label`.
+fn label_len(name: &str, value: &str) -> usize {
     let field_len = |text: &str| 1 + varint_len(text.len() as u64) + text.len();
-    let label_len = field_len(name) + field_len(value);
+    field_len(name) + field_len(value)
+}
+
+/// [`put_label`], unless `bytes` would then be longer than `max_bytes`.
+fn push_label(bytes: &mut Vec<u8>, name: &str, value: &str, max_bytes: usize) -> Result<(), DecodeError> {
+    let label_len = label_len(name, value);
     let total = bytes.len() + 1 + varint_len(label_len as u64) + label_len;
     if total > max_bytes {
         return Err(DecodeError::too_large("max_decompressed_bytes", total, max_bytes));
     }
+    put_label(bytes, name, value);
+    Ok(())
+}
+
+/// Appends one label field of a `TimeSeries`.
+#[inline]
+fn put_label(bytes: &mut Vec<u8>, name: &str, value: &str) {
     put_varint(bytes, u64::from(LABELS));
-    put_varint(bytes, label_len as u64);
+    put_varint(bytes, label_len(name, value) as u64);
     for (key, text) in [(LABEL_NAME, name), (LABEL_VALUE, value)] {
         put_varint(bytes, u64::from(key));
         put_varint(bytes, text.len() as u64);
         bytes.extend_from_slice(text.as_bytes());
     }
-    Ok(())
 }
 
 /// One series of a [`Batch`].

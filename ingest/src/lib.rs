@@ -38,7 +38,7 @@ mod text;
 mod texts;
 mod wire;
 
-pub use batch::{Batch, Pace, SeriesRef};
+pub use batch::{Batch, Pace, SeriesList, SeriesRef};
 pub use cache_key::CacheHasher;
 pub use canonical::{
     CanonicalLabels, InvalidReason, METRIC_NAME_LABEL, SeriesError, ShardLabels, canonicalize,

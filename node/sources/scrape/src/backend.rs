@@ -8,6 +8,8 @@ use futures_util::future::BoxFuture;
 use quorate_series::Labels;
 use tokio::sync::watch;
 
+use crate::values::Samples;
+
 /// The limits of a scraper. No job can raise them.
 #[derive(Debug, Clone)]
 pub struct ScrapeOptions {
@@ -118,13 +120,13 @@ pub trait Backend: Send + Sync + 'static {
         false
     }
 
-    /// Like [`Backend::store`], but fails unless this scraper still owns the target in `term` when the request is stored.
+    /// Like [`Backend::store`], but fails unless this scraper still owns the target in `term` when the samples are stored.
     /// With the target's `interval`, the write shares the next round of replication with others. Nothing happens until the
     /// future is polled. `None`: the backend has no such writes.
     fn store_in_term<'a>(
         &'a self,
         _key: &'a TargetKey,
-        _request: &'a [u8],
+        _samples: &'a Samples,
         _term: u64,
         _interval: Option<Duration>,
     ) -> Option<BoxFuture<'a, Result<Option<Refusal>, BackendError>>> {

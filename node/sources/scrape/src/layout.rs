@@ -4,22 +4,23 @@ use std::sync::Arc;
 
 use hashbrown::HashSet;
 use quorate_ingest::{
-    ExpositionError, ExpositionFormat, ExpositionReader, ExpositionSample, ExpositionValue, TextDescription,
-    read_exposition,
+    ExpositionError, ExpositionFormat, ExpositionReader, ExpositionSample, ExpositionValue, SeriesList,
+    TextDescription, read_exposition,
 };
 use quorate_series::Labels;
 
-use crate::messages::{FloatSample, Requests, put_labels};
+use crate::values::Values;
 
 /// An exposition without its values. It has only numbers, and neither timestamps nor exemplars.
 pub(crate) struct Layout {
     format: ExpositionFormat,
     /// The series as they are written, one after another.
     pub texts: String,
-    /// Their encoded labels. A sample that isn't stored has none.
-    labels: Vec<u8>,
-    /// For each sample, its lengths in `texts` and in `labels`.
-    lengths: Vec<(usize, usize)>,
+    /// For each sample, its length in `texts`, and whether it is stored.
+    samples: Vec<(usize, bool)>,
+    /// The labels of those that are stored. They are shared once the layout is finished.
+    stored: SeriesList,
+    shared: Arc<SeriesList>,
     /// What the scrape found, and each with this layout would find again.
     pub live: Arc<HashSet<Labels>>,
     pub kept: usize,
@@ -31,8 +32,9 @@ impl Layout {
         Layout {
             format,
             texts: String::new(),
-            labels: Vec::new(),
-            lengths: Vec::new(),
+            samples: Vec::new(),
+            stored: SeriesList::default(),
+            shared: Arc::default(),
             live: Arc::default(),
             kept: 0,
             has_foreign_series: false,
@@ -49,52 +51,47 @@ impl Layout {
 
     /// Adds a sample, with the labels under which it is stored.
     pub(crate) fn push(&mut self, series: &str, stored: Option<&Labels>) {
-        let start = self.labels.len();
         if let Some(labels) = stored {
-            put_labels(&mut self.labels, labels);
+            self.stored.push(labels);
         }
         self.texts.push_str(series);
-        self.lengths.push((series.len(), self.labels.len() - start));
+        self.samples.push((series.len(), stored.is_some()));
     }
 
-    pub(crate) fn shrink_to_fit(&mut self) {
+    /// Ends the adding of samples.
+    pub(crate) fn finish(&mut self) {
         self.texts.shrink_to_fit();
-        self.labels.shrink_to_fit();
-        self.lengths.shrink_to_fit();
+        self.samples.shrink_to_fit();
+        self.stored.shrink_to_fit();
+        self.shared = Arc::new(std::mem::take(&mut self.stored));
     }
 
     /// The number of samples.
     pub(crate) fn scraped(&self) -> usize {
-        self.lengths.len()
+        self.samples.len()
     }
 
-    /// Adds the samples of a body to `samples`. `None`: it has another layout, or an error.
-    pub(crate) fn read(
-        &self,
-        body: &[u8],
-        format: ExpositionFormat,
-        time_ms: i64,
-        samples: Requests,
-    ) -> Option<Requests> {
+    /// The values of a body. `None`: it has another layout, or an error.
+    pub(crate) fn read(&self, body: &[u8], format: ExpositionFormat, time_ms: i64) -> Option<Values> {
         let mut reader = ValueReader {
             texts: &self.texts,
-            labels: &self.labels,
-            lengths: &self.lengths,
-            sample: FloatSample::at(time_ms),
-            samples,
+            samples: &self.samples,
+            values: Vec::with_capacity(self.kept),
         };
         let is_read = format == self.format && read_exposition(body, format, &mut reader).is_ok();
-        (is_read && reader.lengths.is_empty()).then_some(reader.samples)
+        (is_read && reader.samples.is_empty()).then(|| Values {
+            series: self.shared.clone(),
+            time_ms,
+            values: reader.values,
+        })
     }
 }
 
 /// Holds what is left of a [`Layout`], and stops at the first sample that differs from it.
 struct ValueReader<'a> {
     texts: &'a str,
-    labels: &'a [u8],
-    lengths: &'a [(usize, usize)],
-    sample: FloatSample,
-    samples: Requests,
+    samples: &'a [(usize, bool)],
+    values: Vec<f64>,
 }
 
 impl ExpositionReader for ValueReader<'_> {
@@ -104,13 +101,11 @@ impl ExpositionReader for ValueReader<'_> {
             // Nobody sees this error, because the exposition is read again.
             return Err(ExpositionError::Refused(String::new()));
         };
-        let (text_bytes, label_bytes) = self.lengths[0];
-        let (labels, rest) = self.labels.split_at(label_bytes);
+        let (text_bytes, is_stored) = self.samples[0];
         self.texts = &self.texts[text_bytes..];
-        self.labels = rest;
-        self.lengths = &self.lengths[1..];
-        if !labels.is_empty() {
-            self.samples.encoded_float(labels, &mut self.sample, value);
+        self.samples = &self.samples[1..];
+        if is_stored {
+            self.values.push(value);
         }
         Ok(())
     }
@@ -122,6 +117,6 @@ impl ExpositionReader for ValueReader<'_> {
     }
 
     fn expected_series(&self) -> Option<&str> {
-        self.lengths.first().map(|&(bytes, _)| &self.texts[..bytes])
+        self.samples.first().map(|&(bytes, _)| &self.texts[..bytes])
     }
 }

@@ -27,6 +27,7 @@ mod scraper;
 mod target;
 #[cfg(test)]
 mod tests;
+mod values;
 mod write_aligner;
 
 pub use alertmanagers::{AlertmanagerDiscovery, FoundAlertmanagers};
@@ -40,3 +41,4 @@ pub use messages::Requests;
 pub use metrics::ScrapeMetrics;
 pub use quorate_yaml::Diagnostic;
 pub use scraper::{Scraper, add_scrapes};
+pub use values::{Samples, Values};

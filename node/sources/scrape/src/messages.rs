@@ -9,6 +9,8 @@ use quorate_proto::v1::{self, histogram};
 use quorate_series::labels::canonical_pairs;
 use quorate_series::{Labels, STALE_NAN_BITS};
 
+use crate::values::Values;
+
 /// The size at which the next request begins. It is far below what nodes accept, and few scrapes need a second request.
 const REQUEST_BYTES: usize = 4 << 20;
 
@@ -79,10 +81,13 @@ impl Requests {
         self.series = series;
     }
 
-    /// Like [`Requests::float`], for labels that [`put_labels`] has encoded.
-    pub(crate) fn encoded_float(&mut self, labels: &[u8], sample: &mut FloatSample, value: f64) {
-        sample.0[FloatSample::VALUE].copy_from_slice(&value.to_le_bytes());
-        self.add(1, labels, &sample.0);
+    /// Adds each value as [`Requests::float`] would.
+    pub(crate) fn values(&mut self, values: &Values) {
+        let mut sample = FloatSample::at(values.time_ms);
+        for (labels, value) in values.series.iter().zip(&values.values) {
+            sample.0[FloatSample::VALUE].copy_from_slice(&value.to_le_bytes());
+            self.add(1, labels, &sample.0);
+        }
     }
 
     pub(crate) fn metadata(&mut self, metadata: &v1::MetricMetadata) {
@@ -124,13 +129,13 @@ impl Requests {
 }
 
 /// The encoded sample of a series at one time. Only its value differs between series.
-pub(crate) struct FloatSample(Vec<u8>);
+struct FloatSample(Vec<u8>);
 
 impl FloatSample {
     /// The value follows the sample's key, the sample's length and its own key, of one byte each.
     const VALUE: Range<usize> = 3..11;
 
-    pub(crate) fn at(time_ms: i64) -> FloatSample {
+    fn at(time_ms: i64) -> FloatSample {
         let (mut sample, mut field) = (Vec::new(), Vec::new());
         double::encode(1, &0.0, &mut sample);
         int64::encode(2, &time_ms, &mut sample);
@@ -140,7 +145,7 @@ impl FloatSample {
 }
 
 /// Encodes the labels of a series.
-pub(crate) fn put_labels(out: &mut Vec<u8>, labels: &Labels) {
+fn put_labels(out: &mut Vec<u8>, labels: &Labels) {
     for pair in canonical_pairs(labels.as_bytes()) {
         let length = |text: &[u8]| 1 + encoded_len_varint(text.len() as u64) + text.len();
         begin(out, 1, length(pair.name) + length(pair.value));

@@ -7,9 +7,9 @@ use futures_util::future::BoxFuture;
 use quorate_api::{Caller, RawParams, ReadLevel, ReadOptions};
 use quorate_cluster::WorkKey;
 use quorate_context::Context;
-use quorate_ingest::{Pace, decode_write_request};
+use quorate_ingest::{Batch, DecodeError, DecodeLimits, Pace, decode_write_request};
 use quorate_runtime::off_worker;
-use quorate_scrape::{Backend, BackendError, Refusal, Stored, TargetKey};
+use quorate_scrape::{Backend, BackendError, Refusal, Samples, Stored, TargetKey};
 use quorate_series::{Labels, MatchOp, Matcher};
 use quorate_storage::RejectReason;
 use tokio::sync::watch;
@@ -30,11 +30,18 @@ fn caller(key: &TargetKey) -> Caller {
     }
 }
 
+fn decode(request: &[u8], limits: &DecodeLimits, batch: &mut Batch) -> Result<(), DecodeError> {
+    off_worker(request.len() > LARGE_BYTES, || {
+        decode_write_request(request, limits, batch)
+    })
+}
+
 impl ClusterBackend {
+    /// Stores what `fill` puts into an empty batch.
     async fn write(
         &self,
         key: &TargetKey,
-        request: &[u8],
+        fill: impl FnOnce(&DecodeLimits, &mut Batch) -> Result<(), DecodeError>,
         term: Option<u64>,
         pace: Pace,
     ) -> Result<Option<Refusal>, BackendError> {
@@ -44,9 +51,7 @@ impl ClusterBackend {
             .batch()
             .map_err(|error| BackendError::Overloaded(error.into()))?;
         let limits = self.0.write.decode_limits(&key.tenant);
-        if let Err(error) = off_worker(request.len() > LARGE_BYTES, || {
-            decode_write_request(request, &limits, &mut batch)
-        }) {
+        if let Err(error) = fill(&limits, &mut batch) {
             return Ok(Some(Refusal {
                 is_conflict: false,
                 why: error.to_string(),
@@ -106,7 +111,8 @@ impl Backend for ClusterBackend {
         key: &'a TargetKey,
         request: &'a [u8],
     ) -> BoxFuture<'a, Result<Option<Refusal>, BackendError>> {
-        self.write(key, request, None, Pace::Prompt).boxed()
+        let fill = |limits: &DecodeLimits, batch: &mut Batch| decode(request, limits, batch);
+        self.write(key, fill, None, Pace::Prompt).boxed()
     }
 
     fn aligns_writes(&self) -> bool {
@@ -116,12 +122,17 @@ impl Backend for ClusterBackend {
     fn store_in_term<'a>(
         &'a self,
         key: &'a TargetKey,
-        request: &'a [u8],
+        samples: &'a Samples,
         term: u64,
         interval: Option<Duration>,
     ) -> Option<BoxFuture<'a, Result<Option<Refusal>, BackendError>>> {
         let pace = interval.map_or(Pace::Prompt, Pace::AfterIdle);
-        Some(self.write(key, request, Some(term), pace).boxed())
+        let fill = move |limits: &DecodeLimits, batch: &mut Batch| match samples {
+            Samples::Request(request) => decode(request, limits, batch),
+            Samples::Values(all) => (all.iter())
+                .try_for_each(|one| batch.push_list(&one.series, (one.time_ms, &one.values), limits)),
+        };
+        Some(self.write(key, fill, Some(term), pace).boxed())
     }
 
     fn read<'a>(

@@ -15,6 +15,7 @@ use crate::fetch::Exposition;
 use crate::layout::Layout;
 use crate::messages::Requests;
 use crate::target::Target;
+use crate::values::Values;
 
 pub(crate) const UP: &str = "up";
 pub(crate) const DURATION: &str = "scrape_duration_seconds";
@@ -40,7 +41,10 @@ const SMALL_SAMPLES_BYTES: usize = 1 << 20;
 /// What one scrape has to store.
 #[derive(Default)]
 pub(crate) struct Scrape {
+    /// It is empty while there are `values`.
     pub samples: Requests,
+    /// The samples of a scrape that was read by its layout, until they are [encoded](Scrape::encode).
+    pub values: Vec<Values>,
     pub metadata: Requests,
     /// The series that need a stale marker when they go.
     pub live: Arc<HashSet<Labels>>,
@@ -62,6 +66,18 @@ pub(crate) struct Scrape {
     has_uncached: bool,
     /// Whether it had the layout of the scrape before, and was read without the cache.
     has_same_layout: bool,
+}
+
+impl Scrape {
+    /// Moves the values into the requests.
+    pub(crate) fn encode(&mut self) {
+        if !self.values.is_empty() {
+            self.samples = Requests::expecting(self.values.iter().map(Values::encoded_bytes).sum());
+            self.values
+                .drain(..)
+                .for_each(|values| self.samples.values(&values));
+        }
+    }
 }
 
 /// An entry of the scrape cache.
@@ -159,7 +175,11 @@ impl Sampler {
     /// Adds the stale markers, and prepares for the next scrape.
     fn finish(&mut self, mut scrape: Scrape, time_ms: i64, before: &HashSet<Labels>) -> Scrape {
         self.scrapes += 1;
-        (self.body_bytes, self.samples_bytes) = (scrape.body_bytes, scrape.samples.bytes());
+        self.body_bytes = scrape.body_bytes;
+        self.samples_bytes = scrape
+            .values
+            .first()
+            .map_or(scrape.samples.bytes(), Values::encoded_bytes);
         self.was_small = scrape.error.is_none()
             && !scrape.has_uncached
             && self.body_bytes <= SMALL_BODY_BYTES
@@ -213,10 +233,12 @@ impl Sampler {
             Some(self.job.settings.sample_limit.unwrap_or(0) as f64),
             Some(scrape.body_bytes as f64),
         ];
-        for (labels, value) in self.report.iter().zip(values).rev() {
-            if let Some(value) = value {
-                scrape.samples.float(labels, time_ms, value);
-            }
+        let report = self.report.iter().zip(values).rev();
+        let report = report.filter_map(|(labels, value)| Some((labels, value?)));
+        if scrape.values.is_empty() {
+            report.for_each(|(labels, value)| scrape.samples.float(labels, time_ms, value));
+        } else {
+            scrape.values.push(Values::of(time_ms, report));
         }
     }
 }

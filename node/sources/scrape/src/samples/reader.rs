@@ -124,7 +124,7 @@ impl Reader<'_> {
             layout.live = self.scrape.live.clone();
             layout.kept = self.scrape.kept;
             layout.has_foreign_series = self.scrape.has_foreign_series;
-            layout.shrink_to_fit();
+            layout.finish();
         }
         let count = self.scrape.kept - self.scrape.repeated;
         match self.sampler.job.settings.sample_limit {
@@ -139,12 +139,12 @@ impl Reader<'_> {
         if self.sampler.reads_metadata || !std::ptr::eq(self.before, Arc::as_ptr(&last.live)) {
             return None;
         }
-        let samples = Requests::expecting(self.sampler.samples_bytes);
-        let samples = last.read(body, format, self.time_ms, samples)?;
-        self.check_limits(last.scraped(), samples.bytes().max(last.texts.len()))
+        let values = last.read(body, format, self.time_ms)?;
+        let bytes = values.encoded_bytes();
+        self.check_limits(last.scraped(), bytes.max(last.texts.len()))
             .ok()?;
-        (samples.bytes() <= SMALL_SAMPLES_BYTES).then(|| Scrape {
-            samples,
+        (bytes <= SMALL_SAMPLES_BYTES).then(|| Scrape {
+            values: vec![values],
             live: last.live.clone(),
             has_foreign_series: last.has_foreign_series,
             scraped: last.scraped(),

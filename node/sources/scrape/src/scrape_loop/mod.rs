@@ -287,6 +287,7 @@ impl ScrapeLoop {
             }
         };
         if scrape.has_foreign_series || !self.shared.backend.stores_targets_whole() {
+            scrape.encode();
             scrape.samples.begin_request();
         }
         sampler.add_report(&mut scrape, cycle_ms);

@@ -16,6 +16,7 @@ use crate::backend::Refusal;
 use crate::keys::duration;
 use crate::messages::Requests;
 use crate::samples::{Sampler, Scrape, UP};
+use crate::values::{Samples, Values};
 
 /// How often stored samples are read while this node waits for another one.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -51,16 +52,17 @@ impl ScrapeLoop {
         // The previous owner may still be finishing the cycle before, whose series decide which ones end in this cycle.
         let follows_late_cycle =
             self.live.is_none() && self.last_ms == Some(cycle_ms - 2 * self.target.interval_ms);
-        let scrape = self.scrape(cycle_ms).await;
+        let mut scrape = self.scrape(cycle_ms).await;
         let took = began.elapsed();
         // A random jitter below a microsecond makes two claims differ even where clocks are coarse.
         outcome.duration_seconds = (took + Duration::from_nanos(rand::random_range(0..1_000))).as_secs_f64();
         (outcome.up, outcome.samples) = (scrape.error.is_none(), scrape.scraped as u64);
 
         let (mut claim, grace) = (Requests::default(), self.grace());
-        claim.float(&self.key.claim, cycle_ms, outcome.duration_seconds);
+        let value = Values::of(cycle_ms, [(&self.key.claim, outcome.duration_seconds)]);
+        claim.values(&value);
         let written = until_replaced(takeover(), grace, async {
-            let at_once = self.store_at_once(&claim, &scrape, cycle_ms, term).await;
+            let at_once = self.store_at_once((&claim, value), &scrape, cycle_ms, term).await;
             if matches!(at_once, Written::All) {
                 return Ok(at_once);
             }
@@ -76,7 +78,10 @@ impl ScrapeLoop {
                 return Ok(Written::Nothing);
             }
             match at_once {
-                Written::Nothing => self.store(&scrape.samples).await.map(Written::from),
+                Written::Nothing => {
+                    scrape.encode();
+                    self.store(&scrape.samples).await.map(Written::from)
+                }
                 written => Ok(written),
             }
         });
@@ -117,27 +122,28 @@ impl ScrapeLoop {
     /// Stores the claim and the samples in one write. It is [`Written::Nothing`] if that isn't safe, or has failed.
     async fn store_at_once(
         &self,
-        claim: &Requests,
+        (request, claim): (&Requests, Values),
         scrape: &Scrape,
         cycle_ms: i64,
         term: Option<u64>,
     ) -> Written {
-        let ([claim], [samples]) = (claim.all(), scrape.samples.all()) else {
-            return Written::Nothing;
-        };
         // If another node has stored the cycle after all, each of the same series has a value or a marker there already.
         if self.stored_in_a_row < CYCLES_TO_SETTLE || !scrape.has_same_series || self.shares_labels() {
             return Written::Nothing;
         }
         let Shared { backend, aligner, .. } = &*self.shared;
-        let request = [claim.as_slice(), samples.as_slice()].concat();
+        let samples = match (request.all(), scrape.samples.all()) {
+            ([claim], [samples]) => Samples::Request([claim.as_slice(), samples.as_slice()].concat()),
+            (_, []) => Samples::Values([claim].into_iter().chain(scrape.values.iter().cloned()).collect()),
+            _ => return Written::Nothing,
+        };
         let interval_ms = self.target.interval_ms;
         let round = backend
             .aligns_writes()
-            .then(|| aligner.join(request.len(), cycle_ms, interval_ms, backend.now_ms()))
+            .then(|| aligner.join(samples.encoded_bytes(), cycle_ms, interval_ms, backend.now_ms()))
             .flatten();
         let interval = round.is_some().then(|| duration(interval_ms));
-        let write = term.and_then(|term| backend.store_in_term(&self.key, &request, term, interval));
+        let write = term.and_then(|term| backend.store_in_term(&self.key, &samples, term, interval));
         let Some(write) = write else {
             return Written::Nothing;
         };

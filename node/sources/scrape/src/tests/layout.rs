@@ -89,7 +89,8 @@ proptest! {
             let page = lines.join("\n").replace('$', &number.to_string()) + end;
             // A layout is used only with the very set of series that its scrape has returned.
             let expected = scrape(&mut cold, &page, time_ms, &HashSet::clone(&before));
-            let found = scrape(&mut warm, &page, time_ms, &before);
+            let mut found = scrape(&mut warm, &page, time_ms, &before);
+            found.encode();
             let outcome = |it: &Scrape| {
                 let requests = (it.samples.all().to_vec(), it.metadata.all().to_vec());
                 let problems = (it.error.as_ref().map(ToString::to_string), it.warning.clone());

@@ -33,6 +33,7 @@ pub(super) fn last_scrape(
         let page = gzipped(page.as_ref(), format, 500);
         scrape = sampler.read(Ok(page), 9, &scrape.live, &OPTIONS);
     }
+    scrape.encode();
     (sampler, scrape)
 }
 
@@ -96,7 +97,8 @@ fn only_a_small_page_of_cached_series_is_read_on_an_async_worker() {
         let small = sampler.read_small(&exposition, 9, &before.live, &OPTIONS);
         assert_eq!(small.is_some(), is_small, "{page:.20}");
         // A pass that gave up leaves nothing behind that changes the next.
-        let scrape = small.unwrap_or_else(|| sampler.read(Ok(exposition), 9, &before.live, &OPTIONS));
+        let mut scrape = small.unwrap_or_else(|| sampler.read(Ok(exposition), 9, &before.live, &OPTIONS));
+        scrape.encode();
         assert_eq!(
             decode(&scrape.samples.all().concat()).len(),
             samples,

@@ -99,7 +99,7 @@ impl Backend for Node {
     fn store_in_term<'a>(
         &'a self,
         key: &'a TargetKey,
-        request: &'a [u8],
+        samples: &'a crate::Samples,
         _: u64,
         _: Option<Duration>,
     ) -> Option<BoxFuture<'a, Result<Option<Refusal>, BackendError>>> {
@@ -111,7 +111,14 @@ impl Backend for Node {
             if !leads {
                 return Err(BackendError::Store("not the leader".into()));
             }
-            self.store(key, request).await
+            match samples {
+                crate::Samples::Request(request) => self.store(key, request).await,
+                crate::Samples::Values(all) => {
+                    let mut requests = crate::Requests::default();
+                    all.iter().for_each(|values| requests.values(values));
+                    self.store(key, &requests.all().concat()).await
+                }
+            }
         }))
     }
 

@@ -1,0 +1,58 @@
+//! The samples of a scrape that has the same series as the one before. A node stores them without encoding them.
+
+use std::sync::Arc;
+
+use quorate_ingest::SeriesList;
+use quorate_series::Labels;
+
+/// A sample takes at most this many bytes in a request, without its labels.
+const ENCODED_SAMPLE_BYTES: usize = 22;
+
+/// One number for each of some series, at one time.
+#[derive(Debug, Clone)]
+pub struct Values {
+    /// The series.
+    pub series: Arc<SeriesList>,
+    /// Milliseconds since the Unix epoch.
+    pub time_ms: i64,
+    /// In the order of the series.
+    pub values: Vec<f64>,
+}
+
+impl Values {
+    pub(crate) fn of<'a>(time_ms: i64, samples: impl IntoIterator<Item = (&'a Labels, f64)>) -> Values {
+        let (mut series, mut values) = (SeriesList::default(), Vec::new());
+        for (labels, value) in samples {
+            series.push(labels);
+            values.push(value);
+        }
+        Values {
+            series: Arc::new(series),
+            time_ms,
+            values,
+        }
+    }
+
+    /// About what they would take in a request.
+    pub(crate) fn encoded_bytes(&self) -> usize {
+        self.series.bytes() + self.values.len() * ENCODED_SAMPLE_BYTES
+    }
+}
+
+/// The samples of one write, in their order.
+#[derive(Debug, Clone)]
+pub enum Samples {
+    /// An uncompressed remote write 1.0 request.
+    Request(Vec<u8>),
+    /// Values of known series.
+    Values(Vec<Values>),
+}
+
+impl Samples {
+    pub(crate) fn encoded_bytes(&self) -> usize {
+        match self {
+            Samples::Request(request) => request.len(),
+            Samples::Values(all) => all.iter().map(Values::encoded_bytes).sum(),
+        }
+    }
+}
