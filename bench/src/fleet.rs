@@ -234,6 +234,11 @@ impl Hosts {
         self.series.is_empty()
     }
 
+    /// Orders the series so that the hosts take turns, as in the requests of a sender with many queues.
+    pub fn interleave(&mut self) {
+        self.series.sort_by_key(|series| series.shape);
+    }
+
     /// Replaces about `percent` of the series by new ones, as if they were of hosts numbered `step` higher.
     pub fn churn(&mut self, percent: u32, step: usize) {
         let (random, shapes) = (&mut self.random, &self.shapes);

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result};
 
-use crate::servers::Product;
+use crate::servers::{Product, installed};
 
 /// The choice of a build.
 #[derive(Debug, clap::Args)]
@@ -22,6 +22,11 @@ impl PeerArgs {
             Some(path) if product == Product::VictoriaMetrics => Ok(path.clone()),
             _ => product.program(),
         }
+    }
+
+    /// The `wanted` products without the peers that are not installed.
+    pub fn installed(&self, wanted: &[Product]) -> Result<Vec<Product>> {
+        installed(wanted, |product| self.program(product))
     }
 
     /// The version of VictoriaMetrics. `None` if no program was named and Debian's is not installed.

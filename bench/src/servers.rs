@@ -62,6 +62,9 @@ pub enum Product {
     /// Loki as one process, which is also started by [`Product::start_program`].
     #[value(skip)]
     Loki,
+    /// VictoriaMetrics's agent, which is also started by [`Product::start_program`].
+    #[value(skip)]
+    Vmagent,
     /// Debian's node_exporter, as a source of real pages.
     #[value(skip)]
     NodeExporter,
@@ -96,19 +99,27 @@ pub fn check_program(flag: &str, program: Option<&Path>) -> Result<()> {
 }
 
 /// Measures one product after another; peers that are not installed are left out.
-pub fn measure_each<T>(
-    products: &[Product],
-    mut measure: impl FnMut(Product) -> Result<T>,
-) -> Result<Vec<T>> {
-    let mut results = Vec::new();
-    for product in products {
-        match product.program() {
-            Ok(_) => results.push(measure(*product)?),
+pub fn measure_each<T>(products: &[Product], measure: impl FnMut(Product) -> Result<T>) -> Result<Vec<T>> {
+    installed(products, Product::program)?
+        .into_iter()
+        .map(measure)
+        .collect()
+}
+
+/// The `wanted` products without the peers that have no `program`.
+pub(crate) fn installed(
+    wanted: &[Product],
+    program: impl Fn(Product) -> Result<PathBuf>,
+) -> Result<Vec<Product>> {
+    let mut installed = Vec::new();
+    for &product in wanted {
+        match program(product) {
+            Ok(_) => installed.push(product),
             Err(missing) if product.copies() == 1 => eprintln!("SKIPPED {}: {missing}", product.name()),
             Err(missing) => return Err(missing),
         }
     }
-    Ok(results)
+    Ok(installed)
 }
 
 /// A running server or cluster.
@@ -150,6 +161,7 @@ impl Product {
             Product::Tempo => "tempo",
             Product::VictoriaLogs => "victoria-logs",
             Product::Loki => "loki",
+            Product::Vmagent => "vmagent",
             Product::NodeExporter => "node-exporter",
         }
     }
@@ -166,6 +178,7 @@ impl Product {
             | Product::Tempo
             | Product::VictoriaLogs
             | Product::Loki
+            | Product::Vmagent
             | Product::NodeExporter
             | Product::Alertmanager => 1,
         }
@@ -192,7 +205,11 @@ impl Product {
                 "/usr/bin/prometheus-node-exporter".into(),
                 "apt-get install prometheus-node-exporter",
             ),
-            Product::VictoriaTraces | Product::Tempo | Product::VictoriaLogs | Product::Loki => {
+            Product::VictoriaTraces
+            | Product::Tempo
+            | Product::VictoriaLogs
+            | Product::Loki
+            | Product::Vmagent => {
                 bail!("{} has no usual path; name its program", self.name())
             }
         };
@@ -265,6 +282,10 @@ impl Product {
                 command.arg(format!("-httpListenAddr={address}"));
                 command.arg(format!("-retentionPeriod={RETENTION}"));
             }
+            Product::Vmagent => {
+                command.arg(format!("-remoteWrite.tmpDataPath={}", data.display()));
+                command.arg(format!("-httpListenAddr={address}"));
+            }
             Product::Loki => loki::configure(&mut command, &data, &address)?,
             Product::Tempo => otlp = tempo::configure(&mut command, &data, &address)?,
             Product::NodeExporter => {
@@ -276,7 +297,9 @@ impl Product {
         more(&mut command);
         let mut process = Process::spawn(self.name(), command, &data.with_extension("log"))?;
         let path = match self {
-            Product::VictoriaMetrics | Product::VictoriaTraces | Product::VictoriaLogs => "/health",
+            Product::VictoriaMetrics | Product::VictoriaTraces | Product::VictoriaLogs | Product::Vmagent => {
+                "/health"
+            }
             Product::NodeExporter => "/metrics",
             Product::Tempo | Product::Loki => "/ready",
             _ => "/-/ready",

@@ -10,7 +10,8 @@ use crate::fleet::Stamps;
 use crate::history::HistoryArgs;
 use crate::load::LoadOptions;
 use crate::measure::{median, now_ms};
-use crate::servers::{DataArgs, Product, Running, ask, measure_each};
+use crate::peer::PeerArgs;
+use crate::servers::{DataArgs, Product, Running, ask};
 use crate::table;
 
 /// The scrape interval, which is also the step of range queries.
@@ -75,6 +76,8 @@ pub(super) struct Args {
     )]
     products: Vec<Product>,
     #[command(flatten)]
+    peer: PeerArgs,
+    #[command(flatten)]
     data: DataArgs,
     #[command(flatten)]
     history: HistoryArgs,
@@ -84,6 +87,8 @@ pub(super) struct Args {
 #[derive(Debug, Serialize)]
 struct Run {
     series: usize,
+    /// The version of VictoriaMetrics.
+    peer: Option<String>,
     results: Vec<Timing>,
 }
 
@@ -100,10 +105,13 @@ struct Timing {
 pub(super) fn run(args: &Args) -> Result<()> {
     ensure!(args.series > 0 && args.times > 0, "nothing to do");
     let end_s = now_ms() / 1_000 / INTERVAL_S * INTERVAL_S;
-    let results = measure_each(&args.products, |product| measure_product(product, args, end_s))?;
+    let products = args.peer.installed(&args.products)?.into_iter();
+    let results = products.map(|product| measure_product(product, args, end_s));
+    let results = results.collect::<Result<Vec<Timing>>>()?;
     println!("{}", show(&results));
     let run = Run {
         series: args.series,
+        peer: args.peer.version()?,
         results,
     };
     args.history.record("queries", &run)
@@ -112,7 +120,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
 fn measure_product(product: Product, args: &Args, end_s: i64) -> Result<Timing> {
     eprintln!("{} ...", product.name());
     let directory = args.data.directory()?;
-    let running = load(product, args.series, end_s, directory.path())?;
+    let running = load(product, args, end_s, directory.path())?;
     let (mut median_ms, mut cpu_ms) = (Vec::new(), Vec::new());
     for (_, is_range, query) in QUERIES {
         let (start, end) = ((end_s - 3_600).to_string(), end_s.to_string());
@@ -162,10 +170,10 @@ fn measure_product(product: Product, args: &Args, end_s: i64) -> Result<Timing> 
 }
 
 /// A server with an hour of samples up to `end_s`.
-fn load(product: Product, series: usize, end_s: i64, directory: &Path) -> Result<Running> {
+fn load(product: Product, args: &Args, end_s: i64, directory: &Path) -> Result<Running> {
     let scrapes = 3_600 / INTERVAL_S as u32;
     let load = LoadOptions {
-        series,
+        series: args.series,
         scrapes,
         interval_ms: INTERVAL_S * 1_000,
         batch: 2_000,
@@ -176,7 +184,7 @@ fn load(product: Product, series: usize, end_s: i64, directory: &Path) -> Result
         churn_percent: 0,
         rate: None,
     };
-    let running = product.start(directory)?;
+    let running = product.start_program(&args.peer.program(product)?, directory, |_| {})?;
     load.send(&running.targets)?;
     running.await_samples(&load)?;
     Ok(running)

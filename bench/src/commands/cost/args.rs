@@ -1,6 +1,7 @@
 //! The command line.
 
 use std::num::NonZero;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -9,7 +10,7 @@ use serde::Serialize;
 
 use crate::history::HistoryArgs;
 use crate::peer::PeerArgs;
-use crate::servers::{DataArgs, Product};
+use crate::servers::{DataArgs, Product, check_program};
 
 /// The time between two samples of a series. Nodes store their own metrics at the same interval.
 pub(crate) const INTERVAL: Duration = Duration::from_secs(15);
@@ -30,7 +31,10 @@ pub(crate) enum Kind {
     Paced,
     /// The same with 1,000,000 series, in requests of 2,000.
     PacedMany,
-    /// A real Prometheus writes 1,000,000 series to all products at once for 15 minutes. Quorate evaluates its standard rules.
+    /// 100,000 series in requests of 500 that each mix 50 targets, for clusters of 8 and of 32 shards.
+    Mixed,
+    /// A real sender writes 1,000,000 series to all products at once for 15 minutes, while a dashboard refreshes. Quorate
+    /// evaluates its standard rules.
     Sender,
     /// The server scrapes 200 targets with a real node_exporter's pages every 15 s.
     Scrape,
@@ -73,7 +77,7 @@ pub(crate) struct Args {
     /// at half of the rate.
     #[arg(long)]
     pub(crate) quick: bool,
-    /// How long the paced, sender, scrape and idle loads are measured, rounded up to intervals of 15 s. Default: 60, and
+    /// How long the paced, mixed, sender, scrape and idle loads are measured, rounded up to intervals of 15 s. Default: 60, and
     /// 900 for sender.
     #[arg(long)]
     seconds: Option<NonZero<u32>>,
@@ -83,10 +87,10 @@ pub(crate) struct Args {
     /// Samples of each series at full speed and for disk, instead of the load's default.
     #[arg(long)]
     pub(crate) scrapes: Option<NonZero<u32>>,
-    /// Samples of a request. Default: 2,000, and 500 for paced.
+    /// Samples of a request. Default: 2,000, but 500 for paced and mixed, and 10,000 for vmagent.
     #[arg(long)]
     pub(crate) batch: Option<NonZero<usize>>,
-    /// Concurrent connections. Default: 6 for the paced loads, and 2 at full speed.
+    /// Concurrent connections. Default: 6 for the paced loads, 4 for mixed, and 2 at full speed.
     #[arg(long)]
     pub(crate) connections: Option<NonZero<usize>>,
     /// Spread the requests of the paced connections evenly over time, as from independent agents. Otherwise all
@@ -99,9 +103,18 @@ pub(crate) struct Args {
     /// Hosts of scrape and disk, instead of the load's default.
     #[arg(long)]
     pub(crate) hosts: Option<NonZero<usize>>,
-    /// The numbers of shards for idle.
-    #[arg(long, value_delimiter = ',', default_value = "8,128")]
-    pub(crate) shards: Vec<NonZero<u32>>,
+    /// The numbers of shards. Default: 8,128 for idle, and 8,32 for mixed.
+    #[arg(long, value_delimiter = ',')]
+    shards: Vec<NonZero<u32>>,
+    /// Kill one of the three nodes before idle is measured.
+    #[arg(long)]
+    pub(crate) one_down: bool,
+    /// The program of vmagent. The sender load then runs a second time, with it in place of Prometheus.
+    #[arg(long, value_name = "PATH")]
+    vmagent: Option<PathBuf>,
+    /// Run the sender load only with vmagent.
+    #[arg(long, requires = "vmagent")]
+    only_vmagent: bool,
     /// The time between two pages that disk records, in milliseconds. With 15000, counters grow as they really do.
     #[arg(long, default_value_t = 250)]
     pub(crate) record_ms: u32,
@@ -121,15 +134,31 @@ impl Args {
         } else {
             self.products.as_slice()
         };
-        let mut installed = Vec::new();
-        for &product in wanted {
-            match self.peer.program(product) {
-                Ok(_) => installed.push(product),
-                Err(missing) if product.copies() == 1 => eprintln!("SKIPPED {}: {missing}", product.name()),
-                Err(missing) => return Err(missing),
-            }
+        self.peer.installed(wanted)
+    }
+
+    /// The programs that send in the sender load.
+    pub(crate) fn senders(&self) -> Result<Vec<Product>> {
+        check_program("--vmagent", self.vmagent.as_deref())?;
+        let prometheus = (!self.only_vmagent).then_some(Product::Prometheus);
+        let vmagent = self.vmagent.as_ref().map(|_| Product::Vmagent);
+        Ok(prometheus.into_iter().chain(vmagent).collect())
+    }
+
+    /// The program of a product, or an error that says how to get it.
+    pub(crate) fn program(&self, product: Product) -> Result<PathBuf> {
+        match &self.vmagent {
+            Some(path) if product == Product::Vmagent => Ok(path.clone()),
+            _ => self.peer.program(product),
         }
-        Ok(installed)
+    }
+
+    /// The numbers of shards that were named, or else the `usual` ones.
+    pub(crate) fn shards(&self, usual: [u32; 2]) -> Vec<u32> {
+        if self.shards.is_empty() {
+            return usual.to_vec();
+        }
+        self.shards.iter().map(|shards| shards.get()).collect()
     }
 
     /// How many intervals the paced, scrape and idle loads are measured.

@@ -27,6 +27,8 @@ struct Idle {
     cpu_percent: f64,
     /// The same of the process that used most.
     busiest_cpu_percent: f64,
+    /// The sum of its processes.
+    total_cpu_percent: f64,
     /// The mean of its processes.
     anonymous_memory_bytes: u64,
 }
@@ -40,6 +42,7 @@ impl Figures for Idle {
         vec![
             Column::compared("% of a core", self.cpu_percent, 3),
             Column::plain("busiest node", self.busiest_cpu_percent, 3),
+            Column::plain("all nodes", self.total_cpu_percent, 3),
             Column::plain("anonymous MB", self.anonymous_memory_bytes as f64 / 1e6, 0),
         ]
     }
@@ -57,17 +60,22 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     let mut subjects: Vec<Subject> = Vec::new();
     for product in args.products(&[Product::Quorate, Product::VictoriaMetrics])? {
         match product {
-            Product::Quorate => {
-                subjects.extend(args.shards.iter().map(|shards| (product, Some(shards.get()))))
-            }
+            Product::Quorate => subjects.extend(
+                args.shards([8, 128])
+                    .into_iter()
+                    .map(|shards| (product, Some(shards))),
+            ),
             _ => subjects.push((product, None)),
         }
     }
     let length = INTERVAL * args.intervals();
     let runs = Runs {
         kind: Kind::Idle,
-        title: format!("one node of a new cluster with default settings, for {length:?}"),
-        settings: json!({"seconds": length.as_secs()}),
+        title: format!(
+            "one node of a new cluster with default settings{}, for {length:?}",
+            if args.one_down { " and one node down" } else { "" }
+        ),
+        settings: json!({"seconds": length.as_secs(), "one_down": args.one_down}),
         count: args.runs.get(),
         together: args.together,
     };
@@ -75,7 +83,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
 }
 
 fn measure_all(args: &Args, subjects: &[Subject], length: Duration) -> Result<Vec<Idle>> {
-    let all = subjects
+    let mut all = subjects
         .iter()
         .map(|subject| start(args, *subject))
         .collect::<Result<Vec<Started>>>()?;
@@ -86,6 +94,13 @@ fn measure_all(args: &Args, subjects: &[Subject], length: Duration) -> Result<Ve
         std::thread::sleep(PEER_START.saturating_sub(started.at.elapsed()));
         Ok(())
     })?;
+    if args.one_down {
+        let clusters = all.iter_mut().filter(|started| started.subject.1.is_some());
+        in_parallel(clusters, |started| {
+            started.processes.pop().map_or(Ok(()), Running::kill)?;
+            await_leaders(&started.processes, Instant::now())
+        })?;
+    }
     eprintln!("measuring for {length:?} ...");
     let results = in_parallel(&all, |started| measure_one(started, length))?;
     for started in all {
@@ -139,6 +154,7 @@ fn measure_one(started: &Started, length: Duration) -> Result<Idle> {
         },
         cpu_percent: percents.iter().sum::<f64>() / pids.len() as f64,
         busiest_cpu_percent: percents.iter().copied().fold(0.0, f64::max),
+        total_cpu_percent: percents.iter().sum(),
         anonymous_memory_bytes: memory.sum::<Result<u64>>()? / pids.len() as u64,
     })
 }

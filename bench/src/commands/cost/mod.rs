@@ -4,6 +4,7 @@ mod args;
 mod disk;
 pub(super) mod files;
 mod idle;
+mod mixed;
 mod paced;
 mod report;
 mod runs;
@@ -12,6 +13,7 @@ mod scrape;
 mod sender;
 mod server;
 mod usage;
+mod viewer;
 
 use anyhow::{Result, ensure};
 
@@ -26,6 +28,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
     for &kind in &args.loads {
         let outcome = match kind {
             Kind::Paced | Kind::PacedMany => paced::run(args, kind),
+            Kind::Mixed => mixed::run(args),
             Kind::Sender => sender::run(args),
             Kind::Scrape => scrape::run(args),
             Kind::Idle => idle::run(args),

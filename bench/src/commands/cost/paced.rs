@@ -16,7 +16,7 @@ use crate::measure::now_ms;
 use crate::servers::Product;
 
 /// The first scrape creates the series, and the second fills the caches that only known series get into.
-const WARM_UP_SCRAPES: u32 = 2;
+pub(super) const WARM_UP_SCRAPES: u32 = 2;
 /// VictoriaMetrics writes what it has in memory to disk within this time.
 const QUIET_PERIOD: Duration = Duration::from_secs(5);
 

@@ -21,7 +21,8 @@ const PAGES: usize = 8;
 const BETWEEN_PAGES: Duration = Duration::from_millis(250);
 /// Prometheus reads this file in the directory that it is started below. The others are given the same one.
 pub(crate) const CONFIG_FILE: &str = "prometheus.yml";
-const ALL_UP: Duration = Duration::from_secs(120);
+/// On a slow machine, a Prometheus with a million new series takes minutes to catch up.
+const ALL_UP: Duration = Duration::from_secs(300);
 /// Quorate stores the first two scrapes of a target in two writes each, so the third is the first like all later ones.
 const WARM_UP_SCRAPES: u32 = 3;
 const VISIBLE: Duration = Duration::from_secs(30);
@@ -121,11 +122,20 @@ impl Targets {
     }
 
     /// Measures all servers while each gets `samples` of each target in each interval, and checks that they stored them.
-    pub(crate) fn measure(&self, servers: &[Server], intervals: u32, samples: f64) -> Result<Vec<Usage>> {
+    /// `meanwhile` must end with the intervals.
+    pub(crate) fn measure(
+        &self,
+        servers: &[Server],
+        intervals: u32,
+        samples: f64,
+        meanwhile: impl Fn(&Server) -> Result<()> + Sync,
+    ) -> Result<Vec<Usage>> {
         eprintln!("measuring for {:?} ...", INTERVAL * intervals);
         let samples = (samples * self.count as f64 * f64::from(intervals)) as u64;
         let usages = in_parallel(servers, |server| {
-            Window::open(server, intervals)?.close(samples, None)
+            let window = Window::open(server, intervals)?;
+            meanwhile(server)?;
+            window.close(samples, None)
         })?;
         let end_ms = now_ms();
         in_parallel(servers, |server| {
@@ -152,7 +162,7 @@ fn measure(args: &Args, targets: &Targets, products: &[Product]) -> Result<Vec<U
         warm_up(args, server, targets).with_context(|| format!("warming up {}", server.product.name()))
     })?;
 
-    let usages = targets.measure(&servers, args.intervals(), targets.samples)?;
+    let usages = targets.measure(&servers, args.intervals(), targets.samples, |_| Ok(()))?;
     in_parallel(servers, Server::stop)?;
     Ok(usages)
 }

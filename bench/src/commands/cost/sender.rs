@@ -1,5 +1,5 @@
-//! A real Prometheus scrapes a real node_exporter's pages, and writes the samples to all products at once. Quorate
-//! evaluates its standard rules, and the run lasts until every shard has been flushed.
+//! A real sender scrapes a real node_exporter's pages, and writes the samples to all products at once, while a dashboard
+//! refreshes at each. Quorate evaluates its standard rules, and the run lasts until every shard has been flushed.
 
 use std::num::NonZero;
 use std::time::Instant;
@@ -8,40 +8,56 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 
 use super::args::{Args, FLUSH_INTERVALS, INTERVAL, Kind};
+use super::files::Space;
 use super::runs::{Runs, in_parallel};
 use super::scrape::{CONFIG_FILE, Targets};
 use super::server::{Server, is_quorate, with_standard_rules};
 use super::usage::Usage;
+use super::viewer::view;
 use crate::servers::Product;
 
 const PRODUCTS: [Product; 2] = [Product::Quorate, Product::VictoriaMetrics];
-/// Prometheus adds `up` and four `scrape_*` series to each page.
-const ADDED_SAMPLES: f64 = 5.0;
+
+/// How many series a sender adds to each page: `up`, and those whose names begin with `scrape_`.
+fn added_samples(sender: Product) -> f64 {
+    if sender == Product::Vmagent { 7.0 } else { 5.0 }
+}
 
 pub(crate) fn run(args: &Args) -> Result<()> {
-    let products = args.products(&PRODUCTS)?;
+    let (products, senders) = (args.products(&PRODUCTS)?, args.senders()?);
     let series = args.series.map_or(1_000_000, NonZero::get);
     let targets = Targets::open(args, |samples| {
-        (series as f64 / (samples + ADDED_SAMPLES)).ceil() as usize
+        (series as f64 / (samples + added_samples(Product::Prometheus))).ceil() as usize
     })?;
-    let (intervals, batch) = (
-        args.intervals_or(FLUSH_INTERVALS),
-        args.batch.map_or(2_000, NonZero::get),
-    );
-    let runs = Runs {
-        kind: Kind::Sender,
-        title: format!(
-            "Prometheus writes {series} series of {} targets every {INTERVAL:?} for {:?}, up to {batch} samples a request",
-            targets.count,
-            INTERVAL * intervals
-        ),
-        settings: json!({"series": series, "targets": targets.count, "scrapes": intervals, "batch": batch}),
-        count: args.runs.get(),
-        together: true,
-    };
-    runs.repeat(args, &products, |products| {
-        measure(args, &targets, products, intervals, batch)
-    })
+    let intervals = args.intervals_or(FLUSH_INTERVALS);
+    let outcomes = senders.into_iter().map(|sender| {
+        // These are the defaults of Prometheus since 2.44, and of vmagent.
+        let usual = if sender == Product::Vmagent { 10_000 } else { 2_000 };
+        let batch = args.batch.map_or(usual, NonZero::get);
+        let runs = Runs {
+            kind: Kind::Sender,
+            title: format!(
+                "{} writes {series} series of {} targets every {INTERVAL:?} for {:?}, up to {batch} samples a request",
+                sender.name(),
+                targets.count,
+                INTERVAL * intervals
+            ),
+            settings: json!({
+                "sender": sender.name(),
+                "series": series,
+                "targets": targets.count,
+                "scrapes": intervals,
+                "batch": batch,
+            }),
+            count: args.runs.get(),
+            together: true,
+        };
+        runs.repeat(args, &products, |products| {
+            measure(args, &targets, products, intervals, (sender, batch))
+        })
+    });
+    // A sender that fails doesn't keep the next one from running.
+    outcomes.collect::<Vec<_>>().into_iter().collect()
 }
 
 fn measure(
@@ -49,45 +65,76 @@ fn measure(
     targets: &Targets,
     products: &[Product],
     intervals: u32,
-    batch: usize,
+    (sender, batch): (Product, usize),
 ) -> Result<Vec<Usage>> {
-    let start =
-        |product: &Product| Server::start(args, *product, args.data.directory()?, with_standard_rules);
+    let start = |product: &Product| {
+        Server::start(args, *product, args.data.directory()?, |command| {
+            with_standard_rules(command);
+            if *product == Product::VictoriaMetrics {
+                // Quorate answers the dashboard from its query cache too.
+                command.arg("-search.disableCache=false");
+            }
+        })
+    };
     let servers = products.iter().map(start).collect::<Result<Vec<Server>>>()?;
     in_parallel(&servers, Server::await_leaders)?;
 
-    let sender = start_sender(args, targets, &servers, batch)?;
+    let running_sender = start_sender(args, targets, &servers, sender, batch)?;
     let begun = Instant::now();
     in_parallel(&servers, |server| {
         let warm = targets.await_scrapes(args, server, begun);
         warm.with_context(|| format!("warming up {}", server.product.name()))
     })?;
-    let usages = targets.measure(&servers, intervals, targets.samples + ADDED_SAMPLES)?;
+    let usages = targets.measure(
+        &servers,
+        intervals,
+        targets.samples + added_samples(sender),
+        |server| {
+            let viewed = view(&server.running.targets[0], INTERVAL * intervals);
+            viewed.with_context(|| format!("the dashboard at {}", server.product.name()))
+        },
+    )?;
     // A graceful stop would first send what is queued, which no longer counts.
-    sender.running.kill()?;
+    running_sender.running.kill()?;
 
-    in_parallel(servers, |server| {
+    in_parallel(servers.into_iter().zip(usages), |(server, usage)| {
         if is_quorate(server.product) && intervals >= FLUSH_INTERVALS {
             let flushed = server.running.figure("quorate_group_stored_samples")?;
             ensure!(flushed > 0.0, "no shard was flushed during the run");
         }
-        server.stop()
-    })?;
-    Ok(usages)
+        let (product, data) = (server.product, server.running.directory.clone());
+        let _directory = server.stop()?;
+        let space = Space::of(product, &data)?;
+        Ok(usage.with_bytes_at_rest(space.data_bytes + space.log_bytes))
+    })
 }
 
-/// Starts the Prometheus that scrapes. It writes to the first node of a cluster, which forwards to the others.
-fn start_sender(args: &Args, targets: &Targets, servers: &[Server], batch: usize) -> Result<Server> {
-    let queue = |server: &Server| {
-        json!({
-            "url": format!("http://{}/api/v1/write", server.running.targets[0]),
-            // Prometheus advises a capacity of 3 to 10 requests.
-            "queue_config": {"max_samples_per_send": batch, "capacity": 5 * batch},
-        })
-    };
+/// Starts the program that scrapes. It writes to the first node of a cluster, which forwards to the others.
+fn start_sender(
+    args: &Args,
+    targets: &Targets,
+    servers: &[Server],
+    sender: Product,
+    batch: usize,
+) -> Result<Server> {
+    let urls = servers
+        .iter()
+        .map(|server| format!("http://{}/api/v1/write", server.running.targets[0]));
     let mut config = targets.config.clone();
-    config["remote_write"] = servers.iter().map(queue).collect();
+    if sender == Product::Prometheus {
+        // Prometheus advises a capacity of 3 to 10 requests.
+        let queue = json!({"max_samples_per_send": batch, "capacity": 5 * batch});
+        let queues = urls.clone().map(|url| json!({"url": url, "queue_config": queue}));
+        config["remote_write"] = queues.collect();
+    }
     let directory = args.data.directory()?;
-    std::fs::write(directory.path().join(CONFIG_FILE), config.to_string())?;
-    Server::start(args, Product::Prometheus, directory, |_| {})
+    let file = directory.path().join(CONFIG_FILE);
+    std::fs::write(&file, config.to_string())?;
+    Server::start(args, sender, directory, |command| {
+        if sender == Product::Vmagent {
+            command.arg(format!("-promscrape.config={}", file.display()));
+            command.arg(format!("-remoteWrite.maxRowsPerBlock={batch}"));
+            command.args(urls.map(|url| format!("-remoteWrite.url={url}")));
+        }
+    })
 }

@@ -39,7 +39,7 @@ impl Server {
         eprintln!("starting {} ...", product.name());
         let path = directory.path();
         std::fs::create_dir_all(path.join(product.name()))?;
-        let running = product.start_program(&args.peer.program(product)?, path, |command| {
+        let running = product.start_program(&args.program(product)?, path, |command| {
             if product == Product::VictoriaMetrics {
                 command.args(PEER_FLAGS);
             }

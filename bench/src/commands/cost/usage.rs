@@ -36,6 +36,18 @@ pub(crate) struct Usage {
     anonymous_memory_bytes: u64,
     /// What was written to disk for all copies: logs, flushes and compactions.
     written_bytes_per_sample: f64,
+    /// What samples, indexes and logs take after a shutdown, for all copies and with the warm-up. Caches don't count.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    bytes_at_rest: Option<u64>,
+}
+
+impl Usage {
+    pub(crate) fn with_bytes_at_rest(self, bytes: u64) -> Usage {
+        Usage {
+            bytes_at_rest: Some(bytes),
+            ..self
+        }
+    }
 }
 
 /// A measurement under way.
@@ -117,6 +129,7 @@ impl<'s> Window<'s> {
             anonymous_memory_bytes: running.anonymous_memory_bytes()?,
             written_bytes_per_sample: (written_bytes(running)? - self.written_before_bytes) as f64
                 / samples as f64,
+            bytes_at_rest: None,
         })
     }
 }
@@ -154,6 +167,8 @@ impl Figures for Usage {
             self.written_bytes_per_sample,
             1,
         ));
+        let at_rest = |bytes| Column::compared("at rest MB", bytes as f64 / 1e6, 1);
+        columns.extend(self.bytes_at_rest.map(at_rest));
         columns
     }
 }
