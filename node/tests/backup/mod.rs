@@ -25,7 +25,7 @@ use crate::support::load::TARGETS;
 use crate::support::nodes::Nodes;
 use crate::support::{data, exposed_metric, float_series, now_ms, remote_write, tsdb_admin, wait_until};
 
-const KEY: &str = "only for tests: 0123456789abcdefghij\n";
+pub(crate) const KEY: &str = "only for tests: 0123456789abcdefghij\n";
 /// Enough series for every shard to get some.
 const SERIES: u64 = 32;
 

@@ -210,3 +210,28 @@ fn restored_spans_displace_no_stored_ones() {
     assert_contains!(refused.stderr, "traces.max_disk_bytes");
     assert_eq!(search(&nodes, 1, "{}"), Vec::from_iter(1..1_501));
 }
+
+#[test]
+fn rules_that_were_written_in_the_web_ui_are_restored() {
+    let store = Store::directory();
+    let nodes = store.nodes(&[]).bootstrapped(1, 1);
+    let group = json!({"name": "g", "rules": [{"alert": "FromTheBrowser", "expr": "vector(0) > 1"}]});
+    assert_eq!(
+        send(
+            &nodes,
+            1,
+            "POST /config/v1/rules/ui:team",
+            &[],
+            &group.to_string()
+        )
+        .0,
+        202
+    );
+    nodes.run("backup create");
+    let restored = nodes.run(&format!(
+        "backup restore {} --kind rules --to-tenant copy",
+        store.flag()
+    ));
+    assert_lines(&restored, &["added rule group ui:team/g"]);
+    assert_contains!(nodes.run("rules show --tenant copy"), "FromTheBrowser");
+}

@@ -20,7 +20,15 @@ fn start(cluster: &Value, token: &str) -> Node {
     });
     let path = dir.path().join("kubeconfig");
     std::fs::write(&path, kubeconfig.to_string()).unwrap();
+    let (store, key) = (dir.path().join("store"), dir.path().join("key"));
+    std::fs::create_dir(&store).unwrap();
+    std::fs::write(&key, crate::backup::KEY).unwrap();
+    let config = json!({"store": {"url": store, "key_file": key}});
+    std::fs::write(dir.path().join("store.yaml"), config.to_string()).unwrap();
     let settings = [
+        ("QUORATE_STORE_URL", store.to_str().unwrap()),
+        ("QUORATE_STORE_KEY_FILE", key.to_str().unwrap()),
+        ("QUORATE_BACKUP_INTERVAL", "0s"),
         ("QUORATE_OPERATOR_KUBECONFIG_FILE", path.to_str().unwrap()),
         ("QUORATE_OPERATOR_NAMESPACES", "*=default"),
         ("QUORATE_OPERATOR_TRUSTED_NAMESPACES", "monitoring"),
@@ -266,6 +274,9 @@ fn conda_routes_dashboards_and_refusals_pass_between_a_real_api_server_and_a_nod
         node.run("dashboards delete shop").unwrap_err(),
         "in the ConfigMap shop/boards"
     );
+    node.run("backup create").unwrap();
+    let restored = node.run("backup restore --config=store.yaml --kind dashboards --to-tenant copy");
+    assert_contains!(restored.unwrap(), "it is the copy of a ConfigMap");
     // The Event about the Probe comes back as a line.
     node.await_words(
         r#"logs search {job="kubernetes-events",kind="Probe"}"#,

@@ -7,7 +7,8 @@ use std::collections::HashMap;
 use quorate_alerting::notify::{Silence, show_matcher};
 use quorate_alerting::rules::{RuleGroup, write_rule_group};
 use quorate_client::{Client, RestoredSilence, RuleChange, SearchRulesRequest, SilenceMatcher, TemplateFile};
-use quorate_ruler_api::{NotifySource, group_revision, is_prunable, silence_revision};
+use quorate_dashboards_api::CONFIG_MAP_EDITOR;
+use quorate_ruler_api::{KUBERNETES_PREFIX, NotifySource, group_revision, silence_revision};
 
 use super::report::{Current, Report};
 use super::source::StoredDashboard;
@@ -59,7 +60,7 @@ pub(super) async fn rules(
             continue;
         }
         let object = format!("rule group {name}");
-        if !is_prunable(namespace) {
+        if namespace.starts_with(KUBERNETES_PREFIX) {
             report.skip(
                 &object,
                 "it is the copy of a PrometheusRule; restore that in Kubernetes",
@@ -207,8 +208,20 @@ pub(super) async fn dashboards(
     report: &mut Report,
 ) -> anyhow::Result<()> {
     let stored = client.dashboards().await?;
-    for StoredDashboard { uid, text } in dashboards {
+    for StoredDashboard {
+        uid,
+        updated_by,
+        text,
+    } in dashboards
+    {
         if !report.selects(&[uid]) {
+            continue;
+        }
+        if updated_by.starts_with(CONFIG_MAP_EDITOR) {
+            report.skip(
+                &format!("dashboard {uid}"),
+                "it is the copy of a ConfigMap; restore that in Kubernetes",
+            )?;
             continue;
         }
         let (json, mut current) = (text()?, Current::Missing);

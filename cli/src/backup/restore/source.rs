@@ -34,6 +34,8 @@ pub struct TenantRows {
 pub struct StoredDashboard {
     /// Its uid.
     pub uid: String,
+    /// Who changed it last.
+    pub updated_by: String,
     /// Decompresses its text. All texts together could take gigabytes.
     pub text: Box<dyn Fn() -> Result<String, ApiError> + Send>,
 }

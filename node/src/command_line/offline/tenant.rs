@@ -63,6 +63,7 @@ fn rows(selection: &TenantSelection) -> anyhow::Result<TenantRows> {
         let bytes = summary.bytes;
         anyhow::Ok(StoredDashboard {
             uid: summary.uid,
+            updated_by: summary.updated_by,
             text: Box::new(move || packed.text(bytes)),
         })
     });

@@ -9,6 +9,9 @@ pub use quorate_dashboard_format::{MAX_BYTES, Report};
 use quorate_proto::{ErrorCode, v1};
 use serde::{Deserialize, Serialize};
 
+/// The editor of the copy of a ConfigMap is this, followed by `NAMESPACE/NAME`.
+pub const CONFIG_MAP_EDITOR: &str = "ConfigMap ";
+
 /// Stores Grafana's dashboard files, unchanged and by tenant.
 ///
 /// A read includes every change that was acknowledged before it. Without a majority, it shows what one replica has.
