@@ -12,7 +12,7 @@ export PATH := $(PATH):$(HOME)/.cargo/bin
 ARGS ?=
 # Where `make install` puts the binary: into $(PREFIX)/bin.
 PREFIX ?= $(HOME)/.local
-# Where `make package` puts the package.
+# Where `make package` and `make dist` put their files.
 OUT ?= $(CARGO_TARGET_DIR)/package
 # With PROFILED=1, `make install` and `make package` take the binary of `make profiled`.
 PROFILED ?=
@@ -25,7 +25,8 @@ CARGO := scripts/cargo.sh
 LOCKED := --locked
 PHASE := scripts/phase.sh
 QUORATE := $(CARGO_TARGET_DIR)/debug/quorate
-SHIPPED := $(if $(PROFILED),$(CARGO_TARGET_DIR)/profiled/quorate-profiled,$(QUORATE))
+PROFILED_BINARY := $(CARGO_TARGET_DIR)/profiled/quorate-profiled
+SHIPPED := $(if $(PROFILED),$(PROFILED_BINARY),$(QUORATE))
 
 .PHONY: help
 help: ## List the targets
@@ -44,9 +45,16 @@ build: ## Build the quorate binary and print where it is
 	@echo "$(QUORATE)"
 
 .PHONY: profiled
-profiled: ## Build a binary that needs less CPU, and print where it is; takes an hour on two cores
-	@scripts/setup.sh build
+profiled: ## Build a binary that needs less CPU, and print where it is; takes over an hour on two cores
+	@scripts/setup.sh test
 	@scripts/profiled.sh
+
+.PHONY: dist
+dist: ## Build the files of a release from that binary: tarball, Debian package, image and chart (as root): make dist OUT=dist
+	@scripts/setup.sh image
+	@$(MAKE) --no-print-directory profiled
+	@scripts/portable.sh "$(PROFILED_BINARY)"
+	@scripts/dist.sh "$(PROFILED_BINARY)" "$(OUT)"
 
 .PHONY: install
 install: $(if $(PROFILED),profiled,build) ## Put the binary into ~/.local/bin (or PREFIX=... /bin)

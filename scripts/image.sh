@@ -4,7 +4,8 @@
 #   scripts/image.sh BINARY NAME ENGINE [ARGUMENT...]
 #
 # ENGINE is buildah, podman or docker, followed by its global options. The image has no base and no shell. It holds the
-# binary, and the libraries and certificate authorities of this machine.
+# binary, and the libraries and certificate authorities of this machine. QUORATE_LICENCES names a file with the licences
+# of its components.
 set -euo pipefail
 
 if [[ $# -lt 3 || ! -x "$1" ]]; then
@@ -53,6 +54,7 @@ for example in deploy/rules/{forecasts,hosts,kube-state-metrics,kubernetes,kuber
     put 644 "$example" "usr/share/doc/quorate/examples/${example#deploy/}"
 done
 put 644 LICENSE usr/share/doc/quorate/copyright
+[[ -z ${QUORATE_LICENCES:-} ]] || put 644 "$QUORATE_LICENCES" usr/share/doc/quorate/licences.txt
 for package in libc6 libgcc-s1 libstdc++6 ca-certificates; do
     [[ ! -e /usr/share/doc/$package/copyright ]] || put 644 "/usr/share/doc/$package/copyright" "usr/share/doc/$package/copyright"
 done

@@ -4,7 +4,8 @@
 #   scripts/package.sh BINARY DIRECTORY
 #
 # The package holds the binary, its systemd unit, completions for shells, the manual, and a configuration for a node that is alone.
-# It starts nothing: which cluster a node belongs to is decided at its first start, for ever.
+# It starts nothing: which cluster a node belongs to is decided at its first start, for ever. QUORATE_LICENCES names
+# a file with the licences of its components.
 set -euo pipefail
 
 if [[ $# -ne 2 || ! -x "$1" ]]; then
@@ -45,6 +46,7 @@ while IFS= read -r page; do
     put 644 "$page" "usr/share/doc/quorate/$page"
 done < <(find docs -type f)
 put 644 LICENSE usr/share/doc/quorate/copyright
+[[ -z ${QUORATE_LICENCES:-} ]] || put 644 "$QUORATE_LICENCES" usr/share/doc/quorate/licences.txt
 completions bash usr/share/bash-completion/completions/quorate
 completions zsh usr/share/zsh/vendor-completions/_quorate
 completions fish usr/share/fish/vendor_completions.d/quorate.fish
@@ -53,6 +55,9 @@ completions fish usr/share/fish/vendor_completions.d/quorate.fish
 needs() { # needs PREFIX
     objdump -T "$binary" | grep -o "$1_[0-9.]*" | cut -d_ -f2 | sort -V | tail -n1
 }
+libraries="libc6 (>= $(needs GLIBC)), libgcc-s1"
+# The binary of a release has the C++ library built in.
+[[ $(objdump -p "$binary") != *libstdc++.so* ]] || libraries+=", libstdc++6"
 size=$(du -sk "$root" | cut -f1)
 for script in postinst prerm postrm; do
     put 755 "deploy/debian/$script" "DEBIAN/$script"
@@ -66,7 +71,7 @@ Maintainer: The Quorate project <quorate@localhost>
 Section: database
 Priority: optional
 Installed-Size: $size
-Depends: libc6 (>= $(needs GLIBC)), libgcc-s1, libstdc++6, passwd
+Depends: $libraries, passwd
 Description: Replicated metrics database that speaks Prometheus's protocols
  A sample is acknowledged when a majority of the nodes has it on disk. Write to
  any node and query any node with PromQL.

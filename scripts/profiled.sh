@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Builds the program with profile-guided optimisation, and prints where it is. `make profiled` calls this.
+# Builds the program of a release, with profile-guided and link-time optimisation, and prints where it is. `make profiled`
+# and `make dist` call this.
 #
 # A first program counts what it does under the benchmarks. The compiler then builds a second one for those counts.
 # LLVM_PROFDATA names an llvm-profdata of rustc's LLVM version. Without it, rustup installs one.
@@ -19,22 +20,33 @@ if [[ "$("$profdata" --version 2>/dev/null)" != *"version $llvm."* ]]; then
     exit 1
 fi
 
-# Both programs link the RocksDB of the usual build.
-rocksdb="$(scripts/cargo.sh build --locked --package quorate-node --package quorate-bench \
+# The first program links the RocksDB of the usual build. The node's package gives that the usual features.
+rocksdb="$(scripts/cargo.sh build --locked --package quorate-node --package quorate-bench --bin bench \
     --message-format json-render-diagnostics | sed -n 's/.*"out_dir":"\([^"]*librocksdb-sys-[^"]*\)".*/\1/p')"
 
 # That build has claimed the sources for this checkout. A second claim would mark them as changed for it.
 install -D -m 644 "$CARGO_TARGET_DIR/checkout" "$out/checkout"
 
+# The usual build optimises some crates little, to be done sooner. Both programs need the same settings, because the
+# names of their functions depend on them.
+settings="$out/settings.toml"
+{
+    echo '[profile.dev.package]'
+    sed -n 's/^\([a-z0-9_-]*\)\.opt-level = 0$/\1.opt-level = "s"/p' Cargo.toml
+    echo 'clap_builder = { opt-level = "s", debug-assertions = false }'
+    printf '%s.opt-level = 2\n' librocksdb-sys aws-lc-sys
+} >"$settings"
+
 build() { # build FLAGS_OF_ALL_CRATES FLAG_OF_THE_PROGRAM...
     # With a target named, build scripts don't get the flags.
-    CARGO_TARGET_DIR="$out" CARGO_INCREMENTAL=0 ROCKSDB_STATIC=1 ROCKSDB_LIB_DIR="$rocksdb" \
+    CARGO_TARGET_DIR="$out" CARGO_INCREMENTAL=0 QUORATE_OPTIMISE=1 \
         scripts/cargo.sh rustc --locked --package quorate-node --bin quorate --target "$host" \
-        --config "target.$host.rustflags=[$1]" -- "${@:2}" >&2
+        --config "$settings" --config "target.$host.rustflags=[$1]" -- "${@:2}" >&2
 }
 
 # Counters keep all functions alive, also those that call what scripts/compilers/c++ leaves out of RocksDB.
-build '"-Cprofile-generate"' -C link-arg=-Wl,--gc-sections -C link-arg=-Wl,-z,nostart-stop-gc \
+ROCKSDB_STATIC=1 ROCKSDB_LIB_DIR="$rocksdb" build '"-Cprofile-generate"' \
+    -C link-arg=-Wl,--gc-sections -C link-arg=-Wl,-z,nostart-stop-gc \
     -C link-arg=-Wl,--defsym=_ZN7rocksdb12BackupEngine4OpenERKNS_19BackupEngineOptionsEPNS_3EnvEPPS0_=0
 
 if [[ ! "$profile" -nt "$built" ]]; then
@@ -45,14 +57,20 @@ if [[ ! "$profile" -nt "$built" ]]; then
         QUORATE_BIN="$built" LLVM_PROFILE_FILE="$counts/%p.profraw" "$bench" "$1" --no-history "${@:2}" >/dev/null
     }
     train cost --products quorate,quorate-tls --quick --loads steady,stamps,churn --scrapes 15
-    train cost --products quorate --quick --loads paced,scrape --seconds 30
+    train cost --products quorate --loads sender,scrape --series 200000 --seconds 45
     train protocols --rounds 5
     train queries --products quorate --series 12000 --times 10
-    train dashboard --series 6000 --hours 6 --times 2 --refreshes 2
+    train dashboard --products quorate --series 6000 --hours 6 --times 2 --refreshes 2
     # Without --sparse, code that no benchmark runs would count as cold, and be made small instead of fast.
     "$profdata" merge --sparse --output "$profile" "$counts"
 fi
 
-build "\"-Cprofile-use=$profile\",\"-Cembed-bitcode=yes\"" -C lto=thin
+# The C++ library of older systems lacks what this machine's compiler uses. The linker takes the first one that it finds.
+mkdir -p "$out/static"
+ln -sf "$(c++ -print-file-name=libstdc++.a)" "$out/static/"
+cc -O2 -fPIC -c scripts/compilers/arc4random.c -o "$out/static/arc4random.o"
+# Machine code is made only once, for the whole program. Functions that run often lie together, in few pages.
+build "\"-Cprofile-use=$profile\",\"-Cembed-bitcode=yes\",\"-Clinker-plugin-lto\"" \
+    -C lto=thin -L "native=$out/static" -C "link-arg=$out/static/arc4random.o" -C link-arg=-Wl,-z,keep-text-section-prefix
 install -m 755 "$built" "$out/quorate-profiled"
 echo "$out/quorate-profiled"

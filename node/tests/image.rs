@@ -47,7 +47,8 @@ impl Engine<'_> {
         let mut script = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/image.sh"));
         output(
             script
-                .args([env!("CARGO_BIN_EXE_quorate"), IMAGE, "buildah"])
+                .arg(process::quorate_binary().unwrap())
+                .args([IMAGE, "buildah"])
                 .args(self.storage()),
         );
         let archive = self.0.join("image.tar");

@@ -19,6 +19,7 @@ mod delete_series;
 mod deploy;
 mod diagnose;
 mod disk_space;
+mod dist;
 mod elasticsearch;
 mod escalation;
 mod extras;
