@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use quorate_config::OperatorConfig;
+pub(crate) use quorate_scrape::kubernetes::text;
 use quorate_scrape::kubernetes::{Resource, related, trim};
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
@@ -219,11 +220,6 @@ impl Object {
     pub(crate) fn value(&self) -> Value {
         serde_json::from_str(&self.json).unwrap_or_default()
     }
-}
-
-/// A text, or nothing if the value is something else.
-pub(crate) fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }
 
 /// A list, or an empty one if the value is something else.

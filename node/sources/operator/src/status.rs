@@ -22,8 +22,6 @@ const REASON: &str = "InvalidConfiguration";
 const REPEAT: Duration = Duration::from_secs(600);
 /// The pause after each object, which keeps a storm of refusals from loading the API server.
 const PAUSE: Duration = Duration::from_millis(200);
-/// An object whose copy is refused only by the ruler looks right until a new leader has tried it.
-const SETTLE: Duration = Duration::from_secs(2);
 /// What an Event's message may have.
 const MAX_MESSAGE_BYTES: usize = 1_024;
 
@@ -64,7 +62,6 @@ impl StatusWriter {
 
     async fn keep_writing(&mut self) {
         let mut written: BTreeMap<Key, (Verdict, Instant)> = BTreeMap::new();
-        sleep(SETTLE).await;
         loop {
             let (verdicts, mut failure) = (self.verdicts.borrow_and_update().clone(), None);
             written

@@ -102,6 +102,14 @@ fn a_scrape_config_discovers_with_its_secrets_and_within_its_tenant() {
             "shop/file",
             json!({"fileSDConfigs": [{"files": ["/etc/a.json"]}]}),
         ),
+        (
+            "shop/token",
+            json!({"kubernetesSDConfigs": [{"role": "Pod", "apiServer": server.server.url(""), "bearer_token_file": "/etc/token"}]}),
+        ),
+        (
+            "shop/units",
+            json!({"httpSDConfigs": [{"url": server.server.url(""), "refreshInterval": "0s1ms"}]}),
+        ),
         ("shop/azure", json!({"azureSDConfigs": [{"subscriptionID": "s"}]})),
         (
             "shop/dns32",
@@ -131,6 +139,8 @@ fn a_scrape_config_discovers_with_its_secrets_and_within_its_tenant() {
         "shop/all is not scraped: spec.kubernetesSDConfigs: it would find objects of other tenants",
         "shop/foreign is not scraped: spec.kubernetesSDConfigs: it would find objects of other tenants",
         "shop/file is not scraped: spec.fileSDConfigs: only objects in operator.trusted_namespaces",
+        "shop/token is not scraped: spec.kubernetesSDConfigs: only objects in operator.trusted_namespaces",
+        "spec.httpSDConfigs[0].refreshInterval: expected at least 1s",
         "shop/azure is not scraped: spec.azureSDConfigs: this service discovery is not supported",
         "shop/dns32 is not scraped: spec: `type`",
         "shop/dns33 is not scraped: spec.dnsSDConfigs: an object may have at most 32",

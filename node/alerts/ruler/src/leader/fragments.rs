@@ -42,8 +42,12 @@ impl Worker {
                 continue;
             }
             if after.0 > MAX_FRAGMENTS || after.1 > MAX_FRAGMENTS_BYTES {
-                let mib = MAX_FRAGMENTS_BYTES >> 20;
-                let why = format!("a tenant may have {MAX_FRAGMENTS} of them, with {mib} MiB in all");
+                let why = if after.0 > MAX_FRAGMENTS {
+                    format!("the tenant has {MAX_FRAGMENTS} of them already, which is the limit")
+                } else {
+                    let (bytes, mib) = (after.1, MAX_FRAGMENTS_BYTES >> 20);
+                    format!("those of the tenant would have {bytes} bytes in all, and the limit is {mib} MiB")
+                };
                 problems.insert(name, FragmentProblems::refusal(why));
             } else {
                 self.tenant.fragments.put(name, text);

@@ -68,6 +68,7 @@ pub(crate) fn read(name: &Name, spec: Value, config: &OperatorConfig, secrets: &
     })
 }
 
+/// `show_matcher` would escape tabs and the like too, which `parse_matchers` doesn't read back.
 fn matcher(name: &str, operator: &str, value: &str) -> String {
     let value = value
         .replace('\\', r"\\")

@@ -68,7 +68,12 @@ impl<D: Destination> Copier<D> {
                 let copied = join_all(tenants.clone().map(|tenant| self.copy(tenant, &wanted))).await;
                 for (tenant, result) in tenants.zip(copied) {
                     match result {
-                        Ok(problems) => outcome.problems.extend(problems),
+                        Ok(problems) => {
+                            outcome.problems.extend(problems);
+                            let names = wanted.tenants[tenant].keys();
+                            let certain = names.filter(|name| !wanted.uncertain.contains(&name.namespace));
+                            outcome.tried.extend(certain.cloned());
+                        }
                         Err(error) => _ = outcome.failed.insert(tenant.clone(), error.message),
                     }
                 }

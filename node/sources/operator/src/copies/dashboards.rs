@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorate_api::{ApiError, Grant};
 use quorate_dashboard_format::Dashboard;
-use quorate_dashboards_api::{DashboardApi, Summary};
+use quorate_dashboards_api::{CONFIG_MAP_EDITOR, DashboardApi, Summary};
 use serde_json::Value;
 use tokio::sync::Mutex;
 use xxhash_rust::xxh3::xxh3_64;
@@ -15,14 +15,12 @@ use crate::entries::{Inputs, Parsed};
 use crate::object::{Kind, Name, items, text};
 use crate::report::Findings;
 
-/// The editor of a copy is this, followed by `NAMESPACE/NAME`.
-const EDITOR: &str = "ConfigMap ";
 /// The Helm chart applies the dashboards whose uids begin with this, and would fail at a read-only one.
 const STANDARD: &str = "quorate-";
 
 /// The ConfigMap that a stored dashboard is a copy from.
 pub(crate) fn config_map_of(summary: &Summary) -> Option<Name> {
-    Name::parse(summary.updated_by.strip_prefix(EDITOR)?)
+    Name::parse(summary.updated_by.strip_prefix(CONFIG_MAP_EDITOR)?)
 }
 
 /// The dashboards of one ConfigMap.
@@ -54,7 +52,7 @@ impl Dashboards {
 
 fn editor(tenant: &str, name: &Name) -> Grant {
     Grant {
-        who: format!("{EDITOR}{name}").into(),
+        who: format!("{CONFIG_MAP_EDITOR}{name}").into(),
         is_admin: false,
         reads_all: false,
         from: None,

@@ -79,6 +79,8 @@ pub(crate) struct Outcome {
     problems: Problems,
     /// The tenants whose copies couldn't be compared or written, with the reasons.
     failed: BTreeMap<String, String>,
+    /// The objects whose copies were compared. Any other may look right, and yet be refused by its destination.
+    tried: BTreeSet<Name>,
 }
 
 /// The objects of one kind in mapped namespaces.
@@ -150,7 +152,7 @@ impl<D: Destination> Copies<D> {
             }
             let consequence = "is refused (if an earlier version is still loaded, it stays in force)";
             let refusal = report.object((key, &entry.tenant), &findings, consequence);
-            if !entry.is_waiting() {
+            if !entry.is_waiting() && (refusal.is_some() || outcome.tried.contains(&key.1)) {
                 report.refusals.insert(key.clone(), refusal);
             }
         }

@@ -1,10 +1,11 @@
 //! The job of a ScrapeConfig, which has its own service discovery.
 
+use quorate_alerting::notify::file_key;
 use quorate_scrape::kubernetes::ApiServer;
 use serde_json::{Value, json};
 
 use super::{Context, Draft};
-use crate::object::{items, text};
+use crate::object::{items, text, to_yaml};
 use crate::spec::{Fields, Keys, put, snake_case};
 
 /// The most entries of service discovery in one object. Each runs on every node, and one for Kubernetes counts for
@@ -80,7 +81,9 @@ pub(super) fn read(spec: &mut Fields<'_>, context: &mut Context<'_>) -> Draft {
                 &field,
                 &format!("an object may have at most {MAX_DISCOVERIES} entries of service discovery, or namespaces in them"),
             );
-        } else if field == "fileSDConfigs" && !context.owner.is_trusted {
+        } else if !context.owner.is_trusted
+            && entries.iter().any(|entry| file_key(&to_yaml(entry)) != Ok(None))
+        {
             spec.error(
                 &field,
                 "only objects in operator.trusted_namespaces may name files",
@@ -109,10 +112,12 @@ fn discovery(mut fields: Fields<'_>, context: &mut Context<'_>) -> Value {
         put(&mut keys, key, context.references.secret(&mut fields, field));
     }
     let interval = fields.text("refreshInterval");
-    let milliseconds = interval
-        .as_ref()
-        .and_then(|text| text.strip_suffix("ms")?.parse::<u64>().ok());
-    if milliseconds.is_some_and(|milliseconds| milliseconds < 1_000) {
+    let interval_ms = interval
+        .as_deref()
+        .and_then(quorate_config::duration::parse)
+        .map(|it| it.as_millis());
+    // Zero stands for the default.
+    if interval_ms.is_some_and(|ms| (1..1_000).contains(&ms)) {
         fields.error("refreshInterval", "expected at least 1s");
     }
     put(&mut keys, "refresh_interval", interval);

@@ -273,3 +273,8 @@ async fn collect(
     }
     has_changed
 }
+
+/// A text, or nothing if the value is something else.
+pub fn text(value: &serde_json::Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
