@@ -68,6 +68,8 @@ pub(super) async fn grow(args: &GrowArgs) -> anyhow::Result<()> {
         set => Some(set.with_context(|| format!("can't read the StatefulSet {name}"))?),
     };
     let Some(template) = set.as_ref().map(|set| &set["spec"]["volumeClaimTemplates"][0]) else {
+        // Claims outlast their StatefulSet, and the next change would find nothing to enlarge.
+        enlarge_claims(&api, args).await?;
         return print::line("There is no StatefulSet yet.");
     };
     ensure!(

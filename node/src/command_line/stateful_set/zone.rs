@@ -8,6 +8,8 @@ use quorate_scrape::kubernetes::{ApiServer, MAX_OBJECT_BYTES};
 const LABEL: &str = "topology.kubernetes.io/zone";
 /// The file on the volume that has the last known zone.
 const FILE: &str = "zone";
+/// The node starts only afterwards.
+const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
 
 /// The zone of the Node `name`, or else the last one that is known. Monitoring has to start while the API server is down.
 pub(super) async fn find(name: &str, volume: &Path) -> String {
@@ -32,9 +34,8 @@ pub(super) async fn find(name: &str, volume: &Path) -> String {
 }
 
 async fn fetch_zone(name: &str) -> anyhow::Result<String> {
-    let node = ApiServer::of_pod()?
-        .get(&format!("/api/v1/nodes/{name}"), MAX_OBJECT_BYTES)
-        .await?;
+    let (api, path) = (ApiServer::of_pod()?, format!("/api/v1/nodes/{name}"));
+    let node = tokio::time::timeout(TIMEOUT, api.get(&path, MAX_OBJECT_BYTES)).await??;
     let zone = node
         .get("metadata")
         .and_then(|metadata| metadata.get("labels")?.get(LABEL)?.as_str());

@@ -88,8 +88,12 @@ fn child_changes_the_cluster_under_load() {
         ))
     });
     exec("cluster recover --lost 2,3 --yes");
-    helm_upgrade("--wait");
+    helm_upgrade("--wait --set storage.size=70Gi");
     quorate.await_members(&[1, 1002, 1003]);
+    assert_eq!(
+        run(&format!("kubectl get pvc/data-quorate-1 --output {size}")),
+        "70Gi"
+    );
     assert_eq!(
         quorate.value("sum(count_over_time(rounds[1h]))").unwrap(),
         acknowledged as f64
