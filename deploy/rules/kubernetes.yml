@@ -40,18 +40,18 @@ groups:
         # The Node is still there, and has had an agent. If all agents are gone for an hour, they were turned off.
         expr: |
           label_replace(
-            group by (instance) (last_over_time(quorate_agent_buffer_bytes[1d]))
-              unless group by (instance) (quorate_agent_buffer_bytes),
+            group by (job, instance) (last_over_time(quorate_agent_buffer_bytes[1d]))
+              unless group by (job, instance) (quorate_agent_buffer_bytes),
             "node", "$1", "instance", "(.+)"
           )
             and on (node) up{job="kubelet"} == 1
-            and on () count(last_over_time(quorate_agent_buffer_bytes[1h]))
+            and on (job) count by (job) (last_over_time(quorate_agent_buffer_bytes[1h]))
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: The agent on the Node {{ $labels.node }} is not reporting
-          description: The logs and host metrics of that Node are not arriving, although its kubelet is up.
+          description: The logs or host metrics of that Node are not arriving, although its kubelet is up.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesAgentSilent.md
 
       - alert: KubernetesAgentNotReadingLogs

@@ -75,9 +75,28 @@ tests:
           - exp_labels: {severity: warning, instance: a, node: a}
             exp_annotations:
               summary: The agent on the Node a is not reporting
-              description: The logs and host metrics of that Node are not arriving, although its kubelet is up.
+              description: The logs or host metrics of that Node are not arriving, although its kubelet is up.
               runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesAgentSilent.md
       - {eval_time: 66m, alertname: KubernetesAgentSilent}
+
+  - name: one of an agent's two containers stops
+    interval: 1m
+    input_series:
+      - series: quorate_agent_buffer_bytes{job="host", instance="a"}
+        values: 0x20
+      - series: quorate_agent_buffer_bytes{job="logs", instance="a"}
+        values: 0x5
+      - series: up{job="kubelet", node="a"}
+        values: 1x20
+    alert_rule_test:
+      - eval_time: 16m
+        alertname: KubernetesAgentSilent
+        exp_alerts:
+          - exp_labels: {severity: warning, job: logs, instance: a, node: a}
+            exp_annotations:
+              summary: The agent on the Node a is not reporting
+              description: The logs or host metrics of that Node are not arriving, although its kubelet is up.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesAgentSilent.md
 
   - name: an agent can't read a file
     interval: 1m

@@ -229,6 +229,16 @@ groups:
           description: Replace it. The clients that use it are refused after it has expired.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateCredentialExpiring.md
 
+      - alert: QuorateDeclaredCredentialsInvalid
+        expr: quorate_declared_credential_errors > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The node {{ $labels.instance }} can't use all of credentials_dir
+          description: Clients may be refused, or a revoked credential may still work. The node's log gives the reason.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDeclaredCredentialsInvalid.md
+
       - alert: QuorateReplicaBehind
         expr: |
           max by (group) (quorate_group_committed_index)

@@ -132,6 +132,23 @@ tests:
       - {eval_time: 62m, alertname: QuorateCertificateNotRenewed, exp_alerts: *not_renewed}
       - {eval_time: 67m, alertname: QuorateCertificateNotRenewed}
 
+  - name: a declared credential has a mistake for a quarter of an hour
+    interval: 1m
+    input_series:
+      - series: quorate_declared_credential_errors{instance="a:7400"}
+        values: 1x14 0x5
+    alert_rule_test:
+      - {eval_time: 9m, alertname: QuorateDeclaredCredentialsInvalid}
+      - eval_time: 12m
+        alertname: QuorateDeclaredCredentialsInvalid
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "a:7400"}
+            exp_annotations:
+              summary: The node a:7400 can't use all of credentials_dir
+              description: Clients may be refused, or a revoked credential may still work. The node's log gives the reason.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDeclaredCredentialsInvalid.md
+      - {eval_time: 18m, alertname: QuorateDeclaredCredentialsInvalid}
+
   - name: an authority has 30 days left after five minutes, and is replaced after ten
     interval: 1m
     input_series:

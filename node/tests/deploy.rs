@@ -394,7 +394,10 @@ fn the_package_holds_a_node_that_starts() {
     }
     let dir = tempfile::tempdir().unwrap();
     let script = deploy("../scripts/package.sh");
-    let package = output(Command::new(script).args([Path::new(env!("CARGO_BIN_EXE_quorate")), dir.path()]));
+    let package = output(Command::new(script).args([
+        &quorate_test_support::process::quorate_binary().unwrap(),
+        dir.path(),
+    ]));
     let root = dir.path().join("root");
     output(
         Command::new("dpkg-deb")

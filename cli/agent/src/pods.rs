@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use quorate_scrape::kubernetes::{
-    Api, ApiError, Collection, MAX_OBJECT_BYTES, Reflector, Resource, Update, sanitized,
+    Api, ApiError, Collection, MAX_OBJECT_BYTES, Reflector, Resource, Update, sanitized, text,
 };
 use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
@@ -133,10 +133,6 @@ pub(crate) fn read(pod: &Value) -> (Name, Labels) {
         ),
         labels,
     )
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }
 
 /// The kind and the name of what a user has created. Names tell the owners of ReplicaSets and Jobs, so only pods are read.

@@ -93,7 +93,10 @@ impl Sender {
             Ok(response) if response.status.is_success() && is_page(response) => {
                 "the response is a web page; check that the address leads to a node".to_owned()
             }
-            Ok(response) if response.status.is_success() => return Attempt::Accepted,
+            Ok(response) if response.status.is_success() => {
+                self.log_recovery(failures);
+                return Attempt::Accepted;
+            }
             Ok(response) => format!(
                 "{}: {:.500}",
                 response.status,
@@ -104,6 +107,7 @@ impl Sender {
         if let Ok(response) = &response
             && self.rejects_content(response).await
         {
+            self.log_recovery(failures);
             let is_too_large = response.status == StatusCode::PAYLOAD_TOO_LARGE;
             return Attempt::Rejected { is_too_large, error };
         }
@@ -121,6 +125,18 @@ impl Sender {
             tokio::time::sleep(PAUSE).await;
         }
         Attempt::Failed
+    }
+
+    /// Only the first failures are logged, so the log wouldn't show otherwise that they have ended.
+    fn log_recovery(&self, failures: usize) {
+        if failures > 0 {
+            let what = if self.has_lines {
+                "the push of logs"
+            } else {
+                "remote write"
+            };
+            tracing::info!(failures, "{what} works again");
+        }
     }
 
     /// Whether a node has rejected the content itself. A proxy or a wrong port can also respond with 400 or 413,

@@ -33,8 +33,9 @@ use signals::Signals;
 
 /// Whether RocksDB computes checksums with the instructions that the CPU has for it. `.cargo/config.toml` says so to a
 /// build in this repository, but not to `cargo install`.
-const FAST_CHECKSUMS: bool =
-    cfg!(not(target_arch = "x86_64")) || cfg!(all(target_feature = "sse4.2", target_feature = "pclmulqdq"));
+const FAST_CHECKSUMS: bool = cfg!(not(any(target_arch = "x86_64", target_arch = "aarch64")))
+    || cfg!(all(target_feature = "sse4.2", target_feature = "pclmulqdq"))
+    || cfg!(all(target_feature = "crc", target_feature = "aes"));
 
 /// Why the server stops.
 enum End {
@@ -215,8 +216,8 @@ fn log_start(config: &Config, listeners: &Listeners) {
 
     if !FAST_CHECKSUMS {
         tracing::warn!(
-            "this program was built without SSE4.2 and PCLMUL, so checksums take up to a quarter of its CPU time; \
-             docs/start/install.md says how to install it with them"
+            "this program was built without the CPU's instructions for checksums, which then take up to a quarter of its \
+             CPU time; docs/start/install.md says how to install it with them"
         );
     }
 }
