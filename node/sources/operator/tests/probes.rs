@@ -110,6 +110,14 @@ fn a_scrape_config_discovers_with_its_secrets_and_within_its_tenant() {
             "shop/units",
             json!({"httpSDConfigs": [{"url": server.server.url(""), "refreshInterval": "0s1ms"}]}),
         ),
+        (
+            "shop/spelling",
+            json!({"dnsSDConfigs": [{"names": ["a"]}, {"names": ["a"], "refresh_interval": "1ms"}]}),
+        ),
+        (
+            "shop/meta",
+            json!({"consulSDConfigs": [{"server": server.server.url(""), "nodeMeta": {"log_file": "a"}, "noSuchKey": 1}]}),
+        ),
         ("shop/azure", json!({"azureSDConfigs": [{"subscriptionID": "s"}]})),
         (
             "shop/dns32",
@@ -141,6 +149,8 @@ fn a_scrape_config_discovers_with_its_secrets_and_within_its_tenant() {
         "shop/file is not scraped: spec.fileSDConfigs: only objects in operator.trusted_namespaces",
         "shop/token is not scraped: spec.kubernetesSDConfigs: only objects in operator.trusted_namespaces",
         "spec.httpSDConfigs[0].refreshInterval: expected at least 1s",
+        "spec.dnsSDConfigs[1].refreshInterval: expected at least 1s",
+        "no_such_key",
         "shop/azure is not scraped: spec.azureSDConfigs: this service discovery is not supported",
         "shop/dns32 is not scraped: spec: `type`",
         "shop/dns33 is not scraped: spec.dnsSDConfigs: an object may have at most 32",

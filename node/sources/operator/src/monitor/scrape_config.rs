@@ -81,9 +81,7 @@ pub(super) fn read(spec: &mut Fields<'_>, context: &mut Context<'_>) -> Draft {
                 &field,
                 &format!("an object may have at most {MAX_DISCOVERIES} entries of service discovery, or namespaces in them"),
             );
-        } else if !context.owner.is_trusted
-            && entries.iter().any(|entry| file_key(&to_yaml(entry)) != Ok(None))
-        {
+        } else if !context.owner.is_trusted && entries.iter().any(names_file) {
             spec.error(
                 &field,
                 "only objects in operator.trusted_namespaces may name files",
@@ -111,20 +109,16 @@ fn discovery(mut fields: Fields<'_>, context: &mut Context<'_>) -> Value {
     for (field, key) in SECRETS {
         put(&mut keys, key, context.references.secret(&mut fields, field));
     }
-    let interval = fields.text("refreshInterval");
-    let interval_ms = interval
-        .as_deref()
-        .and_then(quorate_config::duration::parse)
-        .map(|it| it.as_millis());
-    // Zero stands for the default.
-    if interval_ms.is_some_and(|ms| (1..1_000).contains(&ms)) {
-        fields.error("refreshInterval", "expected at least 1s");
-    }
-    put(&mut keys, "refresh_interval", interval);
     // The keys within it are the user's.
     put(&mut keys, "node_meta", fields.take("nodeMeta"));
     fields.finish_into(&mut keys);
     let mut entry = Value::Object(keys);
+    // The checks read the keys of the job, because several spellings of a field lead to one key.
+    let interval = quorate_config::duration::parse(text(&entry["refresh_interval"]));
+    // Zero stands for the default.
+    if interval.is_some_and(|interval| (1..1_000).contains(&interval.as_millis())) {
+        fields.error("refreshInterval", "expected at least 1s");
+    }
     let selectors = (0..items(&entry["selectors"]).len()).map(|at| format!("/selectors/{at}/role"));
     for pointer in selectors.chain(["/role".into(), "/scheme".into()]) {
         if let Some(Value::String(word)) = entry.pointer_mut(&pointer) {
@@ -132,6 +126,13 @@ fn discovery(mut fields: Fields<'_>, context: &mut Context<'_>) -> Value {
         }
     }
     entry
+}
+
+fn names_file(entry: &Value) -> bool {
+    let mut entry = entry.clone();
+    // Its keys are those of Consul's nodes.
+    entry["node_meta"] = Value::Null;
+    file_key(&to_yaml(&entry)) != Ok(None)
 }
 
 /// With the node's account, a discovery may see no more than a monitor of its namespace.

@@ -117,8 +117,8 @@ impl<'a> Fields<'a> {
     }
 
     /// Moves all remaining fields to the keys of the same words, also within them. They are checked when those are read.
-    pub(crate) fn finish_into(self, keys: &mut Keys) {
-        keys.extend(with_snake_case_keys(self.entries));
+    pub(crate) fn finish_into(&mut self, keys: &mut Keys) {
+        keys.extend(with_snake_case_keys(std::mem::take(&mut self.entries)));
     }
 
     /// Refuses the fields that weren't read. No definition checks child routes, and one that lost its mistyped matchers
