@@ -12,11 +12,10 @@ pub use self::list::SeriesList;
 use crate::error::too_many_samples;
 use crate::extras::{ExemplarEntry, ExemplarRef, MetadataEntry, MetadataRef};
 use crate::histogram::{HistogramRef, Histograms};
-use crate::raw_labels::{LABEL_NAME, LABEL_VALUE, LABELS};
+use crate::raw_labels::{field_len, put_label};
 use crate::refused::RefusedSeries;
 use crate::starts::Start;
 use crate::symbols::Request2;
-use crate::wire::{put_varint, varint_len};
 use crate::{CanonicalLabels, DecodeError, DecodeLimits, SeriesError, canonicalize};
 
 /// What a delay of a write would cost its sender.
@@ -407,33 +406,14 @@ impl Batch {
     }
 }
 
-/// The length of a `Label`.
-fn label_len(name: &str, value: &str) -> usize {
-    let field_len = |text: &str| 1 + varint_len(text.len() as u64) + text.len();
-    field_len(name) + field_len(value)
-}
-
 /// [`put_label`], unless `bytes` would then be longer than `max_bytes`.
 fn push_label(bytes: &mut Vec<u8>, name: &str, value: &str, max_bytes: usize) -> Result<(), DecodeError> {
-    let label_len = label_len(name, value);
-    let total = bytes.len() + 1 + varint_len(label_len as u64) + label_len;
+    let total = bytes.len() + field_len(field_len(name.len()) + field_len(value.len()));
     if total > max_bytes {
         return Err(DecodeError::too_large("max_decompressed_bytes", total, max_bytes));
     }
-    put_label(bytes, name, value);
+    put_label(bytes, name.as_bytes(), &[value.as_bytes()]);
     Ok(())
-}
-
-/// Appends one label field of a `TimeSeries`.
-#[inline]
-fn put_label(bytes: &mut Vec<u8>, name: &str, value: &str) {
-    put_varint(bytes, u64::from(LABELS));
-    put_varint(bytes, label_len(name, value) as u64);
-    for (key, text) in [(LABEL_NAME, name), (LABEL_VALUE, value)] {
-        put_varint(bytes, u64::from(key));
-        put_varint(bytes, text.len() as u64);
-        bytes.extend_from_slice(text.as_bytes());
-    }
 }
 
 /// One series of a [`Batch`].

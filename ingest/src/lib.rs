@@ -47,6 +47,7 @@ pub use error::DecodeError;
 pub use extras::{ExemplarRef, MetadataRef};
 pub use histogram::{BucketSpan, HistogramRef, WireCount};
 pub use limits::{DecodeLimits, MAX_REQUEST_BYTES};
+pub use raw_labels::put_label;
 pub use refused::RefusedSeries;
 pub use remote_write::{decode_snappy_write_request, decode_write_request};
 pub use remote_write_2::decode_snappy_write_request_2;

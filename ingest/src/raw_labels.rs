@@ -3,12 +3,41 @@
 use std::ops::Range;
 
 use crate::DecodeError;
-use crate::wire::{self, end_of_field, len_key, malformed};
+use crate::wire::{self, end_of_field, len_key, malformed, put_varint, varint_len};
 
 /// Field key of `TimeSeries.labels`; frames each label in raw label bytes.
 pub(crate) const LABELS: u32 = len_key(1);
 pub(crate) const LABEL_NAME: u32 = len_key(1);
 pub(crate) const LABEL_VALUE: u32 = len_key(2);
+
+/// The length of a field whose content has `len` bytes.
+#[inline(always)]
+pub(crate) fn field_len(len: usize) -> usize {
+    1 + varint_len(len as u64) + len
+}
+
+/// Appends a label field of remote write 1.0, whose value comes in pieces. Returns where its name ends.
+#[inline(always)]
+pub fn put_label(out: &mut Vec<u8>, name: &[u8], value: &[&[u8]]) -> usize {
+    let value_len: usize = value.iter().map(|piece| piece.len()).sum();
+    let mut head = |key: u32, len: usize| put_head(out, key, len);
+    head(LABELS, field_len(name.len()) + field_len(value_len));
+    head(LABEL_NAME, name.len());
+    out.extend_from_slice(name);
+    let name_end = out.len();
+    put_head(out, LABEL_VALUE, value_len);
+    value.iter().for_each(|piece| out.extend_from_slice(piece));
+    name_end
+}
+
+#[inline(always)]
+fn put_head(out: &mut Vec<u8>, key: u32, len: usize) {
+    if len < 0x80 {
+        return out.extend_from_slice(&[key as u8, len as u8]);
+    }
+    out.push(key as u8);
+    put_varint(out, len as u64);
+}
 
 /// Passes over label fields in the form in which every known sender writes them: name, value, nothing
 /// else, the whole under 128 bytes. Returns where the first field of another form starts.

@@ -1,11 +1,12 @@
 //! Series that are written again and again, each time with new values.
 
-use super::{Batch, Entry, put_label};
+use super::{Batch, Entry};
 use crate::error::too_many_samples;
+use crate::raw_labels::put_label;
 use crate::{DecodeError, DecodeLimits};
 
 /// The labels of some series, in the form in which a batch holds them.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct SeriesList {
     bytes: Vec<u8>,
     /// Where the labels of each series end.
@@ -16,7 +17,7 @@ impl SeriesList {
     /// Adds a series. Its labels are not validated here.
     pub fn push<'a>(&mut self, labels: impl IntoIterator<Item = (&'a str, &'a str)>) {
         for (name, value) in labels {
-            put_label(&mut self.bytes, name, value);
+            put_label(&mut self.bytes, name.as_bytes(), &[value.as_bytes()]);
         }
         self.ends.push(self.bytes.len());
     }

@@ -2,8 +2,7 @@
 
 use std::ops::Range;
 
-use crate::raw_labels::{LABEL_NAME, LABEL_VALUE, LABELS};
-use crate::wire::{put_varint, varint_len};
+use crate::raw_labels::put_label;
 
 /// A series with more labels is refused, whatever the tenant may have.
 pub(super) const MAX_LABELS: usize = 1_024;
@@ -65,30 +64,6 @@ impl LabelSet {
         self.bytes.clone_from(&other.bytes);
         self.spans.clone_from(&other.spans);
     }
-}
-
-/// Appends a label whose value comes in pieces. Returns where its name ends.
-#[inline(always)]
-pub(super) fn put_label(out: &mut Vec<u8>, name: &[u8], value: &[&[u8]]) -> usize {
-    let value_len: usize = value.iter().map(|piece| piece.len()).sum();
-    let field_len = |len: usize| 1 + varint_len(len as u64) + len;
-    let mut head = |key: u32, len: usize| put_head(out, key, len);
-    head(LABELS, field_len(name.len()) + field_len(value_len));
-    head(LABEL_NAME, name.len());
-    out.extend_from_slice(name);
-    let name_end = out.len();
-    put_head(out, LABEL_VALUE, value_len);
-    value.iter().for_each(|piece| out.extend_from_slice(piece));
-    name_end
-}
-
-#[inline(always)]
-fn put_head(out: &mut Vec<u8>, key: u32, len: usize) {
-    if len < 0x80 {
-        return out.extend_from_slice(&[key as u8, len as u8]);
-    }
-    out.push(key as u8);
-    put_varint(out, len as u64);
 }
 
 /// Appends `name` with `_` for each character that is no letter or digit of ASCII, and none of `kept`.

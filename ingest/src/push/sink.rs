@@ -2,11 +2,12 @@
 
 use std::borrow::Cow;
 
-use super::labels::{LabelSet, MAX_LABELS, put_escaped, put_label};
+use super::labels::{LabelSet, MAX_LABELS, put_escaped};
 use super::{Context, Decoded};
 use crate::batch::Entry;
 use crate::canonical::shown;
 use crate::error::too_many_samples;
+use crate::raw_labels::put_label;
 use crate::refused::refuse;
 use crate::text::check_line_ends;
 use crate::{Batch, DecodeError, HistogramRef, InvalidReason, METRIC_NAME_LABEL, MetadataRef, Start};

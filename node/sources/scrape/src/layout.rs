@@ -19,8 +19,7 @@ pub(crate) struct Layout {
     /// For each sample, its length in `texts`, and whether it is stored.
     samples: Vec<(usize, bool)>,
     /// The labels of those that are stored. They are shared once the layout is finished.
-    stored: SeriesList,
-    shared: Arc<SeriesList>,
+    stored: Arc<SeriesList>,
     /// What the scrape found, and each with this layout would find again.
     pub live: Arc<HashSet<Labels>>,
     pub kept: usize,
@@ -33,8 +32,7 @@ impl Layout {
             format,
             texts: String::new(),
             samples: Vec::new(),
-            stored: SeriesList::default(),
-            shared: Arc::default(),
+            stored: Arc::default(),
             live: Arc::default(),
             kept: 0,
             has_foreign_series: false,
@@ -52,7 +50,7 @@ impl Layout {
     /// Adds a sample, with the labels under which it is stored.
     pub(crate) fn push(&mut self, series: &str, stored: Option<&Labels>) {
         if let Some(labels) = stored {
-            self.stored.push(labels);
+            Arc::make_mut(&mut self.stored).push(labels);
         }
         self.texts.push_str(series);
         self.samples.push((series.len(), stored.is_some()));
@@ -62,8 +60,7 @@ impl Layout {
     pub(crate) fn finish(&mut self) {
         self.texts.shrink_to_fit();
         self.samples.shrink_to_fit();
-        self.stored.shrink_to_fit();
-        self.shared = Arc::new(std::mem::take(&mut self.stored));
+        Arc::make_mut(&mut self.stored).shrink_to_fit();
     }
 
     /// The number of samples.
@@ -80,7 +77,7 @@ impl Layout {
         };
         let is_read = format == self.format && read_exposition(body, format, &mut reader).is_ok();
         (is_read && reader.samples.is_empty()).then(|| Values {
-            series: self.shared.clone(),
+            series: self.stored.clone(),
             time_ms,
             values: reader.values,
         })

@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use prost::Message as _;
-use prost::encoding::{WireType, double, encode_key, encode_varint, encoded_len_varint, int64, message};
-use quorate_ingest::{BucketSpan, ExpositionValue, HistogramRef, TextExemplar, WireCount};
+use prost::encoding::{WireType, double, encode_key, encode_varint, int64, message};
+use quorate_ingest::{BucketSpan, ExpositionValue, HistogramRef, TextExemplar, WireCount, put_label};
 use quorate_proto::v1::{self, histogram};
 use quorate_series::labels::canonical_pairs;
 use quorate_series::{Labels, STALE_NAN_BITS};
@@ -54,7 +54,9 @@ impl Requests {
     ) {
         let mut series = std::mem::take(&mut self.series);
         series.clear();
-        put_labels(&mut series, labels);
+        for pair in canonical_pairs(labels.as_bytes()) {
+            put_label(&mut series, pair.name, &[pair.value]);
+        }
         match value {
             ExpositionValue::Float(value) => {
                 // The generated message would leave -0 out.
@@ -128,6 +130,14 @@ impl Requests {
     }
 }
 
+impl From<&Values> for Requests {
+    fn from(values: &Values) -> Requests {
+        let mut requests = Requests::default();
+        requests.values(values);
+        requests
+    }
+}
+
 /// The encoded sample of a series at one time. Only its value differs between series.
 struct FloatSample(Vec<u8>);
 
@@ -141,16 +151,6 @@ impl FloatSample {
         int64::encode(2, &time_ms, &mut sample);
         put(&mut field, 2, &sample);
         FloatSample(field)
-    }
-}
-
-/// Encodes the labels of a series.
-fn put_labels(out: &mut Vec<u8>, labels: &Labels) {
-    for pair in canonical_pairs(labels.as_bytes()) {
-        let length = |text: &[u8]| 1 + encoded_len_varint(text.len() as u64) + text.len();
-        begin(out, 1, length(pair.name) + length(pair.value));
-        put(out, 1, pair.name);
-        put(out, 2, pair.value);
     }
 }
 

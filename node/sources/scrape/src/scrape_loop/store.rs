@@ -58,17 +58,16 @@ impl ScrapeLoop {
         outcome.duration_seconds = (took + Duration::from_nanos(rand::random_range(0..1_000))).as_secs_f64();
         (outcome.up, outcome.samples) = (scrape.error.is_none(), scrape.scraped as u64);
 
-        let (mut claim, grace) = (Requests::default(), self.grace());
-        let value = Values::of(cycle_ms, [(&self.key.claim, outcome.duration_seconds)]);
-        claim.values(&value);
+        let claim = Values::of(cycle_ms, [(&self.key.claim, outcome.duration_seconds)]);
+        let grace = self.grace();
         let written = until_replaced(takeover(), grace, async {
-            let at_once = self.store_at_once((&claim, value), &scrape, cycle_ms, term).await;
+            let at_once = self.store_at_once(&claim, &scrape, term).await;
             if matches!(at_once, Written::All) {
                 return Ok(at_once);
             }
             // After a refusal, the claim alone decides whose cycle it is. Storing an equal claim again is no conflict.
             let is_second = self
-                .store(&claim)
+                .store(&Requests::from(&claim))
                 .await?
                 .is_some_and(|refusal| refusal.is_conflict);
             if is_second
@@ -120,27 +119,28 @@ impl ScrapeLoop {
     }
 
     /// Stores the claim and the samples in one write. It is [`Written::Nothing`] if that isn't safe, or has failed.
-    async fn store_at_once(
-        &self,
-        (request, claim): (&Requests, Values),
-        scrape: &Scrape,
-        cycle_ms: i64,
-        term: Option<u64>,
-    ) -> Written {
+    async fn store_at_once(&self, claim: &Values, scrape: &Scrape, term: Option<u64>) -> Written {
         // If another node has stored the cycle after all, each of the same series has a value or a marker there already.
         if self.stored_in_a_row < CYCLES_TO_SETTLE || !scrape.has_same_series || self.shares_labels() {
             return Written::Nothing;
         }
         let Shared { backend, aligner, .. } = &*self.shared;
-        let samples = match (request.all(), scrape.samples.all()) {
-            ([claim], [samples]) => Samples::Request([claim.as_slice(), samples.as_slice()].concat()),
-            (_, []) => Samples::Values([claim].into_iter().chain(scrape.values.iter().cloned()).collect()),
+        let samples = match scrape.samples.all() {
+            [] => Samples::Values([claim].into_iter().chain(&scrape.values).cloned().collect()),
+            [samples] => Samples::Request([&Requests::from(claim).all().concat(), &samples[..]].concat()),
             _ => return Written::Nothing,
         };
         let interval_ms = self.target.interval_ms;
         let round = backend
             .aligns_writes()
-            .then(|| aligner.join(samples.encoded_bytes(), cycle_ms, interval_ms, backend.now_ms()))
+            .then(|| {
+                aligner.join(
+                    samples.encoded_bytes(),
+                    claim.time_ms,
+                    interval_ms,
+                    backend.now_ms(),
+                )
+            })
             .flatten();
         let interval = round.is_some().then(|| duration(interval_ms));
         let write = term.and_then(|term| backend.store_in_term(&self.key, &samples, term, interval));
