@@ -6,6 +6,7 @@ pub mod part;
 pub mod promqltest;
 pub mod source;
 pub mod steps;
+pub mod threads;
 
 pub use eval::{eval_instant, eval_part, eval_range};
 pub use quorate_promql::{

@@ -5,7 +5,6 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
-use std::thread;
 
 use super::column::Column;
 use super::context::Context;
@@ -13,6 +12,7 @@ use super::memory::Charge;
 use super::selected::Selected;
 use super::vector::Columns;
 use crate::source::SeriesCursor;
+use crate::threads::each_on_a_thread;
 use crate::value::EvalError;
 
 /// How much work a thread gets at a time, in samples read and steps computed: some milliseconds. Starting a thread
@@ -145,24 +145,12 @@ impl<'q, W: Worker<'q>> Ahead<'q, W> {
 /// Computes all parts, each worker on a thread of its own.
 fn share<'q, W: Worker<'q>>(workers: &mut [W], parts: &[Mutex<SeriesBatch<'q>>]) {
     let next = AtomicUsize::new(0);
-    let work = |worker: &mut W| {
+    each_on_a_thread(workers, |worker| {
         while let Some(part) = parts.get(next.fetch_add(1, Relaxed)) {
             part.lock()
                 .unwrap_or_else(PoisonError::into_inner)
                 .compute(worker);
         }
-    };
-    let Some((own, others)) = workers.split_first_mut() else {
-        return;
-    };
-    thread::scope(|scope| {
-        for worker in others {
-            // If a thread can't be started, the others do its work.
-            let _ = thread::Builder::new()
-                .name("query".to_owned())
-                .spawn_scoped(scope, || work(worker));
-        }
-        work(own);
     });
 }
 

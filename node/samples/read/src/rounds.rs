@@ -7,11 +7,11 @@
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
-use std::thread;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_api::ApiError;
+use quorate_query::threads::each_on_a_thread;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
@@ -129,26 +129,12 @@ impl<I: Iterator<Item = u32>> Rounds<I> {
         let count = self.shards_for_threads();
         self.most_on_threads = count * GROWTH;
         let shards: Vec<u32> = self.shards.by_ref().take(count).collect();
-        let work = |share: &[u32]| runtime.block_on(read_all(share.iter().copied(), &read));
-        let mut shares = shards.chunks(shards.len().div_ceil(self.threads).max(1));
-        let own = shares.next()?;
-        let results = thread::scope(|scope| {
-            let start = |share| {
-                let builder = thread::Builder::new().name("query".to_owned());
-                (share, builder.spawn_scoped(scope, move || work(share)))
-            };
-            let others: Vec<_> = shares.map(start).collect();
-            let mut results = work(own);
-            for (share, other) in others {
-                results.extend(match other {
-                    Ok(other) => other
-                        .join()
-                        .unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
-                    Err(_) => work(share),
-                });
-            }
-            results
+        let shares = shards.chunks(shards.len().div_ceil(self.threads).max(1));
+        let mut shares = Vec::from_iter(shares.map(|shards| (shards, Vec::new())));
+        each_on_a_thread(&mut shares, |(shards, results)| {
+            *results = runtime.block_on(read_all(shards.iter().copied(), &read));
         });
+        let results = shares.into_iter().flat_map(|(_, results)| results).collect();
         self.finish(results, bytes_of)
     }
 
@@ -175,6 +161,8 @@ async fn with_wait<T>(work: impl Future<Output = T>) -> (T, Duration) {
 
 #[cfg(test)]
 mod tests {
+    use std::thread;
+
     use super::*;
 
     /// The number of shards in each round, if each read takes `delay` and returns `bytes`.
@@ -250,7 +238,7 @@ mod tests {
     #[tokio::test]
     async fn work_on_the_thread_of_the_query_is_no_wait() {
         let began = Instant::now();
-        let ((), waited) = with_wait(async { std::thread::sleep(LONG_WAIT) }).await;
+        let ((), waited) = with_wait(async { thread::sleep(LONG_WAIT) }).await;
         assert!(waited + LONG_WAIT <= began.elapsed());
     }
 }
