@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
 use hdrhistogram::Histogram;
+use serde_json::{Value, json};
 use ureq::tls::{Certificate, TlsConfig};
 
 use crate::fleet::{Hosts, SERIES_PER_HOST, Stamps};
@@ -77,6 +78,16 @@ impl LoadOptions {
         churn_percent: 0,
         rate: None,
     };
+
+    /// What a record of the history says about the load.
+    pub fn settings(&self) -> Value {
+        json!({
+            "series": self.series,
+            "scrapes": self.scrapes,
+            "batch": self.batch,
+            "connections": self.connections,
+        })
+    }
 
     /// Hosts in the fleet.
     pub fn hosts(&self) -> usize {

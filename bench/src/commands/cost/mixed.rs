@@ -5,7 +5,6 @@ use std::time::Instant;
 
 use anyhow::Result;
 use serde::Serialize;
-use serde_json::json;
 
 use super::args::{Args, INTERVAL, INTERVAL_MS, Kind};
 use super::paced::WARM_UP_SCRAPES;
@@ -69,12 +68,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
             load.batch,
             load.connections
         ),
-        settings: json!({
-            "series": load.series,
-            "scrapes": load.scrapes,
-            "batch": load.batch,
-            "connections": load.connections,
-        }),
+        settings: load.settings(),
         count: args.runs.get(),
         together: args.together,
     };

@@ -4,7 +4,6 @@ use std::num::NonZero;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use serde_json::json;
 
 use super::args::{Args, INTERVAL, INTERVAL_MS, Kind, USUAL_PRODUCTS};
 use super::runs::{Runs, in_parallel};
@@ -23,6 +22,9 @@ const QUIET_PERIOD: Duration = Duration::from_secs(5);
 pub(crate) fn run(args: &Args, kind: Kind) -> Result<()> {
     let load = options(args, kind);
     let timing = if args.staggered { "in turns" } else { "in step" };
+    let mut settings = load.settings();
+    settings["staggered"] = args.staggered.into();
+    settings["rules"] = args.rules.into();
     let runs = Runs {
         kind,
         title: format!(
@@ -32,14 +34,7 @@ pub(crate) fn run(args: &Args, kind: Kind) -> Result<()> {
             load.batch,
             load.connections
         ),
-        settings: json!({
-            "series": load.series,
-            "scrapes": load.scrapes,
-            "batch": load.batch,
-            "connections": load.connections,
-            "staggered": args.staggered,
-            "rules": args.rules,
-        }),
+        settings,
         count: args.runs.get(),
         together: args.together,
     };

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use serde::Serialize;
-use serde_json::json;
 
 use super::args::{Args, INTERVAL_MS, Kind};
 use super::report::{Column, Figures, base};
@@ -94,12 +93,7 @@ pub(crate) fn run(args: &Args, kind: Kind) -> Result<()> {
     let runs = Runs {
         kind,
         title: format!("{} series, {} scrapes", load.series, load.scrapes),
-        settings: json!({
-            "series": load.series,
-            "scrapes": load.scrapes,
-            "batch": load.batch,
-            "connections": load.connections,
-        }),
+        settings: load.settings(),
         count: args.runs.get(),
         together: false,
     };

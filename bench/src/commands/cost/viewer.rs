@@ -2,10 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
 
 use super::args::INTERVAL;
+use crate::differential::compare::Answer;
 use crate::exporters::instance;
 use crate::measure::now_ms;
 use crate::servers::ask;
@@ -60,10 +61,10 @@ pub(crate) fn view(target: &str, length: Duration) -> Result<()> {
                 ];
                 ask(target, "query_range", &range)
             }?;
-            let response: Value =
-                serde_json::from_str(&body).with_context(|| format!("{text}: {body:.200}"))?;
-            ensure!(response["status"] == "success", "{text}: {body:.200}");
-            with_data += usize::from(!response["data"]["result"][0].is_null());
+            match Answer::parse(&body).with_context(|| text.clone())? {
+                Answer::Values(series) => with_data += usize::from(!series.is_empty()),
+                Answer::Refused(_, error) => bail!("{text}: {error}"),
+            }
         }
         // A machine may lack some collectors, such as that of pressure.
         ensure!(
