@@ -17,6 +17,7 @@ pub mod content;
 pub mod disk;
 pub mod extras;
 pub mod impairments;
+mod messages;
 pub mod meta;
 pub mod model;
 pub mod move_counts;

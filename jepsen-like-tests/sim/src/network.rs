@@ -21,6 +21,7 @@ use tokio::sync::{OwnedMutexGuard, oneshot};
 
 pub use crate::impairments::Address;
 use crate::impairments::{Impairments, Size, hops};
+use crate::messages::{APPEND, Messages, VOTE};
 use crate::random::Random;
 use crate::runtime::{Life, NodeRuntime as R};
 
@@ -28,15 +29,6 @@ use crate::runtime::{Life, NodeRuntime as R};
 pub const CLIENTS: Address = 0;
 /// The group that is simulated.
 pub const GROUP: u32 = 1;
-// The kinds of control messages. AppendEntries in a stream are counted as kind 0.
-const APPEND: u32 = 0;
-pub(crate) const HEARTBEAT: u32 = 1;
-const VOTE: u32 = 2;
-pub(crate) const PRE_VOTE: u32 = 3;
-pub(crate) const TRANSFER_LEADER: u32 = 4;
-pub(crate) const NODE_HEARTBEAT: u32 = 11;
-/// A version and a length.
-const EMPTY_LIST_BYTES: usize = 2;
 
 /// Messages in flight in one stream at most.
 const WINDOW: usize = 64;
@@ -94,12 +86,7 @@ struct HubState {
     cuts: BTreeMap<(Address, Address), u32>,
     /// Tasks that wait for the next control message of a link.
     listeners: BTreeMap<(Address, Address), Vec<oneshot::Sender<()>>>,
-    /// How many messages of each kind were sent.
-    sent: BTreeMap<u32, u64>,
-    /// How many of the node heartbeats named a group.
-    naming_heartbeats: u64,
-    /// Control messages of this kind are lost.
-    lost_kind: Option<u32>,
+    messages: Messages,
     conditions: Conditions,
     impairments: Impairments,
     random: Random,
@@ -119,9 +106,7 @@ impl Hub {
             homes: BTreeMap::new(),
             cuts: BTreeMap::new(),
             listeners: BTreeMap::new(),
-            sent: BTreeMap::new(),
-            naming_heartbeats: 0,
-            lost_kind: None,
+            messages: Messages::default(),
             conditions,
             impairments: Impairments::default(),
             random,
@@ -180,28 +165,9 @@ impl Hub {
         let _ = notified.await; // dropping the sender is the signal
     }
 
-    /// How many messages of the chosen kinds were sent so far.
-    pub(crate) fn sent(&self, is_chosen: impl Fn(u32) -> bool) -> u64 {
-        let state = self.state.lock();
-        let chosen = state.sent.iter().filter(|(kind, _)| is_chosen(**kind));
-        chosen.map(|(_, count)| count).sum()
-    }
-
-    /// How many node heartbeats have named a group so far. The others only find out whether a node is down.
-    pub(crate) fn naming_heartbeats(&self) -> u64 {
-        self.state.lock().naming_heartbeats
-    }
-
-    /// Loses all control messages of one kind from now on, or of none.
-    pub(crate) fn lose(&self, kind: Option<u32>) {
-        self.state.lock().lost_kind = kind;
-    }
-
-    /// Counts a message. Returns false if its kind is lost.
-    fn admit(&self, kind: u32) -> bool {
-        let mut state = self.state.lock();
-        *state.sent.entry(kind).or_default() += 1;
-        state.lost_kind != Some(kind)
+    /// Reads the counts of messages, or changes which are lost.
+    pub(crate) fn messages<T>(&self, access: impl FnOnce(&mut Messages) -> T) -> T {
+        access(&mut self.state.lock().messages)
     }
 
     /// What links do to messages now.
@@ -461,7 +427,7 @@ impl Network for Link {
             let mut requests = requests;
             drop(R::spawn(async move {
                 while let Some(request) = requests.next().await {
-                    duplicating.admit(APPEND);
+                    duplicating.messages(|messages| messages.admit(APPEND, &request));
                     let again = duplicating.conditions().duplicate_permille;
                     if duplicating.chance(again) {
                         late_duplicate(&duplicating, target, request.clone());
@@ -513,10 +479,8 @@ impl Network for Link {
             };
             hub.state.lock().listeners.remove(&(from, place));
             let path = hub.connect(from, place, false)?;
-            if kind == NODE_HEARTBEAT && payload.len() > EMPTY_LIST_BYTES {
-                hub.state.lock().naming_heartbeats += 1;
-            }
-            if !hub.admit(kind) || !hub.carry_along(&path, Size::Other(payload.len())).await {
+            let is_admitted = hub.messages(|messages| messages.admit(kind, &payload));
+            if !is_admitted || !hub.carry_along(&path, Size::Other(payload.len())).await {
                 return std::future::pending().await;
             }
             let again = hub.conditions().duplicate_permille;

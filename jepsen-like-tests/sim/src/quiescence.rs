@@ -7,10 +7,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use quorate_raft_log::{AsyncRuntime, Group, LogPosition, Role};
 
 use crate::content::Order;
-use crate::network::{Address, Conditions, HEARTBEAT, NODE_HEARTBEAT, PRE_VOTE, TRANSFER_LEADER};
+use crate::messages::{HEARTBEAT, NODE_HEARTBEAT, PRE_VOTE, TRANSFER_LEADER};
+use crate::network::{Address, Conditions};
 use crate::random::Random;
 use crate::runtime::{Death, NodeJoinHandle, NodeRuntime as R};
 use crate::world::World;
@@ -118,7 +120,7 @@ pub(crate) async fn spring(world: &Arc<World>, trap: Trap) {
 /// Waits until the group sends nothing but node heartbeats. `None` if a fault has left a learner behind: that may be
 /// gone for good, and keep the group awake.
 async fn quiescent(world: &Arc<World>) -> Result<Option<Idle>, Broken> {
-    let others = || world.hub.sent(|kind| kind != NODE_HEARTBEAT);
+    let others = || world.hub.messages(|all| all.sent(|kind| kind != NODE_HEARTBEAT));
     for _ in 0..QUIET_TRIES {
         let before = others();
         R::sleep(QUIET).await;
@@ -171,7 +173,7 @@ fn groups(world: &World) -> impl Iterator<Item = Group<R>> {
 /// Checks that a leader of a later term than `term` is elected. The first request for pre-votes has a tight bound,
 /// because chance plays no part in it.
 async fn fails_over(world: &World, term: u64, request_within: Duration) -> Result<(), Broken> {
-    let pre_votes = || world.hub.sent(|kind| kind == PRE_VOTE);
+    let pre_votes = || world.hub.messages(|all| all.sent(|kind| kind == PRE_VOTE));
     let before = pre_votes();
     let has_campaigned = within(request_within, || pre_votes() > before).await;
     let late = format!("nobody stands for election after {request_within:?}");
@@ -242,13 +244,13 @@ impl Idle {
                 self.with_hung_disks(&self.followers, reported).await
             }
             Trap::OfferLost => {
-                hub.lose(Some(TRANSFER_LEADER));
+                hub.messages(|all| all.lost_kind = Some(TRANSFER_LEADER));
                 let to = self.world.with_node(self.followers[0], |state| state.replica);
                 let group = self.running.group.clone();
                 let offer = async move { group.transfer_leader(to, Duration::from_secs(2)).await };
                 drop(self.running.life.spawn(offer));
                 let checked = fails_over(&self.world, self.term, REQUEST_AFTER_OFFER_WITHIN).await;
-                hub.lose(None);
+                hub.messages(|all| all.lost_kind = None);
                 checked
             }
         }
@@ -299,17 +301,23 @@ impl Idle {
         let (hub, links) = (&self.world.hub, self.links(&self.followers[..1], Lost::Both));
         hub.cut(&links);
         let written = self.write().await;
-        R::sleep(ABSENT_WITHIN).await;
-        let own_heartbeats = || hub.sent(|kind| kind == HEARTBEAT);
-        let before = own_heartbeats();
-        R::sleep(QUIET).await;
-        let sent = own_heartbeats() - before;
+        let own_heartbeats = || hub.messages(|all| all.sent(|kind| kind == HEARTBEAT));
+        let last = Mutex::new((own_heartbeats(), R::now()));
+        let is_quiet = within(ABSENT_WITHIN + QUIET, || {
+            let mut last = last.lock();
+            if last.0 != own_heartbeats() {
+                *last = (own_heartbeats(), R::now());
+            }
+            R::now() >= last.1 + QUIET
+        })
+        .await;
         hub.heal(&links);
         let Ok(WriteResponse::Done(position, ..)) = written else {
             return Err(("not_live", "a majority commits no write".into()));
         };
-        let detail = format!("the group sent {sent} heartbeats of its own while a follower was absent");
-        require(sent == 0, "not_quiescent", detail)?;
+        let detail =
+            format!("the group sends heartbeats of its own {ABSENT_WITHIN:?} after a follower was cut off");
+        require(is_quiet, "not_quiescent", detail)?;
         self.all_apply(position, APPLIES_WITHIN + BACKOFF).await
     }
 
@@ -342,7 +350,7 @@ impl Idle {
     /// Only openraft's own heartbeats stop if openraft hangs, so no others may keep the followers waiting.
     async fn sends_own_heartbeats(&self) -> Result<(), Broken> {
         let hub = &self.world.hub;
-        let sent = || [hub.naming_heartbeats(), hub.sent(|kind| kind == HEARTBEAT)];
+        let sent = || hub.messages(|all| [all.naming_heartbeats, all.sent(|kind| kind == HEARTBEAT)]);
         R::sleep(WAKES_WITHIN).await;
         let before = sent();
         R::sleep(WAKES_WITHIN).await;

@@ -332,13 +332,14 @@ fn a_group_is_quiescent_while_a_member_is_down_and_sends_it_the_log_when_it_is_b
             let attempts = attempts_to_reach(&cluster, down).await;
             assert!(attempts <= 1, "{attempts} attempts");
             let began = Moment::now();
-            group.propose("four".into()).await.unwrap();
+            let last = group.propose("four".into()).await.unwrap().position;
             assert!(began.elapsed() < SOON, "{:?}", began.elapsed());
             assert_eq!(cluster.hub.recorded(HEARTBEAT).len(), heartbeats);
 
             cluster.start(down).await;
             // A snapshot is taken anew after a pause of up to a second.
-            Rt::sleep(if is_purged { 7 } else { 3 } * BEAT).await;
+            let limit = if is_purged { 7 } else { 3 } * BEAT;
+            cluster.group(down).wait_applied(last.index, limit).await.unwrap();
             assert_eq!(
                 cluster.machine(down).applied().commands,
                 ["one", "two", "three", "four"]
@@ -387,7 +388,11 @@ fn a_group_whose_majority_is_down_has_no_quorum_beside_one_that_has() {
         let machine = TestMachine::open(MachineDisk::default());
         let opened = log.open_group(GROUP + 1, replica, machine, cluster.config.clone());
         opened.await.unwrap();
-        Rt::sleep(5 * BEAT).await;
+        let began = Moment::now();
+        while small.quorum_lost().is_some() {
+            assert!(began.elapsed() < 5 * BEAT, "the quorum is still lost");
+            Rt::sleep(SOON).await;
+        }
         small.propose_within("x".into(), BEAT).await.unwrap();
         cluster.shutdown().await;
     });
