@@ -8,7 +8,7 @@ use quorate_config::{Config, Loaded, Sources, load};
 use serde_json::Value;
 
 use crate::support::commands::{output, said};
-use crate::support::not_run;
+use crate::support::{binary, not_run};
 
 fn deploy(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -261,8 +261,7 @@ fn the_unit_forbids_bootstrapping_once_the_node_has_been_a_member() {
 fn systemd_takes_the_units() {
     for name in ["quorate.service", "quorate-agent.service"] {
         // It wants the binary to be there.
-        let unit =
-            text(&format!("systemd/{name}")).replace("/usr/bin/quorate", env!("CARGO_BIN_EXE_quorate"));
+        let unit = text(&format!("systemd/{name}")).replace("/usr/bin/quorate", binary().to_str().unwrap());
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join(name);
         std::fs::write(&path, unit).unwrap();

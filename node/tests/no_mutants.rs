@@ -33,11 +33,14 @@ fn occurring(program: &str, names: &[String]) -> BTreeSet<String> {
 
 #[test]
 fn quorate_contains_no_mutant_and_no_crash_point() {
-    let program = env!("CARGO_BIN_EXE_quorate");
+    let program = crate::support::binary();
     let mut looked_for = vec!["QUORATE_MUTANT".to_owned(), "QUORATE_CRASH_AT".to_owned()];
     looked_for.extend(names());
     assert!(looked_for.len() > 30, "{looked_for:?}");
     let there = "disk_reserve_bytes".to_owned();
     looked_for.push(there.clone());
-    assert_eq!(occurring(program, &looked_for), BTreeSet::from([there]));
+    assert_eq!(
+        occurring(program.to_str().unwrap(), &looked_for),
+        BTreeSet::from([there])
+    );
 }
