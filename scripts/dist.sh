@@ -27,7 +27,7 @@ scratch=$(mktemp -d)
 trap 'rm -rf -- "$scratch"' EXIT
 files=$scratch/files
 tree=$scratch/$name
-mkdir -p "$files" "$tree/deploy"
+mkdir -p "$files" "$tree"
 
 archive() { # archive FILE PARENT FOLDER
     tar --create --sort=name --owner=0 --group=0 --numeric-owner --directory "$2" "$3" | gzip --no-name >"$files/$1"
@@ -38,8 +38,7 @@ cp "$tree/components.txt" "$files/$name.components.txt"
 export QUORATE_LICENCES=$tree/licences.txt
 
 install -m 755 "$binary" "$tree/quorate"
-cp -R LICENSE README.md CHANGELOG.md docs "$tree"
-cp -R deploy/{README.md,*.yml,*.yaml,dashboards,grafana,rules,systemd} "$tree/deploy"
+scripts/manual.sh "$tree"
 archive "$name.tar.gz" "$scratch" "$name"
 
 scripts/package.sh "$binary" "$files" >/dev/null

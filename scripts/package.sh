@@ -41,10 +41,8 @@ for example in prometheus.yml alerts.yml alertmanager.yml \
     dashboards/{hosts,kubernetes-{cluster,namespace,node,workload},quorate,slos}.json; do
     put 644 "deploy/$example" "usr/share/doc/quorate/examples/$example"
 done
-# The manual, with the runbooks that the standard alerts link to.
-while IFS= read -r page; do
-    put 644 "$page" "usr/share/doc/quorate/$page"
-done < <(find docs -type f)
+# The standard alerts link to its runbooks.
+scripts/manual.sh "$root/usr/share/doc/quorate"
 put 644 LICENSE usr/share/doc/quorate/copyright
 [[ -z ${QUORATE_LICENCES:-} ]] || put 644 "$QUORATE_LICENCES" usr/share/doc/quorate/licences.txt
 completions bash usr/share/bash-completion/completions/quorate

@@ -116,3 +116,19 @@ fn a_binary_that_needs_other_libraries_is_not_released() {
         "needs libresolv.so.2"
     );
 }
+
+#[test]
+fn every_link_of_the_packed_manual_leads_to_a_packed_file() {
+    let dir = tempfile::tempdir().unwrap();
+    output(script("manual.sh").arg(dir.path()));
+    let mut grep = Command::new("grep");
+    grep.args(["-rEo", "--include=*.md", r"\]\([^)#: ]+[)#]"]);
+    let found = output(grep.arg(dir.path()));
+    let links = Vec::from_iter(found.lines().map(|line| line.split_once(":](").unwrap()));
+    let dead = links.iter().filter(|(page, target)| {
+        let target = target.trim_end_matches([')', '#']);
+        !Path::new(page).parent().unwrap().join(target).exists()
+    });
+    assert_eq!(Vec::from_iter(dead), [] as [&(&str, &str); 0]);
+    assert!(links.len() > 500, "{}", links.len());
+}
