@@ -123,7 +123,7 @@ impl Placer<'_> {
         let mut request = PlacedRequest::default();
         let mut parts = PartSplitter::new(self.tenant, self.ring.epoch(), false);
         let mut cached = self.cache.look_up();
-        let salt = self.hasher.hash(self.tenant.as_bytes());
+        let salt = self.salt();
         let mut canonical = Vec::new();
         for unread in batch.refused() {
             let reason = unread.first.reason.as_str();
@@ -186,6 +186,20 @@ impl Placer<'_> {
             .for_each(|part| part.builder.sort_deltas());
         request.parts.extend(self.place_starts(batch, salt));
         request
+    }
+
+    /// What the keys of a tenant's series have in common. Cached series aren't checked again, so it depends on the limits
+    /// that they have passed.
+    fn salt(&self) -> u128 {
+        let limits = [
+            self.limits.max_labels_per_series,
+            self.limits.max_label_name_bytes,
+            self.limits.max_label_value_bytes,
+            self.limits.max_metric_name_bytes,
+        ];
+        let limits = limits.map(usize::to_le_bytes);
+        self.hasher
+            .hash(&[limits.as_flattened(), self.tenant.as_bytes()].concat())
     }
 
     /// Adds a piece to a part of its shard, by id if the cache or the local replica has one.
@@ -253,6 +267,7 @@ impl Placer<'_> {
         let mut parts = PartSplitter::new(self.tenant, self.ring.epoch(), false);
         // What is refused was counted when the request was placed.
         let (mut canonical, mut uncounted) = (Vec::new(), PlacedRequest::default());
+        let salt = self.salt();
         // Both a series of deltas and its companion may have been asked for.
         for asked in series.chunk_by(|one, next| (one.position, one.piece) == (next.position, next.piece)) {
             let Placed { position, piece, .. } = asked[0];
@@ -261,7 +276,7 @@ impl Placer<'_> {
             };
             let source = Source {
                 position,
-                key: self.hasher.hash(series.raw_labels()) ^ self.hasher.hash(self.tenant.as_bytes()),
+                key: self.hasher.hash(series.raw_labels()) ^ salt,
                 series,
                 is_delta: batch.is_delta(position),
                 starts: batch.starts_of(position),

@@ -122,6 +122,28 @@ fn known_series_travel_as_ids_until_their_labels_are_asked_for() {
 }
 
 #[test]
+fn a_lowered_limit_applies_to_known_series_too() {
+    let request = batch(&[vec![("__name__", "up"), ("job", "api")]]);
+    let lowerings: [fn(&mut DecodeLimits); 4] = [
+        |limits| limits.max_labels_per_series = 1,
+        |limits| limits.max_label_name_bytes = 2,
+        |limits| limits.max_label_value_bytes = 2,
+        |limits| limits.max_metric_name_bytes = 1,
+    ];
+    for lower in lowerings {
+        let mut bench = Bench::new();
+        let part = bench.placer("t").place(&request).parts.remove(0);
+        let (shard, id) = (part.shard, 42);
+        bench
+            .cache
+            .insert([(part.series[0].key, KnownSeries { shard, id })]);
+        lower(&mut bench.limits);
+        let placed = bench.placer("t").place(&request);
+        assert_eq!((placed.parts.len(), placed.refused.len()), (0, 1));
+    }
+}
+
+#[test]
 fn tenants_do_not_share_ids() {
     let bench = Bench::new();
     let request = batch(&[vec![("__name__", "up")]]);
