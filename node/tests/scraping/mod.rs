@@ -141,6 +141,19 @@ fn a_configuration_is_applied_shown_kept_and_deleted() {
 }
 
 #[test]
+fn a_plain_body_beyond_the_limit_names_the_setting() {
+    let target = serve(|_, _| (200, "text/plain", "\n".repeat(1_025)));
+    let node = Node::start(&[]);
+    node.apply(&format!(
+        "scrape_configs: [{{job_name: j, scrape_interval: 1s, body_size_limit: 1KB, static_configs: [{{targets: ['{target}']}}]}}]"
+    ));
+    node.await_words(
+        "scrape targets --json",
+        "longer than 1024 bytes; see body_size_limit",
+    );
+}
+
+#[test]
 fn classic_histograms_are_stored_as_native_ones_and_end() {
     const PAGE: &str = "# TYPE h histogram\nh_bucket{le=\"1\"} 0\nh_bucket{le=\"3\"} 4\nh_sum 8\nh_count 4\n\
                         # TYPE odd histogram\nodd_bucket{le=\"1\"} 2\nodd_count 1\n";

@@ -7,9 +7,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use quorate_ingest::ExpositionFormat;
+use quorate_outgoing::Error;
 
 use crate::config::Job;
 use crate::error::ScrapeError;
+use crate::http_client::HttpError;
 use crate::media_type::media_type;
 use crate::target::Target;
 
@@ -41,7 +43,13 @@ pub(crate) async fn fetch(
         ),
         ("x-prometheus-scrape-timeout-seconds", &seconds),
     ];
-    let response = job.http.get(&target.url, &headers, timeout, max_bytes).await?;
+    let response = match job.http.get(&target.url, &headers, timeout, max_bytes).await {
+        // A server of tokens has a limit of its own.
+        Err(HttpError::Client(Error::TooLong { max_bytes: limit, .. })) if limit == max_bytes => {
+            return Err(ScrapeError::BodyTooLarge { max_bytes });
+        }
+        response => response?,
+    };
     let header = |name| {
         response
             .headers
