@@ -6,7 +6,8 @@ use crate::error::ClientError;
 use bytes::Bytes;
 use quorate_outgoing::Dialer;
 use std::error::Error as _;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use tonic::codegen::http::uri::PathAndQuery;
@@ -127,14 +128,15 @@ impl Endpoints {
         targets.extend(others.cloned());
         balancer.set_targets(targets);
         if member_names(&balancer) != before {
-            self.changes.fetch_add(1, Relaxed);
+            // Whoever sees the new revision has to see who is a member in it.
+            self.changes.fetch_add(1, Release);
         }
         Ok(())
     }
 
     /// A number that changes with the list of members.
     pub(crate) fn revision(&self) -> u64 {
-        self.changes.load(Relaxed)
+        self.changes.load(Acquire)
     }
 
     /// Whether the members have changed since `revision`, and the endpoint isn't one of them.

@@ -42,13 +42,14 @@ impl Reservation {
     pub(crate) fn grow_to(&mut self, bytes: usize) -> bool {
         let more = bytes.saturating_sub(self.bytes);
         self.bytes += more;
-        let reserved = self.budget.reserved.fetch_add(more, Ordering::Relaxed) + more;
+        // Bytes count as used before their reservation ends, so whoever sees that end has to see them there.
+        let reserved = self.budget.reserved.fetch_add(more, Ordering::Acquire) + more;
         more == 0 || self.budget.used.load(Ordering::Relaxed) + reserved <= self.budget.limit
     }
 }
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        self.budget.reserved.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.budget.reserved.fetch_sub(self.bytes, Ordering::Release);
     }
 }
