@@ -92,6 +92,12 @@ fn an_override_outlives_its_leader_and_is_in_the_calendar() {
         "at once, in place of ann"
     );
     assert_contains!(nodes.run("audit"), "put bob on call for db", "end override");
+
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, config.replace("[ann]", "[bob]")).unwrap();
+    let applied = nodes.try_run(&format!("alerts config apply {}", file.path().display()));
+    assert!(applied.is_success, "{}", applied.stderr);
+    assert_contains!(applied.stderr, "at once, in place of ann");
 }
 
 #[test]
