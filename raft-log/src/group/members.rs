@@ -52,7 +52,11 @@ pub enum TransferError {
     #[error("leadership is being handed over already, or the voters are changing")]
     Busy,
     /// The target did not catch up in time. This replica still leads.
-    #[error("replica {to} has {matched:?}, the log ends at {last:?}")]
+    #[error(
+        "replica {to} has not caught up, so its node may be down or slow; its log ends at {}, and the leader's at {}",
+        .matched.unwrap_or_default(),
+        .last.unwrap_or_default()
+    )]
     Lagging {
         /// The target.
         to: ReplicaId,

@@ -268,6 +268,12 @@ impl<R: AsyncRuntime> Group<R> {
         self.inner.log.replica
     }
 
+    /// The longest round trip across which its voters can elect a leader. With a node's default timeouts, that is
+    /// [`MAX_ROUND_TRIP`](crate::MAX_ROUND_TRIP). The rest of the election timeout is left for storing the vote.
+    pub fn max_round_trip(&self) -> Duration {
+        Duration::from_millis(self.inner.config.election_timeout_min_ms) * 4 / 5
+    }
+
     /// The newest entry of its log, committed or not.
     pub fn last_position(&self) -> Option<LogPosition> {
         self.inner.view.bounds().1

@@ -179,6 +179,7 @@ impl Agent {
                 voters: &nodes,
                 last_resorts: &[],
                 preferred: Some(FIRST_LEADER),
+                max_round_trip: group.max_round_trip(),
             };
             let is_left_alone = remedies == Remedies::Elections && self.world.counts().partitions > 0;
             let leads = group.status().role == Role::Leader && !is_left_alone;

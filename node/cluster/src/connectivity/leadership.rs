@@ -54,6 +54,8 @@ pub struct Candidates<'a> {
     pub last_resorts: &'a [u64],
     /// The node that should lead if all are equally good.
     pub preferred: Option<u64>,
+    /// The longest round trip across which the group can elect a leader.
+    pub max_round_trip: Duration,
 }
 
 /// Another node, compared with this one.
@@ -216,9 +218,12 @@ impl LeaderChoice {
             let reached = voters.filter(|voter| !rival.rating.cut_off_from.contains(voter));
             (reached.count() * 2 > group.voters.len()).then_some(rival)
         };
+        // A leader keeps working across links that are too long for an election. A handover would leave the group without one.
+        let can_be_elected = |rival: &Rival| rival.rating.round_trip <= Some(group.max_round_trip);
         let is_better = |node: &&u64| {
             with_quorum(node).is_some_and(|rival| match rival.outdoes_by {
                 Some(Drawback::CutOff) => true,
+                Some(Drawback::FailingSources) if !can_be_elected(rival) => false,
                 Some(_) => !group.last_resorts.contains(node),
                 None => false,
             })
@@ -230,8 +235,7 @@ impl LeaderChoice {
             return Some(Handover::GiveWay(node, self.rivals.get(&node)?.outdoes_by?));
         }
         let preferred = group.preferred.filter(|node| group.voters.contains(node))?;
-        with_quorum(&preferred)?
-            .is_steady
-            .then_some(Handover::Preferred(preferred))
+        let rival = with_quorum(&preferred)?;
+        (rival.is_steady && can_be_elected(rival)).then_some(Handover::Preferred(preferred))
     }
 }

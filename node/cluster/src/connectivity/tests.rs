@@ -1,6 +1,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use quorate_raft_log::MAX_ROUND_TRIP;
+
 use super::*;
 
 const fn ms(millis: u64) -> Duration {
@@ -17,6 +19,7 @@ struct Cluster {
     links: BTreeMap<(u64, u64), Option<Duration>>,
     /// A node that sends no reports.
     old_release: Option<u64>,
+    max_round_trip: Duration,
 }
 
 impl Cluster {
@@ -34,6 +37,7 @@ impl Cluster {
                 .collect(),
             links: BTreeMap::new(),
             old_release: None,
+            max_round_trip: MAX_ROUND_TRIP,
             nodes,
         };
         cluster.run(10);
@@ -117,6 +121,7 @@ impl Cluster {
             voters: &self.nodes,
             last_resorts: &[],
             preferred: Some(preferred),
+            max_round_trip: self.max_round_trip,
         })
     }
 
@@ -276,6 +281,7 @@ fn a_node_that_would_have_no_quorum_gets_no_group() {
         voters,
         last_resorts: &[],
         preferred: Some(2),
+        max_round_trip: MAX_ROUND_TRIP,
     };
     let choice = &cluster.choices[&1];
     assert_eq!(
@@ -434,4 +440,23 @@ fn the_only_node_with_a_source_waits_longer_each_time_that_it_was_too_far() {
         cluster.seconds_until(|now| now.handover(2, 2).is_some())
     });
     assert_eq!(waits, [6, 11, 21]);
+}
+
+#[test]
+fn a_leader_stays_if_the_only_other_node_is_too_far_for_an_election() {
+    let mut cluster = Cluster::new(3);
+    cluster.set_all(3, Some(ms(300)));
+    cluster.run(10);
+    cluster.set_all(2, None);
+    cluster.run(120);
+    assert_eq!(cluster.handover(1, 3), None);
+    cluster.max_round_trip = ms(400);
+    assert_eq!(cluster.handover(1, 3), Some(Handover::Preferred(3)));
+
+    cluster.table(1).set_failing_sources("kafka", 1);
+    cluster.run(10);
+    let gives_way = Some(Handover::GiveWay(3, Drawback::FailingSources));
+    assert_eq!(cluster.handover(1, 1), gives_way);
+    cluster.max_round_trip = MAX_ROUND_TRIP;
+    assert_eq!(cluster.handover(1, 1), None);
 }

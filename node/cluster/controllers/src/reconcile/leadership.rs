@@ -101,6 +101,7 @@ impl Handovers {
             voters: &voters,
             last_resorts: &last_resorts,
             preferred: Some(info.preferred_leader).filter(|node| !is_barred(node)),
+            max_round_trip: replica.group().max_round_trip(),
         })
     }
 

@@ -34,6 +34,7 @@ pub(crate) async fn check(
     let mut facts = Facts {
         stopping,
         nodes: gather(reports).await,
+        max_round_trip: meta.group.max_round_trip(),
         ..Facts::default()
     };
     facts.note_committed();

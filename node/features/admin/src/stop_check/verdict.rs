@@ -1,6 +1,7 @@
 //! Decides from the placement and the nodes' reports which groups can't do without some nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use quorate_api::ReplicaReport;
 use quorate_cluster::meta::{GroupInfo, META_GROUP, MoveStep, is_shard};
@@ -32,6 +33,8 @@ pub(super) struct Facts {
     /// The damaged voters, as group and node.
     pub damaged: BTreeSet<(u32, u64)>,
     pub links: Vec<LinkStatus>,
+    /// The longest round trip across which voters can elect a leader.
+    pub max_round_trip: Duration,
 }
 
 /// Why a voter can't be relied on.
@@ -82,7 +85,10 @@ impl Facts {
             _ if remaining.is_empty() && stopped.iter().any(is_sound) => (Risk::LastCopy, Vec::new()),
             _ if 2 * remaining.len() > voters.len() => (
                 Risk::Quorum,
-                vec!["the other voters can't connect to each other".to_owned()],
+                vec![
+                    "the other voters can't connect to each other, or are too far apart to elect a leader"
+                        .to_owned(),
+                ],
             ),
             _ => (Risk::Quorum, Vec::new()),
         };
@@ -133,11 +139,12 @@ impl Facts {
         })
     }
 
-    /// A link that is down works only through a relay that keeps running.
+    /// A link that is down works only through a relay that keeps running. One that is too long allows no election.
     fn connects(&self, from: u64, to: u64) -> bool {
         let link = self.links.iter().find(|link| (link.from, link.to) == (from, to));
-        link.is_none_or(|link| {
-            link.state != LinkState::Down || link.relay.is_some_and(|relay| !self.stopping.contains(&relay))
+        link.is_none_or(|link| match link.state {
+            LinkState::Down => link.relay.is_some_and(|relay| !self.stopping.contains(&relay)),
+            LinkState::Up | LinkState::Slow => link.round_trip <= Some(self.max_round_trip),
         })
     }
 
@@ -178,8 +185,6 @@ impl Facts {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use quorate_cluster::meta::{Move, MoveReason, RULES_GROUP, ReplicaInfo};
 
     use super::*;
@@ -332,6 +337,26 @@ mod tests {
             facts.links = [(2, 3), (3, 2)].map(link).into();
             assert_eq!(risk(&facts, &info), expected, "{relay:?}");
         }
+    }
+
+    #[test]
+    fn the_other_voters_have_to_be_near_enough_for_an_election() {
+        let (info, mut facts) = (group(&[1, 2, 3], None), facts(&[1]));
+        facts.max_round_trip = Duration::from_millis(200);
+        for (round_trip_ms, expected) in [(200, None), (201, Some(Risk::Quorum))] {
+            let link = |(from, to)| LinkStatus {
+                from,
+                to,
+                state: LinkState::Slow,
+                round_trip: Some(Duration::from_millis(round_trip_ms)),
+                age: Duration::ZERO,
+                relay: None,
+            };
+            facts.links = [(2, 3), (3, 2), (1, 3), (3, 1)].map(link).into();
+            assert_eq!(risk(&facts, &info), expected, "{round_trip_ms}");
+        }
+        facts.stopping = [3].into();
+        assert_eq!(risk(&facts, &info), None);
     }
 
     #[test]
