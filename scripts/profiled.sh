@@ -35,6 +35,8 @@ settings="$out/settings.toml"
     sed -n 's/^\([a-z0-9_-]*\)\.opt-level = 0$/\1.opt-level = "s"/p' Cargo.toml
     echo 'clap_builder = { opt-level = "s", debug-assertions = false }'
     printf '%s.opt-level = 2\n' librocksdb-sys aws-lc-sys
+    # Link-time optimisation runs at the level of the program's own crate.
+    echo 'quorate-node.opt-level = 3'
 } >"$settings"
 
 build() { # build FLAGS_OF_ALL_CRATES FLAG_OF_THE_PROGRAM...
@@ -52,17 +54,31 @@ ROCKSDB_STATIC=1 ROCKSDB_LIB_DIR="$rocksdb" build '"-Cprofile-generate"' \
 if [[ ! "$profile" -nt "$built" ]]; then
     counts="$(mktemp -d)"
     trap 'rm -rf -- "$counts"' EXIT
+    cc -shared -fPIC scripts/compilers/exit.c -o "$out/exit.so"
     train() { # train BENCHMARK ARGUMENT...
         echo "Counting under the benchmark $1 ..." >&2
-        QUORATE_BIN="$built" LLVM_PROFILE_FILE="$counts/%p.profraw" "$bench" "$1" --no-history "${@:2}" >/dev/null
+        QUORATE_BIN="$built" LLVM_PROFILE_FILE="$counts/%m.profraw" LD_PRELOAD="$out/exit.so" \
+            "$bench" "$1" --no-history "${@:2}" >/dev/null
     }
     train cost --products quorate,quorate-tls --quick --loads steady,stamps,churn --scrapes 15
     train cost --products quorate --loads sender,scrape --series 200000 --seconds 45
     train protocols --rounds 5
     train queries --products quorate --series 12000 --times 10
     train dashboard --products quorate --series 6000 --hours 6 --times 2 --refreshes 2
-    # Without --sparse, code that no benchmark runs would count as cold, and be made small instead of fast.
-    "$profdata" merge --sparse --output "$profile" "$counts"
+    train archive samples --services 1 --days 12 --local-days 4 --times 2 --down-seconds 1
+    train rules --products quorate --series 20000 --rules 1000 --intervals 1
+    train storm --alerts 3000 --no-kill
+    train logs --lines 200000 --seconds 0
+    train traces --spans 200000 --seconds 0
+    train backup --megabytes 50 --hours 0
+    # Code that no benchmark runs counts as cold, and is made small instead of fast.
+    "$profdata" merge --output "$counts/merged" "$counts"/*.profraw
+    # Without the servers' counts, the build would succeed and make a slow program.
+    if [[ "$("$profdata" show --covered "$counts/merged")" != *quorate_raft_log* ]]; then
+        echo "The benchmarks have left no counts of a server. Check that it writes them when it stops." >&2
+        exit 1
+    fi
+    mv "$counts/merged" "$profile"
 fi
 
 # The C++ library of older systems lacks what this machine's compiler uses. The linker takes the first one that it finds.
