@@ -7,7 +7,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use quorate_raft_log::{AsyncRuntime, Group, LogPosition, Role};
 
 use crate::content::Order;
@@ -301,23 +300,18 @@ impl Idle {
         let (hub, links) = (&self.world.hub, self.links(&self.followers[..1], Lost::Both));
         hub.cut(&links);
         let written = self.write().await;
+        // This is the length of the fault. The group may be quiet earlier, before the follower counts as absent.
+        R::sleep(ABSENT_WITHIN).await;
         let own_heartbeats = || hub.messages(|all| all.sent(|kind| kind == HEARTBEAT));
-        let last = Mutex::new((own_heartbeats(), R::now()));
-        let is_quiet = within(ABSENT_WITHIN + QUIET, || {
-            let mut last = last.lock();
-            if last.0 != own_heartbeats() {
-                *last = (own_heartbeats(), R::now());
-            }
-            R::now() >= last.1 + QUIET
-        })
-        .await;
+        let before = own_heartbeats();
+        R::sleep(QUIET).await;
+        let sent = own_heartbeats() - before;
         hub.heal(&links);
         let Ok(WriteResponse::Done(position, ..)) = written else {
             return Err(("not_live", "a majority commits no write".into()));
         };
-        let detail =
-            format!("the group sends heartbeats of its own {ABSENT_WITHIN:?} after a follower was cut off");
-        require(is_quiet, "not_quiescent", detail)?;
+        let detail = format!("the group sent {sent} heartbeats of its own while a follower was absent");
+        require(sent == 0, "not_quiescent", detail)?;
         self.all_apply(position, APPLIES_WITHIN + BACKOFF).await
     }
 
