@@ -243,9 +243,11 @@ pub fn missing_limits<E>(
     if shard.limits() != Some(wanted) {
         // Apply takes an entry's time before its limits, and below `level::ACTIVE_SERIES` the retention cut never goes
         // back. So the first limits are dated back: else the default retention would rule out older samples for ever.
-        let back_ms = match shard.limits() {
-            None => wanted.retention_ms.saturating_sub(Limits::default().retention_ms),
-            Some(_) => 0,
+        // At later levels, the removal time would begin at that date, and the shard would take samples that are too old.
+        let back_ms = if shard.limits().is_none() && !wanted.active_series {
+            wanted.retention_ms.saturating_sub(Limits::default().retention_ms)
+        } else {
+            0
         };
         entries.push(encode_limits_entry(
             stamp()?.saturating_sub_unsigned(back_ms).max(0),
@@ -281,6 +283,7 @@ fn storage_limits(view: &View) -> Limits {
 #[cfg(test)]
 mod tests {
     use quorate_storage::{LogPosition, StoreOptions};
+    use tempfile::TempDir;
 
     use super::*;
     use crate::level;
@@ -297,9 +300,7 @@ mod tests {
         View::new(&cluster).unwrap()
     }
 
-    /// CLK-2
-    #[test]
-    fn a_shard_follows_the_removal_time_once_the_format_level_allows_it() {
+    fn new_shard() -> (TempDir, Arc<Shard>) {
         let (dir, mut options) = (tempfile::tempdir().unwrap(), rocksdb::Options::default());
         options.create_if_missing(true);
         options.create_missing_column_families(true);
@@ -310,7 +311,27 @@ mod tests {
             &dir.path().join("scratch"),
             StoreOptions::default(),
         );
-        let (shard, mut index) = (store.unwrap().open_shard(1, 1).unwrap(), 0);
+        let shard = store.unwrap().open_shard(1, 1).unwrap();
+        (dir, shard)
+    }
+
+    #[test]
+    fn a_new_shard_starts_its_removal_time_now_if_the_cluster_has_none_yet() {
+        let mut cluster = crate::meta::test_cluster();
+        cluster.level = level::REMOVAL_TIME;
+        cluster.limits.retention_ms = YEAR_MS.unsigned_abs();
+        let (view, (_dir, shard)) = (View::new(&cluster).unwrap(), new_shard());
+        let entries = missing_limits(&shard, &view, || Ok::<_, ()>(START_MS)).unwrap();
+        for (index, entry) in (1..).zip(entries) {
+            shard.apply(LogPosition { term: 1, index }, &entry).unwrap();
+        }
+        assert_eq!(shard.removal_ms(), Some(START_MS));
+    }
+
+    /// CLK-2
+    #[test]
+    fn a_shard_follows_the_removal_time_once_the_format_level_allows_it() {
+        let ((_dir, shard), mut index) = (new_shard(), 0);
         let mut reconcile = |view: View, now_ms: i64| {
             let limits = missing_limits(&shard, &view, || Ok::<_, ()>(now_ms)).unwrap();
             let time = missing_time(&shard, &view, now_ms).filter(|_| limits.is_empty());
