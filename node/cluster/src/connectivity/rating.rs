@@ -17,7 +17,8 @@ const SAME_MOMENT: Duration = Duration::from_millis(500);
 pub(super) struct Rating {
     /// The broken links that it is to blame for, and that no relay replaces.
     pub(super) cut_links: usize,
-    /// Whether it is to blame for links that are too long for Raft, and has no majority without them.
+    /// Whether it is to blame for links above [`MAX_ROUND_TRIP`], and has no majority without them. This only ranks
+    /// nodes, like the state of a link. Whether one can be elected depends on the timeouts of each group.
     pub(super) is_too_far: bool,
     /// All broken links that it is to blame for.
     pub(super) broken_links: usize,

@@ -141,11 +141,22 @@ impl Facts {
 
     /// A link that is down works only through a relay that keeps running. One that is too long allows no election.
     fn connects(&self, from: u64, to: u64) -> bool {
-        let link = self.links.iter().find(|link| (link.from, link.to) == (from, to));
-        link.is_none_or(|link| match link.state {
-            LinkState::Down => link.relay.is_some_and(|relay| !self.stopping.contains(&relay)),
-            LinkState::Up | LinkState::Slow => link.round_trip <= Some(self.max_round_trip),
-        })
+        let Some(direct) = self.link(from, to) else {
+            return true;
+        };
+        let round_trip = match (direct.state, direct.relay) {
+            (LinkState::Up | LinkState::Slow, _) => direct.round_trip.unwrap_or_default(),
+            (LinkState::Down, Some(relay)) if !self.stopping.contains(&relay) => {
+                let legs = [self.link(from, relay), self.link(relay, to)];
+                legs.into_iter().filter_map(|leg| leg?.round_trip).sum()
+            }
+            (LinkState::Down, _) => return false,
+        };
+        round_trip <= self.max_round_trip
+    }
+
+    fn link(&self, from: u64, to: u64) -> Option<&LinkStatus> {
+        self.links.iter().find(|link| (link.from, link.to) == (from, to))
     }
 
     fn flaw(&self, group: u32, node: u64) -> Option<Flaw> {
@@ -357,6 +368,27 @@ mod tests {
         }
         facts.stopping = [3].into();
         assert_eq!(risk(&facts, &info), None);
+    }
+
+    #[test]
+    fn a_relayed_link_is_as_long_as_both_of_its_parts() {
+        let (info, mut facts) = (group(&[1, 2, 3], None), facts(&[1]));
+        facts.max_round_trip = Duration::from_millis(200);
+        let link = |(from, to), state, round_trip, relay| LinkStatus {
+            from,
+            to,
+            state,
+            round_trip,
+            age: Duration::ZERO,
+            relay,
+        };
+        for (part_ms, expected) in [(100, None), (101, Some(Risk::Quorum))] {
+            let part = |ends| link(ends, LinkState::Up, Some(Duration::from_millis(part_ms)), None);
+            let relayed = |ends| link(ends, LinkState::Down, None, Some(4));
+            facts.links = [(2, 4), (4, 2), (3, 4), (4, 3)].map(part).into();
+            facts.links.extend([(2, 3), (3, 2)].map(relayed));
+            assert_eq!(risk(&facts, &info), expected, "{part_ms}");
+        }
     }
 
     #[test]
