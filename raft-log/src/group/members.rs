@@ -53,9 +53,8 @@ pub enum TransferError {
     Busy,
     /// The target did not catch up in time. This replica still leads.
     #[error(
-        "replica {to} has not caught up, so its node may be down or slow; its log ends at {}, and the leader's at {}",
-        .matched.unwrap_or_default(),
-        .last.unwrap_or_default()
+        "replica {to} has not caught up, so its node may be down or slow; {}",
+        describe_lag(*.matched, *.last)
     )]
     Lagging {
         /// The target.
@@ -78,6 +77,13 @@ pub enum TransferError {
     /// The group does not run.
     #[error("the group stopped: {0}")]
     Stopped(String),
+}
+
+fn describe_lag(matched: Option<u64>, last: Option<u64>) -> String {
+    match matched.zip(last) {
+        Some((matched, last)) => format!("its log ends at {matched}, and the leader's at {last}"),
+        None => "it has confirmed no entry to this leader".to_owned(),
+    }
 }
 
 type Changed<R> = ClientWriteResponse<TypeConfig<R>>;

@@ -160,6 +160,14 @@ async fn a_replica_that_lags_is_offered_no_leadership_and_holds_no_proposal_up()
         matches!(offered, Err(TransferError::Lagging { .. })),
         "{offered:?}"
     );
+    for (matched, lag) in [
+        (Some(3), "its log ends at 3, and the leader's at 7"),
+        (None, "it has confirmed no entry to this leader"),
+    ] {
+        let last = Some(7);
+        let message = TransferError::Lagging { to, matched, last }.to_string();
+        assert!(message.ends_with(lag), "{message}");
+    }
     assert!(matches!(
         cluster.group(leader).transfer_leader(999, LIMIT).await,
         Err(TransferError::NotVoter(999))
