@@ -27,6 +27,8 @@ fn a_node_can_be_stopped_only_while_the_others_have_a_quorum() {
     assert_eq!(two["groups"].as_array().unwrap().len(), 6, "{two}");
 
     nodes.stop(3);
+    // The entries that still arrive for its stopped groups are no errors.
+    assert!(!nodes.log(3).contains("failed to send RaftMsg"));
     nodes.run("cluster can-stop 3 --wait 1m");
     let text = nodes.try_run("cluster can-stop 1").stdout;
     let line = "shard 1 would lose its quorum: 1 of 3 voters would remain; node 3 doesn't respond";

@@ -239,7 +239,7 @@ impl Nodes {
         (status, self.log(id))
     }
 
-    fn log(&self, id: u64) -> String {
+    pub(crate) fn log(&self, id: u64) -> String {
         std::fs::read_to_string(&self.servers[&id].log).unwrap()
     }
 

@@ -63,10 +63,15 @@ pub(super) fn init(config: &Config) -> anyhow::Result<()> {
     result.map_err(|error| anyhow::anyhow!("can't set up logging: {error}"))
 }
 
-/// openraft logs a refused membership change as an error, though it only means that the leader has just changed. It returns
-/// the same error, and the reconciler logs a warning if the changes keep failing.
+/// openraft logs some errors that it also returns, and that are no failure of the node. A refused membership change only
+/// means that the leader has just changed; the reconciler warns if changes keep failing. A call to a stopped group is normal
+/// while a node stops; a group that stops by itself logs its reason under another target.
 fn is_returned_error(target: &str, level: Level) -> bool {
-    level == Level::ERROR && target == "openraft::raft::api::management"
+    level == Level::ERROR
+        && matches!(
+            target,
+            "openraft::raft::api::management" | "openraft::raft::raft_inner"
+        )
 }
 
 /// Lines that could not be written.
