@@ -35,14 +35,15 @@ put 755 "$binary" usr/bin/quorate
 put 644 deploy/systemd/quorate.service usr/lib/systemd/system/quorate.service
 put 644 deploy/systemd/quorate-agent.service usr/lib/systemd/system/quorate-agent.service
 put 644 deploy/debian/quorate.yaml etc/quorate/quorate.yaml
-put 644 deploy/quorate.example.yaml usr/share/doc/quorate/examples/quorate.example.yaml
-for example in prometheus.yml alerts.yml alertmanager.yml \
-    rules/{forecasts,hosts,kube-state-metrics,kubernetes,kubernetes-events,quorate,watchdog}.yml \
-    dashboards/{hosts,kubernetes-{cluster,namespace,node,workload},quorate,slos}.json; do
-    put 644 "deploy/$example" "usr/share/doc/quorate/examples/$example"
-done
 # The standard alerts link to its runbooks.
-scripts/manual.sh "$root/usr/share/doc/quorate"
+doc=$root/usr/share/doc/quorate
+scripts/manual.sh "$doc"
+# Users' configurations name these files under examples/. Unlike symbolic links, hard links can be copied elsewhere.
+mkdir "$doc"/examples/{rules,dashboards}
+for example in deploy/{quorate.example.yaml,prometheus.yml,alerts.yml,alertmanager.yml} \
+    deploy/rules/{forecasts,hosts,kube-state-metrics,kubernetes,kubernetes-events,quorate,watchdog}.yml deploy/dashboards/*.json; do
+    ln "$doc/$example" "$doc/examples/${example#deploy/}"
+done
 put 644 LICENSE usr/share/doc/quorate/copyright
 [[ -z ${QUORATE_LICENCES:-} ]] || put 644 "$QUORATE_LICENCES" usr/share/doc/quorate/licences.txt
 completions bash usr/share/bash-completion/completions/quorate
