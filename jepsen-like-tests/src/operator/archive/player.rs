@@ -177,10 +177,11 @@ impl Player<'_> {
         failed
     }
 
-    /// Starts a node and reads from it while the store is away. Returns the kinds that can't be read.
+    /// Starts the nodes and reads from one while the store is away. Returns the kinds that can't be read.
     fn read_without_store(&mut self) -> Result<Vec<Kind>> {
         let reads = self.site.without_store(|site| {
-            site.restart_first().context("while the store is away")?;
+            // Any replica may respond from its cache, which a leader fills when it counts archived spans.
+            site.restart_all(&[]).context("while the store is away")?;
             Ok(read_all(site))
         })?;
         let failed = self.read_whole_or_nothing(reads, "without the store");
