@@ -58,7 +58,15 @@ async fn a_follower_whose_last_entries_are_not_the_leaders_loses_them() {
     for _ in 0..100 {
         cluster.commit_among(&others, "kept").await;
     }
+    // A leader asks for a follower's last entry only before it has sent anything. So the tail has to meet a new one.
+    let interim = cluster.leader_among(&others).await;
+    let successor = others.iter().find(|node| **node != interim).unwrap();
+    cluster.hub.hold(&[(interim, leader)]);
     cluster.hub.heal();
+    let (from, to) = (cluster.group(interim), cluster.replica(*successor));
+    from.transfer_leader(to, LIMIT).await.unwrap();
+    cluster.commit_among(&others, "after").await;
+    cluster.hub.let_go();
     let commands = cluster.converge(&cluster.ids()).await;
     assert!(commands.iter().all(|command| command != "lost"));
     cluster.shutdown().await;
