@@ -45,7 +45,7 @@ scripts/package.sh "$binary" "$files" >/dev/null
 
 buildah=(buildah --root "$scratch/images" --runroot "$scratch/run" --storage-driver vfs)
 image=$(scripts/image.sh "$binary" localhost/quorate "${buildah[@]}")
-"${buildah[@]}" push --quiet "$image" "oci-archive:$files/$name.oci.tar:$image"
+"${buildah[@]}" push --quiet --compression-format gzip --compression-level 9 "$image" "oci-archive:$files/$name.oci.tar:$image"
 
 archive "quorate-$version.tgz" deploy/helm quorate
 

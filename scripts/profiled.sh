@@ -85,8 +85,12 @@ fi
 mkdir -p "$out/static"
 ln -sf "$(c++ -print-file-name=libstdc++.a)" "$out/static/"
 cc -O2 -fPIC -c scripts/compilers/arc4random.c -o "$out/static/arc4random.o"
-# Machine code is made only once, for the whole program. Functions that run often lie together, in few pages.
+# Machine code is made only once, for the whole program. Each crate has its own copies of generic functions, so identical
+# ones are merged. Functions that run often lie together, in few pages.
+layout=(-C link-arg=-Wl,-z,keep-text-section-prefix -C link-arg=-Wl,--icf=all)
+# Only LLD has these options, and rustc uses it only on x86-64.
+[[ $host == x86_64-* ]] || layout=()
 build "\"-Cprofile-use=$profile\",\"-Cembed-bitcode=yes\",\"-Clinker-plugin-lto\"" \
-    -C lto=thin -L "native=$out/static" -C "link-arg=$out/static/arc4random.o" -C link-arg=-Wl,-z,keep-text-section-prefix
+    -C lto=fat -L "native=$out/static" -C "link-arg=$out/static/arc4random.o" "${layout[@]}"
 install -m 755 "$built" "$out/quorate-profiled"
 echo "$out/quorate-profiled"
