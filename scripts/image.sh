@@ -50,7 +50,7 @@ echo 'quorate:x:7400:' >"$root/etc/group"
 echo 'hosts: files dns' >"$root/etc/nsswitch.conf"
 
 put 644 deploy/debian/quorate.yaml etc/quorate/quorate.yaml
-for example in deploy/rules/{forecasts,hosts,kube-state-metrics,kubernetes,kubernetes-events,quorate,watchdog}.yml deploy/dashboards/*.json; do
+for example in $(scripts/standard-examples.sh); do
     put 644 "$example" "usr/share/doc/quorate/examples/${example#deploy/}"
 done
 put 644 LICENSE usr/share/doc/quorate/copyright

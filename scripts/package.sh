@@ -40,8 +40,7 @@ doc=$root/usr/share/doc/quorate
 scripts/manual.sh "$doc"
 # Users' configurations name these files under examples/. Unlike symbolic links, hard links can be copied elsewhere.
 mkdir "$doc"/examples/{rules,dashboards}
-for example in deploy/{quorate.example.yaml,prometheus.yml,alerts.yml,alertmanager.yml} \
-    deploy/rules/{forecasts,hosts,kube-state-metrics,kubernetes,kubernetes-events,quorate,watchdog}.yml deploy/dashboards/*.json; do
+for example in deploy/{quorate.example.yaml,prometheus.yml,alerts.yml,alertmanager.yml} $(scripts/standard-examples.sh); do
     ln "$doc/$example" "$doc/examples/${example#deploy/}"
 done
 put 644 LICENSE usr/share/doc/quorate/copyright
