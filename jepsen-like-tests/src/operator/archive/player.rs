@@ -83,9 +83,9 @@ impl<'a> Player<'a> {
             self.result.blame("crashed", format_args!("{error:#}"));
         }
         if self.result.violations.is_empty() {
-            // The other steps don't touch the store, or have restarted the node.
+            // The other steps don't touch the store, or have restarted the nodes.
             if !matches!(step, Step::Write | Step::SetLocal(_) | Step::Restore { .. }) {
-                self.site.restart_first()?;
+                self.site.restart_all(&[])?;
             }
             self.check(&format!("after {step:?}"));
         }

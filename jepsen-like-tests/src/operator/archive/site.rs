@@ -109,26 +109,13 @@ impl Site {
         self.restart_all(once)
     }
 
-    /// Kills all nodes, and starts them with the present `store.url`.
+    /// Kills all nodes, and starts them with the present `store.url` and with empty caches.
     pub(super) fn restart_all(&mut self, once: &[String]) -> Result<()> {
-        self.restart(self.servers.clone(), once)
-    }
-
-    /// Restarts the node that clients use, so that its cache is empty.
-    pub(super) fn restart_first(&mut self) -> Result<()> {
-        self.restart(self.servers[..1].to_vec(), &[])
-    }
-
-    fn restart(&mut self, mut servers: Vec<Server>, once: &[String]) -> Result<()> {
         self.starts += 1;
-        self.note(format_args!(
-            "start {} of {} nodes {once:?}",
-            self.starts,
-            servers.len()
-        ));
-        self.running
-            .retain(|id, _| servers.iter().all(|server| server.id != *id));
-        for server in &mut servers {
+        let (starts, nodes) = (self.starts, self.members());
+        self.note(format_args!("start {starts} of {nodes} nodes {once:?}"));
+        self.running.clear();
+        for mut server in self.servers.clone() {
             let name = format!("start-{:02}-node-{}.log", self.starts, server.id);
             server.log = self.options.out_dir.join(name);
             let mut program = Command::new(&self.options.binary);
