@@ -17,6 +17,7 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer as _};
 
+use super::returned_errors::HideReturnedErrors;
 use super::targets;
 use crate::own_logs;
 use crate::own_spans::Collector;
@@ -45,8 +46,8 @@ pub(super) fn init(config: &Config) -> anyhow::Result<()> {
     } else {
         lines
     };
-    let shown =
-        filter_fn(|event| event.target() != OWN_SPANS && !is_returned_error(event.target(), *event.level()));
+    let lines = lines.and_then(HideReturnedErrors);
+    let shown = filter_fn(|event| event.target() != OWN_SPANS);
     let min_duration = config.traces.own_min_duration;
     let subscriber = tracing_subscriber::registry();
     let result = if min_duration.is_zero() {
@@ -61,17 +62,6 @@ pub(super) fn init(config: &Config) -> anyhow::Result<()> {
             .try_init()
     };
     result.map_err(|error| anyhow::anyhow!("can't set up logging: {error}"))
-}
-
-/// openraft logs some errors that it also returns, and that are no failure of the node. A refused membership change only
-/// means that the leader has just changed; the reconciler warns if changes keep failing. A call to a stopped group is normal
-/// while a node stops; a group that stops by itself logs its reason under another target.
-fn is_returned_error(target: &str, level: Level) -> bool {
-    level == Level::ERROR
-        && matches!(
-            target,
-            "openraft::raft::api::management" | "openraft::raft::raft_inner"
-        )
 }
 
 /// Lines that could not be written.

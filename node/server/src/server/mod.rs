@@ -6,6 +6,7 @@ mod join;
 mod logging;
 mod notify;
 mod panics;
+mod returned_errors;
 mod shutdown;
 mod signals;
 mod targets;
