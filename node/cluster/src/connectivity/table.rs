@@ -27,6 +27,8 @@ pub struct LinkStatus {
     pub age: Duration,
     /// The node through which `from` reaches `to` while the link is down.
     pub relay: Option<u64>,
+    /// The round trip by way of that node.
+    pub relayed_round_trip: Option<Duration>,
 }
 
 /// What one node knows of the links between all nodes. `now` is the time on any monotonic clock that began long ago.
@@ -130,6 +132,11 @@ impl Connectivity {
         self.report_of(from, now)?.links.get(&to)
     }
 
+    fn round_trip_via(&self, from: u64, via: u64, to: u64, now: Duration) -> Option<Duration> {
+        let part = |from, to| self.observation(from, to, now)?.round_trip;
+        Some(part(from, via)? + part(via, to)?)
+    }
+
     /// All links that are known, in the order of their nodes.
     pub fn links(&self, now: Duration) -> Vec<LinkStatus> {
         let own = self.links.iter().map(|(to, link)| (self.own, *to, &link.seen));
@@ -144,6 +151,7 @@ impl Connectivity {
             round_trip: seen.round_trip,
             age: now.saturating_sub(seen.since),
             relay: seen.relay,
+            relayed_round_trip: seen.relay.and_then(|via| self.round_trip_via(from, via, to, now)),
         };
         let mut links: Vec<LinkStatus> = own.chain(reported).map(status).collect();
         links.sort_unstable_by_key(|link| (link.from, link.to));
@@ -170,7 +178,8 @@ impl Connectivity {
         self.links.get(&node)?.seen.relay
     }
 
-    /// The round trip to `node`, by way of its relay if it has one.
+    /// The round trip to `node`, by way of its relay if it has one. Timeouts depend on it, so this node's own part is
+    /// known from the first probe on, earlier than that of a [`LinkStatus`].
     pub fn round_trip(&self, node: u64, now: Duration) -> Option<Duration> {
         let direct = |node| self.links.get(&node)?.lowest_sample();
         match self.relay(node) {
@@ -197,7 +206,7 @@ impl Connectivity {
         let candidates = self.links.iter().filter_map(|(via, first)| {
             let second = self.observation(*via, node, now)?;
             let works = first.seen.state != LinkState::Down && second.state != LinkState::Down;
-            let round_trip = first.seen.round_trip.zip(second.round_trip).map(|(a, b)| a + b);
+            let round_trip = self.round_trip_via(self.own, *via, node, now);
             works.then_some((present != Some(*via), round_trip.unwrap_or(Duration::MAX), *via))
         });
         let mut candidates: Vec<_> = candidates.filter(|_| !mutant!("no_relay")).collect();

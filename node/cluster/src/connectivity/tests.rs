@@ -184,6 +184,10 @@ fn leaders_move_to_the_node_that_all_reach() {
         .into_iter()
         .filter(|l| l.state == LinkState::Down)
         .collect();
+    assert!(
+        down.iter().all(|link| link.relayed_round_trip == Some(ms(2))),
+        "{down:?}"
+    );
     let down: Vec<_> = down
         .iter()
         .map(|link| (link.from, link.to, link.relay, link.age))

@@ -54,6 +54,7 @@ impl Fixture {
             round_trip: Some(Duration::from_millis(412)),
             age: Duration::from_secs(60),
             relay: None,
+            relayed_round_trip: None,
         };
         let member = |id| Member {
             id,

@@ -141,22 +141,15 @@ impl Facts {
 
     /// A link that is down works only through a relay that keeps running. One that is too long allows no election.
     fn connects(&self, from: u64, to: u64) -> bool {
-        let Some(direct) = self.link(from, to) else {
+        let Some(link) = self.links.iter().find(|link| (link.from, link.to) == (from, to)) else {
             return true;
         };
-        let round_trip = match (direct.state, direct.relay) {
-            (LinkState::Up | LinkState::Slow, _) => direct.round_trip.unwrap_or_default(),
-            (LinkState::Down, Some(relay)) if !self.stopping.contains(&relay) => {
-                let legs = [self.link(from, relay), self.link(relay, to)];
-                legs.into_iter().filter_map(|leg| leg?.round_trip).sum()
-            }
+        let round_trip = match (link.state, link.relay) {
+            (LinkState::Up | LinkState::Slow, _) => link.round_trip,
+            (LinkState::Down, Some(relay)) if !self.stopping.contains(&relay) => link.relayed_round_trip,
             (LinkState::Down, _) => return false,
         };
-        round_trip <= self.max_round_trip
-    }
-
-    fn link(&self, from: u64, to: u64) -> Option<&LinkStatus> {
-        self.links.iter().find(|link| (link.from, link.to) == (from, to))
+        round_trip.unwrap_or_default() <= self.max_round_trip
     }
 
     fn flaw(&self, group: u32, node: u64) -> Option<Flaw> {
@@ -344,6 +337,7 @@ mod tests {
                 round_trip: None,
                 age: Duration::ZERO,
                 relay,
+                relayed_round_trip: None,
             };
             facts.links = [(2, 3), (3, 2)].map(link).into();
             assert_eq!(risk(&facts, &info), expected, "{relay:?}");
@@ -362,6 +356,7 @@ mod tests {
                 round_trip: Some(Duration::from_millis(round_trip_ms)),
                 age: Duration::ZERO,
                 relay: None,
+                relayed_round_trip: None,
             };
             facts.links = [(2, 3), (3, 2), (1, 3), (3, 1)].map(link).into();
             assert_eq!(risk(&facts, &info), expected, "{round_trip_ms}");
@@ -371,23 +366,21 @@ mod tests {
     }
 
     #[test]
-    fn a_relayed_link_is_as_long_as_both_of_its_parts() {
+    fn a_relayed_link_has_to_be_short_enough_too() {
         let (info, mut facts) = (group(&[1, 2, 3], None), facts(&[1]));
         facts.max_round_trip = Duration::from_millis(200);
-        let link = |(from, to), state, round_trip, relay| LinkStatus {
-            from,
-            to,
-            state,
-            round_trip,
-            age: Duration::ZERO,
-            relay,
-        };
-        for (part_ms, expected) in [(100, None), (101, Some(Risk::Quorum))] {
-            let part = |ends| link(ends, LinkState::Up, Some(Duration::from_millis(part_ms)), None);
-            let relayed = |ends| link(ends, LinkState::Down, None, Some(4));
-            facts.links = [(2, 4), (4, 2), (3, 4), (4, 3)].map(part).into();
-            facts.links.extend([(2, 3), (3, 2)].map(relayed));
-            assert_eq!(risk(&facts, &info), expected, "{part_ms}");
+        for (round_trip_ms, expected) in [(200, None), (201, Some(Risk::Quorum))] {
+            let link = |(from, to)| LinkStatus {
+                from,
+                to,
+                state: LinkState::Down,
+                round_trip: None,
+                age: Duration::ZERO,
+                relay: Some(4),
+                relayed_round_trip: Some(Duration::from_millis(round_trip_ms)),
+            };
+            facts.links = [(2, 3), (3, 2)].map(link).into();
+            assert_eq!(risk(&facts, &info), expected, "{round_trip_ms}");
         }
     }
 
