@@ -1,6 +1,7 @@
 //! A rolling upgrade of a cluster, while clients write and read.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -69,8 +70,9 @@ pub async fn run(options: &Options, directory: &Path) -> Result<()> {
     let elections = Elections::watch(&nodes)?;
     let agents = Agents::start(&nodes, &recorder);
     tokio::time::sleep(options.pause).await;
+    let mut stops = BTreeMap::new();
     for (server, process) in servers.iter().zip(&mut processes) {
-        replace(server, process, &options.to).await?;
+        stops.insert(server.id, replace(server, process, &options.to).await?);
         tokio::time::sleep(options.pause).await;
     }
     finalize(&nodes).await?;
@@ -87,7 +89,7 @@ pub async fn run(options: &Options, directory: &Path) -> Result<()> {
     recorder.finish()?;
     say(format_args!("{verdict}"));
     verdict.into_result()?;
-    check_service(&seen, &changes)?;
+    check_service(&seen, &changes, &stops)?;
     say(format_args!(
         "leaders changed {} times; for {:.0} s no 5xx was allowed",
         changes.len(),
@@ -122,7 +124,8 @@ pub(crate) async fn finalize(nodes: &[Node]) -> Result<()> {
     Ok(())
 }
 
-async fn replace(server: &Server, process: &mut Process, program: &Path) -> Result<()> {
+/// Returns the time in which the old program was stopping.
+async fn replace(server: &Server, process: &mut Process, program: &Path) -> Result<Range<Instant>> {
     let before = server.client()?.status().await?.version;
     process.check_running()?;
     let began = Instant::now();
@@ -153,14 +156,16 @@ async fn replace(server: &Server, process: &mut Process, program: &Path) -> Resu
         stopped.as_secs_f64(),
         (began.elapsed() - stopped).as_secs_f64()
     ));
-    Ok(())
+    Ok(began..began + stopped)
 }
 
-/// Rejects 4xx responses, which make senders drop samples, and 5xx responses while the leaders stayed the same.
-fn check_service(seen: &[Seen], changes: &[Instant]) -> Result<()> {
-    let near = |refusal: &&Refusal| {
-        let mut changes = changes.iter();
-        changes.any(|at| refusal.at.max(*at) - refusal.at.min(*at) <= ELECTION)
+/// Rejects 4xx responses, which make senders drop samples, and 5xx responses while the leaders stayed the same. A node that
+/// stops refuses requests at once, but hands its leaderships over only after it has answered those that are running.
+fn check_service(seen: &[Seen], changes: &[Instant], stops: &BTreeMap<u64, Range<Instant>>) -> Result<()> {
+    let is_expected = |refusal: &&Refusal| {
+        let is_near = |at: &Instant| refusal.at.max(*at) - refusal.at.min(*at) <= ELECTION;
+        let stop = stops.get(&refusal.node);
+        changes.iter().any(is_near) || stop.is_some_and(|stop| stop.contains(&refusal.at))
     };
     for sender in seen {
         ensure!(
@@ -170,10 +175,10 @@ fn check_service(seen: &[Seen], changes: &[Instant]) -> Result<()> {
         );
         let dropped = sender.refused.iter().find(|refusal| refusal.status / 100 == 4);
         ensure!(dropped.is_none(), "a sender had to drop samples: {dropped:?}");
-        let (passing, others): (Vec<_>, Vec<_>) = sender.refused.iter().partition(near);
+        let (passing, others): (Vec<_>, Vec<_>) = sender.refused.iter().partition(is_expected);
         say(format_args!(
-            "node {}: {} batches taken, the slowest after {:.1} s; {} queries served; {} responses with 5xx while leaders \
-             changed, {} at other times",
+            "node {}: {} batches taken, the slowest after {:.1} s; {} queries served; {} responses with 5xx while it \
+             stopped or leaders changed, {} at other times",
             sender.node,
             sender.acknowledged,
             sender.longest.as_secs_f64(),
@@ -241,6 +246,36 @@ impl Elections {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_node_that_stops_may_refuse_long_before_a_change() {
+        let began = Instant::now();
+        let at = |seconds: u64| began + Duration::from_secs(seconds);
+        let stops = BTreeMap::from([(1, at(10)..at(20))]);
+        for (node, seconds, passes) in [
+            (1, 10, true),
+            (1, 9, false),
+            (2, 10, false),
+            (2, 14, true),
+            (1, 25, false),
+        ] {
+            let refusal = Refusal {
+                node,
+                at: at(seconds),
+                status: 503,
+                text: String::new(),
+            };
+            let seen = Seen {
+                node,
+                acknowledged: 1,
+                answered: 1,
+                refused: vec![refusal],
+                longest: Duration::ZERO,
+            };
+            let result = check_service(&[seen], &[at(19)], &stops);
+            assert_eq!(result.is_ok(), passes, "node {node} after {seconds} s");
+        }
+    }
 
     #[test]
     fn time_near_a_change_is_not_calm() {
