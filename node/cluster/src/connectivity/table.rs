@@ -27,7 +27,7 @@ pub struct LinkStatus {
     pub age: Duration,
     /// The node through which `from` reaches `to` while the link is down.
     pub relay: Option<u64>,
-    /// The round trip by way of that node.
+    /// The round trip by way of that node. A part that isn't measured yet counts as zero.
     pub relayed_round_trip: Option<Duration>,
 }
 
@@ -132,9 +132,9 @@ impl Connectivity {
         self.report_of(from, now)?.links.get(&to)
     }
 
-    fn round_trip_via(&self, from: u64, via: u64, to: u64, now: Duration) -> Option<Duration> {
-        let part = |from, to| self.observation(from, to, now)?.round_trip;
-        Some(part(from, via)? + part(via, to)?)
+    fn round_trip_via(&self, from: u64, via: u64, to: u64, now: Duration) -> Duration {
+        let part = |(from, to)| self.observation(from, to, now)?.round_trip;
+        [(from, via), (via, to)].into_iter().filter_map(part).sum()
     }
 
     /// All links that are known, in the order of their nodes.
@@ -151,7 +151,7 @@ impl Connectivity {
             round_trip: seen.round_trip,
             age: now.saturating_sub(seen.since),
             relay: seen.relay,
-            relayed_round_trip: seen.relay.and_then(|via| self.round_trip_via(from, via, to, now)),
+            relayed_round_trip: seen.relay.map(|via| self.round_trip_via(from, via, to, now)),
         };
         let mut links: Vec<LinkStatus> = own.chain(reported).map(status).collect();
         links.sort_unstable_by_key(|link| (link.from, link.to));
@@ -206,7 +206,7 @@ impl Connectivity {
         let candidates = self.links.iter().filter_map(|(via, first)| {
             let second = self.observation(*via, node, now)?;
             let works = first.seen.state != LinkState::Down && second.state != LinkState::Down;
-            let round_trip = self.round_trip_via(self.own, *via, node, now);
+            let round_trip = first.seen.round_trip.zip(second.round_trip).map(|(a, b)| a + b);
             works.then_some((present != Some(*via), round_trip.unwrap_or(Duration::MAX), *via))
         });
         let mut candidates: Vec<_> = candidates.filter(|_| !mutant!("no_relay")).collect();

@@ -179,6 +179,9 @@ fn leaders_move_to_the_node_that_all_reach() {
         assert_eq!(cluster.handover(3, leader), None);
     }
     assert_eq!(cluster.tables[&1].round_trip(2, cluster.now), Some(ms(2)));
+    // When the relay's report has expired, the own part still counts.
+    let own = cluster.tables[&1].links(cluster.now + ms(60_000))[0];
+    assert_eq!((own.to, own.relayed_round_trip), (2, Some(ms(1))));
     let down: Vec<_> = cluster.tables[&3]
         .links(cluster.now)
         .into_iter()
