@@ -12,15 +12,21 @@ const HALF_LIFE_MS: f64 = 10_000.0;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Load {
     in_flight: Arc<AtomicU32>,
+    was_tried: bool,
     /// The moving average in seconds, and when it was last updated.
     latency: Option<(f64, u64)>,
 }
 
 impl Load {
     /// Counts a request until the result is dropped.
-    pub(super) fn begin(&self) -> InFlight {
+    pub(super) fn begin(&mut self) -> InFlight {
+        self.was_tried = true;
         self.in_flight.fetch_add(1, Relaxed);
         InFlight(Arc::new(Counted(self.in_flight.clone())))
+    }
+
+    pub(super) fn was_tried(&self) -> bool {
+        self.was_tried
     }
 
     pub(super) fn in_flight(&self) -> u32 {

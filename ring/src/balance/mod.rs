@@ -317,9 +317,14 @@ impl<T: Clone + PartialEq> Balancer<T> {
 
     fn is_less_loaded(&self, one: usize, other: usize, now_ms: u64) -> bool {
         let (one, other) = (&self.entries[one], &self.entries[other]);
-        // A target that was never measured counts as equally fast.
-        let latencies = one.load.latency_s(now_ms).zip(other.load.latency_s(now_ms));
-        let (one_s, other_s) = latencies.unwrap_or((1.0, 1.0));
+        let (one_s, other_s) = match (one.load.latency_s(now_ms), other.load.latency_s(now_ms)) {
+            (Some(one_s), Some(other_s)) => (one_s, other_s),
+            // A slow target is known as slow only once another is measured, so that one gets a request first.
+            (None, Some(_)) if !one.load.was_tried() => return true,
+            (Some(_), None) if !other.load.was_tried() => return false,
+            // It gets only one, because not every request ends in a measurement.
+            _ => (1.0, 1.0),
+        };
         let mean_weight = f64::midpoint(one.weight, other.weight);
         let queue = |entry: &Entry<T>| f64::from(entry.load.in_flight()) * mean_weight / entry.weight + 1.0;
         queue(one) * one_s * LOAD_MARGIN < queue(other) * other_s

@@ -110,6 +110,32 @@ fn a_target_that_was_slow_gets_its_share_back() {
 }
 
 #[test]
+fn a_slow_target_gets_one_request_whichever_is_drawn_first() {
+    for seed in 0..1_000 {
+        let mut balancer = balancer(Strategy::LeastLoaded, &[1.0, 1.0], seed);
+        let (mut now_ms, mut requests) = (0, [0, 0]);
+        for _ in 0..50 {
+            let pick = balancer.pick(now_ms).unwrap();
+            let took_ms = [1, 1_000][pick.target];
+            now_ms += took_ms;
+            balancer.observe(&pick, Duration::from_millis(took_ms), now_ms);
+            requests[pick.target] += 1;
+        }
+        assert_eq!(requests, [49, 1], "seed {seed}");
+    }
+}
+
+#[test]
+fn a_target_that_is_never_measured_gets_only_its_share() {
+    let mut balancer = balancer(Strategy::LeastLoaded, &[1.0, 1.0], 1);
+    let measured = balancer.pick_among(0, |target| *target == 0).unwrap();
+    balancer.observe(&measured, Duration::from_millis(1), 0);
+    drop(measured);
+    let picks = (0..1_000).filter(|_| balancer.pick(0).unwrap().target == 1);
+    assert!((480..=520).contains(&picks.count()));
+}
+
+#[test]
 fn a_pick_is_in_flight_until_its_last_clone_is_dropped() {
     let mut balancer = balancer(Strategy::LeastLoaded, &[1.0, 1.0], 1);
     let stuck = balancer.pick_among(0, |target| *target == 0).unwrap();
