@@ -80,7 +80,7 @@ pub async fn run(options: &Options, directory: &Path) -> Result<()> {
     let seen = tokio::task::spawn_blocking(|| agents.stop()).await??;
     tokio::try_join!(workload.stop(), retention.stop())?;
     let changes = elections.stop().await?;
-    let calm = calm(began, &changes, Instant::now());
+    let calm = calm(began..Instant::now(), &changes, &stops);
 
     for process in &mut processes {
         process.check_running()?;
@@ -195,12 +195,18 @@ fn check_service(seen: &[Seen], changes: &[Instant], stops: &BTreeMap<u64, Range
     Ok(())
 }
 
-/// How long no change of leaders was near.
-fn calm(began: Instant, changes: &[Instant], ended: Instant) -> Duration {
-    let from = std::iter::once(&began).chain(changes);
-    let gaps = from.zip(changes.iter().chain([&ended]));
-    gaps.map(|(from, to)| to.duration_since(*from).saturating_sub(2 * ELECTION))
-        .sum()
+/// How long no change of leaders was near and no node was stopping. Nodes stop one after the other.
+fn calm(run: Range<Instant>, changes: &[Instant], stops: &BTreeMap<u64, Range<Instant>>) -> Duration {
+    let from = std::iter::once(&run.start).chain(changes);
+    let gaps = from.zip(changes.iter().chain([&run.end]));
+    let calm_between = |(from, to): (&Instant, &Instant)| {
+        let length = to.duration_since(*from).saturating_sub(2 * ELECTION);
+        let (start, end) = (*from + ELECTION, *from + ELECTION + length);
+        let overlap =
+            |stop: &Range<Instant>| stop.end.min(end).saturating_duration_since(stop.start.max(start));
+        length.saturating_sub(stops.values().map(overlap).sum())
+    };
+    gaps.map(calm_between).sum()
 }
 
 /// Notes when leaders change.
@@ -281,11 +287,18 @@ mod tests {
     fn time_near_a_change_is_not_calm() {
         let began = Instant::now();
         let at = |seconds: u64| began + Duration::from_secs(seconds);
-        assert_eq!(calm(began, &[], at(30)), Duration::from_secs(20));
-        assert_eq!(
-            calm(began, &[at(8), at(9), at(25)], at(30)),
-            Duration::from_secs(6)
-        );
-        assert_eq!(calm(began, &[at(8), at(16)], at(20)), Duration::ZERO);
+        let calm = |changes: &[Instant], end| calm(began..at(end), changes, &BTreeMap::new()).as_secs();
+        assert_eq!(calm(&[], 30), 20);
+        assert_eq!(calm(&[at(8), at(9), at(25)], 30), 6);
+        assert_eq!(calm(&[at(8), at(16)], 20), 0);
+    }
+
+    #[test]
+    fn time_in_which_a_node_stops_is_not_calm() {
+        let began = Instant::now();
+        let at = |seconds: u64| began + Duration::from_secs(seconds);
+        // The change alone leaves the seconds 5 to 25 and 35 to 55.
+        let stops = BTreeMap::from([(1, at(22)..at(31)), (2, at(40)..at(42))]);
+        assert_eq!(calm(began..at(60), &[at(30)], &stops), Duration::from_secs(35));
     }
 }
