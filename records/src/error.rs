@@ -9,12 +9,12 @@ use quorate_archive::ArchiveError;
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// The file system refused.
-    #[error("cannot access {}: {source}", path.display())]
+    #[error("cannot access {}: {cause}", path.display())]
     Io {
         /// The file or directory.
         path: PathBuf,
         /// What the system said.
-        source: io::Error,
+        cause: io::Error,
     },
     /// Bytes are missing, or are not those that were written.
     #[error("{place} is damaged: {problem}")]
@@ -67,9 +67,9 @@ impl StoreError {
     }
 
     pub(crate) fn io(path: &Path) -> impl Fn(io::Error) -> StoreError + '_ {
-        move |source| StoreError::Io {
+        move |cause| StoreError::Io {
             path: path.to_owned(),
-            source,
+            cause,
         }
     }
 

@@ -30,14 +30,14 @@ pub enum StorageError {
         detail: String,
     },
     /// A committed entry cannot be read. Applying further would diverge.
-    #[error("shard {shard}: entry {index} of the log cannot be applied: {source}")]
+    #[error("shard {shard}: entry {index} of the log cannot be applied: {cause}")]
     Entry {
         /// The shard.
         shard: u32,
         /// Its position in the log.
         index: u64,
         /// What is wrong with it.
-        source: EntryError,
+        cause: EntryError,
     },
     /// An earlier failure left the shard's state in doubt.
     #[error("shard {shard} refuses work since an earlier failure: {reason}; restart the node")]
@@ -64,14 +64,14 @@ pub enum StorageError {
         max: u64,
     },
     /// Archived samples can't be read. The replica itself is intact.
-    #[error("shard {shard}: the archived samples of {days} can't be read: {source}")]
+    #[error("shard {shard}: the archived samples of {days} can't be read: {cause}")]
     Archive {
         /// The shard.
         shard: u32,
         /// The day, or the first and the last.
         days: String,
         /// Why not.
-        source: ArchiveError,
+        cause: ArchiveError,
     },
     /// A snapshot's bytes do not fit together.
     #[error("shard {shard}: the received snapshot is damaged: {detail}; it has to be sent again")]

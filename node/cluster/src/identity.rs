@@ -33,15 +33,14 @@ const MAX_FILE_BYTES: u64 = 64 << 20;
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
     /// The file system refused.
-    #[error("data directory {dir}: {what}: {source}; check that it exists, is writable and has space")]
+    #[error("data directory {dir}: {what}: {cause}; check that it exists, is writable and has space")]
     Io {
         /// The data directory.
         dir: PathBuf,
         /// The step that failed.
         what: String,
-        /// The cause.
-        #[source]
-        source: std::io::Error,
+        /// Not the error's `source`, because a chain of errors would print it a second time.
+        cause: std::io::Error,
     },
     /// Another process holds the lock.
     #[error("data directory {dir} is in use by another process; stop it, or give this node another data_dir")]
@@ -202,7 +201,7 @@ pub struct DataDir {
 impl DataDir {
     /// Creates the directory if need be and takes its lock.
     pub fn open(dir: &Path) -> Result<DataDir, IdentityError> {
-        let io = |what: &'static str| move |source| failed(dir, what.into(), source);
+        let io = |what: &'static str| move |cause| failed(dir, what.into(), cause);
         fs::create_dir_all(dir).map_err(io("create it"))?;
         let lock = File::options()
             .create(true)
@@ -218,7 +217,7 @@ impl DataDir {
             Err(fs::TryLockError::WouldBlock) => Err(IdentityError::Locked {
                 dir: dir.to_path_buf(),
             }),
-            Err(fs::TryLockError::Error(source)) => Err(io("lock it")(source)),
+            Err(fs::TryLockError::Error(cause)) => Err(io("lock it")(cause)),
         }
     }
 
@@ -313,11 +312,11 @@ fn read(dir: &Path, name: &str) -> Result<Option<Vec<u8>>, IdentityError> {
     }
 }
 
-fn failed(dir: &Path, what: String, source: std::io::Error) -> IdentityError {
+fn failed(dir: &Path, what: String, cause: std::io::Error) -> IdentityError {
     IdentityError::Io {
         dir: dir.to_path_buf(),
         what,
-        source,
+        cause,
     }
 }
 
@@ -351,6 +350,14 @@ mod tests {
             founding: Some(BootstrapProgress { bound: vec![1, 2] }),
             database: true,
         }
+    }
+
+    #[test]
+    fn an_error_of_the_file_system_is_printed_once() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let error = DataDir::open(&file.path().join("data")).err().unwrap();
+        assert_eq!(error.to_string().matches("Not a directory").count(), 1, "{error}");
+        assert!(std::error::Error::source(&error).is_none());
     }
 
     #[test]

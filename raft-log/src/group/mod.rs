@@ -57,12 +57,12 @@ pub enum OpenError {
     #[error(transparent)]
     Config(#[from] ConfigError),
     /// The device or the state machine could not be read.
-    #[error("{log}: {source}")]
+    #[error("{log}: {cause}")]
     Io {
         /// The replica.
         log: LogKey,
         /// What went wrong.
-        source: io::Error,
+        cause: io::Error,
     },
     /// The log was purged beyond what the state machine has: entries it needs are gone (RFT-5).
     #[error(
@@ -97,7 +97,7 @@ impl OpenError {
     /// Whether stored data is damaged or missing, so that a retry can't help.
     pub fn is_damage(&self) -> bool {
         match self {
-            OpenError::Io { source, .. } => source.kind() == io::ErrorKind::InvalidData,
+            OpenError::Io { cause, .. } => cause.kind() == io::ErrorKind::InvalidData,
             OpenError::AppliedBehindPurged { .. } => true,
             _ => false,
         }
@@ -328,7 +328,7 @@ async fn recover<R: AsyncRuntime>(
     log: LogKey,
     machine: Arc<dyn StateMachine>,
 ) -> Result<(RecoveredLog, Arc<MachineState>), OpenError> {
-    let io = |source| OpenError::Io { log, source };
+    let io = |cause| OpenError::Io { log, cause };
     let device = parts.device.clone();
     let mut recovered = crate::offload::run_blocking(move || device.recover(log))
         .await

@@ -64,9 +64,9 @@ fn cut_torn_tail(directory: &Path) -> Result<(), LogDamage> {
     if torn.is_empty() {
         return Ok(());
     }
-    wal::cut(directory, &torn).map_err(|source| LogDamage::Io {
+    wal::cut(directory, &torn).map_err(|cause| LogDamage::Io {
         database: directory.to_owned(),
-        source,
+        cause,
     })?;
     for tail in &torn {
         tracing::warn!(

@@ -107,10 +107,10 @@ impl Shard {
         bytes: &[u8],
     ) -> Result<Vec<PartOutcome>, StorageError> {
         let shard = self.key.shard;
-        let unreadable = |source| StorageError::Entry {
+        let unreadable = |cause| StorageError::Entry {
             shard,
             index: position.index,
-            source,
+            cause,
         };
         let entry = entry::decode(bytes).map_err(unreadable)?;
         let now_ms = if mutant!("apply_local_clock") {

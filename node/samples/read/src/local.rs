@@ -147,8 +147,8 @@ pub(super) fn storage_error(error: &StorageError) -> ApiError {
             let message = format!("{error}, which follows from read.max_memory_bytes_per_query");
             ApiError::new(ErrorCode::QueryLimit, message)
         }
-        StorageError::Archive { source, .. } => {
-            let code = match source {
+        StorageError::Archive { cause, .. } => {
+            let code = match cause {
                 ArchiveError::Unavailable(_) => ErrorCode::ArchiveUnavailable,
                 ArchiveError::Lost(_) => ErrorCode::ArchiveLost,
             };

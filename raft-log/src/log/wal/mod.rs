@@ -82,13 +82,12 @@ pub enum LogDamage {
         synced_bytes: u64,
     },
     /// The file system refused.
-    #[error("the write-ahead log in {}: {source}", .database.display())]
+    #[error("the write-ahead log in {}: {cause}", .database.display())]
     Io {
         /// The database.
         database: PathBuf,
         /// The cause.
-        #[source]
-        source: io::Error,
+        cause: io::Error,
     },
 }
 
@@ -111,9 +110,9 @@ pub fn torn_tail(database: &Path) -> Result<Vec<TornTail>, LogDamage> {
 
 /// The same, but of the journal only the `newest_segments` are read.
 pub(super) fn torn_tail_within(database: &Path, newest_segments: usize) -> Result<Vec<TornTail>, LogDamage> {
-    let failed = |source| LogDamage::Io {
+    let failed = |cause| LogDamage::Io {
         database: database.to_owned(),
-        source,
+        cause,
     };
     let oldest = manifest::oldest_needed(database).map_err(failed)?;
     let mut torn = torn_of(logs(database, oldest).map_err(failed)?, |_| None, failed)?;

@@ -34,14 +34,14 @@ pub(crate) fn name_of_day(time_ms: i64) -> String {
 }
 
 /// The error for the days from the first time to the second.
-pub(crate) fn unreadable(shard: u32, (first_ms, last_ms): (i64, i64), source: ArchiveError) -> StorageError {
+pub(crate) fn unreadable(shard: u32, (first_ms, last_ms): (i64, i64), cause: ArchiveError) -> StorageError {
     let (first, last) = (name_of_day(first_ms), name_of_day(last_ms));
     let days = if first == last {
         first
     } else {
         format!("{first} to {last}")
     };
-    StorageError::Archive { shard, days, source }
+    StorageError::Archive { shard, days, cause }
 }
 
 impl ArchivedRows {
