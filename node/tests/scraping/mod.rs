@@ -5,6 +5,7 @@ mod alertmanagers;
 mod beside_prometheus;
 mod discovery;
 mod kubernetes;
+mod limits;
 mod operator;
 mod ownership;
 mod providers;

@@ -10,6 +10,7 @@ pub struct ScrapeMetrics {
     pub(crate) owned: Gauge,
     pub(crate) scrapes: Counter,
     pub(crate) failures: Counter,
+    pub(crate) exceeded_sample_limit: Counter,
     pub(crate) missed: Counter,
     pub(crate) yielded: Counter,
     pub(crate) discovery_failures: Counter,
@@ -29,6 +30,11 @@ impl ScrapeMetrics {
                 "quorate_scrape_failures",
                 "Stored scrapes whose target was down or over a limit",
                 &self.failures,
+            ),
+            (
+                "quorate_scrapes_exceeded_sample_limit",
+                "Stored scrapes whose target had more samples than its job's sample_limit",
+                &self.exceeded_sample_limit,
             ),
             (
                 "quorate_scrape_missed_slots",

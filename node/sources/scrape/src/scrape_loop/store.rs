@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::retry::{StoreError, retry, until_replaced};
 use super::{STORE_TIMEOUT, ScrapeLoop, Shared};
 use crate::backend::Refusal;
+use crate::error::ScrapeError;
 use crate::keys::duration;
 use crate::messages::Requests;
 use crate::samples::{Sampler, Scrape, UP};
@@ -100,6 +101,9 @@ impl ScrapeLoop {
             }
         }
         (self.last_ms, self.live) = (Some(cycle_ms), Some(scrape.live));
+        if matches!(scrape.error, Some(ScrapeError::SampleLimit { .. })) {
+            self.shared.metrics.exceeded_sample_limit.inc();
+        }
         outcome.error = scrape
             .error
             .map(|error| error.to_string())
