@@ -22,6 +22,10 @@ pub(super) fn leaders(facts: &Facts<'_>, up: &BTreeSet<u64>) -> BTreeMap<u32, u6
     named.filter(|(_, leader)| up.contains(leader)).collect()
 }
 
+pub(super) fn has_majority(voters: &[u64], up: &BTreeSet<u64>) -> bool {
+    2 * voters.iter().filter(|node| up.contains(node)).count() > voters.len()
+}
+
 /// The groups that take no writes.
 pub(super) fn leaderless(facts: &Facts<'_>, up: &BTreeSet<u64>, leaders: &BTreeMap<u32, u64>) -> Vec<u32> {
     let reported: BTreeSet<(u32, u64)> = up
@@ -33,8 +37,7 @@ pub(super) fn leaderless(facts: &Facts<'_>, up: &BTreeSet<u64>, leaders: &BTreeM
         // Older versions don't report all groups, and reports don't cross every broken link. Without a report, only the
         // lack of a majority is certain.
         let is_reported = voters.iter().any(|&node| reported.contains(&(group, node)));
-        let has_majority = 2 * voters.iter().filter(|node| up.contains(node)).count() > voters.len();
-        !leaders.contains_key(&group) && (is_reported || !has_majority)
+        !leaders.contains_key(&group) && (is_reported || !has_majority(voters, up))
     };
     let groups = facts
         .voters

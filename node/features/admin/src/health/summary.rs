@@ -8,6 +8,7 @@ use quorate_proto::v1::problem::Severity;
 use quorate_proto::v1::{ImpairedLink, Problem};
 
 use super::facts::Facts;
+use super::groups::has_majority;
 use super::links;
 use super::problem::{counted, inflected, listed};
 
@@ -33,8 +34,12 @@ pub(super) fn of(
 
     let stopped = leaderless.iter().filter(|&&group| is_shard(group)).count();
     if stopped > 0 {
-        let cause = if up.len() < nodes.len() {
+        let lacks_majority =
+            |(group, voters): (&u32, &Vec<u64>)| is_shard(*group) && !has_majority(voters, up);
+        let cause = if facts.voters.iter().any(lacks_majority) {
             format!(": only {running}")
+        } else if up.len() < nodes.len() {
+            format!(", although {running}, which is enough to elect one")
         } else {
             ", although all nodes are up".to_owned()
         };

@@ -293,11 +293,22 @@ fn a_dead_leader_leads_nothing_although_its_followers_still_name_it() {
         summaries(&health)[0],
         "Shards 1 and 2, the meta group and the rules group have no leader."
     );
-    assert!(
-        health
-            .summary
-            .starts_with("No shard has a leader: only 2 of 3 nodes are up.")
-    );
+}
+
+#[test]
+fn nodes_that_are_down_are_the_cause_of_an_outage_only_if_a_shard_lacks_a_majority() {
+    let mut fixture = Fixture::of(3);
+    for (killed, expected) in [
+        (2, ", although 2 of 3 nodes are up, which is enough to elect one."),
+        (3, ": only 1 of 3 nodes is up."),
+    ] {
+        fixture.kill(killed);
+        let summary = fixture.assess().summary;
+        assert!(
+            summary.starts_with(&format!("No shard has a leader{expected}")),
+            "{summary}"
+        );
+    }
 }
 
 #[test]
