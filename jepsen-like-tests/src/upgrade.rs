@@ -287,10 +287,10 @@ mod tests {
     fn time_near_a_change_is_not_calm() {
         let began = Instant::now();
         let at = |seconds: u64| began + Duration::from_secs(seconds);
-        let calm = |changes: &[Instant], end| calm(began..at(end), changes, &BTreeMap::new()).as_secs();
-        assert_eq!(calm(&[], 30), 20);
-        assert_eq!(calm(&[at(8), at(9), at(25)], 30), 6);
-        assert_eq!(calm(&[at(8), at(16)], 20), 0);
+        let calm = |changes: &[Instant], end| calm(began..at(end), changes, &BTreeMap::new());
+        assert_eq!(calm(&[], 30), Duration::from_secs(20));
+        assert_eq!(calm(&[at(8), at(9), at(25)], 30), Duration::from_secs(6));
+        assert_eq!(calm(&[at(8), at(16)], 20), Duration::ZERO);
     }
 
     #[test]
