@@ -8,7 +8,7 @@ set -euo pipefail
 seconds="$1"
 shift
 out="$CARGO_TARGET_DIR/fuzz"
-declare -A programs=([ingest]=quorate-fuzz [alerting]=quorate-alerting-fuzz [logql]=quorate-logql-fuzz)
+declare -A programs=([ingest]=quorate-fuzz [alerting]=quorate-alerting-fuzz [query/logql]=quorate-logql-fuzz)
 host="$(rustc --print host-tuple)"
 
 build() {
@@ -24,10 +24,13 @@ build() {
 (($#)) || set -- "${!programs[@]}"
 all_seeds=()
 for name in "${@##*/}"; do
-    found=(*/fuzz/seeds/"$name")
-    [[ -d "$name/fuzz/seeds" ]] && found=("$name"/fuzz/seeds/*)
-    if [[ ! -d "${found[0]}" ]]; then
-        echo "there is no target $name; the targets are the folders in */fuzz/seeds" >&2
+    found=()
+    for folder in "${!programs[@]}"; do
+        [[ "${folder##*/}" != "$name" ]] || found+=("$folder"/fuzz/seeds/*)
+        [[ ! -d "$folder/fuzz/seeds/$name" ]] || found+=("$folder/fuzz/seeds/$name")
+    done
+    if ((${#found[@]} == 0)); then
+        echo "there is no target $name; the targets are the folders in fuzz/seeds of: ${!programs[*]}" >&2
         exit 2
     fi
     all_seeds+=("${found[@]}")
@@ -36,7 +39,7 @@ done
 status=0
 built=
 for seeds in "${all_seeds[@]}"; do
-    folder="${seeds%%/*}" target="${seeds##*/}"
+    folder="${seeds%/fuzz/*}" target="${seeds##*/}"
     if [[ -z "${FUZZER:-}" && "$built" != "$folder" ]]; then
         build "$folder"
         built="$folder"

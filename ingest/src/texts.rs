@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_span::Text;
+use quorate_attribute::Text;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::DecodeError;

@@ -4,9 +4,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use quorate_archive::ItemRef;
+use quorate_attribute::Window;
 use quorate_series::show_time_ms;
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
-use quorate_span::Window;
 
 use crate::block::{Block, Holding, Interval, Location, Summary};
 use crate::extent::{Extent, Services};

@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
 use quorate_archive::ItemRef;
+use quorate_attribute::{Text, Window};
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
-use quorate_span::{Text, Window};
 
 use crate::archived_file::Access;
 use crate::error::Result;

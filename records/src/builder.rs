@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use hashbrown::HashMap;
+use quorate_attribute::{Attribute, Stream};
 use quorate_packing::ints::IntsEncoder;
 use quorate_series::varint::{put_i64, put_u64, zigzag};
-use quorate_span::{Attribute, Stream};
 
 use crate::columns::{Arrival, Encoded};
 use crate::dictionary::{Dictionary, DictionaryBuilder, Interner};

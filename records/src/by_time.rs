@@ -4,7 +4,7 @@ use std::collections::BinaryHeap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use quorate_span::Window;
+use quorate_attribute::Window;
 
 use crate::error::Result;
 use crate::extent::Extent;

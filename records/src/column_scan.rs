@@ -1,6 +1,6 @@
 //! The scan over columns. It gives the values of some fields in the matching rows, and builds no records.
 
-use quorate_span::{Column, Value, ValueRef, Window, find};
+use quorate_attribute::{Column, Value, ValueRef, Window, find};
 
 use crate::dictionary::Dictionary;
 use crate::error::{Result, StoreError};

@@ -6,8 +6,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use quorate_archive::{ArchiveError, Digest, ItemRef};
+use quorate_attribute::{Text, Window};
 use quorate_series::varint::put_u64;
-use quorate_span::{Text, Window};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::archive_entry::{Description, Work};

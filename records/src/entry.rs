@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use quorate_archive::ItemRef;
+use quorate_attribute::{Comparison, Test, Window};
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
 use quorate_series::{GoRegex, show_time_ms};
-use quorate_span::{Comparison, Test, Window};
 
 use crate::archive_entry::{ArchiveCommand, Change};
 use crate::field::Filter;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use quorate_attribute::{Comparison, Test, Text, Window};
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
-use quorate_span::{Comparison, Test, Text, Window};
 
 use crate::error::Result;
 use crate::field::{Field, Filter, Place, STREAM, duration_value};

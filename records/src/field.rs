@@ -1,6 +1,6 @@
 //! The fields by which filters, the index and scans see records. Their numbers are a part of the formats.
 
-use quorate_span::{Text, ValueRef};
+use quorate_attribute::{Text, ValueRef};
 
 /// The service of the stream.
 pub const SERVICE: u8 = 1;
@@ -32,7 +32,7 @@ pub(crate) const COMMON: [(u8, Place); 7] = [
 ];
 
 /// A condition on a record.
-pub type Filter = quorate_span::Filter<Field>;
+pub type Filter = quorate_attribute::Filter<Field>;
 
 /// Matches every record.
 pub const EVERY_RECORD: Filter = Filter::All(Vec::new());

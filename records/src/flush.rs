@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_attribute::Text;
 use quorate_fault::mutant;
-use quorate_span::Text;
 
 use crate::block::{Block, Interval, MAX_ARRIVAL_MS, join_intervals};
 use crate::builder::{CopySource, TableBuilder};

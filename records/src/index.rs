@@ -7,9 +7,9 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
+use quorate_attribute::{Comparison, Test, Value};
 use quorate_packing::ints::{self, IntsEncoder};
 use quorate_series::varint::{Reader, put_u64};
-use quorate_span::{Comparison, Test, Value};
 
 use crate::error::{Result, StoreError};
 use crate::field::{ATTRIBUTE, FieldRef, Filter, Place, STREAM};

@@ -1,6 +1,6 @@
 //! The keys of the index, which are hashes of 24 bits.
 
-use quorate_span::{Comparison, Test, ValueRef};
+use quorate_attribute::{Comparison, Test, ValueRef};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::field::FieldRef;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_span::{Test, Text, Value, ValueRef, Window};
+use quorate_attribute::{Test, Text, Value, ValueRef, Window};
 
 use crate::block::Holding;
 use crate::by_time::Found;

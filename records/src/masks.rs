@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_attribute::Window;
 use quorate_fault::mutant;
-use quorate_span::Window;
 
 use crate::archived::{Archived, Item};
 use crate::block::Block;

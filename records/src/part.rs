@@ -4,8 +4,8 @@ use std::collections::HashSet;
 use std::sync::OnceLock;
 
 use bytes::Bytes;
+use quorate_attribute::Text;
 use quorate_series::varint::{Reader, put_bytes};
-use quorate_span::Text;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
 
 use crate::builder::TableBuilder;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
 use hashbrown::HashSet;
-use quorate_span::Window;
+use quorate_attribute::Window;
 
 use crate::archived_file::Need;
 use crate::error::{Result, StoreError};

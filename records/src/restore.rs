@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_span::Window;
+use quorate_attribute::Window;
 
 use crate::error::Result;
 use crate::extent::Extent;

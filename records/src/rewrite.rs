@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use quorate_span::Text;
+use quorate_attribute::Text;
 
 use crate::block::{Block, OpenBlock, RowGroup, join_intervals};
 use crate::builder::{CopySource, TableBuilder};

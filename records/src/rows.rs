@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use quorate_span::{Attribute, Stream, Text, Value, ValueRef};
+use quorate_attribute::{Attribute, Stream, Text, Value, ValueRef};
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::columns::Arrival;

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use hashbrown::HashSet;
-use quorate_span::{Text, Window};
+use quorate_attribute::{Text, Window};
 
 use crate::archived::Item;
 use crate::archived_file::Access;

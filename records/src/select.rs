@@ -1,6 +1,6 @@
 //! Evaluates filters on columns. A test runs once for each item of a dictionary, not for each row.
 
-use quorate_span::{Comparison, Test, Value, ValueRef, Window};
+use quorate_attribute::{Comparison, Test, Value, ValueRef, Window};
 
 use crate::error::Result;
 use crate::field::{Field, Filter, Place, SERVICE, duration_value, with_digits};

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use quorate_span::{Test, Value, ValueRef};
+use quorate_attribute::{Test, Value, ValueRef};
 
 use crate::error::{Result, StoreError};
 use crate::field::{COMMON, Field, FieldRef, Place, STREAM, VisitField};

@@ -1,7 +1,7 @@
 //! The bytes of a stream, which is the first property of every record.
 
+use quorate_attribute::{Attribute, Stream, ValueRef};
 use quorate_series::varint::{Reader, put_bytes, put_u64};
-use quorate_span::{Attribute, Stream, ValueRef};
 
 use crate::field::{FieldRef, RESOURCE_ATTRIBUTE, SCOPE_ATTRIBUTE, SCOPE_NAME, SCOPE_VERSION, SERVICE};
 use crate::page::whole;

@@ -1,7 +1,7 @@
 //! The bytes of values and attributes, as dictionaries hold them.
 
+use quorate_attribute::{Attribute, Value, ValueRef};
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
-use quorate_span::{Attribute, Value, ValueRef};
 
 use crate::field::FieldRef;
 use crate::page::{list, rest, whole};

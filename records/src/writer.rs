@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_span::Text;
+use quorate_attribute::Text;
 
 use crate::block::{BLOCK, Block, Holding, Interval, NO_GAP, OpenBlock, RowGroup, Summary, encode_directory};
 use crate::builder::{GroupTexts, TableBuilder};

@@ -7,9 +7,9 @@ use std::ops::Range;
 
 use anyhow::{Context as _, anyhow, bail};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use quorate_attribute::Value;
 use quorate_config::text_input::TextInput;
 use quorate_ingest::spans::{DecodedSpans, SpanFormat, decode_jaeger};
-use quorate_span::Value;
 use serde::Deserialize as _;
 use serde_json::value::RawValue;
 

@@ -5,7 +5,8 @@
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
-use quorate_span::{Span, Status, find};
+use quorate_attribute::find;
+use quorate_span::{Span, Status};
 
 use super::tree::{Root, Tree};
 use crate::print::counted;
@@ -282,7 +283,8 @@ fn reason(span: &Span) -> String {
 mod tests {
     use std::sync::Arc;
 
-    use quorate_span::{Attribute, Event, SERVICE_NAME, SpanId, Stream};
+    use quorate_attribute::{Attribute, SERVICE_NAME, Stream};
+    use quorate_span::{Event, SpanId};
 
     use super::*;
 

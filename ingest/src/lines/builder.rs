@@ -3,8 +3,8 @@
 use std::mem::take;
 use std::sync::Arc;
 
+use quorate_attribute::Text;
 use quorate_line::{DETECTED_LEVEL, Label, Line, LineStream, SERVICE_NAME};
-use quorate_span::Text;
 
 use super::decoded::{DecodedLines, LineContext, LineLimits};
 use super::fields::{self, Room};

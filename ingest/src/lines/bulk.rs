@@ -2,8 +2,8 @@
 
 use std::collections::HashSet;
 
+use quorate_attribute::Text;
 use quorate_line::SERVICE_NAME;
-use quorate_span::Text;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::builder::{Builder, MAX_VALUE_BYTES, SERVICE_LABELS, Source};

@@ -3,8 +3,8 @@
 use std::collections::{HashMap, HashSet};
 use std::fmt::Write as _;
 
+use quorate_attribute::Text;
 use quorate_line::Label;
-use quorate_span::Text;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::json_text::JsonText;

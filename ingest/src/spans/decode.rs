@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use quorate_span::{Attribute, Event, Kind, Link, Span, SpanId, Status, Stream, TraceId};
+use quorate_attribute::{Attribute, Stream};
+use quorate_span::{Event, Kind, Link, Span, SpanId, Status, TraceId};
 
 use super::decoded::{DecodedSpans, SpanLimits};
 use super::values::{MEMORY_LIMIT, ValueReader, add_dropped};

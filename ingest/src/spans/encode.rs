@@ -3,7 +3,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use quorate_span::{Attribute, Event, Link, Span, Status, Stream, Value};
+use quorate_attribute::{Attribute, Stream, Value};
+use quorate_span::{Event, Link, Span, Status};
 
 use crate::wire::{fixed32_key, fixed64_key, len_key, put_varint, varint_key};
 

@@ -2,7 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate_span::{Attribute, Event, Link, Span, Value};
+use quorate_attribute::{Attribute, Value};
+use quorate_span::{Event, Link, Span};
 use serde_json::Value as Json;
 
 use super::encode::{ResourceSpans, grouped};

@@ -4,7 +4,8 @@ use std::collections::HashMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate_span::{Kind, SERVICE_NAME, Status, TraceId, Value};
+use quorate_attribute::{SERVICE_NAME, Value};
+use quorate_span::{Kind, Status, TraceId};
 
 use super::decoded::{DecodedSpans, SpanLimits};
 use super::encode::Writer;

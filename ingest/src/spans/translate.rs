@@ -3,7 +3,8 @@
 
 use std::collections::HashMap;
 
-use quorate_span::{SpanId, Status, TraceId, Value};
+use quorate_attribute::Value;
+use quorate_span::{SpanId, Status, TraceId};
 
 use super::decode::{Decoder, Source};
 use super::decoded::{DecodedSpans, SpanLimits};

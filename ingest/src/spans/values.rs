@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use quorate_span::{Attribute, SERVICE_NAME, Text, Value};
+use quorate_attribute::{Attribute, SERVICE_NAME, Text, Value};
 
 use super::decoded::SpanLimits;
 use crate::DecodeError;
@@ -121,7 +121,7 @@ impl ValueReader {
         }
         let (mut list, _) = self.attributes(resource, 1, sent)?;
         if let Some(service) = service
-            && quorate_span::find(&list, SERVICE_NAME).is_none()
+            && quorate_attribute::find(&list, SERVICE_NAME).is_none()
         {
             list.truncate(self.limits.attributes.saturating_sub(1));
             list.push(Attribute::new(SERVICE_NAME, self.whole_value(service)?));

@@ -3,7 +3,8 @@
 
 use std::collections::HashMap;
 
-use quorate_span::{Kind, SERVICE_NAME, Span, SpanId, Status, TraceId, Value, find};
+use quorate_attribute::{SERVICE_NAME, Value, find};
+use quorate_span::{Kind, Span, SpanId, Status, TraceId};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::decoded::{DecodedSpans, SpanLimits};

@@ -5,10 +5,11 @@ mod messages;
 mod round_trips;
 mod translations;
 
+use quorate_attribute::{Attribute, Value};
 use quorate_ingest::spans::{
     DecodedSpans, SpanLimits, decode_json, decode_protobuf, encode_json, encode_protobuf,
 };
-use quorate_span::{Attribute, Kind, Span, SpanId, Status, TraceId, Value};
+use quorate_span::{Kind, Span, SpanId, Status, TraceId};
 use serde_json::json;
 
 const JSON: &[u8] = include_bytes!("../push/samples/spans.json");

@@ -6,8 +6,9 @@ use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use prost::Message as _;
+use quorate_attribute::{Stream, Text};
 use quorate_ingest::spans::SpanFormat;
-use quorate_span::{Event, Link, Stream, Text};
+use quorate_span::{Event, Link};
 
 use super::messages::TracesData;
 use super::*;

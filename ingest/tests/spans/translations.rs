@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use quorate_allocations::peak_of;
+use quorate_attribute::{SERVICE_NAME, Stream};
 use quorate_ingest::DecodeError;
 use quorate_ingest::spans::{SpanFormat, decode_jaeger};
-use quorate_span::{Event, Link, SERVICE_NAME, Stream};
+use quorate_span::{Event, Link};
 
 use super::*;
 

@@ -662,22 +662,22 @@ pub const TESTED: &[Tested] = &[
     ),
     (
         "span_metrics_follow_latest_settings",
-        "node/traces/src/span_metrics/tests.rs",
+        "node/records/traces/src/span_metrics/tests.rs",
         "a_repeated_step_keeps_the_settings_with_which_it_began",
     ),
     (
         "records_placed_by_arrival",
-        "node/traces/src/tests/added_groups.rs",
+        "node/records/traces/src/tests/added_groups.rs",
         "traces_that_run_while_groups_are_added_are_stored_once_and_found_whole",
     ),
     (
         "placement_lease_never_ends",
-        "node/traces/src/tests/added_groups.rs",
+        "node/records/traces/src/tests/added_groups.rs",
         "a_node_that_misses_added_groups_serves_only_until_they_take_writes",
     ),
     (
         "added_groups_open_at_once",
-        "node/traces/src/tests/added_groups.rs",
+        "node/records/traces/src/tests/added_groups.rs",
         "a_node_that_misses_added_groups_serves_only_until_they_take_writes",
     ),
     (

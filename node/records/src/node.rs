@@ -11,8 +11,9 @@ use quorate_cluster::{Audit, CurrentView, DocumentStore, Gate, Leaders, Peers, V
 use quorate_config::Config;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::{Committed, GroupId};
-use quorate_read::{QueryMemory, Router};
+use quorate_read::QueryMemory;
 use quorate_records::{Command, Store, encode_entry};
+use quorate_routing::Router;
 use quorate_runtime::Bound;
 use tokio::sync::Mutex;
 

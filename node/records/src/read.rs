@@ -8,14 +8,15 @@ use std::time::{Duration, Instant};
 use futures_util::future::try_join_all;
 use quorate_api::{ApiError, Caller, ReadLevel, ReadOptions};
 use quorate_archive::ArchiveError;
+use quorate_attribute::Window;
 use quorate_fault::mutant;
 use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::{GroupId, Lane, run_in_lane};
-use quorate_read::{GroupRead, Holders, Target, TenantLimits};
+use quorate_read::TenantLimits;
 use quorate_records::{Need, Signal, Store, StoreError};
+use quorate_routing::{GroupRead, Holders, Target};
 use quorate_runtime::{Clock as _, FairQueue, QueueOptions, SystemClock};
-use quorate_span::Window;
 use tokio_util::sync::CancellationToken;
 
 use crate::admission::Admission;

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use quorate_api::ApiError;
+use quorate_attribute::Window;
 use quorate_raft_log::GroupId;
-use quorate_read::ReadKind;
 use quorate_records::field::Filter;
 use quorate_records::{Reader, Store, StoreError, TableBuilder};
-use quorate_span::Window;
+use quorate_routing::ReadKind;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use quorate_attribute::Window;
 use quorate_fault::mutant;
 use quorate_line::{Direction, Entry, LineBatch, Needs};
 use quorate_records::field::Filter;
 use quorate_records::{Found, Reader, Result, StoreError};
-use quorate_span::Window;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 

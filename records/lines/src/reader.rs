@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use quorate_attribute::Window;
 use quorate_fault::mutant;
 use quorate_line::{Direction, LineBatch, LineFilter, LineStream, Needs};
 use quorate_records::field::STREAM;
 use quorate_records::select::{distinct, selected};
 use quorate_records::{Listing, Reader, Result, StoreError};
-use quorate_span::Window;
 use serde::{Deserialize, Serialize};
 
 use crate::batches::{Batches, StreamCache};

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use hashbrown::{HashMap, HashSet};
+use quorate_attribute::Window;
 use quorate_fault::mutant;
 use quorate_line::{
     Direction, EXTRACTED, Entry, Label, Line, LineBatch, LineField, LineFilter, LineStream, Needs,
@@ -13,7 +14,6 @@ use quorate_line::{
 use quorate_records::field::{EVERY_RECORD, Filter};
 use quorate_records::select::selected;
 use quorate_records::{Omitted, Result, Store, StoreError, Table, decode_message, encode_part};
-use quorate_span::Window;
 
 use crate::batches::{Batches, StreamCache};
 use crate::page::{PageRequest, read_page};

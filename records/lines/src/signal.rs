@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
+use quorate_attribute::{Attribute, Stream, Test, Value};
 use quorate_line::{Label, Line, LineField, LineFilter, LineStream};
 use quorate_records::field::{
     ATTRIBUTE, Field, Filter, Place, RESOURCE_ATTRIBUTE, SCOPE_ATTRIBUTE, VisitField,
 };
 use quorate_records::{Items, Numbers, Order, Signal, TableBuilder, decode_stream};
-use quorate_span::{Attribute, Stream, Test, Value};
 
 /// The number of the field that is the text.
 const TEXT: u8 = 2;

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use quorate_attribute::{Test, Window};
 use quorate_golden as golden;
 use quorate_line::{Direction, Line, LineField, LineFilter, LineStream};
 use quorate_line_store::{LINES, line_table, stored_filter, unchanged};
 use quorate_records::{Command, PartOutcome, encode_entry, encode_part};
-use quorate_span::{Test, Window};
 
 use crate::replica::{ALL, Replica, TENANT, contains, labels, line, request, texts};
 

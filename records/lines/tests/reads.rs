@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use proptest::prelude::*;
+use quorate_attribute::Window;
 use quorate_line::{Direction, Line, LineField, LineFilter, LineStream, Needs};
 use quorate_line_store::{Lines, PageRequest, Tail, line_table, merge_pages, unchanged};
 use quorate_records::{Command, PartOutcome, StoreError, encode_part};
-use quorate_span::Window;
 
 use crate::replica::{ALL, Replica, TENANT, contains, labels, line, request, texts};
 

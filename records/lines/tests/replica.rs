@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use quorate_attribute::{Test, Window};
 use quorate_line::{Direction, Entry, Label, Line, LineField, LineFilter, LineStream};
 use quorate_line_store::{LINES, Lines, PageRequest, line_table, stored_filter, unchanged};
 use quorate_records::{Command, Options, PartOutcome, Position, Store, encode_entry, encode_part};
-use quorate_span::{Test, Window};
 use tempfile::TempDir;
 
 pub(crate) const TENANT: &str = "a";

@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use proptest::prelude::*;
 use proptest::sample::Index;
+use quorate_attribute::{Test, ValueRef, Window};
 use quorate_line::{Line, LineField, LineFilter, Needs};
 use quorate_line_store::stored_filter;
-use quorate_span::{Test, ValueRef, Window};
 
 use crate::replica::{ALL, Replica, TENANT, contains, line, texts};
 

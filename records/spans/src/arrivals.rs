@@ -4,10 +4,11 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use hashbrown::HashMap;
+use quorate_attribute::Text;
 use quorate_fault::mutant;
 use quorate_records::select::keep;
 use quorate_records::{Arrival, Extent, Result, RunKeys, Scanner, Source, StoreError, Table};
-use quorate_span::{Span, Text};
+use quorate_span::Span;
 
 use crate::fields::property;
 use crate::items;

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use hashbrown::{HashMap, HashSet};
+use quorate_attribute::Text;
 use quorate_records::select::selected;
 use quorate_records::{Arrival, Dictionary, Extent, Result, RunKeys, StoreError, Table};
-use quorate_span::{Kind, Span, Text};
+use quorate_span::{Kind, Span};
 
 use crate::arrivals::{Wanted, decoder};
 use crate::fields::{PARENT_IDS, SPAN_IDS, property};

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use quorate_attribute::{Text, Value, Window};
 use quorate_records::select::selected;
 use quorate_records::{Result, StoreError};
-use quorate_search::{Batch, VisitBatch};
-use quorate_span::{Field, Filter, Kind, Scope, SpanId, Text, TraceId, Value, Window};
+use quorate_span::{Field, Filter, Kind, Scope, SpanId, TraceId};
+use quorate_traceql::{Batch, VisitBatch};
 
 use crate::copies::Copies;
 use crate::fields::{SPAN_IDS, number_of, property, stored_field, stored_filter};

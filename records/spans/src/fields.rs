@@ -1,5 +1,6 @@
 //! Spans as a signal of the store: their columns and fields. All numbers here are a part of the formats.
 
+use quorate_attribute::{Attribute, Value, ValueRef, find};
 use quorate_fault::mutant;
 use quorate_records::field::{
     self, ATTRIBUTE, DURATION, FieldRef, Place, RESOURCE_ATTRIBUTE, SCOPE_ATTRIBUTE, SCOPE_NAME,
@@ -8,7 +9,7 @@ use quorate_records::field::{
 use quorate_records::page::{rest, whole};
 use quorate_records::values::{small, walk_attributes};
 use quorate_records::{FieldKeys, IdColumn, Items, Order, Signal};
-use quorate_span::{Attribute, Field, Filter, Kind, Scope, Status, Value, ValueRef, find};
+use quorate_span::{Field, Filter, Kind, Scope, Status};
 
 use crate::items;
 

@@ -5,9 +5,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use hashbrown::HashMap;
+use quorate_attribute::Window;
 use quorate_records::select::{Selection, keep_matching};
 use quorate_records::{Result, Source, StoreError, Table, field};
-use quorate_span::{Filter, Span, TraceId, Window};
+use quorate_span::{Filter, Span, TraceId};
 
 use crate::fields::{PARENT_IDS, stored_filter};
 use crate::reader::Reader;

@@ -1,9 +1,10 @@
 //! The bytes of the details, events and links of a span, as dictionaries hold them.
 
+use quorate_attribute::Text;
 use quorate_records::page::{list, whole};
 use quorate_records::values::{attributes, put_attributes, small};
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
-use quorate_span::{Event, Link, Span, SpanId, Text, TraceId};
+use quorate_span::{Event, Link, Span, SpanId, TraceId};
 
 /// The fields of a span that no filter asks for.
 #[derive(Clone)]

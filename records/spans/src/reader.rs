@@ -5,9 +5,10 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use hashbrown::{HashMap, HashSet};
+use quorate_attribute::{Stream, Window};
 use quorate_records::select::selected;
 use quorate_records::{ByTime, Found, Result, Source, StoreError};
-use quorate_span::{Filter, Kind, Span, SpanId, Status, Stream, TraceId, Window};
+use quorate_span::{Filter, Kind, Span, SpanId, Status, TraceId};
 
 use crate::fields::{SPAN_IDS, property, stored_filter};
 use crate::rows::SpanDecoder;

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use hashbrown::HashMap;
+use quorate_attribute::Window;
 use quorate_records::select::selected;
 use quorate_records::{Omitted, Source, StoreError, encode_part};
-use quorate_span::{Span, TraceId, Window};
+use quorate_span::{Span, TraceId};
 
 use crate::fields::{SPAN_IDS, property};
 use crate::rows::{SpanDecoder, table_of};

@@ -1,10 +1,11 @@
 //! Turns spans into the rows of a table, and back.
 
 use bytes::Bytes;
+use quorate_attribute::Text;
 use quorate_records::{
     Decoded, Numbers, Result, RowDecoder, Table, TableBuilder, decode_message, encode_message,
 };
-use quorate_span::{Kind, Span, SpanId, Status, Text, TraceId};
+use quorate_span::{Kind, Span, SpanId, Status, TraceId};
 
 use crate::fields::{PARENT_IDS, SPAN_IDS, SPANS, property};
 use crate::items::{self, Details};

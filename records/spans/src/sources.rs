@@ -1,10 +1,11 @@
 //! Decides whether a trace is looked up in the archive. Its local spans decide, so that a recent trace doesn't wait for the store.
 
 use hashbrown::HashSet;
+use quorate_attribute::Window;
 use quorate_records::select::{Selection, selected};
 use quorate_records::{Reader, Result, Source, StoreError, Table};
-use quorate_search::TRACE_REACH_NS;
-use quorate_span::{TraceId, Window};
+use quorate_span::TraceId;
+use quorate_traceql::TRACE_REACH_NS;
 
 use crate::fields::{PARENT_IDS, SPAN_IDS};
 

@@ -6,10 +6,11 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use quorate_archive::{
     Archivable, Archive, ArchiveError, Directory, Frame, ItemRef, Prepared, pieces, push_row,
 };
+use quorate_attribute::{Attribute, Value, Window};
 use quorate_golden as golden;
 use quorate_memory_archive::MemoryArchive;
 use quorate_records::{Command, Need, Options, Store, StoreError, describe_entry, encode_entry};
-use quorate_span::{Attribute, Field, Filter, Span, SpanId, TraceId, Value, Window};
+use quorate_span::{Field, Filter, Span, SpanId, TraceId};
 use quorate_span_store::{Reader, SPANS, Spans, Wanted};
 
 use crate::random::Random;
@@ -132,7 +133,7 @@ impl Group {
     #[track_caller]
     fn assert_traces(&self, expected: &[u128]) {
         for replica in &self.replicas {
-            let mut found = replica.find(&Filter::EVERY_SPAN);
+            let mut found = replica.find(&Filter::EVERY_RECORD);
             found.sort_unstable();
             assert_eq!(found, expected);
         }
@@ -160,7 +161,7 @@ fn starting(start_ns: u64, span: Span) -> Span {
 
 fn scanned(reader: &Reader, window: Window) -> usize {
     let mut count = 0;
-    let visited = reader.scan(&Filter::EVERY_SPAN, window, &[], &mut |batch| {
+    let visited = reader.scan(&Filter::EVERY_RECORD, window, &[], &mut |batch| {
         count += batch.starts_ns.len();
         Ok(())
     });
@@ -415,11 +416,11 @@ fn a_failed_read_of_the_archive_gives_its_reason_and_is_no_damage() {
     let store = group.store();
     let errors = || {
         let reader = reader(store, TENANT);
-        let services = reader.values(&[Field::Service], &Filter::EVERY_SPAN, Window::ALL, 9);
+        let services = reader.values(&[Field::Service], &Filter::EVERY_RECORD, Window::ALL, 9);
         [
             reader.trace(TraceId(1), 9, usize::MAX).unwrap_err(),
             reader
-                .candidates(&Filter::EVERY_SPAN, Window::ALL)
+                .candidates(&Filter::EVERY_RECORD, Window::ALL)
                 .next()
                 .unwrap()
                 .unwrap_err(),
@@ -464,16 +465,16 @@ fn reads_of_local_times_make_no_request() {
     assert_eq!(reader.trace(TraceId(3), 9, usize::MAX).unwrap().0, recent);
     assert_eq!(
         reader
-            .candidates(&Filter::EVERY_SPAN, window)
+            .candidates(&Filter::EVERY_RECORD, window)
             .map(Result::unwrap)
             .count(),
         1
     );
     assert!(reader.outlines(&[TraceId(3)], window, &[], false).unwrap().times[0].is_some());
     assert_eq!(scanned(&reader, window), 1);
-    let services = reader.values(&[Field::Service], &Filter::EVERY_SPAN, window, 9);
+    let services = reader.values(&[Field::Service], &Filter::EVERY_RECORD, window, 9);
     assert_eq!(services.unwrap().0, ["shop".into()]);
-    reader.keys(&Filter::EVERY_SPAN, window, 9).unwrap();
+    reader.keys(&Filter::EVERY_RECORD, window, 9).unwrap();
     let (spans, last) = (Spans::of(group.store()), group.store().last_arrival());
     assert!(spans.missing(TENANT, &recent).unwrap().is_empty());
     let counted = spans.visit_arrivals(last - 1, last, 60_000, &|_| Wanted::Everything, &mut |_, _| ());
@@ -529,13 +530,13 @@ fn reads_of_thirty_archived_days_request_all_blocks_together() {
     let (rounds, _) = group.cost(|reader| assert_eq!(scanned(reader, Window::ALL), 30 * 64));
     assert!(rounds <= 7, "{rounds} rounds of a scan");
     let (rounds, _) = group.cost(|reader| {
-        let filter = Filter::EVERY_SPAN;
+        let filter = Filter::EVERY_RECORD;
         let found = reader.candidates(&filter, Window::ALL);
         assert_eq!(found.map(Result::unwrap).count(), 30 * 64);
     });
     assert!(rounds <= 9, "{rounds} rounds of a search");
     let (rounds, _) = group.cost(|reader| {
-        let services = reader.values(&[Field::Service], &Filter::EVERY_SPAN, Window::ALL, 9);
+        let services = reader.values(&[Field::Service], &Filter::EVERY_RECORD, Window::ALL, 9);
         assert_eq!(services.unwrap().0, ["shop".into()]);
     });
     assert_eq!(rounds, 1);
@@ -554,7 +555,7 @@ fn hourly_backups_of_a_quiet_group_leave_about_one_item_for_each_day() {
     group.assert_traces(&Vec::from_iter(1..=80));
     // Retention stays exact to an hour.
     group.replicas[0].expire(group.store().watermark_for_age(None, 10 * HOUR_MS).unwrap());
-    assert!((70..=71).contains(&group.replicas[0].find(&Filter::EVERY_SPAN).len()));
+    assert!((70..=71).contains(&group.replicas[0].find(&Filter::EVERY_RECORD).len()));
 }
 
 #[test]

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
+use quorate_attribute::{Attribute, Stream, Window};
 use quorate_records::{Arrival, Command, Options, PartOutcome, Store, StoreError};
-use quorate_span::{Attribute, Event, Field, Filter, Scope, Span, Status, Stream, TraceId, Window};
+use quorate_span::{Event, Field, Filter, Scope, Span, Status, TraceId};
 use quorate_span_store::{MAX_FURTHER_FAILED_SPANS, Reader, SPANS, Spans, Wanted};
 
 use crate::replica::{Replica, TENANT, at, part, reader, small, span};
@@ -53,7 +54,7 @@ fn a_deletion_survives_a_restart_and_is_then_erased() {
     );
     replica.flush();
     replica = replica.reopen();
-    assert_eq!(replica.find(&Filter::EVERY_SPAN), [2]);
+    assert_eq!(replica.find(&Filter::EVERY_RECORD), [2]);
     let is_in_manifest = |replica: &Replica| {
         let manifest = std::fs::read(&replica.files("QRMF")[0]).unwrap();
         manifest.windows(8).any(|bytes| bytes == b"a secret")
@@ -131,7 +132,7 @@ fn reads_end_at_their_limit_and_when_they_are_stopped() {
     replica.write(&[span(1, 1), span(2, 2), span(3, 3)]);
     let ids = |reader: &Reader, limit| {
         let (ids, is_partial) = reader
-            .values(&[Field::SpanId], &Filter::EVERY_SPAN, Window::ALL, limit)
+            .values(&[Field::SpanId], &Filter::EVERY_RECORD, Window::ALL, limit)
             .unwrap();
         (ids.len(), is_partial)
     };
@@ -147,7 +148,7 @@ fn reads_end_at_their_limit_and_when_they_are_stopped() {
         stopped.trace(TraceId(1), 1, 1),
         Err(StoreError::Stopped)
     ));
-    let found: Vec<_> = stopped.candidates(&Filter::EVERY_SPAN, Window::ALL).collect();
+    let found: Vec<_> = stopped.candidates(&Filter::EVERY_RECORD, Window::ALL).collect();
     assert!(matches!(found[..], [Err(StoreError::Stopped)]));
 }
 
@@ -164,7 +165,7 @@ fn services_are_listed_beyond_what_a_summary_holds() {
     replica.write(&(1..=1_001).map(of_service).collect::<Vec<_>>());
     replica.flush();
     let found =
-        reader(&replica.store, TENANT).values(&[Field::Service], &Filter::EVERY_SPAN, Window::ALL, 2_000);
+        reader(&replica.store, TENANT).values(&[Field::Service], &Filter::EVERY_RECORD, Window::ALL, 2_000);
     assert_eq!(found.unwrap().0.len(), 1_001);
 }
 
@@ -220,7 +221,7 @@ fn watermarks_follow_age_and_disk_bytes() {
         (None, None)
     );
     assert_eq!(
-        (replica.find(&Filter::EVERY_SPAN), store.tenants()),
+        (replica.find(&Filter::EVERY_RECORD), store.tenants()),
         (vec![4, 3], vec![TENANT.to_owned()])
     );
     replica.expire(store.watermark_for_bytes(0).unwrap());
@@ -279,7 +280,10 @@ fn compaction_keeps_files_few_and_within_their_limit() {
         "{sizes:?}"
     );
     assert!(replica.files("QRFP").len() <= 8);
-    assert_eq!(replica.find(&Filter::EVERY_SPAN), Vec::from_iter((1..=200).rev()));
+    assert_eq!(
+        replica.find(&Filter::EVERY_RECORD),
+        Vec::from_iter((1..=200).rev())
+    );
 }
 
 #[test]

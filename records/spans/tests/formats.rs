@@ -4,13 +4,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use proptest::prelude::{any, proptest};
+use quorate_attribute::{Attribute, Test, Value, Window};
 use quorate_golden as golden;
 use quorate_records::{
     Checkpoint, Command, Extension, Options, PartOutcome, Signal, Store, StoreError, encode_entry,
 };
-use quorate_span::{
-    Attribute, Event, Field, Filter, Kind, Link, Scope, Span, SpanId, Status, Test, TraceId, Value, Window,
-};
+use quorate_span::{Event, Field, Filter, Kind, Link, Scope, Span, SpanId, Status, TraceId};
 use quorate_span_store::{SPANS, Spans, Wanted, decode_spans, encode_spans, stored_filter};
 
 use crate::random::Random;
@@ -48,7 +47,7 @@ fn nesting_is_bounded() {
     replica.write(&with(nested(65, 1.into())));
     assert_eq!(replica.trace(1), with(nested(64, Value::Empty)));
     for (depth, outcomes) in [(129, vec![PartOutcome::Malformed]), (128, vec![])] {
-        let filter = (1..depth).fold(Filter::EVERY_SPAN, |filter, _| Filter::Any(vec![filter]));
+        let filter = (1..depth).fold(Filter::EVERY_RECORD, |filter, _| Filter::Any(vec![filter]));
         let (tenant, window) = (TENANT.into(), Window::ALL);
         assert_eq!(
             replica.apply(&Command::Delete {
@@ -160,7 +159,7 @@ fn a_deletion_with_a_negation_is_that_of_its_golden_file() {
     let replica = Replica::new(small());
     replica.write(&examples());
     replica.apply(&command);
-    assert_eq!(replica.find(&Filter::EVERY_SPAN), [3]);
+    assert_eq!(replica.find(&Filter::EVERY_RECORD), [3]);
 }
 
 #[test]
@@ -209,7 +208,7 @@ fn answers(store: &Store) -> [Result<String, StoreError>; 4] {
             .trace(TraceId(1), 9, usize::MAX)
             .map(|found| format!("{found:?}")),
         reader
-            .values(&[Field::Service], &Filter::EVERY_SPAN, Window::ALL, 9)
+            .values(&[Field::Service], &Filter::EVERY_RECORD, Window::ALL, 9)
             .map(|found| format!("{found:?}")),
         store.checksum().map(|found| format!("{found:?}")),
     ]

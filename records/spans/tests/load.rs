@@ -4,10 +4,9 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use quorate_allocations::peak_of;
+use quorate_attribute::{Attribute, Comparison, Stream, Test, Window};
 use quorate_records::{Command, Options};
-use quorate_span::{
-    Attribute, Comparison, Field, Filter, Kind, Scope, Span, SpanId, Status, Stream, Test, TraceId, Window,
-};
+use quorate_span::{Field, Filter, Kind, Scope, Span, SpanId, Status, TraceId};
 use quorate_span_store::{Reader, Spans, TraceLimits, Wanted};
 
 use crate::random::Random;
@@ -183,7 +182,7 @@ fn manual_measure_writes_and_searches() {
     );
     let began = Instant::now();
     reader(store, TENANT)
-        .values(&[Field::Service], &Filter::EVERY_SPAN, Window::ALL, 100)
+        .values(&[Field::Service], &Filter::EVERY_RECORD, Window::ALL, 100)
         .unwrap();
     println!("services: {:?}", began.elapsed());
     for filter in [
@@ -207,7 +206,7 @@ fn manual_measure_writes_and_searches() {
 }
 
 fn measure_scans(reader: &Reader) {
-    let (mut seconds, every_span, all) = ([0.0; 5], Filter::EVERY_SPAN, Window::ALL);
+    let (mut seconds, every_span, all) = ([0.0; 5], Filter::EVERY_RECORD, Window::ALL);
     let candidates = reader.candidates(&every_span, all).map(|found| found.unwrap().1);
     let ids: Vec<TraceId> = timed(&mut seconds[0], || candidates.collect());
     let limits = TraceLimits {

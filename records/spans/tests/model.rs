@@ -9,9 +9,10 @@ use std::sync::atomic::Ordering::Relaxed;
 use bytes::Bytes;
 use proptest::prelude::{ProptestConfig, any, proptest};
 use quorate_archive::{Archivable, Prepared};
+use quorate_attribute::{RecordField, Value, ValueRef, Window, find};
 use quorate_memory_archive::MemoryArchive;
 use quorate_records::{Arrival, Checkpoint, Command, Extension, Options, PartOutcome, Store, encode_entry};
-use quorate_span::{Field, Filter, Scope, Span, Status, TraceId, Value, ValueRef, Window, find};
+use quorate_span::{Field, Filter, Scope, Span, Status, TraceId};
 use quorate_span_store::{SPANS, Spans, TraceLimits, Wanted, stored_filter};
 
 use crate::random::{Random, TRACES, trace_id};
@@ -274,10 +275,10 @@ impl Model {
     fn check_scan(&self, store: &Store, random: &mut Random) {
         let (tenant, filter, window) = (random.pick(&TENANTS), random.filter(0), random.window());
         let (filter, fields) = (
-            random.pick(&[filter, Filter::EVERY_SPAN]),
+            random.pick(&[filter, Filter::EVERY_RECORD]),
             random.some(3, Random::field),
         );
-        let mut spans = self.matching(tenant, &Filter::EVERY_SPAN, window);
+        let mut spans = self.matching(tenant, &Filter::EVERY_RECORD, window);
         let key = |span: &Span| (span.trace_id, span.span_id, span.start_ns, span.kind);
         spans.sort_by_key(|span| (key(span), Reverse(span.duration_ns)));
         spans.dedup_by_key(|span| key(span));
@@ -381,7 +382,7 @@ impl Model {
         });
         assert_lists(reader.keys(&filter, window, 1_000).unwrap(), keys);
         let any_fields = (vec![random.field(), random.field()], filter);
-        for (fields, filter) in [any_fields, (vec![Field::Service], Filter::EVERY_SPAN)] {
+        for (fields, filter) in [any_fields, (vec![Field::Service], Filter::EVERY_RECORD)] {
             let spans = self.matching(tenant, &filter, window);
             let values = spans
                 .iter()

@@ -2,11 +2,9 @@
 
 use std::sync::Arc;
 
+use quorate_attribute::{Attribute, Comparison, Stream, Test, Text, Value, Window};
 use quorate_series::GoRegex;
-use quorate_span::{
-    Attribute, Comparison, Event, Field, Filter, Kind, Link, Scope, Span, SpanId, Status, Stream, Test, Text,
-    TraceId, Value, Window,
-};
+use quorate_span::{Event, Field, Filter, Kind, Link, Scope, Span, SpanId, Status, TraceId};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 

@@ -4,8 +4,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use quorate_attribute::{Attribute, Stream, Window};
 use quorate_records::{Command, Options, PartOutcome, Position, Snapshot, Store, StoreError, encode_entry};
-use quorate_span::{Attribute, Filter, Span, SpanId, Stream, TraceId, Window};
+use quorate_span::{Filter, Span, SpanId, TraceId};
 use quorate_span_store::{Reader, SPANS, encode_part, stored_filter};
 use tempfile::TempDir;
 

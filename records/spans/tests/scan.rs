@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use quorate_attribute::Window;
 use quorate_records::{Options, StoreError};
-use quorate_span::{Filter, Span, TraceId, Window};
+use quorate_span::{Filter, Span, TraceId};
 use quorate_span_store::Reader;
 
 use crate::replica::{Replica, TENANT, reader, small, span};
@@ -33,7 +34,7 @@ fn a_long_scan_counts_final_copies_once_and_forgets_those_behind_it() {
         noted.fetch_max(bytes, Ordering::Relaxed);
         true
     }));
-    let scanned = reader.scan(&Filter::EVERY_SPAN, Window::ALL, &[], &mut |batch| {
+    let scanned = reader.scan(&Filter::EVERY_RECORD, Window::ALL, &[], &mut |batch| {
         batch
             .durations_ns
             .iter()
@@ -44,7 +45,7 @@ fn a_long_scan_counts_final_copies_once_and_forgets_those_behind_it() {
     let peak = peak.load(Ordering::Relaxed);
     assert!((100_000..2_000_000).contains(&peak), "{peak}");
     let refused = Reader::new(of_tenant().reserving(|bytes| bytes < 100_000));
-    let scanned = refused.scan(&Filter::EVERY_SPAN, Window::ALL, &[], &mut |_| Ok(()));
+    let scanned = refused.scan(&Filter::EVERY_RECORD, Window::ALL, &[], &mut |_| Ok(()));
     assert!(matches!(scanned, Err(StoreError::Stopped)));
 }
 

@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
+use quorate_attribute::Attribute;
 use quorate_records::{Options, Position, Store, StoreError, verify_directory};
-use quorate_span::{Attribute, Span, TraceId};
+use quorate_span::{Span, TraceId};
 use quorate_span_store::SPANS;
 
 use crate::random::Random;
@@ -23,7 +24,7 @@ fn large() -> Replica {
     let (replica, mut random) = (Replica::new(Options::default()), Random::new(1));
     let noisy = |id| {
         let noise = (0..1_024).flat_map(|_| random.below(u64::MAX).to_le_bytes());
-        let value = quorate_span::Value::Bytes(Vec::from_iter(noise).into());
+        let value = quorate_attribute::Value::Bytes(Vec::from_iter(noise).into());
         Span {
             attributes: vec![Attribute::new("noise", value)],
             ..span(1, id)

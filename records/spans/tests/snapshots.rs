@@ -60,7 +60,7 @@ fn a_snapshot_with_a_missing_or_changed_chunk_leaves_the_state_alone() {
         let written = chunks.iter().try_for_each(|chunk| install.write(chunk));
         let finished = written.and_then(|()| install.finish(at(3), Bytes::new()));
         assert!(matches!(finished, Err(StoreError::Snapshot(_))), "{finished:?}");
-        assert_eq!(receiver.find(&Filter::EVERY_SPAN), [9]);
+        assert_eq!(receiver.find(&Filter::EVERY_RECORD), [9]);
     }
     let (mut first, _second) = (
         receiver.store.begin_install().unwrap(),
@@ -102,7 +102,7 @@ fn a_backup_reuses_sections_and_is_restored_at_term_0() {
         receiver.store.durable(),
         (Some(position), Some(Bytes::from("new")))
     );
-    assert_eq!(receiver.find(&Filter::EVERY_SPAN), [5, 4, 3, 2, 1]);
+    assert_eq!(receiver.find(&Filter::EVERY_RECORD), [5, 4, 3, 2, 1]);
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn an_install_voids_a_compaction_that_has_begun() {
     };
     assert!(!receiver.store.compact(&install).unwrap() && once.is_completed());
     assert_eq!(receiver.files("QRGN").len(), 1);
-    assert_eq!(receiver.reopen().find(&Filter::EVERY_SPAN), [9]);
+    assert_eq!(receiver.reopen().find(&Filter::EVERY_RECORD), [9]);
 }
 
 #[test]
@@ -127,9 +127,9 @@ fn a_large_block_is_sent_in_chunks() {
     let noise: Vec<u8> = (0..100_000u32)
         .flat_map(|seed| xxhash_rust::xxh3::xxh3_128(&seed.to_le_bytes()).to_le_bytes())
         .collect();
-    large.attributes.push(quorate_span::Attribute::new(
+    large.attributes.push(quorate_attribute::Attribute::new(
         "k",
-        quorate_span::Value::Bytes(noise.into()),
+        quorate_attribute::Value::Bytes(noise.into()),
     ));
     sender.write(std::slice::from_ref(&large));
     sender.flush();

@@ -4,8 +4,8 @@
 //! * An [id](super::ids) has a key for six of its bytes at every eleventh place, so each
 //!   16 bytes of it include one of these.
 
+use quorate_attribute::Test;
 use quorate_fault::mutant;
-use quorate_span::Test;
 
 use super::ids::{MIN_ID_BYTES, each_id, each_id_of_table, has_letter};
 use super::variables::Texts;

@@ -1,7 +1,7 @@
 //! Tests the texts of a table. A substring is first looked for in the templates, which often decides.
 
 use memchr::memmem::Finder;
-use quorate_span::{Test, ValueRef};
+use quorate_attribute::{Test, ValueRef};
 
 use super::keys::may_be_variable;
 use super::templates::Templates;

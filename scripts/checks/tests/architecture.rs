@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use crate::crates::{IMPORTS, PREFIX, folder_of, items, members, metadata, text};
+use crate::crates::{IMPORTS, folder_of, items, members, metadata, text};
+use crate::repository::shown;
 
 /// Who may name certain crates of others (a trailing `*` stands for any ending).
 const ONLY: &[(&str, &[&str])] = &[
@@ -31,6 +32,7 @@ const ONLY: &[(&str, &[&str])] = &[
             "replica",
             "cluster",
             "controllers",
+            "routing",
             "transport",
             "testbed",
             "access",
@@ -150,10 +152,11 @@ const SYNCHRONOUS: &[&str] = &[
     "shard-format",
     "label-index",
     "storage",
+    "attribute",
     "span",
     "records",
     "span-store",
-    "search",
+    "traceql",
     "ingest",
     "promql",
     "query",
@@ -173,44 +176,78 @@ fn matches(pattern: &str, name: &str) -> bool {
     }
 }
 
-#[test]
-fn crates_import_what_the_table_says() {
-    let metadata = metadata();
-    let members = members(&metadata);
-    let mut above: BTreeSet<&str> = BTreeSet::new();
-    for (folder, imports) in IMPORTS.iter() {
-        let package = members
-            .get(folder)
-            .unwrap_or_else(|| panic!("there is no crate {folder}"));
-        let names = items(package, "dependencies")
-            .iter()
-            .map(|dependency| text(dependency, "name"));
-        let found: BTreeSet<&str> = names.filter_map(|name| name.strip_prefix(PREFIX)).collect();
-        assert_eq!(found, imports.iter().copied().collect(), "{folder}");
-        assert!(
-            found.is_subset(&above),
-            "{folder} imports a crate that stands below it"
-        );
-        above.insert(folder);
-    }
-    assert_eq!(above, members.keys().copied().collect());
-}
-
 /// Our crates that a crate imports, directly or through others.
 fn reached_from(name: &str) -> BTreeSet<&'static str> {
-    let (_, imports) = IMPORTS.iter().find(|(row, _)| *row == name).unwrap();
-    let below = imports.iter().flat_map(|import| reached_from(import));
-    imports.iter().copied().chain(below).collect()
+    let mut reached = BTreeSet::new();
+    let mut todo = Vec::from_iter(&IMPORTS[name]);
+    while let Some(import) = todo.pop() {
+        if reached.insert(import.as_str()) {
+            todo.extend(&IMPORTS[import]);
+        }
+    }
+    reached
+}
+
+/// Cargo allows a cycle through the dependencies of tests, and then compiles a crate twice.
+#[test]
+fn crates_import_each_other_in_no_cycle() {
+    assert!(reached_from("node").contains("series"));
+    for name in IMPORTS.keys() {
+        assert!(
+            !reached_from(name).contains(name.as_str()),
+            "{name} imports itself"
+        );
+    }
+}
+
+/// The folders at the top of the tree, from the lowest to the highest. Those of one layer may import each other.
+const LAYERS: &[&[&str]] = &[
+    &["model", "proto"],
+    &["lib", "query"],
+    &["ring", "raft-log", "storage", "records", "ingest", "alerting"],
+    &["client"],
+    &["node", "cli"],
+    &["jepsen-like-tests", "bench", "scripts"],
+];
+
+/// The layer of a crate. Those of `test-support` have none, because the tests of all layers import them.
+fn layer_of(name: &str) -> Option<usize> {
+    let folder = shown(&folder_of(name));
+    let top = folder.split('/').next().unwrap();
+    let layer = LAYERS.iter().position(|layer| layer.contains(&top));
+    assert!(layer.is_some() || top == "test-support", "add {top} to LAYERS");
+    layer
+}
+
+#[test]
+fn imports_run_downwards() {
+    for (name, imports) in IMPORTS.iter() {
+        let Some(layer) = layer_of(name) else { continue };
+        for import in imports {
+            assert!(
+                layer_of(import) <= Some(layer),
+                "{name} imports {import}, which is above it"
+            );
+        }
+    }
+}
+
+/// What spans and lines share is in `attribute`.
+#[test]
+fn lines_and_the_store_of_records_do_not_depend_on_spans() {
+    for name in ["line", "logql", "records", "line-store"] {
+        assert!(!reached_from(name).contains("span"), "{name}");
+    }
 }
 
 /// Only the program imports `cli`, and `cli` uses only those crates of `node` that run no server.
 #[test]
 fn the_server_and_the_commands_do_not_import_each_other() {
     for (name, imports) in IMPORTS.iter() {
-        assert!(!imports.contains(&"cli") || *name == "node", "{name} imports cli");
+        assert!(!imports.contains("cli") || name == "node", "{name} imports cli");
         for own in ["agent", "dev", "terminal", "transfer"] {
-            let is_command = ["cli", "dev", "transfer"].contains(name);
-            assert!(!imports.contains(&own) || is_command, "{name} imports {own}");
+            let is_command = ["cli", "dev", "transfer"].contains(&name.as_str());
+            assert!(!imports.contains(own) || is_command, "{name} imports {own}");
         }
     }
     let reached = reached_from("cli");
@@ -312,8 +349,8 @@ fn synchronous_crates_link_no_runtime() {
 #[test]
 fn modules_have_names_that_say_something() {
     let mut files = 0;
-    for (folder, _) in IMPORTS.iter() {
-        assert!(!VAGUE.contains(folder));
+    for folder in IMPORTS.keys() {
+        assert!(!VAGUE.contains(&folder.as_str()));
         let mut todo = vec![folder_of(folder)];
         while let Some(path) = todo.pop() {
             let stem = path

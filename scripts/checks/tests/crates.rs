@@ -1,4 +1,4 @@
-//! Our crates: what each may import, and what Cargo says of them.
+//! Our crates: what each imports, and what Cargo says of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -9,15 +9,21 @@ use serde_json::Value;
 
 use crate::repository::cargo_metadata;
 
-pub(crate) const PREFIX: &str = "quorate-";
+const PREFIX: &str = "quorate-";
 
-/// The rows of `imports.txt`: each crate, and those that it imports.
-pub(crate) static IMPORTS: LazyLock<Vec<(&str, Vec<&str>)>> = LazyLock::new(|| {
-    let rows = include_str!("../imports.txt")
-        .lines()
-        .filter(|line| !line.starts_with('#'));
-    rows.map(|row| row.split_once(':').unwrap())
-        .map(|(name, imports)| (name, imports.split_whitespace().collect()))
+/// Each of our crates, and those of ours that its code, its tests and its build script import.
+pub(crate) static IMPORTS: LazyLock<BTreeMap<String, BTreeSet<String>>> = LazyLock::new(|| {
+    let imports_of = |package| {
+        let dependencies = items(package, "dependencies").iter();
+        dependencies
+            .filter_map(|dependency| text(dependency, "name").strip_prefix(PREFIX))
+            .map(str::to_owned)
+            .collect()
+    };
+    let metadata = cargo_metadata(&["--no-deps"]);
+    let members = members(&metadata).into_iter();
+    members
+        .map(|(name, package)| (name.to_owned(), imports_of(package)))
         .collect()
 });
 

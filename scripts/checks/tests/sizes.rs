@@ -48,7 +48,7 @@ fn crates_and_functions_of_the_program_stay_small() {
     let example = "fn a();\npub async fn b(\n) {\n    if c {\n    }\n}\n";
     assert_eq!(functions(example), [("fn a();", 1), ("pub async fn b(", 5)]);
     let mut large = Vec::new();
-    for (name, _) in IMPORTS.iter().filter(|(name, _)| !TOOLS.contains(name)) {
+    for name in IMPORTS.keys().filter(|name| !TOOLS.contains(&name.as_str())) {
         let sources = sources(&folder_of(name).join("src"));
         let lines: usize = sources.iter().map(|(_, code)| code.lines().count()).sum();
         if lines > MAX_CRATE_LINES {

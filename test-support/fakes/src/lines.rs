@@ -4,13 +4,13 @@ use std::collections::{BTreeSet, VecDeque};
 
 use parking_lot::Mutex;
 use quorate_api::{ApiError, Caller, Change, ReadOptions};
+use quorate_attribute::{Text, Window};
 use quorate_line::{Direction, Entry, Label};
 use quorate_logql::Times;
 use quorate_promql::value::Value;
 use quorate_records_api::{
     Arrived, LineApi, LinePage, LineSearch, LineSelection, Listed, PendingErasure, Reply, Scanned,
 };
-use quorate_span::{Text, Window};
 
 /// What each page and each metric query has read.
 pub const SCANNED: Scanned = Scanned { lines: 7, bytes: 70 };

@@ -4,15 +4,13 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use quorate_api::{ApiError, Caller, Change, ReadLevel, ReadOptions};
+use quorate_attribute::{Attribute, RecordField, SERVICE_NAME, Stream, Text, Value, ValueRef, Window};
 use quorate_ingest::spans::{DecodedSpans, SpanLimits};
 use quorate_proto::ErrorCode;
 use quorate_records_api::{Deletion, Listed, Reply, Selection, Trace, TraceApi};
-use quorate_search::{Exemplar, LabelValue, MetricsQuery, MetricsResult, Series};
-use quorate_search::{Found, MatchedSpan, Plan, Query, Search, SearchResult, SpanSet, summarize};
-use quorate_span::{
-    Attribute, Event, Field, Kind, Link, SERVICE_NAME, Scope, Span, SpanId, Status, Stream, Text, TraceId,
-    Value, ValueRef, Window,
-};
+use quorate_span::{Event, Field, Kind, Link, Scope, Span, SpanId, Status, TraceId};
+use quorate_traceql::{Exemplar, LabelValue, MetricsQuery, MetricsResult, Series};
+use quorate_traceql::{Found, MatchedSpan, Plan, Query, Search, SearchResult, SpanSet, summarize};
 
 /// The trace of [`spans`].
 pub const ID: TraceId = TraceId(0xab);

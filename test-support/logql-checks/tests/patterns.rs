@@ -1,11 +1,11 @@
 //! Patterns of lines.
 
 use proptest::prelude::*;
+use quorate_attribute::Window;
 use quorate_line::Line;
 use quorate_line::matches;
 use quorate_logql::{MAX_PATTERNS, PatternCounter, PatternSteps, Patterns, QueryError, parse_lines};
 use quorate_logql_checks::{batch, entries, line};
-use quorate_span::Window;
 
 const ALL: &str = "{service_name!=\"\"}";
 /// Each line has a step of its own, which shows under which pattern it was counted.

@@ -2,11 +2,12 @@
 
 use proptest::prelude::*;
 use proptest::sample::select;
+use quorate_attribute::Filter;
+use quorate_attribute::{Test, Value};
 use quorate_line::matches;
 use quorate_line::{LineField, LineFilter};
 use quorate_logql::parse_lines;
 use quorate_logql_checks::{entries, line};
-use quorate_span::{Filter, Test, Value};
 
 fn shown(filter: &LineFilter) -> String {
     let joined =

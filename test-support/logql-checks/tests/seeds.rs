@@ -5,7 +5,10 @@ use proptest::sample::{Index, select};
 use quorate_logql_checks::check;
 
 fn seeds() -> Vec<Vec<u8>> {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../logql/fuzz/seeds/logql-query");
+    let folder = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../query/logql/fuzz/seeds/logql-query"
+    );
     let mut paths: Vec<_> = std::fs::read_dir(folder)
         .unwrap()
         .map(|file| file.unwrap().path())

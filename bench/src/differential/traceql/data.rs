@@ -4,7 +4,8 @@
 
 use std::sync::Arc;
 
-use quorate_span::{Attribute, Event, Kind, Link, Span, SpanId, Status, Stream, TraceId, Value};
+use quorate_attribute::{Attribute, Stream, Value};
+use quorate_span::{Event, Kind, Link, Span, SpanId, Status, TraceId};
 
 use crate::random::Random;
 use crate::spans::trace_id;

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use quorate_attribute::{Test, Window};
 use quorate_line::{Direction, Entry, Line, LineField, LineFilter, LineStream, SERVICE_NAME};
 use quorate_line_store::{LINES, Lines, PageRequest, Place, line_table, stored_filter, unchanged};
 use quorate_records::field::Filter as StoredFilter;
 use quorate_records::{Result, Signal, Store, TableBuilder};
-use quorate_span::{Test, Window};
 
 use super::record::{Choice, SHADES, Shown, SimulatedSignal, TENANTS, name_of, shade_of, time_ns_of};
 

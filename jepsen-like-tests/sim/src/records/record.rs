@@ -3,9 +3,9 @@
 use std::fmt::Debug;
 use std::ops::Range;
 
+use quorate_attribute::{Filter, Window};
 use quorate_records::field::Filter as StoredFilter;
 use quorate_records::{Result, Signal, Store, TableBuilder};
-use quorate_span::{Filter, Window};
 
 use crate::random::Random;
 

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use quorate_attribute::Attribute;
 use quorate_records::field::Filter as StoredFilter;
 use quorate_records::{Result, Signal, Store, TableBuilder};
-use quorate_span::{Attribute, Field, Filter, Scope, Span, SpanId, TraceId};
+use quorate_span::{Field, Filter, Scope, Span, SpanId, TraceId};
 use quorate_span_store::{Reader, SPANS, Spans, Wanted, span_table, stored_filter};
 
 use super::record::{Choice, Shown, SimulatedSignal, name_of, shade_of, time_ns_of};

@@ -1,9 +1,9 @@
 //! What every frontend checks and records when a client deletes spans or lines.
 
 use quorate_api::ApiError;
+use quorate_attribute::Window;
 use quorate_proto::ErrorCode;
 use quorate_records_api::Deletion;
-use quorate_span::Window;
 
 /// The most traces that one deletion may name.
 const MAX_DELETED_TRACES: usize = 1_000;
@@ -34,7 +34,7 @@ pub(crate) fn spans_in_words(deletion: &Deletion, tenant: &str) -> Result<String
             }
             Ok(format!("delete traces of tenant {tenant}: {}", named.join(" ")))
         }
-        Deletion::Matching(query, window) => match quorate_search::span_filter(query) {
+        Deletion::Matching(query, window) => match quorate_traceql::span_filter(query) {
             Ok(_) => query_in_words("spans", tenant, query, *window),
             Err(error) => refuse(error.to_string()),
         },

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_api::ApiError;
 use quorate_api::limits::{MAX_SPANS_PER_SECOND, SPAN_RETENTION};
+use quorate_attribute::{Comparison, Stream, Test, Value, ValueRef, Window};
 use quorate_cluster::level;
-use quorate_read::ReadKind;
 use quorate_record_groups::{GroupSignal, SignalConfig, SignalSpec, read_error};
 use quorate_records::field::{EVERY_RECORD, Field, FieldRef, Filter, Place, SERVICE, VisitField};
 use quorate_records::select::selected;
@@ -15,8 +15,8 @@ use quorate_records::{
     FieldKeys, Items, Lookup, Numbers, Order, Reader, Result, RowDecoder, Signal, Store, Table, TableBuilder,
     decode_message, encode_part,
 };
+use quorate_routing::ReadKind;
 use quorate_runtime::QueueOptions;
-use quorate_span::{Comparison, Stream, Test, Value, ValueRef, Window};
 use xxhash_rust::xxh3::xxh3_128;
 
 const BODY_PROPERTY: usize = 1;

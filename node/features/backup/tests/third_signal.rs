@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::BoxFuture;
 use quorate_api::{BackupApi as _, Caller, Change, ReadOptions};
 use quorate_archive::NoArchive;
+use quorate_attribute::{Attribute, SERVICE_NAME, Stream};
 use quorate_backup::Backups;
 use quorate_backup::restore::Download;
 use quorate_backup_store::{BackupStore, Choice};
@@ -19,13 +20,13 @@ use quorate_fakes::Fake;
 use quorate_metrics::Metrics;
 use quorate_proto::v1::StartBackupRequest;
 use quorate_raft_log::{GroupId, LogKey};
-use quorate_read::{QueryMemory, ReplicaPolicy, Router};
+use quorate_read::QueryMemory;
 use quorate_record_groups::{
     GroupSignal as _, NodeLogs, NodeServices, Placement, Purpose, RecordGroups, store_of,
 };
 use quorate_records::Store;
+use quorate_routing::{ReplicaPolicy, Router};
 use quorate_runtime::{Bound, SystemClock, next_tick};
-use quorate_span::{Attribute, SERVICE_NAME, Stream};
 use quorate_testbed::{LIMIT, Node, Testbed, until};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;

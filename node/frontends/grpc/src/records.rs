@@ -2,8 +2,8 @@
 
 use prost::Message;
 use quorate_api::ApiError;
+use quorate_attribute::Window;
 use quorate_proto::ErrorCode;
-use quorate_span::Window;
 use tonic::{Response, Status};
 
 /// The largest response. It is half of what the client accepts by default.

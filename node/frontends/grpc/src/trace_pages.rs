@@ -4,8 +4,8 @@ use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::ListTraceIdsResponse;
 use quorate_records_api::{SearchPosition, SpanPosition};
-use quorate_search::SearchResult;
 use quorate_span::{Kind, Span, SpanId, TraceId};
+use quorate_traceql::SearchResult;
 
 /// Reads a token, which is empty or has two numbers.
 fn numbers(token: &[u8]) -> Result<Option<(u64, u128)>, ApiError> {
@@ -81,7 +81,7 @@ pub(super) fn id_page(
 
 #[cfg(test)]
 mod tests {
-    use quorate_search::{Found, TraceSummary};
+    use quorate_traceql::{Found, TraceSummary};
 
     use super::*;
 

@@ -1,14 +1,15 @@
 //! `quorate.v1.Traces`: reads, deletes and restores traces.
 
 use quorate_api::ApiError;
+use quorate_attribute::Attribute;
 use quorate_ingest::spans::{SpanFormat, encode_protobuf};
 use quorate_proto::v1::traces_server::Traces;
 use quorate_proto::v1::{self, search_traces_request};
 use quorate_proto::{DEFAULT_TENANT, ErrorCode, NO_BACKUP_HEADER};
 use quorate_records_api::{Deletion, MAX_TRACES, Trace};
 use quorate_runtime::{Clock as _, SystemClock, off_worker};
-use quorate_search::{Found, MetricsQuery, Query, Search, Series, SimpleQuery, SpanSet, Step};
-use quorate_span::{Attribute, IdError, TraceId};
+use quorate_span::{IdError, TraceId};
+use quorate_traceql::{Found, MetricsQuery, Query, Search, Series, SimpleQuery, SpanSet, Step};
 use tonic::{Request, Response, Status};
 
 use super::Frontend;

@@ -1,12 +1,12 @@
 //! The interface between frontends and the groups that store log lines.
 
 use quorate_api::{ApiError, Caller, Change, ReadOptions, parsing};
+use quorate_attribute::{Text, Window};
 use quorate_ingest::lines::{DecodedLines, LineLimits};
 use quorate_line::{Direction, Entry, Label};
 use quorate_logql::{PatternSteps, Patterns, QueryError, Times};
 use quorate_promql::value::Value;
 use quorate_proto::ErrorCode;
-use quorate_span::{Text, Window};
 use serde::{Deserialize, Serialize};
 
 use crate::reply::{Listed, Reply, Restored};

@@ -1,11 +1,12 @@
 //! The interface between frontends and the groups that store spans.
 
 use quorate_api::{ApiError, Caller, Change, ReadOptions};
+use quorate_attribute::{Text, Value, Window};
 use quorate_ingest::spans::{DecodedSpans, SpanLimits};
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::{SetSpanMetricsSettingsRequest, SpanMetricsSettings};
-use quorate_search::{MetricsQuery, MetricsResult, Search, SearchResult};
-use quorate_span::{Field, Kind, Scope, Span, SpanId, Text, TraceId, Value, Window};
+use quorate_span::{Field, Kind, Scope, Span, SpanId, TraceId};
+use quorate_traceql::{MetricsQuery, MetricsResult, Search, SearchResult};
 use serde::{Deserialize, Serialize};
 
 use crate::reply::{Listed, Reply, Restored};
@@ -28,7 +29,7 @@ pub struct Trace {
 
 /// The start, id and kind of a span, by which the spans of a trace are ordered.
 pub type SpanPosition = (u64, SpanId, Kind);
-/// The [time](quorate_search::Found::time_ns) and id of a trace. A search returns traces by descending position.
+/// The [time](quorate_traceql::Found::time_ns) and id of a trace. A search returns traces by descending position.
 pub type SearchPosition = (u64, TraceId);
 
 /// Which spans a list is made from.

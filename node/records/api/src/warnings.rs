@@ -1,6 +1,6 @@
 //! Says in words what a read of traces has left out.
 
-use quorate_search::{MAX_RESULT_BYTES, SearchResult};
+use quorate_traceql::{MAX_RESULT_BYTES, SearchResult};
 
 use crate::reply::{Listed, MAX_LISTED};
 use crate::traces::Trace;

@@ -15,6 +15,7 @@ use quorate_proto::ErrorCode;
 use quorate_query::part::PartAnswer;
 use quorate_query::source::SeriesCursor;
 use quorate_replica::{ShardReplica, Shards};
+use quorate_routing::{GroupRead, Holders, ReadKind, ReplicaPolicy, Router, Target};
 use quorate_runtime::{Bound, Clock as _, FairQueue, Permit, SystemClock};
 use quorate_series::{Labels, MatchOp, Matcher};
 use quorate_storage::{Changed, SelectLimits};
@@ -29,7 +30,6 @@ use super::queues::Queues;
 use super::remote;
 use super::remote_changes;
 use super::remote_extras;
-use super::routing::{self, GroupRead, Holders, ReadKind, ReplicaPolicy, Router, Target};
 use super::session::{Level, Session, ShardQuery};
 use super::tier::{Tier, due_until_ms};
 
@@ -208,7 +208,7 @@ impl Reader {
     /// Whether this node's own replica of a shard is read if it can be. It depends on `view` alone, so that a query
     /// decides alike from its start to its end, also while the shard moves.
     pub(super) fn reads_here(&self, view: &View, shard: u32) -> bool {
-        let is_preferred = |group| routing::is_preferred(group, &view.members, self.peers.own());
+        let is_preferred = |group| quorate_routing::is_preferred(group, &view.members, self.peers.own());
         self.options.policy == ReplicaPolicy::LocalFirst
             && view.groups.get(&shard).is_some_and(is_preferred)
             && !view.is_damaged(shard, self.peers.own())
@@ -465,7 +465,7 @@ impl Reader {
     fn open_replica(&self, shard: u32) -> Result<Arc<ShardReplica>, ApiError> {
         let (view, own) = (self.view()?, self.peers.own());
         let held = view.groups.get(&shard).and_then(|group| group.held_by(own));
-        let Some((replica, _)) = held.filter(|(_, role)| routing::serves(*role)) else {
+        let Some((replica, _)) = held.filter(|(_, role)| quorate_routing::serves(*role)) else {
             let message = format!("node {own} holds no voter of shard {shard}, which is moving; retry");
             return Err(ApiError::new(ErrorCode::StaleRing, message));
         };

@@ -7,12 +7,12 @@ use quorate_proto::ErrorCode;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{ReadShardRequest, ShardSeries};
 use quorate_query::source::{CURSOR_BYTES, SampleColumns, SeriesCursor, SourceError};
+use quorate_routing::Target;
 use quorate_series::Labels;
 
 use super::columns::{Packer, Unpacker, pack_histogram, samples_bytes, unpack_histogram};
 use super::memory::Received;
 use super::replica_request::{Head, request_replica};
-use super::routing::Target;
 use super::session::{Session, ShardQuery};
 
 /// A series that came from another node.

@@ -5,10 +5,10 @@ use quorate_cluster::Peers;
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::ReadChangesRequest;
 use quorate_proto::internal::peer_client::PeerClient;
+use quorate_routing::Target;
 use quorate_storage::Changed;
 
 use super::replica_request::{Head, request_replica};
-use super::routing::Target;
 use super::session::Session;
 
 /// Asks `target` for what has changed in its replica after an entry.

@@ -9,11 +9,11 @@ use quorate_proto::internal::{
     ExemplarSelection, FamilyMetadata, MatcherSet, MetadataSelection, ReadExtrasRequest, ReadExtrasResponse,
     ShardExemplar, ShardExemplars,
 };
+use quorate_routing::Target;
 use quorate_series::{Exemplar, Labels, Metadata, MetricType, SeriesExemplars};
 
 use super::extras::{ExtrasQuery, ShardExtras};
 use super::replica_request::{Head, request_replica};
-use super::routing::Target;
 use super::session::Session;
 
 /// Texts and labels after which a message is closed, in bytes.

@@ -6,10 +6,10 @@ use quorate_api::{ApiError, ShardRead};
 use quorate_cluster::{MAX_MESSAGE_BYTES, Peers, Purpose};
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::{ErrorCode, code_of};
+use quorate_routing::Target;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::routing::Target;
 use super::session::{Level, Session};
 
 /// The fields that every request has.

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use axum::extract::Request;
 use axum::response::Response;
 use quorate_api::{ApiError, Caller, ReadOptions};
+use quorate_attribute::Window;
 use quorate_backend::Apis;
 use quorate_http_server::app::App;
 use quorate_http_server::body;
@@ -17,7 +18,6 @@ use quorate_line::{Direction, Entry};
 use quorate_logql::Query;
 use quorate_proto::ErrorCode;
 use quorate_records_api::{LineSearch, Listed, MAX_LINES, MAX_LISTED, Scanned, parse_query, query_error};
-use quorate_span::Window;
 use schemars::JsonSchema;
 use serde::Serialize;
 

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use axum::extract::{Path, Request, State};
 use axum::response::Response;
 use quorate_api::ApiError;
+use quorate_attribute::Text;
 use quorate_http_server::app::App;
 use quorate_http_server::params::invalid;
 use quorate_line::{Direction, Entry, Label, LineBatch, LineStream};
 use quorate_logql::{Pipeline, json_path, parse_lines};
 use quorate_records_api::{LineSearch, query_error};
 use quorate_runtime::off_worker;
-use quorate_span::Text;
 use schemars::JsonSchema;
 use serde::Serialize;
 

@@ -2,12 +2,12 @@
 
 use axum::extract::{Request, State};
 use axum::response::Response;
+use quorate_attribute::Text;
 use quorate_http_server::app::App;
 use quorate_http_server::params::invalid;
 use quorate_logql::{LinePattern, MAX_PATTERNS, PatternSteps};
 use quorate_records_api::PatternSearch;
 use quorate_runtime::off_worker;
-use quorate_span::Text;
 use schemars::JsonSchema;
 use serde::Serialize;
 

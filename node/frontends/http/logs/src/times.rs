@@ -1,9 +1,9 @@
 //! Times, ranges and steps, as Loki reads them.
 
 use quorate_api::ApiError;
+use quorate_attribute::Window;
 use quorate_http_server::params::{Params, invalid};
 use quorate_records_api::NS_PER_MS;
-use quorate_span::Window;
 
 /// The most digits of a whole number that is read as seconds. A longer one is nanoseconds.
 pub(crate) const MAX_SECONDS_DIGITS: usize = 10;

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_api::{ApiError, parsing};
+use quorate_attribute::Window;
 use quorate_http_server::app::App;
 use quorate_http_server::escape::is_plain;
 use quorate_http_server::params::invalid;
@@ -16,7 +17,6 @@ use quorate_promql::value::{MatrixSeries, Value};
 use quorate_records_api::{LineSelection, Scanned};
 use quorate_series::quote::quote;
 use quorate_series::{Labels, Matcher};
-use quorate_span::Window;
 use schemars::JsonSchema;
 use serde::Serialize;
 

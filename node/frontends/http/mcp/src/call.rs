@@ -1,12 +1,12 @@
 //! What all tools share: the node, the caller, and the reading of times, steps and words to search for.
 
 use quorate_api::{ApiError, Caller};
+use quorate_attribute::Window;
 use quorate_backend::Apis;
 use quorate_config::time;
 use quorate_http_server::params::{MAX_POINTS, invalid, parse_duration_ms};
 use quorate_records_api::NS_PER_MS;
 use quorate_series::show_time_ms;
-use quorate_span::Window;
 
 const DEFAULT_RANGE_MS: i64 = 3_600_000;
 /// The year 2262, where nanoseconds end. Unix milliseconds that were meant as seconds are far beyond it.

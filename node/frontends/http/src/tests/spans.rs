@@ -2,9 +2,10 @@
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use quorate_attribute::Attribute;
 use quorate_ingest::DecodeLimits;
 use quorate_ingest::spans::{encode_json, encode_protobuf};
-use quorate_span::{Attribute, Event, Span, SpanId, TraceId};
+use quorate_span::{Event, Span, SpanId, TraceId};
 
 use super::*;
 

@@ -2,11 +2,11 @@
 
 mod clients;
 
+use quorate_attribute::Window;
 use quorate_ingest::spans::{SpanLimits, decode_json, decode_protobuf};
 use quorate_promql::value::{Value as Promql, VectorSample};
-use quorate_search::{Query, SimpleQuery};
 use quorate_series::Labels;
-use quorate_span::Window;
+use quorate_traceql::{Query, SimpleQuery};
 use serde_json::{Value, json};
 
 use super::*;
@@ -160,7 +160,7 @@ fn tempo_lists_tags_and_their_values() {
     let intrinsic = get("v2/search/tags")["scopes"][2].take();
     assert_eq!(
         intrinsic,
-        json!({"name": "intrinsic", "tags": quorate_search::INTRINSICS})
+        json!({"name": "intrinsic", "tags": quorate_traceql::INTRINSICS})
     );
     let typed = |tag: &str| get(&format!("v2/search/tag/{tag}/values"))["tagValues"][0].take();
     assert_eq!(

@@ -8,6 +8,7 @@ use axum::extract::Request;
 use axum::response::Response;
 use futures_util::{StreamExt as _, stream};
 use quorate_api::{ApiError, Caller, ReadOptions};
+use quorate_attribute::{Text, Window};
 use quorate_backend::Apis;
 use quorate_http_server::admission::PAGE_HEADER;
 use quorate_http_server::app::App;
@@ -19,8 +20,8 @@ use quorate_http_server::success::Success;
 use quorate_proto::ErrorCode;
 use quorate_records_api::warnings::{list_warning, search_warnings};
 use quorate_records_api::{Selection, Trace};
-use quorate_search::{Search, SearchResult};
-use quorate_span::{Field, Kind, Span, Text, TraceId, Window, separate_shared_ids};
+use quorate_span::{Field, Kind, Span, TraceId, separate_shared_ids};
+use quorate_traceql::{Search, SearchResult};
 
 use super::response::Protocol;
 

@@ -4,12 +4,12 @@ use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use quorate_api::ApiError;
+use quorate_attribute::Window;
 use quorate_http_server::app::{App, grant};
 use quorate_http_server::params::{MAX_TIME_MS, Params, invalid};
 use quorate_http_server::query_call::read_call;
 use quorate_http_server::response::failure;
 use quorate_records_api::Deletion;
-use quorate_span::Window;
 
 use super::parameters::trace_ids;
 

@@ -14,8 +14,8 @@ use quorate_http_server::success::Success;
 use quorate_promql::value::Value as PromqlValue;
 use quorate_proto::ErrorCode;
 use quorate_records_api::MAX_TRACES;
-use quorate_search::{Query, Search, SimpleQuery};
 use quorate_span::Kind;
+use quorate_traceql::{Query, Search, SimpleQuery};
 use serde_json::{Value, json};
 
 use super::call::{Call, Fetched, not_found, respond};

@@ -6,11 +6,10 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use quorate_attribute::{Attribute, SERVICE_NAME, Stream, Value, find};
 use quorate_records_api::Trace;
 use quorate_records_api::warnings::trace_warning;
-use quorate_span::{
-    Attribute, Event, Kind, SERVICE_NAME, Span, SpanId, Status, Stream, TraceId, Value, find,
-};
+use quorate_span::{Event, Kind, Span, SpanId, Status, TraceId};
 use serde::{Serialize, Serializer};
 use serde_json::{Value as Json, json};
 

@@ -10,8 +10,8 @@ use quorate_http_server::params::Params;
 use quorate_http_server::success::Success;
 use quorate_proto::ErrorCode;
 use quorate_records_api::warnings::{search_warnings, trace_warning};
-use quorate_search::{Query, Search, ServiceSummary, SimpleQuery, TraceSummary};
 use quorate_span::Kind;
+use quorate_traceql::{Query, Search, ServiceSummary, SimpleQuery, TraceSummary};
 use serde_json::{Value, json};
 
 use super::call::{Call, Fetched, not_found, respond};

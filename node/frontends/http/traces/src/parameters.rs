@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use quorate_api::ApiError;
+use quorate_attribute::Window;
 use quorate_http_server::params::{Params, invalid};
 use quorate_records_api::MAX_TRACES;
-use quorate_span::{IdError, TraceId, Window};
+use quorate_span::{IdError, TraceId};
 
 /// How an API writes times.
 #[derive(Debug, Clone, Copy)]

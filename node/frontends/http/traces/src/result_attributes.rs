@@ -5,8 +5,8 @@
 use std::collections::{HashMap, HashSet};
 use std::mem::discriminant;
 
-use quorate_search::Found;
-use quorate_span::{Attribute, Text, Value};
+use quorate_attribute::{Attribute, Text, Value};
+use quorate_traceql::Found;
 use serde_json::{Value as Json, json};
 
 use super::otlp::double;

@@ -84,7 +84,7 @@ mod tests {
                       a=-1 b=-0.5 c=false é"\=} d=-9223372036854775808 e=100000000000000000000.5"#;
         for tag in tags.split_whitespace().chain([tags]) {
             let query = traceql(tag, Some(1), Some(i64::MAX as u64)).unwrap();
-            let plan = quorate_search::Plan::new(&quorate_search::Query::TraceQl(query.clone()));
+            let plan = quorate_traceql::Plan::new(&quorate_traceql::Query::TraceQl(query.clone()));
             assert!(plan.is_ok(), "{query}: {:?}", plan.err());
         }
     }

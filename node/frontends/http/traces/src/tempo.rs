@@ -8,6 +8,7 @@ use axum::response::{IntoResponse, Response};
 use http::header::ACCEPT;
 use prost::Message as _;
 use quorate_api::ApiError;
+use quorate_attribute::{Attribute, SERVICE_NAME, Stream, UNKNOWN_SERVICE, find};
 use quorate_http_server::app::App;
 use quorate_http_server::params::{Params, invalid};
 use quorate_http_server::query_call::about;
@@ -16,8 +17,8 @@ use quorate_ingest::spans::encode_protobuf;
 use quorate_proto::ErrorCode;
 use quorate_records_api::warnings::{reach_warning, search_warnings, trace_warning};
 use quorate_runtime::off_worker;
-use quorate_search::{Found, Query, Search, SpanSet};
-use quorate_span::{Attribute, SERVICE_NAME, Span, Stream, UNKNOWN_SERVICE, find};
+use quorate_span::Span;
+use quorate_traceql::{Found, Query, Search, SpanSet};
 use serde_json::{Map, Value, json};
 
 use super::call::{Call, not_found, respond};

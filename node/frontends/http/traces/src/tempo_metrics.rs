@@ -8,7 +8,7 @@ use quorate_http_server::app::App;
 use quorate_http_server::params::{Params, invalid};
 use quorate_http_server::success::Success;
 use quorate_runtime::{Clock as _, SystemClock, off_worker};
-use quorate_search::{MAX_EXEMPLARS, MetricsQuery, MetricsResult, Step};
+use quorate_traceql::{MAX_EXEMPLARS, MetricsQuery, MetricsResult, Step};
 use serde::Serialize;
 
 use super::call::{Call, respond};

@@ -1,6 +1,6 @@
 //! The responses to Tempo's metrics queries. Grafana refuses any field that Tempo's messages lack.
 
-use quorate_search::{LabelValue, MetricsResult};
+use quorate_traceql::{LabelValue, MetricsResult};
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 
@@ -111,8 +111,8 @@ fn as_text<S: Serializer>(number: &u64, out: S) -> Result<S::Ok, S::Error> {
     out.collect_str(number)
 }
 
-fn labels(series: &quorate_search::Series) -> Vec<TempoLabel> {
-    let label = |(key, value): &(quorate_span::Text, LabelValue)| TempoLabel {
+fn labels(series: &quorate_traceql::Series) -> Vec<TempoLabel> {
+    let label = |(key, value): &(quorate_attribute::Text, LabelValue)| TempoLabel {
         key: key.to_string(),
         value: match value {
             LabelValue::Nil => TempoValue::Text("nil".to_owned()),
@@ -127,7 +127,7 @@ fn labels(series: &quorate_search::Series) -> Vec<TempoLabel> {
 
 fn response<S>(
     result: MetricsResult,
-    convert: impl Fn(quorate_search::Series) -> Option<S>,
+    convert: impl Fn(quorate_traceql::Series) -> Option<S>,
 ) -> TempoMetrics<S> {
     let message = (!result.warnings.is_empty()).then(|| result.warnings.join("; "));
     TempoMetrics {

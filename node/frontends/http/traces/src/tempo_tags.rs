@@ -6,14 +6,15 @@ use axum::extract::{Path, Request, State};
 use axum::response::Response;
 use percent_encoding::percent_decode_str;
 use quorate_api::ApiError;
+use quorate_attribute::Value;
 use quorate_http_server::app::App;
 use quorate_http_server::params::invalid;
 use quorate_http_server::success::Success;
 use quorate_proto::ErrorCode;
 use quorate_records_api::warnings::list_warning;
 use quorate_records_api::{Listed, Reply, Selection};
-use quorate_search::{INTRINSICS, parse_field};
-use quorate_span::{Field, Scope, Value};
+use quorate_span::{Field, Scope};
+use quorate_traceql::{INTRINSICS, parse_field};
 use serde_json::json;
 
 use super::call::{Call, respond};

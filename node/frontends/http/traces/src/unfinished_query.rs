@@ -53,7 +53,7 @@ mod tests {
             ),
         ] {
             assert_eq!(without_open_comparisons(query).as_deref(), Some(expected));
-            let plan = quorate_search::Plan::new(&quorate_search::Query::TraceQl(expected.into()));
+            let plan = quorate_traceql::Plan::new(&quorate_traceql::Query::TraceQl(expected.into()));
             assert!(plan.is_ok(), "{expected}");
         }
         for other in ["", "{", "))}", "{.a=1} > ({})", r#"{.a="=}"#] {

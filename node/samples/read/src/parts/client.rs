@@ -8,12 +8,12 @@ use quorate_proto::internal::EvaluatePartRequest;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_query::ast::functions::FunctionSpec;
 use quorate_query::part::PartAnswer;
+use quorate_routing::Target;
 use tonic::{Code, Response};
 
 use super::{PushDown, VERSION, VERSION_WITH_EXTENSIONS, message};
 use crate::columns::Unpacker;
 use crate::replica_request::{Head, request_replica};
-use crate::routing::Target;
 use crate::session::Session;
 
 /// Has `target` evaluate a part over its replica of `shard`. `None` if the series have to be read instead.

@@ -3,13 +3,13 @@
 use std::time::{Duration, Instant};
 
 use quorate_api::{ApiError, Caller};
+use quorate_attribute::Window;
 use quorate_line::{DETECTED_LEVEL, SERVICE_NAME};
 use quorate_logql::{LinePattern, PatternSteps, Times};
 use quorate_proto::ErrorCode;
 use quorate_query::value::Value;
 use quorate_records_api::{LineApi, PatternSearch};
 use quorate_series::quote::quote;
-use quorate_span::Window;
 
 use super::level::is_serious;
 use crate::diagnose::grid::Grid;

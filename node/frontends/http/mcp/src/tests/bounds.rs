@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use quorate_alerting::notify::{Silence, SilenceMatcher};
 use quorate_alerting::rules::{ActiveAlert, AlertState, Rule, RuleGroup, RuleKind};
+use quorate_attribute::Attribute;
 use quorate_fakes::lines::entry;
 use quorate_fakes::traces::{START_NS, spans};
 use quorate_promql::value::{MatrixSeries, Value as QueryValue, VectorSample};
 use quorate_records_api::{MAX_SPANS_OF_TRACE, Trace};
 use quorate_ruler_api::{LoadedGroup, LoadedRule, RulerResponse};
 use quorate_series::Labels;
-use quorate_span::{Attribute, Span, SpanId, Status};
+use quorate_span::{Span, SpanId, Status};
 
 use super::*;
 use crate::report::{List, Report};

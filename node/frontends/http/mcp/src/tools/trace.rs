@@ -4,16 +4,15 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 
 use quorate_api::{ApiError, ReadOptions};
+use quorate_attribute::{Attribute, Value as AttributeValue};
 use quorate_http_server::params::invalid;
 use quorate_proto::ErrorCode;
 use quorate_records_api::NS_PER_MS;
 use quorate_records_api::Trace;
 use quorate_records_api::warnings::trace_warning;
 use quorate_runtime::off_worker;
-use quorate_search::summarize;
-use quorate_span::{
-    Attribute, Event, IdError, Span, SpanId, Status, TraceId, Value as AttributeValue, separate_shared_ids,
-};
+use quorate_span::{Event, IdError, Span, SpanId, Status, TraceId, separate_shared_ids};
+use quorate_traceql::summarize;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};

@@ -3,7 +3,7 @@
 use quorate_api::{ApiError, ReadOptions};
 use quorate_http_server::query_call::about;
 use quorate_records_api::warnings::{reach_warning, search_warnings};
-use quorate_search::{Found, Query, Search};
+use quorate_traceql::{Found, Query, Search};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};

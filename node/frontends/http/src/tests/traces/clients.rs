@@ -1,7 +1,8 @@
 //! What Grafana's plugins and Jaeger's UI depend on.
 
-use quorate_search::Step;
-use quorate_span::{Attribute, Field, Scope};
+use quorate_attribute::Attribute;
+use quorate_span::{Field, Scope};
+use quorate_traceql::Step;
 
 use super::*;
 use quorate_fakes::traces::BARE;

@@ -1,0 +1,99 @@
+//! What a query asks of the store, and the form in which it gets lines.
+
+use std::sync::Arc;
+
+use quorate_attribute::{Filter, Text, ValueRef};
+
+use crate::line::{Label, Line, LineStream};
+
+/// What a [`LineFilter`] can test. All values are strings, and a test of something that is missing fails.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LineField {
+    /// The text.
+    Text,
+    /// A label of the stream.
+    Label(Text),
+    /// Structured metadata of the line, or that of its stream if the line has none of this name.
+    Metadata(Text),
+}
+
+/// A condition that the store evaluates exactly. Its index serves equality, and [`quorate_attribute::Test::Contains`] of the text.
+pub type LineFilter = Filter<LineField>;
+
+/// Whether a line passes a filter. This defines what the store's columns and index must agree with.
+pub fn matches(filter: &LineFilter, line: &Line) -> bool {
+    match filter {
+        Filter::All(filters) => filters.iter().all(|filter| matches(filter, line)),
+        Filter::Any(filters) => filters.iter().any(|filter| matches(filter, line)),
+        Filter::Not(filter) => !matches(filter, line),
+        Filter::Test(field, test) => {
+            let (wanted, lists) = match field {
+                LineField::Text => return test.passes(ValueRef::Text(&line.text)),
+                LineField::Label(name) => (name, [line.stream.labels(), &[]]),
+                LineField::Metadata(name) => (name, [&line.metadata[..], line.stream.metadata()]),
+            };
+            let mut pairs = lists.into_iter().flatten();
+            let first = pairs.find(|(name, _)| name == wanted);
+            first.is_some_and(|(_, value)| test.passes(ValueRef::Text(value)))
+        }
+    }
+}
+
+/// The columns that a query reads besides times and streams.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Needs {
+    /// Whether it reads the texts.
+    pub text: bool,
+    /// The names of the metadata that it reads; `None` for all.
+    pub metadata: Option<Vec<Text>>,
+}
+
+impl Needs {
+    /// All columns.
+    pub const ALL: Needs = Needs {
+        text: true,
+        metadata: None,
+    };
+}
+
+/// Some lines as columns. A column that the query doesn't [need](Needs) is empty.
+#[derive(Debug, Default)]
+pub struct LineBatch {
+    /// The time of each line, in nanoseconds since the Unix epoch. They are in no order.
+    pub times_ns: Vec<u64>,
+    /// The streams of the lines.
+    pub streams: Vec<Arc<LineStream>>,
+    /// For each line, the place of its stream in `streams`.
+    pub stream_codes: Vec<u32>,
+    /// The texts, one after the other.
+    pub texts: String,
+    /// Where the text of each line ends in `texts`.
+    pub text_ends: Vec<usize>,
+    /// The distinct pairs in the lines' own metadata.
+    pub metadata: Vec<Label>,
+    /// The places in `metadata` of the pairs of all lines, line by line.
+    pub metadata_codes: Vec<u32>,
+    /// Where the pairs of each line end in `metadata_codes`.
+    pub metadata_ends: Vec<usize>,
+}
+
+#[inline]
+fn range(ends: &[usize], row: usize) -> std::ops::Range<usize> {
+    ends.get(row).map_or(0..0, |end| {
+        row.checked_sub(1).map_or(0, |before| ends[before])..*end
+    })
+}
+
+impl LineBatch {
+    /// The text of a line; empty if texts were not read.
+    #[inline]
+    pub fn text(&self, row: usize) -> &str {
+        &self.texts[range(&self.text_ends, row)]
+    }
+
+    /// The places in [`LineBatch::metadata`] of a line's own metadata.
+    #[inline]
+    pub fn metadata_of(&self, row: usize) -> &[u32] {
+        &self.metadata_codes[range(&self.metadata_ends, row)]
+    }
+}

@@ -1,0 +1,96 @@
+//! A line, and the stream that it belongs to.
+
+use std::sync::Arc;
+
+use quorate_attribute::Text;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+/// The label that every stream has.
+pub const SERVICE_NAME: &str = "service_name";
+/// The structured metadata that has the level of a line.
+pub const DETECTED_LEVEL: &str = "detected_level";
+/// What a query appends to the name of metadata or of a parsed label, if the stream has a label of that name.
+pub const EXTRACTED: &str = "_extracted";
+/// What a label takes besides its texts, if it shares neither.
+const LABEL_BYTES: usize = size_of::<Label>() + 64;
+
+/// A name and a value.
+pub type Label = (Text, Text);
+
+/// The labels of a stream, and structured metadata that many of its lines share, such as that of OTLP's resource.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct LineStream {
+    labels: Vec<Label>,
+    metadata: Vec<Label>,
+    key: u64,
+}
+
+/// Of two labels with one name, the first stays.
+fn sorted(mut labels: Vec<Label>) -> Vec<Label> {
+    labels.sort_by(|one, other| one.0.cmp(&other.0));
+    labels.dedup_by(|later, earlier| later.0 == earlier.0);
+    labels
+}
+
+fn memory_bytes(labels: &[Label]) -> usize {
+    let each = labels.iter().map(|(name, value)| name.len() + value.len());
+    each.sum::<usize>() + labels.len() * LABEL_BYTES
+}
+
+impl LineStream {
+    /// Sorts both lists by name, and keeps the first of equal names. A label with an empty value is no label.
+    pub fn new(mut labels: Vec<Label>, metadata: Vec<Label>) -> LineStream {
+        labels.retain(|(_, value)| !value.is_empty());
+        let (labels, metadata) = (sorted(labels), sorted(metadata));
+        let texts = labels.iter().flat_map(|(name, value)| [name, value]);
+        let of_labels = texts.fold(0, |seed, text| xxh3_64_with_seed(text.as_bytes(), seed));
+        let service = labels.iter().find(|(name, _)| **name == *SERVICE_NAME);
+        let of_service = service.map_or(0, |(_, service)| xxh3_64(service.as_bytes()));
+        LineStream {
+            labels,
+            metadata,
+            key: of_service << 48 | of_labels >> 16,
+        }
+    }
+
+    /// Its labels, by name.
+    pub fn labels(&self) -> &[Label] {
+        &self.labels
+    }
+
+    /// The shared metadata, by name. A line's own metadata of the same name takes precedence.
+    pub fn metadata(&self) -> &[Label] {
+        &self.metadata
+    }
+
+    /// A hash of its labels that begins with a hash of its service, so that similar lines are stored together. It is a part
+    /// of the formats.
+    pub fn key(&self) -> u64 {
+        self.key
+    }
+
+    /// About how much memory it takes.
+    pub fn memory_bytes(&self) -> usize {
+        size_of::<LineStream>() + memory_bytes(&self.labels) + memory_bytes(&self.metadata)
+    }
+}
+
+/// A log line.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Line {
+    /// Its stream.
+    pub stream: Arc<LineStream>,
+    /// Nanoseconds since the Unix epoch.
+    pub time_ns: u64,
+    /// Its text, which may have several lines.
+    pub text: String,
+    /// Its own structured metadata. The names are distinct, and their order has no meaning.
+    pub metadata: Vec<Label>,
+}
+
+impl Line {
+    /// About how much memory it takes without its stream.
+    pub fn memory_bytes(&self) -> usize {
+        size_of::<Line>() + self.text.len() + memory_bytes(&self.metadata)
+    }
+}

@@ -1,0 +1,166 @@
+//! A span, with its events and links.
+
+use std::sync::Arc;
+
+use quorate_attribute::{Attribute, Stream, Text, list_bytes, text_bytes};
+use serde::{Deserialize, Serialize};
+
+use crate::ids::{SpanId, TraceId};
+
+macro_rules! numbered {
+    ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $number:literal, $word:literal;)+ }) => {
+        $(#[$doc])*
+        #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        pub enum $name {
+            $($(#[$variant_doc])* $variant = $number,)+
+        }
+
+        impl $name {
+            /// All values, in the order of their numbers.
+            pub const ALL: &'static [$name] = &[$($name::$variant),+];
+
+            /// The value with this number in OTLP. `as u8` gives the number.
+            pub fn from_number(number: u64) -> Option<$name> {
+                $name::ALL.get(usize::try_from(number).ok()?).copied()
+            }
+
+            /// Its word in TraceQL.
+            pub const fn name(self) -> &'static str {
+                match self { $($name::$variant => $word,)+ }
+            }
+
+            /// The value with this word.
+            pub fn from_name(name: &str) -> Option<$name> {
+                $name::ALL.iter().copied().find(|value| value.name() == name)
+            }
+        }
+    };
+}
+
+numbered!(
+    /// The role of a span in a request.
+    Kind {
+        /// The sender didn't say.
+        #[default]
+        Unspecified = 0, "unspecified";
+        /// Work within one process.
+        Internal = 1, "internal";
+        /// It handles a request.
+        Server = 2, "server";
+        /// It sends a request.
+        Client = 3, "client";
+        /// It sends a message.
+        Producer = 4, "producer";
+        /// It handles a message.
+        Consumer = 5, "consumer";
+    }
+);
+
+numbered!(
+    /// The outcome of a span.
+    Status {
+        /// The sender didn't say.
+        #[default]
+        Unset = 0, "unset";
+        /// It succeeded.
+        Ok = 1, "ok";
+        /// It failed.
+        Error = 2, "error";
+    }
+);
+
+/// Something that happened during a span.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Event {
+    /// Nanoseconds since the Unix epoch.
+    pub time_ns: u64,
+    /// Its name.
+    pub name: Text,
+    /// Its attributes.
+    pub attributes: Vec<Attribute>,
+    /// How many further ones were dropped.
+    pub dropped_attributes: u32,
+}
+
+/// A reference to another span.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Link {
+    /// The trace of that span.
+    pub trace_id: TraceId,
+    /// That span.
+    pub span_id: SpanId,
+    /// Its W3C `tracestate`.
+    pub trace_state: Text,
+    /// OTLP's flags.
+    pub flags: u32,
+    /// The attributes of the link.
+    pub attributes: Vec<Attribute>,
+    /// How many further ones were dropped.
+    pub dropped_attributes: u32,
+}
+
+/// One operation of a trace.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Span {
+    /// Where it comes from.
+    pub stream: Arc<Stream>,
+    /// Its trace.
+    pub trace_id: TraceId,
+    /// Its id.
+    pub span_id: SpanId,
+    /// Its parent. That span may be missing, and parents may form a cycle.
+    pub parent_id: Option<SpanId>,
+    /// The W3C `tracestate`.
+    pub trace_state: Text,
+    /// OTLP's flags.
+    pub flags: u32,
+    /// The name of the operation.
+    pub name: Text,
+    /// Its role.
+    pub kind: Kind,
+    /// Nanoseconds since the Unix epoch, by the sender's clock.
+    pub start_ns: u64,
+    /// How long it took.
+    pub duration_ns: u64,
+    /// Its outcome.
+    pub status: Status,
+    /// What the sender says about an error.
+    pub status_message: Text,
+    /// Its attributes.
+    pub attributes: Vec<Attribute>,
+    /// How many further ones were dropped.
+    pub dropped_attributes: u32,
+    /// Its events.
+    pub events: Vec<Event>,
+    /// How many further ones were dropped.
+    pub dropped_events: u32,
+    /// Its links.
+    pub links: Vec<Link>,
+    /// How many further ones were dropped.
+    pub dropped_links: u32,
+}
+
+impl Span {
+    /// The name of its service.
+    pub fn service(&self) -> &str {
+        self.stream.service()
+    }
+
+    /// When it ended, in nanoseconds since the Unix epoch.
+    pub fn end_ns(&self) -> u64 {
+        self.start_ns.saturating_add(self.duration_ns)
+    }
+
+    /// About how much memory it takes without its stream, if it shares none.
+    pub fn memory_bytes(&self) -> usize {
+        let event = |one: &Event| size_of::<Event>() + text_bytes(&one.name) + list_bytes(&one.attributes);
+        let link =
+            |one: &Link| size_of::<Link>() + text_bytes(&one.trace_state) + list_bytes(&one.attributes);
+        let texts = [&self.trace_state, &self.name, &self.status_message].map(text_bytes);
+        size_of::<Span>()
+            + texts.iter().sum::<usize>()
+            + list_bytes(&self.attributes)
+            + self.events.iter().map(event).sum::<usize>()
+            + self.links.iter().map(link).sum::<usize>()
+    }
+}

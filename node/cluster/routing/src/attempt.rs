@@ -1,0 +1,65 @@
+//! A read at one replica.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::{Arc, OnceLock};
+use std::task::Poll;
+use std::time::Duration;
+
+use quorate_ring::balance::Pick;
+use tokio::time::Instant;
+
+/// The node that a read is sent to.
+#[derive(Debug, Clone)]
+pub struct Target {
+    /// Its id.
+    pub node: u64,
+    responded: Arc<OnceLock<Instant>>,
+}
+
+impl Target {
+    /// Says that a message of the response is here. Call it before taking memory for the message: from then on, no
+    /// other replica's response to the same read is received.
+    pub fn responds(&self) {
+        self.responded.get_or_init(Instant::now);
+    }
+}
+
+pub(super) struct Attempt<F> {
+    pub(super) target: Target,
+    /// `None` if the balancer wasn't asked.
+    pub(super) pick: Option<Pick<u64>>,
+    pub(super) read: Pin<Box<F>>,
+    started: Instant,
+}
+
+impl<F: Future> Attempt<F> {
+    pub(super) fn new(node: u64, pick: Option<Pick<u64>>, read_at: impl FnOnce(Target) -> F) -> Self {
+        let target = Target {
+            node,
+            responded: Arc::default(),
+        };
+        Attempt {
+            read: Box::pin(read_at(target.clone())),
+            target,
+            pick,
+            started: Instant::now(),
+        }
+    }
+
+    /// Waits until the response begins, or returns the result if the read ends by then.
+    pub(super) async fn response(&mut self) -> Option<F::Output> {
+        poll_fn(|context| match self.read.as_mut().poll(context) {
+            Poll::Ready(result) => Poll::Ready(Some(result)),
+            Poll::Pending if self.target.responded.get().is_some() => Poll::Ready(None),
+            Poll::Pending => Poll::Pending,
+        })
+        .await
+    }
+
+    /// The time until the response began, which depends less on its size than the time until its end.
+    pub(super) fn latency(&self) -> Duration {
+        let responded = self.target.responded.get().copied();
+        responded.unwrap_or_else(Instant::now) - self.started
+    }
+}

@@ -1,0 +1,51 @@
+//! What nodes ask each other about lines. The variants are encoded by position, so they can only be appended to.
+
+use quorate_attribute::Text;
+use quorate_line::Label;
+use quorate_line_store::{Page, PageRequest, Tail};
+use quorate_logql::{Partial, PatternSteps, Shapes, Times};
+use quorate_records_api::{LineSelection, Listed, Scanned};
+use serde::{Deserialize, Serialize};
+
+/// Queries travel as text, and each replica parses them.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) enum ReadQuery {
+    Page(String, PageRequest),
+    Arrived {
+        query: String,
+        tail: Tail,
+        /// The most lines, and their most bytes.
+        limits: (usize, usize),
+    },
+    Metrics(String, Times),
+    LabelNames(LineSelection),
+    LabelValues(String, LineSelection),
+    Streams(LineSelection),
+    Patterns(String, PatternSteps),
+    /// The read of a rule, which doesn't wait for those of clients.
+    ForRule(Box<ReadQuery>),
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Response {
+    Page(Paged),
+    Metrics(Aggregated),
+    Texts(Listed<Text>),
+    Streams(Listed<Vec<Label>>),
+    Patterns(Shapes),
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Paged {
+    pub(crate) page: Page,
+    /// Where a follower goes on.
+    pub(crate) tail: Tail,
+    pub(crate) scanned: Scanned,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Aggregated {
+    /// One for each range of the plan.
+    pub(crate) partials: Vec<Partial>,
+    pub(crate) scanned: Scanned,
+}

@@ -1,0 +1,51 @@
+//! The reads of a span group. The variants are encoded by position, so they can only be appended to.
+
+use quorate_attribute::{Text, Value, Window};
+use quorate_cluster::table::Blob;
+use quorate_records_api::{Listed, SearchPosition, Selection, SpanPosition};
+use quorate_span::{Field, Kind, Scope, TraceId};
+use quorate_traceql::{MetricsQuery, PartialMetrics, Search, SearchResult};
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum ReadQuery {
+    Trace(TraceId),
+    Search(Search),
+    Keys(Selection),
+    Values(Vec<Field>, Selection),
+    Operations(String, Window),
+    /// Those of the first traces that are whole within the given bytes of memory.
+    SmallTraces(Vec<TraceId>, usize),
+    Metrics(MetricsQuery),
+    TracePage(TraceId, Option<SpanPosition>),
+    SearchPage(Search, Option<SearchPosition>),
+    /// From format level 7 on, it takes the place of `Search`.
+    SearchWithReach(Search),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Response {
+    /// No read gets it. It keeps the positions of the others.
+    Changed,
+    /// The spans are encoded as columns, in which they share their streams.
+    Trace {
+        spans: Blob,
+        omitted: u64,
+    },
+    Search(SearchResult),
+    Keys(Listed<(Scope, Text)>),
+    Values(Listed<Value>),
+    Operations(Listed<(Text, Kind)>),
+    /// The spans of each.
+    SmallTraces(Vec<(TraceId, Blob)>),
+    Metrics(PartialMetrics),
+    /// The spans, and whether more follow.
+    TracePage(Blob, bool),
+    /// A result and its [`SearchResult::outside_reach_ns`].
+    SearchWithReach(SearchResult, Option<u64>),
+    /// Like `Trace`, if the spans lack a parent and the archive could not be asked for it. From format level 7 on.
+    LocalTrace {
+        spans: Blob,
+        omitted: u64,
+    },
+}

@@ -1,0 +1,351 @@
+//! The labels of the line that is passing the stages. Its memory serves the next line too.
+
+use std::fmt::{Display, Write as _};
+use std::ops::Range;
+use std::sync::Arc;
+
+use hashbrown::HashMap;
+use quorate_attribute::Text;
+use quorate_line::{EXTRACTED, Entry, Label, LineBatch, LineStream};
+
+use crate::syntax::tree::{ERROR, ERROR_DETAILS};
+
+/// The most that stages may add to the labels of one line. Flattened JSON repeats its keys, so it can outgrow its line.
+const MAX_LABEL_BYTES: usize = 8 << 20;
+/// The details of an error quote a value, which may be as long as the line.
+const MAX_DETAILS_BYTES: usize = 1024;
+/// The names of earlier lines are forgotten when they take this much.
+const KEPT_NAME_BYTES: usize = 1 << 20;
+/// The places of [`ERROR`] and [`ERROR_DETAILS`].
+const ERROR_PLACES: [usize; 2] = [0, 1];
+
+#[derive(Clone, Copy, Default, PartialEq)]
+enum Category {
+    Stream,
+    Metadata,
+    #[default]
+    Parsed,
+}
+
+/// What the current line has under a name.
+#[derive(Clone, Default)]
+struct State {
+    /// Where the value is in [`Row::values`].
+    value: Option<Range<usize>>,
+    category: Category,
+    in_stream: bool,
+    /// The first stage that has set it; 0 for metadata.
+    set_by: Option<usize>,
+    is_listed: bool,
+}
+
+struct Slot {
+    name: Text,
+    is_wanted: bool,
+    state: State,
+}
+
+#[derive(Default)]
+pub(crate) struct Row {
+    /// The only names that matter, sorted; `None` if all do.
+    wanted: Option<Vec<Text>>,
+    places: HashMap<Text, usize>,
+    slots: Vec<Slot>,
+    slot_bytes: usize,
+    /// The places of the slots that the current line has used.
+    listed: Vec<usize>,
+    values: String,
+    /// The stream of the last line, the states that its labels make, and where their values end.
+    stream: Option<Arc<LineStream>>,
+    stream_states: Vec<(usize, State)>,
+    stream_bytes: usize,
+    /// How many wanted labels neither metadata nor a stage has set.
+    missing: usize,
+    missing_in_stream: usize,
+    added_bytes: usize,
+    stage: usize,
+    has_parser_error: bool,
+    buffer: String,
+}
+
+impl Row {
+    pub(crate) fn new(wanted: Option<Vec<Text>>) -> Row {
+        let mut row = Row {
+            wanted,
+            ..Row::default()
+        };
+        for name in [ERROR, ERROR_DETAILS] {
+            row.add_slot(name.into(), false);
+        }
+        for name in row.wanted.clone().into_iter().flatten() {
+            if !row.places.contains_key(&name) {
+                row.add_slot(name, true);
+            }
+        }
+        row
+    }
+
+    fn add_slot(&mut self, name: Text, is_wanted: bool) -> usize {
+        self.slot_bytes += name.len() + 2 * size_of::<Slot>();
+        self.places.insert(name.clone(), self.slots.len());
+        let state = State::default();
+        self.slots.push(Slot {
+            name,
+            is_wanted,
+            state,
+        });
+        self.slots.len() - 1
+    }
+
+    /// `None` if nothing reads the label.
+    fn place(&mut self, name: &str) -> Option<usize> {
+        match self.places.get(name) {
+            Some(place) => Some(*place),
+            None if self.wanted.is_none() => Some(self.add_slot(name.into(), true)),
+            None => None,
+        }
+    }
+
+    /// Begins a line with the labels of its stream, and its metadata.
+    pub(crate) fn load(&mut self, batch: &LineBatch, row: usize) {
+        if self.wanted.is_none() && self.slot_bytes > KEPT_NAME_BYTES {
+            *self = Row::new(None);
+        }
+        for place in self.listed.drain(..) {
+            self.slots[place].state = State::default();
+        }
+        (self.stage, self.added_bytes, self.has_parser_error) = (0, 0, false);
+        let stream = &batch.streams[batch.stream_codes[row] as usize];
+        if self.stream.as_ref().is_some_and(|last| Arc::ptr_eq(last, stream)) {
+            self.values.truncate(self.stream_bytes);
+            self.missing = self.missing_in_stream;
+            for (place, state) in &self.stream_states {
+                self.slots[*place].state = state.clone();
+                self.listed.push(*place);
+            }
+        } else {
+            self.load_stream(stream);
+        }
+        for code in batch.metadata_of(row) {
+            self.add_metadata(&batch.metadata[*code as usize]);
+        }
+    }
+
+    fn load_stream(&mut self, stream: &Arc<LineStream>) {
+        self.values.clear();
+        self.missing = self.wanted.as_ref().map_or(usize::MAX, Vec::len);
+        for (name, value) in stream.labels() {
+            if let Some(place) = self.place(name) {
+                self.store(place, Category::Stream, value).in_stream = true;
+            }
+        }
+        stream.metadata().iter().for_each(|pair| self.add_metadata(pair));
+        self.stream_states.clear();
+        let states = self
+            .listed
+            .iter()
+            .map(|place| (*place, self.slots[*place].state.clone()));
+        self.stream_states.extend(states);
+        (self.stream_bytes, self.missing_in_stream) = (self.values.len(), self.missing);
+        self.stream = Some(stream.clone());
+    }
+
+    fn add_metadata(&mut self, (name, value): &Label) {
+        if let Some(place) = self.place_beside_stream(name) {
+            self.record(place, Category::Metadata, value);
+        }
+    }
+
+    /// The place of a name, or of its form with `_extracted` if the stream has it.
+    fn place_beside_stream(&mut self, name: &str) -> Option<usize> {
+        let place = self.place(name)?;
+        if !self.slots[place].state.in_stream {
+            return Some(place);
+        }
+        let mut renamed = std::mem::take(&mut self.buffer);
+        renamed.clear();
+        renamed.extend([name, EXTRACTED]);
+        let place = self.place(&renamed);
+        self.buffer = renamed;
+        place
+    }
+
+    fn store(&mut self, place: usize, category: Category, value: &str) -> &mut State {
+        let start = self.values.len();
+        self.values.push_str(value);
+        let state = &mut self.slots[place].state;
+        if !std::mem::replace(&mut state.is_listed, true) {
+            self.listed.push(place);
+        }
+        (state.value, state.category) = (Some(start..self.values.len()), category);
+        state
+    }
+
+    fn record(&mut self, place: usize, category: Category, value: &str) {
+        let (stage, is_wanted) = (self.stage, self.slots[place].is_wanted);
+        let state = self.store(place, category, value);
+        if state.set_by.is_none() {
+            state.set_by = Some(stage);
+            self.missing -= usize::from(is_wanted);
+        }
+    }
+
+    fn add_parsed(&mut self, place: usize, value: &str) {
+        if self.has_room_for(self.slots[place].name.len() + value.len()) {
+            self.record(place, Category::Parsed, value);
+        }
+    }
+
+    /// Counts bytes against the limit of the line. Beyond it, the line has an error.
+    pub(crate) fn has_room_for(&mut self, bytes: usize) -> bool {
+        let had_room = self.added_bytes <= MAX_LABEL_BYTES;
+        self.added_bytes = self.added_bytes.saturating_add(bytes);
+        let has_room = self.added_bytes <= MAX_LABEL_BYTES;
+        if had_room && !has_room {
+            self.fail(
+                "LabelLimitErr",
+                format_args!("the labels of the line take more than {MAX_LABEL_BYTES} bytes"),
+            );
+        }
+        has_room
+    }
+
+    pub(crate) fn begin_stage(&mut self) {
+        self.stage += 1;
+    }
+
+    /// Whether parsers have nothing left to find.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.missing == 0
+    }
+
+    pub(crate) fn wants_any_with(&self, prefix: &str) -> bool {
+        self.wanted
+            .as_ref()
+            .is_none_or(|names| names.iter().any(|name| name.starts_with(prefix)))
+    }
+
+    /// Where a parser puts the value of a key. As in Loki, it doesn't replace metadata or what an earlier stage has set.
+    pub(crate) fn place_for_key(&mut self, name: &str) -> Option<usize> {
+        let place = self.place_beside_stream(name)?;
+        let Slot { is_wanted, state, .. } = &self.slots[place];
+        (*is_wanted && state.set_by.is_none_or(|stage| stage == self.stage)).then_some(place)
+    }
+
+    /// Sets a label at its [place](Row::place_for_key). As in Loki, what stands for invalid UTF-8 becomes a space.
+    pub(crate) fn set_decoded(&mut self, place: usize, value: &str) {
+        if !value.is_ascii() && value.contains(char::REPLACEMENT_CHARACTER) {
+            self.add_parsed(place, &value.replace(char::REPLACEMENT_CHARACTER, " "));
+        } else {
+            self.add_parsed(place, value);
+        }
+    }
+
+    pub(crate) fn set_captured(&mut self, name: &str, value: &str) {
+        if let Some(place) = self.place_for_key(name) {
+            self.add_parsed(place, value);
+        }
+    }
+
+    /// Sets a label that the query names, unless the stream has it; then it gets `_extracted`.
+    pub(crate) fn set_beside_stream(&mut self, name: &str, value: &str) {
+        if let Some(place) = self.place_beside_stream(name) {
+            self.set_decoded(place, value);
+        }
+    }
+
+    pub(crate) fn set(&mut self, name: &str, value: &str) {
+        if let Some(place) = self.place(name) {
+            self.add_parsed(place, value);
+        }
+    }
+
+    pub(crate) fn is_in_stream(&self, name: &str) -> bool {
+        self.places
+            .get(name)
+            .is_some_and(|place| self.slots[*place].state.in_stream)
+    }
+
+    fn value(&self, place: usize) -> Option<&str> {
+        Some(&self.values[self.slots[place].state.value.clone()?])
+    }
+
+    pub(crate) fn get(&self, name: &str) -> Option<&str> {
+        self.value(*self.places.get(name)?)
+    }
+
+    pub(crate) fn remove(&mut self, name: &str) {
+        if let Some(place) = self.places.get(name) {
+            self.slots[*place].state.value = None;
+        }
+    }
+
+    /// The labels of an error always stay.
+    pub(crate) fn retain(&mut self, keeps: impl Fn(&str, &str) -> bool) {
+        for place in self.listed.iter().filter(|place| !ERROR_PLACES.contains(place)) {
+            let Slot { name, state, .. } = &mut self.slots[*place];
+            state
+                .value
+                .take_if(|value| !keeps(name, &self.values[value.clone()]));
+        }
+    }
+
+    pub(crate) fn error(&self) -> Option<&str> {
+        self.value(ERROR_PLACES[0]).filter(|error| !error.is_empty())
+    }
+
+    /// Sets `__error__`, and `__error_details__` unless they are empty.
+    pub(crate) fn fail(&mut self, error: &str, details: impl Display) {
+        self.store(ERROR_PLACES[0], Category::Parsed, error);
+        let mut text = std::mem::take(&mut self.buffer);
+        text.clear();
+        // Writing to a string can't fail.
+        let _ = write!(text, "{details}");
+        let details = &text[..text.floor_char_boundary(MAX_DETAILS_BYTES)];
+        let stored = self.store(ERROR_PLACES[1], Category::Parsed, details);
+        stored.value.take_if(|_| details.is_empty());
+        self.buffer = text;
+    }
+
+    pub(crate) fn fail_to_parse(&mut self, error: &str, details: impl Display) {
+        self.has_parser_error = true;
+        self.fail(error, details);
+    }
+
+    pub(crate) fn has_parser_error(&self) -> bool {
+        self.has_parser_error
+    }
+
+    pub(crate) fn sort(&mut self) {
+        self.listed.sort_unstable_by_key(|place| &self.slots[*place].name);
+    }
+
+    /// They are in the order of their names after [`Row::sort`].
+    pub(crate) fn labels(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.listed
+            .iter()
+            .filter_map(|place| Some((&*self.slots[*place].name, self.value(*place)?)))
+    }
+
+    pub(crate) fn entry(&mut self, time_ns: u64, text: String) -> Entry {
+        self.sort();
+        let mut entry = Entry {
+            time_ns,
+            text,
+            ..Entry::default()
+        };
+        let mut of_stream = self.stream.iter().flat_map(|stream| stream.labels());
+        for place in &self.listed {
+            let Slot { name, state, .. } = &self.slots[*place];
+            let Some(value) = self.value(*place) else { continue };
+            match state.category {
+                Category::Stream => entry
+                    .labels
+                    .extend(of_stream.find(|label| label.0 == *name).cloned()),
+                Category::Metadata => entry.metadata.push((name.clone(), value.into())),
+                Category::Parsed => entry.parsed.push((name.clone(), value.into())),
+            }
+        }
+        entry
+    }
+}

@@ -1,0 +1,71 @@
+//! Metrics queries, as they are asked and when they are checked.
+
+use quorate_attribute::Window;
+use serde::{Deserialize, Serialize};
+
+use super::error::MetricsError;
+use super::steps::{Step, Steps};
+use crate::function::{Function, MetricsProgram};
+use crate::limits::MAX_EXEMPLARS;
+use crate::program::Program;
+use crate::traceql;
+
+/// A query for time series. Nodes send it to each other.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct MetricsQuery {
+    /// TraceQL with a metrics function.
+    pub text: String,
+    /// The start of the time range.
+    pub start_ns: u64,
+    /// Its end.
+    pub end_ns: u64,
+    /// When the query was asked. The range ends then at the latest.
+    pub now_ns: u64,
+    /// The time that each sample covers.
+    pub step: Step,
+    /// The most exemplars to return, unless the text has a hint. It is lowered to [`MAX_EXEMPLARS`].
+    pub exemplars: usize,
+}
+
+/// A checked metrics query.
+#[derive(Debug)]
+pub struct MetricsPlan {
+    /// Selects the spans.
+    pub(super) spans: Program,
+    pub(super) program: MetricsProgram,
+    pub(super) steps: Steps,
+    pub(super) exemplars: usize,
+}
+
+impl MetricsPlan {
+    /// Checks the text and the steps of a query.
+    pub fn new(query: &MetricsQuery) -> Result<MetricsPlan, MetricsError> {
+        let (spans, program) = traceql::compile_metrics(&query.text)?;
+        let is_comparison = matches!(program.function, Function::Compare(_));
+        // The count of a step that is still running would be too low. A comparison is read as shares, and Traces
+        // Drilldown gives it one step for its whole range.
+        let complete_ns = if is_comparison { u64::MAX } else { query.now_ns };
+        let steps = Steps::new(
+            query.start_ns,
+            query.end_ns.min(query.now_ns),
+            query.step,
+            complete_ns,
+        )?;
+        let exemplars = if query.step == Step::Whole {
+            0
+        } else {
+            program.exemplars.unwrap_or(query.exemplars).min(MAX_EXEMPLARS)
+        };
+        Ok(MetricsPlan {
+            spans,
+            program,
+            steps,
+            exemplars,
+        })
+    }
+
+    /// The starts of the spans that it counts.
+    pub(super) fn window(&self) -> Window {
+        self.steps.window()
+    }
+}

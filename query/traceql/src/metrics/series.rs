@@ -1,0 +1,355 @@
+//! Merges partial results, and makes series of them.
+
+use std::cmp::Reverse;
+
+use quorate_attribute::{Text, ValueRef};
+use quorate_span::{Field, TraceId};
+
+use super::compare;
+use super::error::MetricsError;
+use super::plan::MetricsPlan;
+use super::table::{BUCKETS, Candidate, Cell, LabelValue, PartialMetrics, Place, Table, Tally};
+use crate::function::{Function, SampleFilter};
+use crate::limits::{MAX_METRICS_BYTES, MAX_SAMPLES, MAX_SERIES};
+use crate::property::Property;
+
+/// Tempo's labels for the name of a function, the upper bound of a bucket, and a quantile.
+const NAME_LABEL: &str = "__name__";
+const BUCKET_LABEL: &str = "__bucket";
+const QUANTILE_LABEL: &str = "p";
+/// About what a series takes besides its values. It shares its texts with its group.
+const SERIES_BYTES: usize = 320;
+
+/// The result of a metrics query.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct MetricsResult {
+    /// By the number of their labels, and then by those.
+    pub series: Vec<Series>,
+    /// How many spans the query has selected.
+    pub matched_spans: u64,
+    /// Why the series are not exact.
+    pub warnings: Vec<String>,
+}
+
+/// A time series with at least one sample.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Series {
+    /// The names and values of its labels.
+    pub labels: Vec<(Text, LabelValue)>,
+    /// The end of each step that has a value, in nanoseconds, with that value. The oldest is first.
+    pub samples: Vec<(u64, f64)>,
+    /// The oldest is first.
+    pub exemplars: Vec<Exemplar>,
+}
+
+/// One of the spans behind a sample.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Exemplar {
+    /// Its trace.
+    pub trace_id: TraceId,
+    /// Its start.
+    pub start_ns: u64,
+    /// Its operand, or the sample's value if the series counts spans.
+    pub value: f64,
+}
+
+/// A series that has a value for every step. NaN stands for none.
+struct Row {
+    labels: Vec<(Text, LabelValue)>,
+    values: Vec<f64>,
+    exemplars: Vec<Candidate>,
+}
+
+/// At most about how much memory [`finish`] takes.
+pub fn finishing_bytes(plan: &MetricsPlan, partials: &[PartialMetrics]) -> usize {
+    let rows = partials.iter().map(|partial| match &plan.program.function {
+        Function::Histogram => partial.cells.len().min(partial.groups.len() * BUCKETS),
+        Function::Quantiles(quantiles) => partial.groups.len() * quantiles.len(),
+        _ => partial.groups.len(),
+    });
+    let row_bytes = (rows.sum::<usize>() * row_bytes(plan)).min(MAX_METRICS_BYTES);
+    partials.iter().map(PartialMetrics::memory_bytes).sum::<usize>() + row_bytes
+}
+
+fn row_bytes(plan: &MetricsPlan) -> usize {
+    SERIES_BYTES + plan.steps.count as usize * size_of::<f64>()
+}
+
+/// The result of a query, from the partial results of sources that have no trace in common.
+pub fn finish(plan: &MetricsPlan, partials: Vec<PartialMetrics>) -> Result<MetricsResult, MetricsError> {
+    let (mut table, program) = (Table::new(plan), &plan.program);
+    // As in Tempo, the count of no spans is a series of zeros.
+    if program.by.is_empty() && matches!(program.function, Function::Rate | Function::Count) {
+        table.group(&[]);
+    }
+    for partial in partials {
+        if !partial.fits(plan) {
+            return Err(MetricsError::Mismatch);
+        }
+        table.merge(partial, |_| true);
+        if let Function::Compare(compare) = &program.function
+            && table.check_memory().is_err()
+        {
+            compare::prune(&mut table, compare.top);
+        }
+        table.check_memory()?;
+    }
+    if let Function::Compare(compare) = &program.function {
+        compare::keep_frequent(&mut table, compare.top);
+    }
+    let merged = table.take();
+    let tally = merged.tally;
+    let mut rows = rows(plan, merged)?;
+    rows.sort_unstable_by(|left, right| {
+        (left.labels.len(), &left.labels).cmp(&(right.labels.len(), &right.labels))
+    });
+    for filter in &program.sample_filters {
+        apply(*filter, &mut rows, plan.steps.count as usize);
+    }
+    let (mut all, mut samples) = (Vec::new(), 0);
+    for series in rows.into_iter().filter_map(|row| series(plan, row)) {
+        samples += series.samples.len();
+        all.push(series);
+        if all.len() > MAX_SERIES {
+            return Err(MetricsError::Series);
+        }
+        if samples > MAX_SAMPLES {
+            return Err(MetricsError::Samples);
+        }
+    }
+    Ok(MetricsResult {
+        series: all,
+        matched_spans: tally.matched_spans,
+        warnings: warnings(tally),
+    })
+}
+
+fn warnings(tally: Tally) -> Vec<String> {
+    let Tally {
+        truncated_traces: traces,
+        floats,
+        ..
+    } = tally;
+    let warnings = [
+        (traces > 0).then(|| format!("{traces} of the traces were too large: only their first spans were counted")),
+        (floats > 0).then(|| format!("{floats} of the values were left out: only integers and durations have buckets")),
+        tally.is_pruned.then(|| {
+            "compare() met too many distinct values: the counts of rare ones may be too low; narrow the query or the time range"
+                .to_owned()
+        }),
+    ];
+    warnings.into_iter().flatten().collect()
+}
+
+/// What the operand is divided by. Tempo converts only a span's own duration to seconds, except in buckets.
+fn unit(plan: &MetricsPlan) -> f64 {
+    let is_in_seconds = match &plan.program.operand {
+        Some(operand) if plan.program.function.has_buckets() => operand.is_duration(),
+        Some(Property::Stored(fields)) => fields[..] == [Field::Duration],
+        _ => false,
+    };
+    if is_in_seconds { 1e9 } else { 1.0 }
+}
+
+fn labels(plan: &MetricsPlan, group: &[LabelValue]) -> Vec<(Text, LabelValue)> {
+    let program = &plan.program;
+    if matches!(program.function, Function::Compare(_)) {
+        return compare::labels(group);
+    }
+    if program.by.is_empty() && !program.function.has_buckets() {
+        return vec![(NAME_LABEL.into(), LabelValue::Text(program.name.clone()))];
+    }
+    let names = program.by.iter().map(|(name, _)| name.clone());
+    let labels = names.zip(group.iter().cloned());
+    labels.filter(|(_, value)| *value != LabelValue::Nil).collect()
+}
+
+fn rows(plan: &MetricsPlan, mut merged: PartialMetrics) -> Result<Vec<Row>, MetricsError> {
+    let (function, steps) = (&plan.program.function, plan.steps.count as usize);
+    let max_rows = MAX_METRICS_BYTES / row_bytes(plan);
+    merged.cells.sort_unstable_by_key(|(place, _)| *place);
+    let quantiles = match function {
+        Function::Quantiles(quantiles) => &quantiles[..],
+        _ => &[],
+    };
+    let overall = quantiles_of_all(quantiles, &merged.cells);
+    let (mut rows, mut rest) = (Vec::new(), &merged.cells[..]);
+    for (number, group) in (0..).zip(&merged.groups) {
+        let cells;
+        (cells, rest) = rest.split_at(rest.partition_point(|(place, _)| place.group == number));
+        let labels = labels(plan, group);
+        // Adds a series with a further label, and with those exemplars of the group that belong to it.
+        let mut push = |label: Option<(&str, f64)>, values, belongs: &dyn Fn(&Candidate) -> bool| {
+            let label = label.map(|(name, value)| (name.into(), LabelValue::Float(value.to_bits())));
+            let exemplars = merged.exemplars.iter().copied();
+            rows.push(Row {
+                labels: labels.iter().cloned().chain(label).collect(),
+                values,
+                exemplars: exemplars
+                    .filter(|one| one.place.group == number && belongs(one))
+                    .collect(),
+            });
+            if rows.len() > max_rows {
+                Err(MetricsError::Memory)
+            } else {
+                Ok(())
+            }
+        };
+        match function {
+            Function::Histogram => {
+                let used = cells
+                    .iter()
+                    .fold(0u64, |used, (place, _)| used | (1 << place.bucket));
+                for bucket in (0..BUCKETS as u8).filter(|bucket| used & (1 << bucket) != 0) {
+                    let label = (BUCKET_LABEL, 2f64.powi(bucket.into()) / unit(plan));
+                    let values = values(plan, cells.iter().filter(|(place, _)| place.bucket == bucket));
+                    push(Some(label), values, &|one| one.place.bucket == bucket)?;
+                }
+            }
+            Function::Quantiles(_) => {
+                for (at, &wanted) in quantiles.iter().enumerate() {
+                    let mut values = vec![0.0; steps];
+                    for step in cells.chunk_by(|left, right| left.0.step == right.0.step) {
+                        let buckets = step.iter().map(|(place, cell)| (place.bucket, cell.spans));
+                        values[usize::from(step[0].0.step)] = quantile(wanted, buckets) / unit(plan);
+                    }
+                    push(Some((QUANTILE_LABEL, wanted)), values, &|one| {
+                        nearest(&overall, one.value) == Some(at)
+                    })?;
+                }
+            }
+            _ => push(None, values(plan, cells.iter()), &|_| true)?,
+        }
+    }
+    Ok(rows)
+}
+
+/// The values of a series that has one cell for each step with spans.
+fn values<'a>(plan: &MetricsPlan, cells: impl Iterator<Item = &'a (Place, Cell)>) -> Vec<f64> {
+    let function = &plan.program.function;
+    let is_of_operands = matches!(
+        function,
+        Function::Min | Function::Max | Function::Sum | Function::Avg
+    );
+    let mut values = vec![if is_of_operands { f64::NAN } else { 0.0 }; plan.steps.count as usize];
+    for (place, cell) in cells {
+        let spans = cell.spans as f64;
+        values[usize::from(place.step)] = match function {
+            Function::Rate => spans / (plan.steps.step_ns as f64 / 1e9),
+            Function::Avg => cell.value / spans / unit(plan),
+            _ if is_of_operands => cell.value / unit(plan),
+            _ => spans,
+        };
+    }
+    values
+}
+
+/// Estimates a quantile from the ascending buckets that have spans. As in Tempo, the exponent is interpolated from the
+/// previous of these buckets, however far below it is.
+fn quantile(quantile: f64, buckets: impl Iterator<Item = (u8, u64)> + Clone) -> f64 {
+    let all: u64 = buckets.clone().map(|(_, spans)| spans).sum();
+    let mut rank = ((quantile * all as f64).ceil() as u64).max(1);
+    let mut previous = None;
+    for (bucket, spans) in buckets {
+        let upper = f64::from(bucket);
+        if rank <= spans {
+            let lower = previous.unwrap_or(upper - 1.0);
+            return (lower + (upper - lower) * (rank as f64 / spans as f64)).exp2();
+        }
+        (rank, previous) = (rank - spans, Some(upper));
+    }
+    0.0
+}
+
+/// The quantiles over all groups and steps. An exemplar belongs to the series of the nearest one.
+fn quantiles_of_all(quantiles: &[f64], cells: &[(Place, Cell)]) -> Vec<f64> {
+    let mut spans = [0; BUCKETS];
+    for (place, cell) in cells {
+        spans[usize::from(place.bucket)] += cell.spans;
+    }
+    let buckets = (0..BUCKETS as u8).zip(spans).filter(|(_, spans)| *spans > 0);
+    quantiles
+        .iter()
+        .map(|wanted| quantile(*wanted, buckets.clone()))
+        .collect()
+}
+
+fn nearest(values: &[f64], value: f64) -> Option<usize> {
+    let distance = |at: &usize| (values[*at] - value).abs();
+    (0..values.len()).min_by(|left, right| distance(left).total_cmp(&distance(right)))
+}
+
+/// Of series with the same value, Tempo takes the one with the least of these keys for the greatest: strings in the order of
+/// the alphabet, after other values, which descend by their types and then by their bits.
+fn tie_key((name, value): &(Text, LabelValue)) -> (&str, &str, Reverse<(u8, u64)>) {
+    let (text, kind, bits) = match value {
+        LabelValue::Nil => ("", 0, 0),
+        LabelValue::Int(number) => ("", 1, number.cast_unsigned()),
+        LabelValue::Float(bits) => ("", 2, *bits),
+        LabelValue::Text(text) => (&**text, 3, 0),
+        LabelValue::Bool(value) => ("", 4, u64::from(*value)),
+    };
+    (text, name, Reverse((kind, bits)))
+}
+
+fn apply(filter: SampleFilter, rows: &mut [Row], steps: usize) {
+    let (count, is_top) = match filter {
+        SampleFilter::Top(count) => (count, true),
+        SampleFilter::Bottom(count) => (count, false),
+        SampleFilter::Compare(comparison, bound) => {
+            for value in rows.iter_mut().flat_map(|row| &mut row.values) {
+                if !comparison.holds(ValueRef::Float(*value), ValueRef::Float(bound)) {
+                    *value = f64::NAN;
+                }
+            }
+            return;
+        }
+    };
+    let mut order = Vec::from_iter(0..rows.len());
+    let keys = |row: &usize| rows[*row].labels.iter().map(tie_key);
+    order.sort_by(|left, right| keys(left).cmp(keys(right)));
+    let mut ranks = vec![0; rows.len()];
+    order
+        .into_iter()
+        .enumerate()
+        .for_each(|(rank, row)| ranks[row] = rank);
+    for step in 0..steps {
+        let samples = rows.iter().map(|row| row.values[step]).enumerate();
+        let mut samples = Vec::from_iter(samples.filter(|(_, value)| !value.is_nan()));
+        if samples.len() > count {
+            samples.select_nth_unstable_by(count, |left, right| {
+                let descending = right
+                    .1
+                    .total_cmp(&left.1)
+                    .then(ranks[left.0].cmp(&ranks[right.0]));
+                if is_top { descending } else { descending.reverse() }
+            });
+            samples[count..]
+                .iter()
+                .for_each(|(row, _)| rows[*row].values[step] = f64::NAN);
+        }
+    }
+}
+
+fn series(plan: &MetricsPlan, row: Row) -> Option<Series> {
+    let samples = row.values.iter().enumerate().filter(|(_, value)| !value.is_nan());
+    let samples = Vec::from_iter(samples.map(|(step, value)| (plan.steps.end_ns(step), *value)));
+    let is_count = matches!(
+        plan.program.function,
+        Function::Rate | Function::Count | Function::Histogram | Function::Compare(_)
+    );
+    let exemplars = row.exemplars.iter().filter_map(|span| {
+        let sample = row.values[usize::from(span.place.step)];
+        (!sample.is_nan()).then_some(Exemplar {
+            trace_id: span.trace_id,
+            start_ns: span.start_ns,
+            value: if is_count { sample } else { span.value / unit(plan) },
+        })
+    });
+    let exemplars = exemplars.collect();
+    (!samples.is_empty()).then_some(Series {
+        labels: row.labels,
+        samples,
+        exemplars,
+    })
+}

@@ -1,0 +1,87 @@
+//! What a search finds. Nodes send it to each other.
+
+use quorate_attribute::{Attribute, Text};
+use quorate_span::{SpanId, TraceId};
+use serde::{Deserialize, Serialize};
+
+/// The result of a search.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct SearchResult {
+    /// The traces, by descending [`Found::time_ns`] and trace id.
+    pub traces: Vec<Found>,
+    /// How many traces were read.
+    pub inspected_traces: u64,
+    /// How many of them were too large, so that only their first spans were evaluated.
+    pub truncated_traces: u64,
+    /// Set if the search ran out of time. Traces that had begun by this time may be missing.
+    pub searched_back_to_ns: Option<u64>,
+    /// Set if the search met [`MAX_OUTSIDE_TRACES`](crate::MAX_OUTSIDE_TRACES). Traces that match only by spans which start
+    /// further than this from the window may be missing. Format level 6 lacks it, so nodes send it beside the result.
+    #[serde(skip)]
+    pub outside_reach_ns: Option<u64>,
+}
+
+/// A trace that matches.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Found {
+    /// The start of the newest span by which it was found, or the edge of the window if that span is outside.
+    pub time_ns: u64,
+    /// The trace as a whole.
+    pub summary: TraceSummary,
+    /// The spans that match.
+    pub span_sets: Vec<SpanSet>,
+}
+
+/// What lists show of a trace.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct TraceSummary {
+    /// Its id.
+    pub trace_id: TraceId,
+    /// The service and the name of its root span; `None` while that hasn't arrived.
+    pub root: Option<(Text, Text)>,
+    /// The start of its first span.
+    pub start_ns: u64,
+    /// From then to the last end of a span.
+    pub duration_ns: u64,
+    /// How many spans have a parent that is missing.
+    pub orphans: u64,
+    /// Its services, by name.
+    pub services: Vec<ServiceSummary>,
+}
+
+/// The part of one service in a trace.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServiceSummary {
+    /// The name of the service.
+    pub name: Text,
+    /// The number of its spans.
+    pub spans: u64,
+    /// How many of them failed.
+    pub errors: u64,
+}
+
+/// Spans of one trace that match together.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct SpanSet {
+    /// The first of them.
+    pub spans: Vec<MatchedSpan>,
+    /// The number of all.
+    pub matched: u64,
+    /// What the pipeline has grouped by or computed, such as `count()`.
+    pub attributes: Vec<Attribute>,
+}
+
+/// A span of a [`SpanSet`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct MatchedSpan {
+    /// Its id.
+    pub span_id: SpanId,
+    /// Its name.
+    pub name: Text,
+    /// Its start.
+    pub start_ns: u64,
+    /// Its duration.
+    pub duration_ns: u64,
+    /// The attributes that the query names or selects.
+    pub attributes: Vec<Attribute>,
+}
