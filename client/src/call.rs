@@ -4,6 +4,8 @@ use crate::balance::BackoffOptions;
 use crate::endpoints::{Endpoints, Picked};
 use crate::error::ClientError;
 use crate::token::Bearer;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use quorate_proto::v1::alerts_client::AlertsClient;
 use quorate_proto::v1::backups_client::BackupsClient;
 use quorate_proto::v1::cleaning_client::CleaningClient;
@@ -128,6 +130,12 @@ impl Attempt {
     }
 }
 
+/// An attempt that has started.
+type Running<'a> = BoxFuture<'a, Result<(), ClientError>>;
+
+/// Starts an attempt.
+type Start<'a> = dyn Fn(Attempt) -> Running<'a> + Sync + 'a;
+
 /// How long one attempt may take.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum AttemptLimit {
@@ -251,27 +259,27 @@ impl Client {
     }
 
     /// Sends `message` by the method `send`, with the retries of [`call`](Self::call).
-    pub(crate) async fn unary<M: Clone, R, Fut>(
+    pub(crate) async fn unary<M: Clone + Sync, R: Send, Fut>(
         &self,
         limit: AttemptLimit,
         message: M,
-        send: impl Fn(Attempt, Request<M>) -> Fut,
+        send: impl Fn(Attempt, Request<M>) -> Fut + Sync,
     ) -> Result<R, ClientError>
     where
-        Fut: Future<Output = Result<Response<R>, Status>>,
+        Fut: Future<Output = Result<Response<R>, Status>> + Send,
     {
         self.unary_with(limit, |_| message.clone(), send).await
     }
 
     /// The same for a message that depends on the time that is left for the attempt.
-    pub(crate) async fn unary_with<M, R, Fut>(
+    pub(crate) async fn unary_with<M, R: Send, Fut>(
         &self,
         limit: AttemptLimit,
-        message: impl Fn(Duration) -> M,
-        send: impl Fn(Attempt, Request<M>) -> Fut,
+        message: impl Fn(Duration) -> M + Sync,
+        send: impl Fn(Attempt, Request<M>) -> Fut + Sync,
     ) -> Result<R, ClientError>
     where
-        Fut: Future<Output = Result<Response<R>, Status>>,
+        Fut: Future<Output = Result<Response<R>, Status>> + Send,
     {
         self.call(limit, |attempt| {
             let reply = send(
@@ -284,14 +292,34 @@ impl Client {
     }
 
     /// Runs `attempt` until it succeeds, fails permanently, or runs out of time or attempts.
+    pub(crate) async fn call<R: Send, Fut>(
+        &self,
+        limit: AttemptLimit,
+        attempt: impl Fn(Attempt) -> Fut + Sync,
+    ) -> Result<R, ClientError>
+    where
+        Fut: Future<Output = Result<R, ClientError>> + Send,
+    {
+        // The retry loop doesn't see the type of the reply, so it is compiled once and not for each method.
+        let reply = Mutex::new(None);
+        let keep_reply = |at: Attempt| -> Running<'_> {
+            let running = attempt(at);
+            Box::pin(async {
+                let received = running.await?;
+                *reply.lock() = Some(received);
+                Ok(())
+            })
+        };
+        self.retry(limit, &keep_reply).await?;
+        let received = reply.lock().take();
+        Ok(received.expect("the attempt that succeeded has kept its reply"))
+    }
+
+    /// The retry loop of [`call`](Self::call).
     ///
     /// After a failure of the endpoint itself, an untried endpoint is used at once. Otherwise the pause grows
     /// exponentially with jitter, and is at least what the server asks for.
-    pub(crate) async fn call<R, F, Fut>(&self, limit: AttemptLimit, attempt: F) -> Result<R, ClientError>
-    where
-        F: Fn(Attempt) -> Fut,
-        Fut: Future<Output = Result<R, ClientError>>,
-    {
+    async fn retry(&self, limit: AttemptLimit, attempt: &Start<'_>) -> Result<(), ClientError> {
         let started = Instant::now();
         let deadline = started + self.options.timeout;
         let mut tried = Vec::new();
@@ -300,7 +328,7 @@ impl Client {
         for attempts in 1..=self.options.max_attempts {
             let pick = self.endpoints.pick(&tried);
             let began = Instant::now();
-            let outcome = self.attempt(&pick, limit, deadline, &attempt).await;
+            let outcome = self.attempt(&pick, limit, deadline, attempt).await;
             self.endpoints.report(&pick, outcome.as_ref().err());
             self.endpoints
                 .observe(&pick, outcome.as_ref().err(), began.elapsed());
@@ -308,7 +336,7 @@ impl Client {
             // It counts as in flight until it is dropped.
             drop(pick);
             let error = match outcome {
-                Ok(reply) => return Ok(reply),
+                Ok(()) => return Ok(()),
                 Err(error) if !error.is_retryable() || attempts == self.options.max_attempts => {
                     return Err(error);
                 }
@@ -352,17 +380,13 @@ impl Client {
         })
     }
 
-    async fn attempt<R, F, Fut>(
+    async fn attempt(
         &self,
         pick: &Picked,
         limit: AttemptLimit,
         deadline: Instant,
-        attempt: &F,
-    ) -> Result<R, ClientError>
-    where
-        F: Fn(Attempt) -> Fut,
-        Fut: Future<Output = Result<R, ClientError>>,
-    {
+        attempt: &Start<'_>,
+    ) -> Result<(), ClientError> {
         let endpoint = &pick.target;
         let left = deadline.saturating_duration_since(Instant::now());
         let timeout = match limit {

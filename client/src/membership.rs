@@ -103,11 +103,11 @@ impl Client {
     async fn change_membership<M, F>(
         &self,
         message: M,
-        send: impl Fn(MembershipClient<Channel>, Request<M>) -> F,
+        send: impl Fn(MembershipClient<Channel>, Request<M>) -> F + Sync,
     ) -> Result<u64, ClientError>
     where
-        M: Clone,
-        F: Future<Output = Result<Response<v1::MembershipChangeResponse>, Status>>,
+        M: Clone + Sync,
+        F: Future<Output = Result<Response<v1::MembershipChangeResponse>, Status>> + Send,
     {
         let send = |at: Attempt, request| send(at.membership(), request);
         Ok(self.unary(AttemptLimit::Attempt, message, send).await?.meta_index)

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use openraft::async_runtime::Select2;
 use openraft::errors::{ClientWriteError, ForwardReason};
 use openraft::{AsyncRuntime, Instant};
@@ -83,7 +84,13 @@ impl<R: AsyncRuntime> Group<R> {
 
     /// Proposes a command and waits until it is committed and applied here, at most `timeout`.
     /// A caller that stops waiting does not take the command back.
-    pub async fn propose_within(&self, command: Bytes, timeout: Duration) -> Result<Committed, ProposeError> {
+    // Crates share a generic function that is never inlined. With a boxed future, they share all that it awaits too.
+    #[inline(never)]
+    pub fn propose_within(&self, command: Bytes, timeout: Duration) -> BoxFuture<'_, Result<Committed, ProposeError>> {
+        Box::pin(self.commit(command, timeout))
+    }
+
+    async fn commit(&self, command: Bytes, timeout: Duration) -> Result<Committed, ProposeError> {
         let deadline = R::Instant::now() + timeout;
         let mut permit = self.admit(command.len())?;
         self.inner.activity.note_change();
