@@ -20,9 +20,11 @@ PROFILED ?=
 OPTIMISE ?= 1
 export QUORATE_OPTIMISE := $(OPTIMISE)
 
-# Never a `--release`: the `dev` profile is the optimised one, see Cargo.toml.
+# Never a `--release`: the `dev` profile is the one that is tested, see Cargo.toml.
 CARGO := scripts/cargo.sh
 LOCKED := --locked
+# Builds the programs that follow it as `--bin NAME`. With the features of the whole workspace, they all share one build.
+BUILD := $(CARGO) build $(LOCKED) --workspace
 PHASE := scripts/phase.sh
 QUORATE := $(CARGO_TARGET_DIR)/debug/quorate
 PROFILED_BINARY := $(CARGO_TARGET_DIR)/profiled/quorate-profiled
@@ -35,13 +37,15 @@ help: ## List the targets
 .PHONY: run
 run: ## Build, then start a cluster of three nodes on this machine; Ctrl-C stops it
 	@scripts/setup.sh build
-	@$(CARGO) build $(LOCKED) --package quorate-node
+	@scripts/first-build.sh
+	@$(BUILD) --bin quorate
 	@exec "$(QUORATE)" dev $(ARGS)
 
 .PHONY: build
 build: ## Build the quorate binary and print where it is
 	@scripts/setup.sh build
-	@$(CARGO) build $(LOCKED) --package quorate-node
+	@scripts/first-build.sh
+	@$(BUILD) --bin quorate
 	@echo "$(QUORATE)"
 
 .PHONY: profiled
@@ -73,23 +77,21 @@ image: $(if $(PROFILED),profiled,build) ## Build a container image of the binary
 	@if [[ "$(ENGINE)" == buildah ]]; then scripts/setup.sh image; fi
 	@scripts/image.sh "$(SHIPPED)" "$(IMAGE)" $(ENGINE)
 
-# The node and the simulation with planted bugs, which share raft-log and storage. Only our crates are built again;
-# RocksDB is the one that everything shares, because quorate-proto gives it the same features here.
+# The node and the simulation with planted bugs, which share raft-log and storage. Only our crates are built again.
 .PHONY: quorate-mutant
 quorate-mutant:
-	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-proto --package quorate-sim \
-		--config .cargo/mutants.toml --features quorate-node/mutants,quorate-sim/mutants --bin quorate-mutant --bin sim-mutant
+	@$(BUILD) --config .cargo/mutants.toml --features quorate-node/mutants,quorate-sim/mutants --bin quorate-mutant --bin sim-mutant
 
 .PHONY: sim
 sim: ## Simulate clusters under faults, seed by seed: make sim ARGS="--seed 482"
 	@scripts/setup.sh build
-	@$(CARGO) build $(LOCKED) --package quorate-sim --package quorate-proto --bin sim
+	@$(BUILD) --bin sim
 	@exec "$(dir $(QUORATE))sim" $(ARGS)
 
 # The tests of the rules group, which have its simulation, with planted bugs.
 .PHONY: ruler-mutant
 ruler-mutant:
-	@program=$$($(CARGO) test $(LOCKED) --package quorate-ruler --package quorate-node --package quorate-proto --lib --no-run \
+	@program=$$($(CARGO) test $(LOCKED) --package quorate-ruler --package quorate-features --tests --no-run \
 		--config .cargo/mutants.toml --features quorate-ruler/mutants --message-format json-render-diagnostics | \
 		sed -n 's/.*"executable":"\([^"]*quorate_ruler-[^"]*\)".*/\1/p') && \
 		ln -f "$$program" "$(dir $(QUORATE))ruler-mutant"
@@ -98,7 +100,7 @@ ruler-mutant:
 mutants: ## Run every planted bug, and print which checker caught it: make mutants ARGS="--repeat 3"
 	@scripts/setup.sh test
 	@$(MAKE) --no-print-directory quorate-mutant ruler-mutant
-	@$(CARGO) build $(LOCKED) --workspace --bin mutants
+	@$(BUILD) --bin mutants
 	@exec "$(dir $(QUORATE))mutants" $(ARGS)
 
 # The runner of tests: nextest if it is installed, or else Cargo. Cargo knows nothing of .config/nextest.toml, and would
@@ -202,20 +204,19 @@ test-senders: ## Run the recipes of examples/logs with real senders, while a nod
 	@scripts/examples.sh logs "$(SENDER_PACKAGES)"
 	@$(CARGO) test $(LOCKED) --workspace --test main -- --ignored log_senders::
 
-# With quorate-proto, the features of RocksDB's build dependencies are those of the whole workspace.
-# Without it, Cargo would compile RocksDB a second time.
+# With quorate-features, dependencies have the features of the program, so Cargo compiles none of them again.
 .PHONY: test-%
 test-%: ## Run the quick tests of one crate: make test-storage ARGS=FILTER
 	@scripts/setup.sh test
-	@if [[ "$*" == jepsen-like-tests ]]; then $(CARGO) build $(LOCKED) --package quorate-node; fi
-	@$(CARGO) test $(LOCKED) --package quorate-$* --package quorate-proto -- $(ARGS)
+	@if [[ "$*" == jepsen-like-tests ]]; then $(BUILD) --bin quorate; fi
+	@$(CARGO) test $(LOCKED) --package quorate-$* --package quorate-features -- $(ARGS)
 
 # Planted bugs are plain `if`s, which every build compiles. Only lib/fault has code that depends on the feature.
 .PHONY: check
 check: ## Check format, lints, documentation, import direction and licences; changes nothing
 	@scripts/setup.sh build
 	@$(PHASE) format $(CARGO) fmt --all --check
-	@$(PHASE) checks $(CARGO) test $(LOCKED) --package quorate-checks --quiet
+	@$(PHASE) checks $(CARGO) test $(LOCKED) --package quorate-checks --package quorate-features --quiet
 	@$(PHASE) clippy $(CARGO) clippy $(LOCKED) --workspace --all-targets -- -D warnings
 	@$(CARGO) clippy $(LOCKED) --package quorate-fault --features mutants -- -D warnings
 	@if command -v cargo-deny >/dev/null; then $(CARGO) deny --offline check bans licenses sources; fi
@@ -248,14 +249,14 @@ fix: ## Format, and let clippy repair what it can
 .PHONY: jepsen
 jepsen: ## Run real clusters under faults for 90 minutes: make jepsen ARGS="--minutes 10 --mixes power"
 	@scripts/setup.sh test
-	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-fault-programs
+	@$(BUILD) --bin quorate --bin jepsen
 	@$(if $(findstring archive,$(ARGS))$(findstring crash-points,$(ARGS)),$(MAKE) --no-print-directory quorate-mutant)
 	@exec "$(dir $(QUORATE))jepsen" --out "$(CARGO_TARGET_DIR)/jepsen-runs" $(ARGS)
 
 .PHONY: availability
 availability: ## Measure service while links are cut or slow (as root): make availability ARGS="cuts --three 5 --five 0"
 	@scripts/setup.sh test
-	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-fault-programs
+	@$(BUILD) --bin quorate --bin availability
 	@exec "$(dir $(QUORATE))availability" --out "$(CARGO_TARGET_DIR)/availability-runs" $(ARGS)
 
 .PHONY: fuzz
@@ -266,7 +267,7 @@ fuzz: ## Fuzz each target for 60 seconds, or some for longer: make fuzz ARGS="36
 # $(call benchmark,SUBCOMMAND,WHAT_SETUP_INSTALLS)
 define benchmark
 @scripts/setup.sh $(2)
-@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
+@$(BUILD) --bin quorate --bin bench
 @exec "$(dir $(QUORATE))bench" $(1) $(ARGS)
 endef
 
@@ -371,7 +372,7 @@ differential-logs: ## Compare the results of 3,000 random LogQL queries with tho
 .PHONY: peers
 peers: ## Count what Quorate, Prometheus and VictoriaMetrics lose to power cuts and SIGKILL (as root)
 	@scripts/setup.sh bench
-	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-fault-programs
+	@$(BUILD) --bin quorate --bin peers
 	@exec "$(dir $(QUORATE))peers" $(ARGS)
 
 # The release to upgrade from: a commit that node/tests/released has a folder of, or any other.
@@ -383,14 +384,14 @@ FROM ?=
 upgrade: ## Upgrade three nodes under load, one by one: make upgrade RELEASE=5cbed39 ARGS="--pause 60"
 	@scripts/setup.sh test
 	@from="$(FROM)"; from="$${from:-$$(scripts/released.sh "$(RELEASE)")}"; \
-		$(CARGO) build $(LOCKED) --package quorate-node --package quorate-fault-programs; \
+		$(BUILD) --bin quorate --bin upgrade; \
 		exec "$(dir $(QUORATE))upgrade" --from "$$from" $(ARGS)
 
 .PHONY: membership
 membership: ## Add, drain, remove and kill nodes of an upgraded cluster under load: make membership ARGS="kills --minutes 30"
 	@scripts/setup.sh test
 	@from="$(FROM)"; from="$${from:-$$(scripts/released.sh "$(RELEASE)")}"; \
-		$(CARGO) build $(LOCKED) --package quorate-node --package quorate-fault-programs; \
+		$(BUILD) --bin quorate --bin membership; \
 		exec "$(dir $(QUORATE))membership" --from "$$from" $(or $(ARGS),load)
 
 .PHONY: setup

@@ -1,31 +1,54 @@
 #!/usr/bin/env bash
-# Cargo, for a target directory that several clones share.
-#
-# Cargo knows a source by its path within the checkout and by its time. After another clone's build it would take
-# those binaries for this clone's, so every source counts as changed then. Dependencies stay built.
+# Cargo, for a target directory that several checkouts share. It starts no more compilers than the memory holds, and
+# compiles RocksDB and the tests faster.
 set -euo pipefail
 
+here=$(realpath "$(dirname "${BASH_SOURCE[0]}")")
 export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$HOME/.cache/quorate/target}"
-owner="$CARGO_TARGET_DIR/checkout"
-if [[ "$(cat "$owner" 2>/dev/null)" != "$PWD" ]]; then
-    mkdir -p "$CARGO_TARGET_DIR"
-    find . -name .git -prune -o -type f -exec touch {} +
-    printf '%s\n' "$PWD" >"$owner"
-fi
+export CARGO_BUILD_JOBS="${CARGO_BUILD_JOBS:-$("$here/machine.sh" jobs)}"
 # Cargo doesn't watch these two variables, so a plain `cargo` can go on with what is built here.
-PATH="$(realpath "$(dirname "${BASH_SOURCE[0]}")")/compilers:$PATH"
+PATH="$here/compilers:$PATH"
 export RUSTC_WRAPPER="${RUSTC_WRAPPER:-rustc-wrapper}"
-if [[ "${QUORATE_OPTIMISE:-1}" == 0 ]]; then
-    # Cargo's profiles have no pattern for the members of a workspace. What is built this way is kept beside the rest.
-    config="$CARGO_TARGET_DIR/unoptimised.toml"
-    sed -n 's/^\([a-z0-9-]*\):.*/profile.dev.package.quorate-\1 = { opt-level = 0, codegen-units = 256 }/p' \
-        "$(dirname "${BASH_SOURCE[0]}")/checks/imports.txt" >"$config.$$"
-    mv "$config.$$" "$config"
-elif [[ "${QUORATE_OPTIMISE:-1}" == ci ]]; then
-    config="$(dirname "${BASH_SOURCE[0]}")/../.cargo/ci.toml"
-else
-    exec cargo "$@"
+
+manifest=$(cargo locate-project --workspace --message-format plain 2>/dev/null) || exec cargo "$@"
+checkout=${manifest%/*}
+
+# The packages whose sources are in the checkout. Cargo.lock gives all others a source.
+own_packages() {
+    awk -v RS= -F '"' '/^\[\[package\]\]/ && !/\nsource = / { print $2 }' "$checkout/Cargo.lock"
+}
+
+# Cargo knows a source by its path within the checkout and by its time, so it would take what another checkout has built
+# for this one's. Dependencies stay built.
+remove_other_build() {
+    [[ -e $checkout/Cargo.lock ]] || cargo generate-lockfile --quiet
+    local packages host
+    mapfile -t packages < <(own_packages)
+    host=$(rustc --print host-tuple)
+    cargo clean --quiet "${packages[@]/#/--package=}"
+    [[ ! -d $CARGO_TARGET_DIR/$host ]] || cargo clean --quiet --target "$host" "${packages[@]/#/--package=}"
+}
+
+owner=$CARGO_TARGET_DIR/checkout
+if [[ "$(cat "$owner" 2>/dev/null)" != "$checkout" ]]; then
+    [[ ! -d $CARGO_TARGET_DIR/debug ]] || remove_other_build
+    mkdir -p "$CARGO_TARGET_DIR"
+    printf '%s\n' "$checkout" >"$owner"
 fi
+
+case "${QUORATE_OPTIMISE:-1}" in
+    0) ;;
+    1) exec cargo "$@" ;;
+    *)
+        echo "OPTIMISE is $QUORATE_OPTIMISE, but must be 0 or 1." >&2
+        exit 2
+        ;;
+esac
+
+# Cargo's profiles have no pattern for the members of a workspace. What is built this way is kept beside the rest.
+config="$CARGO_TARGET_DIR/unoptimised.toml"
+own_packages | sed -n 's/^quorate-.*/profile.dev.package.& = { opt-level = 0, codegen-units = 256, incremental = true }/p' >"$config.$$"
+mv "$config.$$" "$config"
 # Cargo doesn't pass its own options on to nextest.
 [[ "$1" != nextest ]] || exec cargo "$1" "$2" --config "$config" "${@:3}"
 exec cargo --config "$config" "$@"

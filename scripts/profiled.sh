@@ -20,12 +20,9 @@ if [[ "$("$profdata" --version 2>/dev/null)" != *"version $llvm."* ]]; then
     exit 1
 fi
 
-# The first program links the RocksDB of the usual build. The node's package gives that the usual features.
-rocksdb="$(scripts/cargo.sh build --locked --package quorate-node --package quorate-bench --bin bench \
+# The first program links the RocksDB of the usual build.
+rocksdb="$(scripts/cargo.sh build --locked --workspace --bin bench \
     --message-format json-render-diagnostics | sed -n 's/.*"out_dir":"\([^"]*librocksdb-sys-[^"]*\)".*/\1/p')"
-
-# That build has claimed the sources for this checkout. A second claim would mark them as changed for it.
-install -D -m 644 "$CARGO_TARGET_DIR/checkout" "$out/checkout"
 
 # The usual build optimises some crates little, to be done sooner. Both programs need the same settings, because the
 # names of their functions depend on them.
@@ -41,7 +38,7 @@ settings="$out/settings.toml"
 
 build() { # build FLAGS_OF_ALL_CRATES FLAG_OF_THE_PROGRAM...
     # With a target named, build scripts don't get the flags.
-    CARGO_TARGET_DIR="$out" CARGO_INCREMENTAL=0 QUORATE_OPTIMISE=1 \
+    CARGO_TARGET_DIR="$out" QUORATE_OPTIMISE=1 \
         scripts/cargo.sh rustc --locked --package quorate-node --bin quorate --target "$host" \
         --config "$settings" --config "target.$host.rustflags=[$1]" -- "${@:2}" >&2
 }

@@ -3,7 +3,7 @@
 #
 #   CARGO_TARGET_DIR=... scripts/released.sh COMMIT
 #
-# Dependencies are compiled again where that commit has other settings for them, so it can take as long as a first build.
+# It takes as long as a first build of that commit. It builds in a folder of its own, so that this checkout's build stays.
 set -euo pipefail
 
 if [[ $# -ne 1 || -z "${CARGO_TARGET_DIR:-}" ]]; then
@@ -20,9 +20,10 @@ if [[ ! -x "$program" ]]; then
     tree="$(mktemp -d)"
     trap 'git worktree remove --force "$tree"' EXIT
     git worktree add --quiet --detach "$tree" "$commit"
-    # Use this checkout's script, so that neither tree takes the other's build for its own.
-    (cd "$tree" && "$root/scripts/cargo.sh" build --locked --package quorate-node >&2)
-    install -D -m 755 "$CARGO_TARGET_DIR/debug/quorate" "$program.partial"
+    # Old commits lack this checkout's script, which compiles RocksDB faster.
+    (cd "$tree" && CARGO_TARGET_DIR="$tree/target" CARGO_INCREMENTAL=0 QUORATE_OPTIMISE=1 \
+        "$root/scripts/cargo.sh" build --locked --package quorate-node >&2)
+    install -D -m 755 "$tree/target/debug/quorate" "$program.partial"
     mv "$program.partial" "$program"
 fi
 echo "$program"

@@ -18,8 +18,6 @@ concurrency:
 
 env:
   CARGO_TARGET_DIR: /var/cache/quorate/target
-  # A fresh checkout compiles our crates again in any case.
-  CARGO_INCREMENTAL: "0"
   IS_LONG: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
 
 jobs:

@@ -86,7 +86,11 @@ impl<R: AsyncRuntime> Group<R> {
     /// A caller that stops waiting does not take the command back.
     // Crates share a generic function that is never inlined. With a boxed future, they share all that it awaits too.
     #[inline(never)]
-    pub fn propose_within(&self, command: Bytes, timeout: Duration) -> BoxFuture<'_, Result<Committed, ProposeError>> {
+    pub fn propose_within(
+        &self,
+        command: Bytes,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<Committed, ProposeError>> {
         Box::pin(self.commit(command, timeout))
     }
 

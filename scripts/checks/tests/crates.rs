@@ -43,16 +43,16 @@ pub(crate) fn folder_of(name: &str) -> PathBuf {
         .clone()
 }
 
+/// The platform that the compiler builds for.
+pub(crate) fn host() -> String {
+    let rustc = std::env::var("RUSTC").unwrap_or_else(|_| "rustc".into());
+    let output = Command::new(rustc).args(["--print", "host-tuple"]).output().unwrap();
+    String::from_utf8(output.stdout).unwrap().trim().to_owned()
+}
+
 /// What `cargo metadata` says of the workspace and everything it depends on, on this platform.
 pub(crate) fn metadata() -> Value {
-    let rustc = std::env::var("RUSTC").unwrap_or_else(|_| "rustc".into());
-    let version = Command::new(rustc).arg("-vV").output().unwrap();
-    let version = String::from_utf8(version.stdout).unwrap();
-    let host = version
-        .lines()
-        .find_map(|line| line.strip_prefix("host: "))
-        .unwrap();
-    cargo_metadata(&["--filter-platform", host])
+    cargo_metadata(&["--filter-platform", &host()])
 }
 
 pub(crate) fn items<'a>(value: &'a Value, key: &str) -> &'a [Value] {

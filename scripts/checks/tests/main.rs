@@ -6,6 +6,8 @@ mod architecture;
 mod crates;
 mod cycles;
 mod documentation;
+mod features;
+mod first_build;
 mod licences;
 mod modules;
 mod planted_bugs;

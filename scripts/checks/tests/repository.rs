@@ -37,17 +37,23 @@ pub(crate) fn files(folder: &Path, extension: &str) -> Vec<PathBuf> {
     found
 }
 
-/// What `cargo metadata` prints with these further arguments.
-pub(crate) fn cargo_metadata(arguments: &[&str]) -> Value {
+/// What Cargo prints in the root of the repository.
+pub(crate) fn cargo(arguments: &[&str]) -> String {
     let output = Command::new(std::env::var("CARGO").unwrap_or_else(|_| "cargo".into()))
-        .args(["metadata", "--locked", "--format-version", "1"])
+        .args(["--color", "never"])
         .args(arguments)
         .current_dir(root())
         .output()
         .unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{errors}");
-    serde_json::from_slice(&output.stdout).unwrap()
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// What `cargo metadata` prints with these further arguments.
+pub(crate) fn cargo_metadata(arguments: &[&str]) -> Value {
+    let command = ["metadata", "--locked", "--format-version", "1"];
+    serde_json::from_str(&cargo(&[&command, arguments].concat())).unwrap()
 }
 
 /// A crate of the workspace.

@@ -1,28 +1,70 @@
-//! Clones share a target directory, and each runs its own code all the same.
+//! Checkouts share a target directory, and each runs its own code all the same.
 
-use std::path::Path;
+use std::fs::File;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::{Duration, SystemTime};
+
+use crate::repository::root;
+
+/// Runs `scripts/cargo.sh` in a folder, and returns what it prints.
+fn cargo_in(folder: &Path, target: &Path, arguments: &[&str]) -> String {
+    let output = Command::new(root().join("scripts/cargo.sh"))
+        .args(arguments)
+        .current_dir(folder)
+        .env("CARGO_TARGET_DIR", target)
+        .env_remove("QUORATE_OPTIMISE")
+        .output()
+        .unwrap();
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{errors}");
+    String::from_utf8(output.stdout).unwrap().trim().to_owned()
+}
+
+/// Makes a checkout whose program prints `name`.
+fn checkout(parent: &Path, name: &str) -> PathBuf {
+    let folder = parent.join(name);
+    let manifest = "[package]\nname = \"same\"\nversion = \"1.0.0\"\nedition = \"2024\"\n[workspace]\n";
+    std::fs::create_dir_all(folder.join("src")).unwrap();
+    std::fs::write(folder.join("Cargo.toml"), manifest).unwrap();
+    let program = format!("fn main() {{ println!(\"{name}\"); }}");
+    std::fs::write(folder.join("src/main.rs"), program).unwrap();
+    folder
+}
+
+fn modified(file: &Path) -> SystemTime {
+    file.metadata().unwrap().modified().unwrap()
+}
+
+const RUN: &[&str] = &["run", "--offline", "--quiet"];
 
 #[test]
-fn a_clone_does_not_run_what_another_has_built() {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cargo.sh");
+fn a_checkout_does_not_run_what_another_has_built() {
     let directory = tempfile::tempdir().unwrap();
-    let manifest = "[package]\nname = \"same\"\nversion = \"1.0.0\"\nedition = \"2024\"\n[workspace]\n";
-    for name in ["one", "other"] {
-        let clone = directory.path().join(name);
-        std::fs::create_dir_all(clone.join("src")).unwrap();
-        std::fs::write(clone.join("Cargo.toml"), manifest).unwrap();
-        let program = format!("fn main() {{ println!(\"{name}\"); }}");
-        std::fs::write(clone.join("src/main.rs"), program).unwrap();
-    }
-    for name in ["one", "other", "one"] {
-        let output = Command::new(&script)
-            .args(["run", "--offline", "--quiet"])
-            .current_dir(directory.path().join(name))
-            .env("CARGO_TARGET_DIR", directory.path().join("target"))
-            .output()
-            .unwrap();
-        let stderr = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(String::from_utf8_lossy(&output.stdout).trim(), name, "{stderr}");
-    }
+    let target = directory.path().join("target");
+    let one = checkout(directory.path(), "one");
+    let other = checkout(directory.path(), "other");
+    assert_eq!(cargo_in(&one, &target, RUN), "one");
+    assert_eq!(cargo_in(&other, &target, RUN), "other");
+    assert_eq!(cargo_in(&one, &target, RUN), "one");
+}
+
+#[test]
+fn a_call_from_another_folder_changes_no_file_and_keeps_the_build() {
+    let directory = tempfile::tempdir().unwrap();
+    let target = directory.path().join("target");
+    let one = checkout(directory.path(), "one");
+    let letter = directory.path().join("letter.txt");
+    let long_ago = SystemTime::UNIX_EPOCH + Duration::from_secs(1_600_000_000);
+    File::create(&letter).unwrap().set_modified(long_ago).unwrap();
+    let written = modified(&one.join("src/main.rs"));
+    cargo_in(&one, &target, RUN);
+    let built = modified(&target.join("debug/same"));
+
+    cargo_in(directory.path(), &target, &["--version"]);
+    cargo_in(&one.join("src"), &target, RUN);
+
+    assert_eq!(modified(&letter), long_ago);
+    assert_eq!(modified(&one.join("src/main.rs")), written);
+    assert_eq!(modified(&target.join("debug/same")), built);
 }

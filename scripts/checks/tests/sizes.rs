@@ -7,7 +7,14 @@ use crate::crates::{IMPORTS, folder_of};
 const MAX_CRATE_LINES: usize = 20_000;
 const MAX_FUNCTION_LINES: usize = 100;
 /// Crates that are no part of the program.
-const TOOLS: &[&str] = &["checks", "jepsen-like-tests", "fault-programs", "sim", "bench"];
+const TOOLS: &[&str] = &[
+    "checks",
+    "features",
+    "jepsen-like-tests",
+    "fault-programs",
+    "sim",
+    "bench",
+];
 
 /// The code in a folder by file, without tests.
 fn sources(folder: &Path) -> Vec<(PathBuf, String)> {

@@ -1,0 +1,49 @@
+//! One build serves `make run`, `make test`, the tests of one crate and the tools. Cargo compiles a dependency again for
+//! each set of its features, and with it all crates above it.
+
+use std::collections::BTreeSet;
+
+use crate::crates::host;
+use crate::repository::cargo;
+
+/// Each package with its features, as Cargo compiles it for these packages and kinds of dependencies.
+fn builds(packages: &str, edges: &str) -> BTreeSet<String> {
+    let options = ["--edges", edges, "--prefix", "none", "--format", "{p} [{f}]"];
+    // Without a target, the tree merges what is built for the program with what is built for its build scripts.
+    let tree = cargo(&[&["tree", "--locked", packages, "--target", &host()], &options[..]].concat());
+    let lines = tree.lines().filter(|line| !line.is_empty());
+    lines
+        .map(|line| line.trim_end_matches(" (*)").to_owned())
+        .collect()
+}
+
+/// Asserts that the build of the tests has all that these packages need.
+fn assert_shared_with_the_tests(packages: &str) {
+    // Build scripts and macros have features of their own, which could hide a difference among those of the others.
+    for edges in ["normal,build", "normal,no-proc-macro"] {
+        let needed = builds(packages, edges);
+        let built = builds("--workspace", &format!("{edges},dev"));
+        assert!(needed.iter().any(|build| build.starts_with("tokio v")));
+        let again = Vec::from_iter(needed.difference(&built));
+        assert!(
+            again.is_empty(),
+            "the tests turn on more features of {again:#?} than {packages} does. `cargo tree --workspace --edges features \
+             --invert NAME` shows which crate asks for them: do without them, or turn them on for the program too"
+        );
+    }
+}
+
+#[test]
+fn the_tests_compile_no_crate_of_the_program_again() {
+    assert_shared_with_the_tests("--package=quorate-node");
+}
+
+#[test]
+fn the_tests_of_one_crate_compile_no_crate_of_the_program_again() {
+    assert_shared_with_the_tests("--package=quorate-features");
+}
+
+#[test]
+fn the_tests_compile_no_crate_of_the_tools_again() {
+    assert_shared_with_the_tests("--workspace");
+}

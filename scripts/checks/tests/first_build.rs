@@ -1,0 +1,119 @@
+//! What a first build says and checks before it starts.
+
+use std::path::Path;
+use std::process::{Command, Output};
+
+use tempfile::TempDir;
+
+use crate::repository::root;
+
+const GIB: u64 = 1 << 30;
+
+/// A machine as the scripts see it: its `/proc`, its cgroups, its cores and its free disk.
+struct Machine(TempDir);
+
+impl Machine {
+    fn new(cores: u32, memory_gib: u64, disk_gib: u64) -> Machine {
+        let machine = Machine(tempfile::tempdir().unwrap());
+        machine.write(
+            "proc/meminfo",
+            &format!("MemAvailable: {} kB\n", memory_gib << 20),
+        );
+        machine.write("proc/self/cgroup", "0::/user/session\n");
+        machine.write("cgroups/user/session/memory.max", "max\n");
+        machine.command("nproc", &cores.to_string());
+        machine.command("df", &format!("Avail\n{}", disk_gib << 10));
+        machine
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        let path = self.0.path().join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, text).unwrap();
+    }
+
+    /// Makes a command print this text. Bash reads the function from `BASH_ENV`.
+    fn command(&self, name: &str, output: &str) {
+        let defined = std::fs::read_to_string(self.0.path().join("commands")).unwrap_or_default();
+        self.write("commands", &format!("{defined}{name}() {{ echo '{output}'; }}\n"));
+    }
+
+    fn script(&self, name: &str) -> Command {
+        let folder = self.0.path();
+        let mut command = Command::new(root().join(Path::new("scripts").join(name)));
+        command
+            .env("BASH_ENV", folder.join("commands"))
+            .env("QUORATE_PROC", folder.join("proc"))
+            .env("QUORATE_CGROUPS", folder.join("cgroups"))
+            .env("CARGO_TARGET_DIR", folder.join("target"))
+            .env_remove("CARGO_BUILD_JOBS")
+            .env_remove("CHECK_MACHINE");
+        command
+    }
+
+    fn jobs(&self) -> u32 {
+        let output = self.script("machine.sh").arg("jobs").output().unwrap();
+        String::from_utf8(output.stdout).unwrap().trim().parse().unwrap()
+    }
+
+    fn first_build(&self) -> Output {
+        self.script("first-build.sh").output().unwrap()
+    }
+}
+
+fn said(output: &Output) -> String {
+    String::from_utf8_lossy(&output.stderr).into_owned()
+}
+
+#[test]
+fn cores_and_memory_limit_the_jobs() {
+    assert_eq!(Machine::new(2, 64, 100).jobs(), 2);
+    assert_eq!(Machine::new(64, 7, 100).jobs(), 3);
+    assert_eq!(Machine::new(64, 1, 100).jobs(), 1);
+}
+
+#[test]
+fn the_limit_of_a_cgroup_counts_in_both_versions() {
+    let machine = Machine::new(64, 64, 100);
+    machine.write("cgroups/user/memory.max", &format!("{}\n", 7 * GIB));
+    assert_eq!(machine.jobs(), 3);
+
+    machine.write("proc/self/cgroup", "5:pids:/\n4:memory:/docker/one\n0::/\n");
+    // A container sees its own cgroup at the root.
+    machine.write("cgroups/memory/memory.limit_in_bytes", &format!("{}\n", 5 * GIB));
+    assert_eq!(machine.jobs(), 2);
+}
+
+#[test]
+fn a_first_build_says_how_long_it_takes_and_a_later_one_says_nothing() {
+    let machine = Machine::new(8, 5, 100);
+    let output = machine.first_build();
+    assert!(output.status.success(), "{}", said(&output));
+    assert!(said(&output).contains(" minutes on this machine, with 2 of 8 cores, because the memory"));
+
+    machine.write("target/debug/build/librocksdb-sys-0/out/librocksdb.a", "");
+    let output = machine.first_build();
+    assert!(output.status.success());
+    assert_eq!(said(&output), "");
+}
+
+#[test]
+fn a_machine_that_is_too_small_is_refused_unless_the_user_insists() {
+    for (machine, lacking) in [
+        (
+            Machine::new(2, 1, 100),
+            "MiB of memory, and 1024 MiB are available",
+        ),
+        (Machine::new(2, 64, 1), "and 1024 MiB are free"),
+    ] {
+        let output = machine.first_build();
+        assert!(!output.status.success());
+        assert!(said(&output).contains(lacking), "{}", said(&output));
+
+        let insisted = machine
+            .script("first-build.sh")
+            .env("CHECK_MACHINE", "0")
+            .output();
+        assert!(insisted.unwrap().status.success());
+    }
+}
