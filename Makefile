@@ -291,10 +291,6 @@ bench-dashboard: ## Measure 30 panels over a day: make bench-dashboard ARGS="--s
 bench-protocols: ## Measure the CPU time of a sample by OpenTelemetry, Influx and Graphite, beside VictoriaMetrics
 	$(call benchmark,protocols,bench)
 
-.PHONY: bench-restart
-bench-restart: ## Measure how long a killed cluster takes to be ready again, with a gigabyte of log to apply
-	$(call benchmark,restart,build)
-
 .PHONY: bench-transfer
 bench-transfer: ## Measure the move of a shard of 2 GB whose receiver is killed at half: bytes sent, memory and rate
 	$(call benchmark,transfer,build)
@@ -342,20 +338,6 @@ bench-agent: ## Measure what the agent takes to ship a log line: make bench-agen
 .PHONY: bench-analysis
 bench-analysis: ## Measure the hit rates and the cost of the analyzer: make bench-analysis ARGS="nab FOLDER"
 	$(call benchmark,analysis,build)
-
-.PHONY: bench-disk
-bench-disk: ## Measure flushed samples: their bytes, and how fast they are compacted and scanned
-	@scripts/setup.sh build
-	@$(CARGO) run $(LOCKED) --package quorate-storage --example disk_bench -- $(ARGS)
-
-.PHONY: bench-layers
-bench-layers: ## Measure each layer alone, in samples a second: make bench-layers ARGS=head
-	@scripts/setup.sh build
-	@$(CARGO) bench $(LOCKED) --profile dev --package quorate-bench --bench layers -- $(ARGS)
-
-.PHONY: bench-push-down
-bench-push-down: ## Measure queries of five nodes, with and without push-down
-	$(call benchmark,push-down,bench)
 
 .PHONY: differential
 differential: ## Compare the results of 10,000 random queries with those of a real Prometheus: make differential ARGS="--seed 7"

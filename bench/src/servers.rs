@@ -220,11 +220,6 @@ impl Product {
     /// Starts it below `directory` and waits until it takes writes.
     pub fn start(self, directory: &Path) -> Result<Running> {
         std::fs::create_dir(directory.join(self.name()))?;
-        self.start_again(directory)
-    }
-
-    /// Starts it over what an earlier one left below `directory`, and waits until it takes writes.
-    pub fn start_again(self, directory: &Path) -> Result<Running> {
         self.start_with(directory, |_| {})
     }
 

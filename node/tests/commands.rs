@@ -279,16 +279,9 @@ fn shown_texts() -> Vec<String> {
     let mut texts = Vec::new();
     help_texts(&command_line::command(), &mut texts);
     let is_test = |path: &Path| {
-        [
-            "/tests/",
-            "/tests.rs",
-            "_tests.rs",
-            "/fuzz/",
-            "/examples/",
-            "/benches/",
-        ]
-        .iter()
-        .any(|part| path.to_string_lossy().contains(part))
+        ["/tests/", "/tests.rs", "_tests.rs", "/fuzz/", "/examples/"]
+            .iter()
+            .any(|part| path.to_string_lossy().contains(part))
     };
     let sources = files(PRODUCT, ".rs").into_iter();
     for (_, source) in sources.filter(|(path, _)| !is_test(path)) {

@@ -12,10 +12,8 @@ mod logs;
 mod months;
 mod notify;
 mod protocols;
-mod push_down;
 mod queries;
 mod records;
-mod restart;
 mod rules;
 mod storm;
 mod traces;
@@ -41,11 +39,9 @@ enum Command {
     Logs(logs::Args),
     Notify(notify::Args),
     Protocols(protocols::Args),
-    PushDown(push_down::Args),
     /// Measure queries over 90 days of pods that live for four hours, beside VictoriaMetrics, and then a deletion.
     Quarter(months::quarter::Args),
     Queries(queries::Args),
-    Restart(restart::Args),
     Rules(rules::Args),
     Storm(storm::Args),
     Traces(traces::Args),
@@ -70,10 +66,8 @@ pub fn run() -> Result<()> {
         Command::Logs(args) => logs::run(&args),
         Command::Notify(args) => notify::run(&args),
         Command::Protocols(args) => protocols::run(&args),
-        Command::PushDown(args) => push_down::run(&args),
         Command::Quarter(args) => months::quarter::run(&args),
         Command::Queries(args) => queries::run(&args),
-        Command::Restart(args) => restart::run(&args),
         Command::Rules(args) => rules::run(&args),
         Command::Storm(args) => storm::run(&args),
         Command::Traces(args) => traces::run(&args),

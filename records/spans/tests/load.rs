@@ -1,16 +1,14 @@
 //! A made-up load: 200 pods of 20 services, 15 spans a trace, 5 to 12 attributes a span.
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use quorate_allocations::peak_of;
-use quorate_attribute::{Attribute, Comparison, Stream, Test, Window};
-use quorate_records::{Command, Options};
+use quorate_attribute::{Attribute, Stream};
+use quorate_records::Options;
 use quorate_span::{Field, Filter, Kind, Scope, Span, SpanId, Status, TraceId};
-use quorate_span_store::{Reader, Spans, TraceLimits, Wanted};
 
 use crate::random::Random;
-use crate::replica::{Replica, TENANT, part, reader, span};
+use crate::replica::{Replica, span};
 
 struct Load {
     random: Random,
@@ -138,99 +136,4 @@ fn the_memory_of_a_flush_and_a_compaction_is_bounded_with_unique_keys() {
         flush_bytes < 48 << 20 && compaction_bytes < 16 << 20,
         "{flush_bytes} and {compaction_bytes}"
     );
-}
-
-fn timed<T>(seconds: &mut f64, work: impl FnOnce() -> T) -> T {
-    let (began, result) = (Instant::now(), work());
-    *seconds += began.elapsed().as_secs_f64();
-    result
-}
-
-#[test]
-#[ignore = "a measurement: QUORATE_SPANS=10000000 make test-span-store ARGS='--ignored --nocapture manual_'"]
-fn manual_measure_writes_and_searches() {
-    let spans: u64 = std::env::var("QUORATE_SPANS").map_or(1_000_000, |spans| spans.parse().unwrap());
-    let (replica, mut load, mut seconds) = (Replica::new(Options::default()), Load::new(), [0.0; 5]);
-    let (store, first) = (&replica.store, load.request());
-    replica.write(&first);
-    for index in 2..=spans / 510 {
-        let request = load.request();
-        let part = timed(&mut seconds[0], || part(TENANT, &request));
-        timed(&mut seconds[1], || replica.apply(&Command::Write(vec![part])));
-        timed(&mut seconds[2], || {
-            Spans::of(store)
-                .visit_arrivals(index - 1, index, -1, &|_| Wanted::Attributes(&[]), &mut |_, _| ())
-                .unwrap()
-        });
-        if store.stats().head_bytes > 32 << 20 || index == spans / 510 {
-            timed(&mut seconds[3], || replica.flush());
-            timed(&mut seconds[4], || replica.settle());
-        }
-    }
-    for (step, seconds) in ["encode", "apply", "visit", "flush", "compact"]
-        .iter()
-        .zip(seconds)
-    {
-        println!("{step}: {:.2} µs a span", seconds * 1e6 / spans as f64);
-    }
-    println!("{:?}", store.stats());
-    let began = Instant::now();
-    println!(
-        "by id: {} spans in {:?}",
-        replica.trace(first[0].trace_id.0).len(),
-        began.elapsed()
-    );
-    let began = Instant::now();
-    reader(store, TENANT)
-        .values(&[Field::Service], &Filter::EVERY_RECORD, Window::ALL, 100)
-        .unwrap();
-    println!("services: {:?}", began.elapsed());
-    for filter in [
-        Filter::All(vec![
-            Filter::equal(Field::Service, "service-3"),
-            Filter::equal(Field::Name, "GET /api/v3/items/1"),
-        ]),
-        Filter::Test(
-            Field::Duration,
-            Test::Compare(Comparison::Greater, 100_040_000.into()),
-        ),
-        Filter::equal(Field::Status, "error"),
-        Filter::equal(Field::Attribute(Scope::Span, "user.id".into()), "user-4711"),
-    ] {
-        let (began, reader) = (Instant::now(), reader(store, TENANT));
-        let traces = reader.candidates(&filter, Window::ALL).take(20);
-        let traces = traces.map(|found| reader.trace(found.unwrap().1, 10_000, usize::MAX).unwrap());
-        println!("{} traces in {:?} by {filter:?}", traces.count(), began.elapsed());
-    }
-    measure_scans(&reader(store, TENANT));
-}
-
-fn measure_scans(reader: &Reader) {
-    let (mut seconds, every_span, all) = ([0.0; 5], Filter::EVERY_RECORD, Window::ALL);
-    let candidates = reader.candidates(&every_span, all).map(|found| found.unwrap().1);
-    let ids: Vec<TraceId> = timed(&mut seconds[0], || candidates.collect());
-    let limits = TraceLimits {
-        max_spans: 10_000,
-        max_bytes: 64 << 20,
-        only: Some(&["service.name"]),
-    };
-    for ids in ids.chunks(1 << 17) {
-        timed(&mut seconds[1], || reader.outlines(ids, all, &[], false).unwrap());
-        timed(&mut seconds[2], || reader.outlines(ids, all, &[], true).unwrap());
-        timed(&mut seconds[3], || {
-            reader.traces(ids, all, limits, &mut |_, _, _| Ok(())).unwrap()
-        });
-    }
-    let scan = || reader.scan(&every_span, all, &[Field::Service], &mut |_| Ok(()));
-    timed(&mut seconds[4], scan).unwrap();
-    let steps = [
-        "candidates",
-        "outlines",
-        "with children",
-        "whole traces",
-        "a scan of services",
-    ];
-    for (step, seconds) in steps.iter().zip(seconds) {
-        println!("{step}: {seconds:.3} s");
-    }
 }
