@@ -55,7 +55,7 @@ if [[ ! "$profile" -nt "$built" ]]; then
     train() { # train BENCHMARK ARGUMENT...
         echo "Counting under the benchmark $1 ..." >&2
         QUORATE_BIN="$built" LLVM_PROFILE_FILE="$counts/%m.profraw" LD_PRELOAD="$out/exit.so" \
-            "$bench" "$1" --no-history "${@:2}" >/dev/null
+            "$bench" "$1" "${@:2}" >/dev/null
     }
     train cost --products quorate,quorate-tls --quick --loads steady,stamps,churn --scrapes 15
     train cost --products quorate --loads sender,scrape --series 200000 --seconds 45

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, ensure};
 use quorate_test_support::process::Process;
-use serde::Serialize;
 
 use crate::fleet::{Hosts, SERIES_PER_HOST, Stamps};
 use crate::large_node::{DAY_MS, Node, SAMPLES, STORED, TIMEOUT};
@@ -26,7 +25,7 @@ const QUIET_WRITES: Duration = Duration::from_secs(15);
 const UPLOADED: &str = "quorate_backup_uploaded_bytes_total";
 
 /// What was measured.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub struct Measured {
     /// The size of the first backup.
     pub size_bytes: f64,

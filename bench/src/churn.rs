@@ -53,14 +53,13 @@ pub struct Churn {
 }
 
 /// The requests that the servers did not accept at the first attempt.
-#[derive(Debug, Default, Clone, Serialize)]
+#[derive(Debug, Default, Clone)]
 pub struct Refusals {
     /// Requests that were refused permanently, in whole or in part.
     pub refused: u64,
     /// How often a request was retried.
     pub retries: u64,
     /// The message of the first permanent refusal.
-    #[serde(skip)]
     pub first: Option<String>,
 }
 

@@ -155,8 +155,7 @@ struct Shape {
 }
 
 /// Which timestamps the samples of a scrape have.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, serde::Serialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Stamps {
     /// One for each host, as agents send them.
     Target,

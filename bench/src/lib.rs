@@ -9,7 +9,6 @@ pub mod commands;
 pub mod differential;
 pub mod exporters;
 pub mod fleet;
-pub mod history;
 mod large_node;
 mod lines;
 pub mod load;

@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
 use hdrhistogram::Histogram;
-use serde_json::{Value, json};
 use ureq::tls::{Certificate, TlsConfig};
 
 use crate::fleet::{Hosts, SERIES_PER_HOST, Stamps};
@@ -58,10 +57,6 @@ pub struct Sent {
     pub wall: Duration,
     /// The latency of requests, retries included, in microseconds.
     pub latency_us: Histogram<u64>,
-    /// Requests that were retried.
-    pub retries: u64,
-    /// Bytes of all bodies as sent.
-    pub sent_bytes: u64,
 }
 
 impl LoadOptions {
@@ -78,16 +73,6 @@ impl LoadOptions {
         churn_percent: 0,
         rate: None,
     };
-
-    /// What a record of the history says about the load.
-    pub fn settings(&self) -> Value {
-        json!({
-            "series": self.series,
-            "scrapes": self.scrapes,
-            "batch": self.batch,
-            "connections": self.connections,
-        })
-    }
 
     /// Hosts in the fleet.
     pub fn hosts(&self) -> usize {
@@ -154,8 +139,6 @@ impl LoadOptions {
         let mut total = Sent::new()?;
         for part in sent {
             total.acked += part.acked;
-            total.retries += part.retries;
-            total.sent_bytes += part.sent_bytes;
             total.latency_us.add(&part.latency_us)?;
         }
         total.wall = started.elapsed();
@@ -228,11 +211,10 @@ impl LoadOptions {
                 // If a slow request delays the next one, that delay counts as latency too.
                 let started = due.unwrap_or_else(Instant::now);
                 std::thread::sleep(started.saturating_duration_since(Instant::now()));
-                sent.retries += u64::from(post(&agent, &url, request)?);
+                post(&agent, &url, request)?;
                 sent.latency_us
                     .saturating_record(started.elapsed().as_micros() as u64);
                 sent.acked += (to - from) as u64 * u64::from(scrapes);
-                sent.sent_bytes += length as u64;
             }
         }
         Ok(sent)
@@ -252,8 +234,6 @@ impl Sent {
             acked: 0,
             wall: Duration::ZERO,
             latency_us,
-            retries: 0,
-            sent_bytes: 0,
         })
     }
 }

@@ -92,16 +92,6 @@ pub fn median(mut values: Vec<f64>) -> f64 {
     quorate_statistics::quantile::nth(&mut values, middle)
 }
 
-/// The machine, for the record: model and number of processors.
-pub fn machine() -> (String, usize) {
-    let text = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
-    let model = text
-        .lines()
-        .find_map(|line| line.strip_prefix("model name")?.split_once(": "));
-    let model = model.map_or_else(|| "unknown".to_owned(), |(_, model)| model.to_owned());
-    (model, std::thread::available_parallelism().map_or(1, usize::from))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

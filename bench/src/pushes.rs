@@ -15,7 +15,7 @@ pub const HOST_SERIES: u64 = MEASUREMENTS * DEVICES * FIELDS;
 pub const LAST_SERIES: &str = r#"system_part9_field9{device="device4"}"#;
 
 /// How samples are sent.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, serde::Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Protocol {
     /// Protobuf over HTTP.
     Otlp,

@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use quorate_test_support::process::Process;
-use serde::Serialize;
 
 use crate::backup::{quiet_write_p99, write_p99_during};
 use crate::large_node::{DAY_MS, Node, STORED, TIMEOUT};
@@ -14,7 +13,7 @@ use crate::measure::{memory_bytes, now_ms, peak_memory_bytes, reset_peak_memory}
 const RECEIVED: &str = "quorate_snapshot_received_bytes_total";
 
 /// What was measured.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub struct Measured {
     /// The size of the shard's samples.
     pub size_bytes: f64,

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::queries;
-use super::report::{Report, mebibytes, row};
+use super::report::{self, mebibytes, row};
 use crate::fleet::SERIES_PER_HOST;
 use crate::load::LoadOptions;
 use crate::measure::{self, now_ms};
@@ -132,7 +132,7 @@ fn beside<T>(other: &Tenant, work: impl FnOnce() -> Result<T>) -> Result<(T, f64
     })
 }
 
-pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
+pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
     let cluster = Product::Quorate.start_with(directory, |_| {})?;
     let [tenant, other] = ["default", "other"].map(|name| Tenant::new(name, cluster.targets.clone()));
     let half = args.series as usize / 1_000 * 500;
@@ -191,7 +191,6 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
         tenant.ask("POST", "/api/v1/dashboards", &dashboard.to_string())?;
     }
     cluster.stop()?;
-    let mut report = Report::default();
-    report.print(rows);
-    Ok(report)
+    report::print(&rows);
+    Ok(())
 }

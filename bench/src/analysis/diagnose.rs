@@ -9,7 +9,7 @@ use anyhow::{Result, ensure};
 
 use super::queries::{self, HOUR_S, MINUTE_S};
 use super::ranking::{Diagnosis, Truth, place_or_none};
-use super::report::{Report, mebibytes, row};
+use super::report::{self, mebibytes, row};
 use crate::fleet::SERIES_PER_HOST;
 use crate::load::LoadOptions;
 use crate::measure::{self, median, now_ms};
@@ -168,7 +168,7 @@ fn write(cluster: &Running, tenant: &Tenant, series: usize, start_s: i64) -> Res
     Ok(written)
 }
 
-pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
+pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
     let cluster = Product::Quorate.start_with(directory, |command| {
         command.env("QUORATE_OWN_METRICS_INTERVAL", "0s");
     })?;
@@ -231,9 +231,9 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
         }
     }
     cluster.stop()?;
-    let (median_s, mut report) = (median(seconds), Report::default());
-    report.print(rows);
-    report.print_bars(&[
+    let median_s = median(seconds);
+    report::print(&rows);
+    report::print_bars(&[
         (
             "median, s",
             format!("{median_s:.2}"),
@@ -247,5 +247,5 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
             found == args.times,
         ),
     ]);
-    Ok(report)
+    Ok(())
 }

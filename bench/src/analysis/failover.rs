@@ -8,7 +8,7 @@ use anyhow::Result;
 
 use super::gauges::Gauges;
 use super::queries::{self, HOUR_S, Labels, MINUTE_S, WEEK_S};
-use super::report::Report;
+use super::report;
 use crate::measure::now_ms;
 use crate::servers::{Product, until};
 use crate::tenant::Tenant;
@@ -34,7 +34,7 @@ fn scores(node: &Tenant, time_s: i64) -> Result<BTreeMap<Labels, u64>> {
         .collect())
 }
 
-pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
+pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
     let mut cluster = Product::Quorate.start(directory)?;
     let nodes: Vec<Tenant> = cluster
         .targets
@@ -72,7 +72,6 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
     )?);
     cluster.kill_node(1)?;
     bars.push(compare("of node 3, while node 2 is dead", &nodes[2])?);
-    let mut report = Report::default();
-    report.print_bars(&bars);
-    Ok(report)
+    report::print_bars(&bars);
+    Ok(())
 }

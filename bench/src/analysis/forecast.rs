@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 
 use super::labelled::{self, Folder, Labelled};
 use super::queries::{self, DAY_S, HOUR_S, MINUTE_S, Points, WEEK_S};
-use super::report::{Report, row};
+use super::report::{self, row};
 use crate::measure::median;
 use crate::tenant::Tenant;
 
@@ -123,7 +123,7 @@ fn check_held_out(series: &Labelled, whole: &Tenant, truncated: &Tenant) -> Resu
     Ok(())
 }
 
-pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
+pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
     let all = args.folder.read()?;
     let (node, tenant) = labelled::start(&all, directory)?;
     let mut rows = vec![row![
@@ -189,15 +189,14 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
             mean(FORECAST) < bar,
         ));
     }
-    let mut report = Report::default();
-    report.print(rows);
-    report.print_bars(&bars);
+    report::print(&rows);
+    report::print_bars(&bars);
     let truncated = Tenant::new("truncated", node.targets.clone());
     for series in &all {
         check_held_out(series, &tenant, &truncated)?;
     }
     node.stop()?;
-    Ok(report)
+    Ok(())
 }
 
 #[cfg(test)]

@@ -17,9 +17,7 @@ mod watch;
 mod weekly;
 
 use anyhow::Result;
-use serde_json::json;
 
-use crate::history::HistoryArgs;
 use crate::servers::DataArgs;
 
 /// Measure the analyzer.
@@ -27,8 +25,6 @@ use crate::servers::DataArgs;
 pub struct Args {
     #[command(flatten)]
     data: DataArgs,
-    #[command(flatten)]
-    history: HistoryArgs,
     #[command(subcommand)]
     command: Command,
 }
@@ -61,23 +57,21 @@ enum Command {
 }
 
 impl Args {
-    /// Runs the subcommand, prints its figures and records them. A missed bar is printed, and is no error.
+    /// Runs the subcommand and prints its figures. A missed bar is printed, and is no error.
     pub fn run(&self) -> Result<()> {
         let directory = || self.data.directory();
-        let (command, report) = match &self.command {
-            Command::Nab(args) => ("nab", nab::run(args, directory()?.path())?),
-            Command::Weekly(args) => ("weekly", weekly::run(args, directory()?.path())?),
-            Command::Forecast(args) => ("forecast", forecast::run(args, directory()?.path())?),
-            Command::Petshop(args) => ("petshop", petshop::run(args, directory()?.path())?),
-            Command::Faults(args) => ("faults", faults::run(args, directory()?.path())?),
-            Command::LogFaults(args) => ("log-faults", faults::logs::run(args, directory()?.path())?),
-            Command::Watch(args) => ("watch", watch::run(args, directory()?.path())?),
-            Command::Diagnose(args) => ("diagnose", diagnose::run(args, directory()?.path())?),
-            Command::Advise(args) => ("advise", advise::run(args, directory()?.path())?),
-            Command::Failover(args) => ("failover", failover::run(args, directory()?.path())?),
-            Command::Service(args) => return faults::service::run(args),
-        };
-        self.history
-            .record("analysis", &json!({"command": command, "tables": report}))
+        match &self.command {
+            Command::Nab(args) => nab::run(args, directory()?.path()),
+            Command::Weekly(args) => weekly::run(args, directory()?.path()),
+            Command::Forecast(args) => forecast::run(args, directory()?.path()),
+            Command::Petshop(args) => petshop::run(args, directory()?.path()),
+            Command::Faults(args) => faults::run(args, directory()?.path()),
+            Command::LogFaults(args) => faults::logs::run(args, directory()?.path()),
+            Command::Watch(args) => watch::run(args, directory()?.path()),
+            Command::Diagnose(args) => diagnose::run(args, directory()?.path()),
+            Command::Advise(args) => advise::run(args, directory()?.path()),
+            Command::Failover(args) => failover::run(args, directory()?.path()),
+            Command::Service(args) => faults::service::run(args),
+        }
     }
 }

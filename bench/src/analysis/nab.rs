@@ -8,7 +8,7 @@ use anyhow::Result;
 use super::alerts::{Count, FOR_S, firing};
 use super::labelled::{self, Folder, Labelled};
 use super::queries::{self, DAY_S, MINUTE_S};
-use super::report::{Report, percent, row};
+use super::report::{self, percent, row};
 use crate::tenant::Tenant;
 
 /// No method is evaluated on a series' first day, because none knows yet what is usual.
@@ -28,26 +28,25 @@ pub(super) struct Args {
     thresholds: Vec<f64>,
 }
 
-pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
+pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
     let all = args.folder.read()?;
     let (node, tenant) = labelled::start(&all, directory)?;
     let step_s = args.step_minutes * MINUTE_S;
-    let mut report = Report::default();
     for sigmas in [3.0, 2.5] {
         let rule = |x: &str| {
             format!("abs({x} - avg_over_time({x}[1w:5m])) > {sigmas} * stddev_over_time({x}[1w:5m])")
         };
         let name = format!("{sigmas} standard deviations");
-        measure(&name, rule, &all, &tenant, step_s, &mut report)?;
+        measure(&name, rule, &all, &tenant, step_s)?;
     }
     for threshold in &args.thresholds {
         let rule = |x: &str| format!("abs(anomaly_score({x})) > {threshold}");
         let name = format!("anomaly_score above {threshold}");
-        measure(&name, rule, &all, &tenant, step_s, &mut report)?;
+        measure(&name, rule, &all, &tenant, step_s)?;
     }
     let rule = |x: &str| format!("abs(anomaly_score({x})) > 1");
-    let total = measure("anomaly_score", rule, &all, &tenant, step_s, &mut report)?;
-    report.print_bars(&[
+    let total = measure("anomaly_score", rule, &all, &tenant, step_s)?;
+    report::print_bars(&[
         (
             "windows found",
             percent(total.found_share()),
@@ -62,7 +61,7 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
         ),
     ]);
     node.stop()?;
-    Ok(report)
+    Ok(())
 }
 
 /// Prints what a rule achieves in each folder, and returns the sum.
@@ -72,7 +71,6 @@ fn measure(
     all: &[Labelled],
     tenant: &Tenant,
     step_s: i64,
-    report: &mut Report,
 ) -> Result<Count> {
     let (mut total, mut by_folder) = (Count::default(), BTreeMap::<&str, Count>::new());
     let mut rates = Vec::new();
@@ -114,6 +112,6 @@ fn measure(
         "",
         format!("{mean:.2}")
     ]);
-    report.print(rows);
+    report::print(&rows);
     Ok(total)
 }

@@ -11,7 +11,7 @@ use serde::Deserialize;
 
 use super::queries::{HOUR_S, Points};
 use super::ranking::{self, Diagnosis, Trial, Truth};
-use super::report::{Report, percent, row};
+use super::report::{self, percent, row};
 use crate::measure::now_ms;
 use crate::servers::Product;
 use crate::tenant::Tenant;
@@ -208,7 +208,7 @@ fn try_case(args: &Args, folder: &Path, number: usize, targets: &[String]) -> Re
     Ok((case, trials))
 }
 
-pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
+pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
     let mut folders = Vec::new();
     find_cases(&args.folder, &mut folders)?;
     ensure!(
@@ -245,10 +245,9 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
             percent(ranking::share(trials, 3, |places| places.service)),
         ]);
     }
-    let mut report = Report::default();
-    report.print(rows);
-    ranking::summarize(&groups.into_values().flatten().collect::<Vec<_>>(), &mut report);
-    Ok(report)
+    report::print(&rows);
+    ranking::summarize(&groups.into_values().flatten().collect::<Vec<_>>());
+    Ok(())
 }
 
 #[cfg(test)]

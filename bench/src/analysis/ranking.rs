@@ -4,7 +4,7 @@ use anyhow::Result;
 use serde::Deserialize;
 
 use super::queries::Labels;
-use super::report::{Report, percent, row};
+use super::report::{self, percent, row};
 use crate::tenant::Tenant;
 
 /// The numbers of lines that are looked at.
@@ -177,12 +177,12 @@ pub(super) fn share(trials: &[Trial], top: usize, place: fn(&Places) -> Option<u
 }
 
 /// Prints the hit rates and the bar.
-pub(super) fn summarize(trials: &[Trial], report: &mut Report) {
+pub(super) fn summarize(trials: &[Trial]) {
     let rates = |name: &str, rate: &dyn Fn(usize) -> f64| {
         [row![name], TOPS.map(|top| percent(rate(top))).to_vec()].concat()
     };
     let chance = |top| trials.iter().map(|trial| trial.chance(top)).sum::<f64>() / trials.len() as f64;
-    report.print(vec![
+    report::print(&[
         row![
             format!("the culprit in {} diagnoses", trials.len()),
             "first",
@@ -202,7 +202,7 @@ pub(super) fn summarize(trials: &[Trial], report: &mut Report) {
     ]);
     let hits = share(trials, 3, |places| places.own);
     let bar = format!("at least {}", percent(MIN_IN_FIRST_THREE));
-    report.print_bars(&[(
+    report::print_bars(&[(
         "the culprit among the first three lines",
         percent(hits),
         bar,

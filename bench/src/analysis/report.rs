@@ -1,4 +1,4 @@
-//! The tables of a run, which are printed as they become known and then recorded.
+//! The tables of a run, which are printed as they become known.
 
 use crate::table;
 
@@ -8,23 +8,17 @@ macro_rules! row {
 }
 pub(super) use row;
 
-#[derive(Debug, Default, serde::Serialize)]
-pub(super) struct Report(Vec<Vec<Vec<String>>>);
+pub(super) fn print(rows: &[Vec<String>]) {
+    println!("{}", table::render(rows));
+}
 
-impl Report {
-    pub(super) fn print(&mut self, rows: Vec<Vec<String>>) {
-        println!("{}", table::render(&rows));
-        self.0.push(rows);
+/// Prints bars: what is measured, the figure, the bar, and whether the figure meets it.
+pub(super) fn print_bars(bars: &[(&str, String, String, bool)]) {
+    let mut rows = vec![row!["", "measured", "bar", "met"]];
+    for (name, figure, bar, is_met) in bars {
+        rows.push(row![name, figure, bar, if *is_met { "yes" } else { "NO" }]);
     }
-
-    /// Prints bars: what is measured, the figure, the bar, and whether the figure meets it.
-    pub(super) fn print_bars(&mut self, bars: &[(&str, String, String, bool)]) {
-        let mut rows = vec![row!["", "measured", "bar", "met"]];
-        for (name, figure, bar, is_met) in bars {
-            rows.push(row![name, figure, bar, if *is_met { "yes" } else { "NO" }]);
-        }
-        self.print(rows);
-    }
+    print(&rows);
 }
 
 pub(super) fn percent(share: f64) -> String {

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::gauges::{Gauges, UNUSUAL_ONE_IN};
 use super::queries::{self, DAY_S, HOUR_S, MINUTE_S};
-use super::report::{Report, mebibytes, row};
+use super::report::{self, mebibytes, row};
 use crate::measure::{self, now_ms};
 use crate::servers::{Product, Running, until};
 use crate::tenant::Tenant;
@@ -129,7 +129,7 @@ fn evaluate_as_rule(tenant: &Tenant) -> Result<Value> {
     })
 }
 
-pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
+pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
     let interval_s = args
         .interval
         .unwrap_or((15 * i64::from(args.series.div_ceil(BAR_SERIES))).min(240));
@@ -179,8 +179,7 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
         plain.failures.first()
     );
     let watching = play(&node, &tenant, &gauges, WATCHING, watching_s..end_s)?;
-    let mut report = Report::default();
-    report.print(compare(
+    report::print(&compare(
         &format!("{} series, a sample every {interval_s} s", args.series),
         &plain,
         &watching,
@@ -191,7 +190,7 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
         } else {
             "last failure"
         };
-        report.print(vec![row![format!("{outcome}: {failure}")]]);
+        report::print(&[row![format!("{outcome}: {failure}")]]);
     }
     if !watching.is_refused {
         let scored = queries::instant(&tenant, "count(anomaly_score(watched))", end_s)?;
@@ -202,14 +201,14 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
         node = start()?;
         let rule = evaluate_as_rule(&Tenant::new("watch", node.targets.clone())).context("the real rule")?;
         let took_s = rule["evaluationTime"].as_f64().unwrap_or(f64::NAN);
-        report.print(vec![row![
+        report::print(&[row![
             "first evaluation of a real rule after a restart, s",
             format!("{took_s:.1}")
         ]]);
-        print_bars(args, &plain, &watching, scored, &rule, &mut report);
+        print_bars(args, &plain, &watching, scored, &rule);
     }
     node.stop()?;
-    Ok(report)
+    Ok(())
 }
 
 fn compare(title: &str, plain: &Played, watching: &Played) -> Vec<Vec<String>> {
@@ -240,14 +239,7 @@ fn compare(title: &str, plain: &Played, watching: &Played) -> Vec<Vec<String>> {
     ]
 }
 
-fn print_bars(
-    args: &Args,
-    plain: &Played,
-    watching: &Played,
-    scored: f64,
-    rule: &Value,
-    report: &mut Report,
-) {
+fn print_bars(args: &Args, plain: &Played, watching: &Played, scored: f64, rule: &Value) {
     let size = (f64::from(args.series) / f64::from(BAR_SERIES)).max(1.0);
     let (cores, mib) = (
         watching.cores - plain.cores,
@@ -256,12 +248,12 @@ fn print_bars(
     let unusual = (args.series as usize).div_ceil(UNUSUAL_ONE_IN);
     let alerts = rule["alerts"].as_array().map_or(0, Vec::len);
     if let Some(error) = rule["lastError"].as_str().filter(|error| !error.is_empty()) {
-        report.print(vec![row![format!("the real rule failed: {error}")]]);
+        report::print(&[row![format!("the real rule failed: {error}")]]);
     }
     let exactly = |name, found: usize, expected: usize| {
         (name, found.to_string(), expected.to_string(), found == expected)
     };
-    report.print_bars(&[
+    report::print_bars(&[
         (
             "extra CPU, % of a core",
             format!("{:.3}", cores * 100.0),

@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use super::alerts::{Count, FOR_S, firing};
 use super::labelled::{self, Folder, Labelled};
 use super::queries::{self, DAY_S, HOUR_S, MINUTE_S, WEEK_S};
-use super::report::{Report, percent, row};
+use super::report::{self, percent, row};
 use crate::measure::median;
 use crate::tenant::Tenant;
 
@@ -89,7 +89,7 @@ struct Results {
     shifted: Count,
 }
 
-pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
+pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
     let mut all = args.folder.read()?;
     all.retain(|series| series.span.end() - series.span.start() > WARM_UP_S + DAY_S);
     ensure!(!all.is_empty(), "no series is longer than 16 days");
@@ -115,10 +115,9 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
         let rates = [results.unchanged, results.shifted].map(|count| format!("{:.2}", count.false_rate()));
         rows.push([row![name, results.incidents], found.to_vec(), rates.to_vec()].concat());
     }
-    let mut report = Report::default();
-    report.print(rows);
+    report::print(&rows);
     node.stop()?;
-    Ok(report)
+    Ok(())
 }
 
 fn measure(

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
 
-use crate::history::HistoryArgs;
 use crate::servers::{DataArgs, Product};
 use crate::{backup, table};
 
@@ -22,8 +21,6 @@ pub(super) struct Args {
     store: Option<PathBuf>,
     #[command(flatten)]
     data: DataArgs,
-    #[command(flatten)]
-    history: HistoryArgs,
 }
 
 pub(super) fn run(args: &Args) -> Result<()> {
@@ -37,7 +34,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
         "restore MB/s",
         "restore MiB",
     ];
-    let (mut rows, mut runs) = (vec![head.map(str::to_owned).to_vec()], Vec::new());
+    let mut rows = vec![head.map(str::to_owned).to_vec()];
     for megabytes in &args.megabytes {
         eprintln!("writing, backing up and restoring {megabytes} MB ...");
         let directory = args.data.directory()?;
@@ -57,12 +54,11 @@ pub(super) fn run(args: &Args) -> Result<()> {
             format!("{:.0}", run.size_bytes / 1e6 / run.restore_seconds),
             (run.restore_peak_bytes >> 20).to_string(),
         ]);
-        runs.push(run);
     }
     println!("{}", table::render(&rows));
     if args.hours > 0 {
         let ratios = backup::measure_hours(&program, args.data.directory()?.path(), args.hours)?;
         println!("uploaded / new bytes of each further hour: {ratios:.2?}");
     }
-    runs.iter().try_for_each(|run| args.history.record("backup", run))
+    Ok(())
 }

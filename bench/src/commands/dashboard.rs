@@ -5,10 +5,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use anyhow::{Context as _, Result, ensure};
-use serde::Serialize;
 
 use crate::fleet;
-use crate::history::HistoryArgs;
 use crate::load::LoadOptions;
 use crate::measure::now_ms;
 use crate::servers::{DataArgs, Product, Running, ask, measure_each};
@@ -156,20 +154,9 @@ pub(super) struct Args {
     products: Vec<Product>,
     #[command(flatten)]
     data: DataArgs,
-    #[command(flatten)]
-    history: HistoryArgs,
 }
 
-/// A line of the history.
-#[derive(Debug, Serialize)]
-struct Run {
-    series: usize,
-    hours: u32,
-    step_s: u32,
-    results: Vec<Timing>,
-}
-
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 struct Timing {
     product: &'static str,
     load_s: f64,
@@ -198,13 +185,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
     let end_s = end_s / i64::from(args.interval) * i64::from(args.interval);
     let results = measure_each(&args.products, |product| measure_product(product, args, end_s))?;
     results.iter().for_each(|timing| println!("{}", show(timing)));
-    let run = Run {
-        series: args.series,
-        hours: args.hours,
-        step_s: args.step,
-        results,
-    };
-    args.history.record("dashboard", &run)
+    Ok(())
 }
 
 fn measure_product(product: Product, args: &Args, end_s: i64) -> Result<Timing> {

@@ -4,10 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::history::HistoryArgs;
 use crate::servers::{DataArgs, Product, Running, until};
 use crate::table;
 use crate::tenant::{FAR_AHEAD, Tenant, silence};
@@ -43,12 +41,10 @@ pub(super) struct Args {
     flushes: u32,
     #[command(flatten)]
     data: DataArgs,
-    #[command(flatten)]
-    history: HistoryArgs,
 }
 
 /// CPU time in seconds, user and system.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 struct Cost {
     product: &'static str,
     silences_s: f64,
@@ -57,7 +53,6 @@ struct Cost {
     all_s: f64,
     /// Each alert counts as often as it was in a notification.
     deliveries: u64,
-    #[serde(skip)]
     notified: BTreeSet<u64>,
 }
 
@@ -87,14 +82,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
         "{}\nQuorate takes {ratio:.2} times Alertmanager's CPU time.",
         table::render(&rows)
     );
-    let run = json!({
-        "alerts": args.alerts,
-        "silences": args.silences,
-        "flushes": args.flushes,
-        "ratio": ratio,
-        "results": [ours, theirs],
-    });
-    args.history.record("notify", &run)
+    Ok(())
 }
 
 fn measure(product: Product, args: &Args, expected: Option<&BTreeSet<u64>>) -> Result<Cost> {

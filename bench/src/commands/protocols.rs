@@ -6,9 +6,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
-use serde::Serialize;
 
-use crate::history::HistoryArgs;
 use crate::measure::now_ms;
 use crate::pushes::{HOST_SERIES, LAST_SERIES, Protocol};
 use crate::servers::{DataArgs, Product, Running, measure_each, until};
@@ -34,23 +32,12 @@ pub(super) struct Args {
     rounds: u64,
     #[command(flatten)]
     data: DataArgs,
-    #[command(flatten)]
-    history: HistoryArgs,
-}
-
-/// A line of the history. CPU times are in nanoseconds per sample.
-#[derive(Debug, Serialize)]
-struct Row {
-    protocol: Protocol,
-    quorate_ns: f64,
-    /// `None` if it isn't installed, or its version doesn't take the protocol.
-    victoria_metrics_ns: Option<f64>,
 }
 
 pub(super) fn run(args: &Args) -> Result<()> {
     ensure!(args.senders > 0 && args.rounds > 0, "nothing to do");
     let head = ["protocol", "quorate, ns a sample", "victoria-metrics", "ratio"];
-    let (mut rows, mut cells) = (Vec::new(), vec![head.map(String::from).to_vec()]);
+    let mut cells = vec![head.map(String::from).to_vec()];
     for &protocol in &args.protocols {
         let quorate_ns = measure(args, Product::Quorate, protocol)?.context("this Quorate takes no OTLP")?;
         let peer = measure_each(&[Product::VictoriaMetrics], |peer| measure(args, peer, protocol))?;
@@ -65,15 +52,9 @@ pub(super) fn run(args: &Args) -> Result<()> {
             peer,
             ratio,
         ]);
-        rows.push(Row {
-            protocol,
-            quorate_ns,
-            victoria_metrics_ns,
-        });
     }
     println!("{}", table::render(&cells));
-    let run = serde_json::json!({"senders": args.senders, "rounds": args.rounds, "rows": rows});
-    args.history.record("protocols", &run)
+    Ok(())
 }
 
 fn measure(args: &Args, product: Product, protocol: Protocol) -> Result<Option<f64>> {

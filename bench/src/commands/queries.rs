@@ -4,10 +4,8 @@ use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context as _, Result, ensure};
-use serde::Serialize;
 
 use crate::fleet::Stamps;
-use crate::history::HistoryArgs;
 use crate::load::LoadOptions;
 use crate::measure::{median, now_ms};
 use crate::peer::PeerArgs;
@@ -79,20 +77,9 @@ pub(super) struct Args {
     peer: PeerArgs,
     #[command(flatten)]
     data: DataArgs,
-    #[command(flatten)]
-    history: HistoryArgs,
 }
 
-/// A line of the history.
-#[derive(Debug, Serialize)]
-struct Run {
-    series: usize,
-    /// The version of VictoriaMetrics.
-    peer: Option<String>,
-    results: Vec<Timing>,
-}
-
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 struct Timing {
     product: &'static str,
     /// The median latency of each query, in milliseconds.
@@ -105,16 +92,14 @@ struct Timing {
 pub(super) fn run(args: &Args) -> Result<()> {
     ensure!(args.series > 0 && args.times > 0, "nothing to do");
     let end_s = now_ms() / 1_000 / INTERVAL_S * INTERVAL_S;
+    if let Some(version) = args.peer.version()? {
+        println!("VictoriaMetrics: {version}\n");
+    }
     let products = args.peer.installed(&args.products)?.into_iter();
     let results = products.map(|product| measure_product(product, args, end_s));
     let results = results.collect::<Result<Vec<Timing>>>()?;
     println!("{}", show(&results));
-    let run = Run {
-        series: args.series,
-        peer: args.peer.version()?,
-        results,
-    };
-    args.history.record("queries", &run)
+    Ok(())
 }
 
 fn measure_product(product: Product, args: &Args, end_s: i64) -> Result<Timing> {

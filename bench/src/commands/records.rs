@@ -4,10 +4,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, ensure};
-use serde::Serialize;
 
 use crate::batches::{self, Batch};
-use crate::history::HistoryArgs;
 use crate::load::LoadOptions;
 use crate::measure::{self, now_ms};
 use crate::servers::{DataArgs, Product, Running, until};
@@ -43,13 +41,11 @@ pub(super) struct Args {
     megabytes: f64,
     #[command(flatten)]
     pub(super) data: DataArgs,
-    #[command(flatten)]
-    pub(super) history: HistoryArgs,
 }
 
 /// Remote writes under one load.
-#[derive(Debug, Serialize)]
-pub(super) struct Writes {
+#[derive(Debug)]
+struct Writes {
     p50_ms: f64,
     p99_ms: f64,
     samples_per_second: f64,
@@ -57,7 +53,7 @@ pub(super) struct Writes {
 }
 
 /// What spans or lines cost one product.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub(super) struct Cost {
     pub(super) product: &'static str,
     records_per_second: f64,
@@ -93,9 +89,9 @@ impl Args {
         &self,
         signal: &Signal,
         requests: impl FnOnce(f64) -> Vec<Batch<'static>>,
-    ) -> Result<Option<[Writes; 2]>> {
+    ) -> Result<()> {
         if self.seconds == 0 {
-            return Ok(None);
+            return Ok(());
         }
         eprintln!("samples alone, and beside {}s ...", signal.record);
         let rate = self.megabytes * 1e6;
@@ -144,7 +140,7 @@ impl Args {
         let writes = [beside(&[])?, beside(&requests[1..])?];
         running.stop()?;
         print_writes(signal, &writes);
-        Ok(Some(writes))
+        Ok(())
     }
 }
 

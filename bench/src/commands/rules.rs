@@ -3,11 +3,9 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::fleet::{self, SERIES_PER_HOST};
-use crate::history::HistoryArgs;
 use crate::load::LoadOptions;
 use crate::measure::now_ms;
 use crate::servers::{DataArgs, Product, Running, measure_each};
@@ -82,11 +80,9 @@ pub(super) struct Args {
     products: Vec<Product>,
     #[command(flatten)]
     data: DataArgs,
-    #[command(flatten)]
-    history: HistoryArgs,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 struct Cost {
     product: &'static str,
     /// Cores that all its processes used, ingestion included.
@@ -119,8 +115,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
         ]
     }));
     println!("{}", table::render(&rows));
-    let run = json!({"series": args.series, "rules": args.rules, "results": results});
-    args.history.record("rules", &run)
+    Ok(())
 }
 
 fn group(number: usize, hosts: usize) -> Value {

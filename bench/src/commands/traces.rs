@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
-use serde::Serialize;
 use serde_json::Value;
 
 use super::records::{self, Cost, QUIET, Signal, WAIT_LIMIT};
@@ -65,13 +64,12 @@ pub(super) struct Args {
 }
 
 /// One of [`SCANS`] on one product.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 struct Scan {
     query: &'static str,
     median_ms: f64,
     /// The number of traces or series.
     results: usize,
-    #[serde(skip)]
     answer: Answer,
 }
 
@@ -80,7 +78,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
     args.shared.check()?;
     check_program("--peer", args.peer.as_deref())?;
     check_program("--tempo", args.tempo.as_deref())?;
-    let writes = args.shared.measure_writes(&SPANS, |bytes| {
+    args.shared.measure_writes(&SPANS, |bytes| {
         requests(&of_last_hour((bytes / MIN_SPAN_BYTES) as u64 / TRACE_SPANS + 100))
     })?;
 
@@ -105,12 +103,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
         .transpose()
         // The figures so far took minutes to get.
         .inspect_err(|_| drop(compare_scans(&scans, None)))?;
-    compare_scans(&scans, tempo.as_deref())?;
-    let run = serde_json::json!({
-        "spans": spans, "otlp_bytes": otlp_bytes, "connections": args.shared.connections, "seconds": args.shared.seconds,
-        "writes": writes, "costs": costs, "scans": scans, "tempo": tempo,
-    });
-    args.shared.history.record("traces", &run)
+    compare_scans(&scans, tempo.as_deref())
 }
 
 pub(super) fn of_last_hour(count: u64) -> Traces {

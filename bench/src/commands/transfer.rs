@@ -2,7 +2,6 @@
 
 use anyhow::Result;
 
-use crate::history::HistoryArgs;
 use crate::servers::{DataArgs, Product};
 use crate::{table, transfer};
 
@@ -20,8 +19,6 @@ pub(super) struct Args {
     writes: bool,
     #[command(flatten)]
     data: DataArgs,
-    #[command(flatten)]
-    history: HistoryArgs,
 }
 
 pub(super) fn run(args: &Args) -> Result<()> {
@@ -49,5 +46,5 @@ pub(super) fn run(args: &Args) -> Result<()> {
     if let Some([quiet, busy]) = run.write_p99_seconds.map(|p99| p99.map(|seconds| seconds * 1e3)) {
         println!("the p99 of writes is {quiet:.1} ms before the move, and {busy:.1} ms during it");
     }
-    args.history.record("transfer", &run)
+    Ok(())
 }

@@ -7,7 +7,7 @@ use anyhow::Result;
 use super::causes::{JUDGED, PRACTICE};
 use super::{Injection, run_all};
 use crate::analysis::ranking::place_or_none;
-use crate::analysis::report::{Report, row};
+use crate::analysis::report::{self, row};
 
 /// The bar is that the cause is among this many patterns in four of five faults.
 const FIRST: usize = 3;
@@ -22,7 +22,7 @@ pub(in crate::analysis) struct Args {
     practice: bool,
 }
 
-pub(in crate::analysis) fn run(args: &Args, directory: &Path) -> Result<Report> {
+pub(in crate::analysis) fn run(args: &Args, directory: &Path) -> Result<()> {
     let causes = if args.practice { &PRACTICE[..] } else { &JUDGED[..] };
     let faults = causes
         .iter()
@@ -61,16 +61,15 @@ pub(in crate::analysis) fn run(args: &Args, directory: &Path) -> Result<Report> 
             place_or_none(folded)
         ]);
     }
-    let mut report = Report::default();
-    report.print(rows);
+    report::print(&rows);
     if let Some(error) = failure {
         return Err(error);
     }
-    report.print_bars(&[(
+    report::print_bars(&[(
         "the cause is among the first three patterns",
         format!("{found} of {}", causes.len()),
         "4 of 5".to_owned(),
         found * 5 >= causes.len() * 4,
     )]);
-    Ok(report)
+    Ok(())
 }

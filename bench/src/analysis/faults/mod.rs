@@ -21,7 +21,7 @@ use self::service::{SERVICES, Switch};
 use self::shop::Shop;
 use super::queries;
 use super::ranking::{self, Diagnosis, Trial, Truth};
-use super::report::{Report, row};
+use super::report::{self, row};
 use crate::measure::now_ms;
 use crate::random::Random;
 use crate::servers::{Product, Running};
@@ -282,7 +282,7 @@ fn run_all(faults: &[Fault], args: &Args, directory: &Path) -> Result<Vec<Result
     Ok(results)
 }
 
-pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
+pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
     let results = run_all(&FAULTS, args, directory)?;
     let mut rows = vec![row![
         "fault",
@@ -317,11 +317,10 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
         ]);
         trials.push(fired.trial);
     }
-    let mut report = Report::default();
-    report.print(rows);
+    report::print(&rows);
     if let Some(error) = failure {
         return Err(error);
     }
-    ranking::summarize(&trials, &mut report);
-    Ok(report)
+    ranking::summarize(&trials);
+    Ok(())
 }

@@ -9,15 +9,12 @@ mod samples;
 mod store;
 mod year;
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
 use quorate_test_support::process::quorate_binary;
-use serde_json::json;
 
-use crate::history::HistoryArgs;
 use crate::servers::{DataArgs, check_program};
 use report::Report;
 use store::{Store, StoreArgs};
@@ -35,8 +32,6 @@ pub(super) struct Args {
     store: StoreArgs,
     #[command(flatten)]
     data: DataArgs,
-    #[command(flatten)]
-    history: HistoryArgs,
     #[command(flatten)]
     samples: samples::SamplesArgs,
     #[command(flatten)]
@@ -78,8 +73,11 @@ pub(super) fn run(args: &Args) -> Result<()> {
     args.samples.check()?;
     args.records.check()?;
     let (program, store) = (quorate_binary()?, args.store.describe());
+    if args.quick {
+        println!("The default sizes are those of --quick.");
+    }
     println!("The store is {store}. A cold query is the first after a restart, which empties the cache.\n");
-    let (mut reports, mut problems) = (BTreeMap::new(), Vec::new());
+    let mut problems = Vec::new();
     for part in &args.parts {
         let (directory, began, mut report) = (args.data.directory()?, Instant::now(), Report::default());
         let setup = Setup {
@@ -97,9 +95,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
         report.note_failure(result);
         println!("{}", report.show(name));
         problems.extend(report.problems.iter().map(|problem| format!("{name}: {problem}")));
-        reports.insert(name, report);
     }
     ensure!(problems.is_empty(), "{}", problems.join("\n"));
-    let run = json!({"store": store, "quick": args.quick, "parts": reports});
-    args.history.record("archive", &run)
+    Ok(())
 }

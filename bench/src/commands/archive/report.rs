@@ -1,12 +1,10 @@
 //! The figures of one part, each beside its bar, and the answers that have changed.
 
-use serde::Serialize;
-
 use crate::commands::months::{mebibytes, yes_or_no};
 use crate::differential::compare::{Answer, difference};
 use crate::table;
 
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Default)]
 pub(super) struct Report {
     /// What was stored, in a sentence.
     pub(super) load: String,
@@ -15,15 +13,14 @@ pub(super) struct Report {
     pub(super) problems: Vec<String>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 struct Figure {
     what: String,
     figure: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
     bar: Option<Bar>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 struct Bar {
     text: String,
     /// `None` if the figure is not known.

@@ -6,9 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::{Parser, ValueEnum};
-use serde::Serialize;
 
-use crate::history::HistoryArgs;
 use crate::peer::PeerArgs;
 use crate::servers::{DataArgs, Product, check_program};
 
@@ -24,8 +22,7 @@ pub(crate) const USUAL_PRODUCTS: [Product; 3] =
     [Product::Quorate, Product::VictoriaMetrics, Product::Prometheus];
 
 /// A load.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Kind {
     /// 100,000 known series get a sample every 15 s, in requests of 500.
     Paced,
@@ -122,8 +119,6 @@ pub(crate) struct Args {
     pub(crate) peer: PeerArgs,
     #[command(flatten)]
     pub(crate) data: DataArgs,
-    #[command(flatten)]
-    pub(crate) history: HistoryArgs,
 }
 
 impl Args {

@@ -4,7 +4,6 @@ use std::num::NonZero;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use serde::Serialize;
 use serde_json::json;
 use tempfile::TempDir;
 
@@ -22,7 +21,7 @@ const VISIBLE: Duration = Duration::from_secs(60);
 const MERGED: Duration = Duration::from_secs(600);
 const QUIET_PERIOD: Duration = Duration::from_secs(2);
 
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 struct AtRest {
     product: &'static str,
     copies: u32,
@@ -71,16 +70,10 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     let runs = Runs {
         kind: Kind::Disk,
         title,
-        settings: json!({
-            "series": series,
-            "hosts": replay.hosts,
-            "scrapes": replay.scrapes,
-            "record_ms": args.record_ms,
-        }),
         count: 1,
         together: false,
     };
-    runs.repeat(args, &products, |products| {
+    runs.repeat(&products, |products| {
         let measure = |product: &Product| measure(args, &replay, *product).context(product.name());
         products.iter().map(measure).collect::<Result<Vec<AtRest>>>()
     })

@@ -4,7 +4,6 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use anyhow::Result;
-use serde::Serialize;
 
 use crate::servers::Product;
 
@@ -14,7 +13,7 @@ const TABLE_TAIL_BYTES: usize = 16 << 10;
 const RAFT_FAMILY: &[u8] = b"nameraft-";
 
 /// Allocated bytes, so that preallocated space counts too.
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Default)]
 pub(crate) struct Space {
     /// Samples and index.
     pub(crate) data_bytes: u64,

@@ -3,8 +3,6 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use serde::Serialize;
-use serde_json::json;
 use tempfile::TempDir;
 
 use super::args::{Args, INTERVAL, Kind};
@@ -20,7 +18,7 @@ const PEER_START: Duration = Duration::from_secs(5);
 /// A product, with the number of shards if it is [`Product::Quorate`].
 type Subject = (Product, Option<u32>);
 
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 struct Idle {
     product: String,
     /// The mean of its processes, in percent of a core.
@@ -75,11 +73,10 @@ pub(crate) fn run(args: &Args) -> Result<()> {
             "one node of a new cluster with default settings{}, for {length:?}",
             if args.one_down { " and one node down" } else { "" }
         ),
-        settings: json!({"seconds": length.as_secs(), "one_down": args.one_down}),
         count: args.runs.get(),
         together: args.together,
     };
-    runs.repeat(args, &subjects, |subjects| measure_all(args, subjects, length))
+    runs.repeat(&subjects, |subjects| measure_all(args, subjects, length))
 }
 
 fn measure_all(args: &Args, subjects: &[Subject], length: Duration) -> Result<Vec<Idle>> {

@@ -4,7 +4,6 @@ use std::num::NonZero;
 use std::time::Instant;
 
 use anyhow::Result;
-use serde::Serialize;
 
 use super::args::{Args, INTERVAL, INTERVAL_MS, Kind};
 use super::paced::WARM_UP_SCRAPES;
@@ -16,7 +15,7 @@ use crate::load::{LoadOptions, Pace};
 use crate::measure::now_ms;
 use crate::servers::{Running, start_nodes};
 
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 struct Cost {
     cluster: String,
     /// User and system time of all nodes.
@@ -68,13 +67,10 @@ pub(crate) fn run(args: &Args) -> Result<()> {
             load.batch,
             load.connections
         ),
-        settings: load.settings(),
         count: args.runs.get(),
         together: args.together,
     };
-    runs.repeat(args, &args.shards([8, 32]), |shards| {
-        measure_all(args, shards, load)
-    })
+    runs.repeat(&args.shards([8, 32]), |shards| measure_all(args, shards, load))
 }
 
 fn measure_all(args: &Args, shards: &[u32], load: LoadOptions) -> Result<Vec<Cost>> {

@@ -22,9 +22,6 @@ const QUIET_PERIOD: Duration = Duration::from_secs(5);
 pub(crate) fn run(args: &Args, kind: Kind) -> Result<()> {
     let load = options(args, kind);
     let timing = if args.staggered { "in turns" } else { "in step" };
-    let mut settings = load.settings();
-    settings["staggered"] = args.staggered.into();
-    settings["rules"] = args.rules.into();
     let runs = Runs {
         kind,
         title: format!(
@@ -34,11 +31,10 @@ pub(crate) fn run(args: &Args, kind: Kind) -> Result<()> {
             load.batch,
             load.connections
         ),
-        settings,
         count: args.runs.get(),
         together: args.together,
     };
-    runs.repeat(args, &args.products(&USUAL_PRODUCTS)?, |products| {
+    runs.repeat(&args.products(&USUAL_PRODUCTS)?, |products| {
         measure(args, kind, products)
     })
 }

@@ -1,12 +1,10 @@
 //! The tables of a run and of several runs.
 
-use serde::Serialize;
-
 use crate::servers::Product;
 use crate::table;
 
 /// What was measured of one product in one run.
-pub(crate) trait Figures: Serialize + Sized {
+pub(crate) trait Figures: Sized {
     /// The name of its row.
     fn product(&self) -> &str;
 
@@ -46,7 +44,7 @@ impl Column {
 }
 
 /// What the others are compared with: VictoriaMetrics, or else Prometheus.
-pub(crate) fn base<F: Figures>(results: &[F]) -> Option<&F> {
+fn base<F: Figures>(results: &[F]) -> Option<&F> {
     let of = |product: Product| results.iter().find(|figures| figures.product() == product.name());
     of(Product::VictoriaMetrics).or_else(|| of(Product::Prometheus))
 }
@@ -130,7 +128,6 @@ fn spread(mut values: Vec<f64>) -> Option<[f64; 3]> {
 mod tests {
     use super::*;
 
-    #[derive(Serialize)]
     struct Cpu(&'static str, f64);
 
     impl Figures for Cpu {

@@ -1,9 +1,8 @@
-//! Repeats a load with the products in alternation, and prints and records each run when it ends.
+//! Repeats a load with the products in alternation, and prints each run when it ends.
 
 use anyhow::{Result, ensure};
-use serde::Serialize;
 
-use super::args::{Args, Kind};
+use super::args::Kind;
 use super::report::{self, Figures};
 
 /// The runs of one load.
@@ -11,23 +10,9 @@ pub(crate) struct Runs {
     pub(crate) kind: Kind,
     /// The load in words.
     pub(crate) title: String,
-    /// The load as an object, whose fields go into the history.
-    pub(crate) settings: serde_json::Value,
     pub(crate) count: usize,
     /// Whether all products run at the same time.
     pub(crate) together: bool,
-}
-
-/// A line of the history.
-#[derive(Serialize)]
-struct Line<'r, F> {
-    load: Kind,
-    #[serde(flatten)]
-    settings: &'r serde_json::Value,
-    together: bool,
-    /// The version of VictoriaMetrics.
-    peer: Option<&'r str>,
-    results: &'r [F],
 }
 
 impl Runs {
@@ -35,12 +20,11 @@ impl Runs {
     /// shown, and the error comes last.
     pub(crate) fn repeat<S, F: Figures>(
         &self,
-        args: &Args,
         subjects: &[S],
         measure: impl Fn(&[S]) -> Result<Vec<F>>,
     ) -> Result<()> {
         ensure!(!subjects.is_empty(), "none of the products is installed");
-        let (kind, peer) = (self.kind, args.peer.version()?);
+        let kind = self.kind;
         let (mut all, mut failures) = (Vec::new(), 0_usize);
         for run in 1..=self.count {
             let mut results: Vec<F> = Vec::new();
@@ -61,14 +45,6 @@ impl Runs {
             if let Some(remark) = remark {
                 println!("{remark}\n");
             }
-            let line = Line {
-                load: kind,
-                settings: &self.settings,
-                together: self.together,
-                peer: peer.as_deref(),
-                results: results.as_slice(),
-            };
-            args.history.record("cost", &line)?;
             all.push(results);
         }
         if all.len() > 1 {

@@ -4,10 +4,9 @@ use std::num::NonZero;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use serde::Serialize;
 
 use super::args::{Args, INTERVAL_MS, Kind};
-use super::report::{Column, Figures, base};
+use super::report::{Column, Figures};
 use super::runs::Runs;
 use crate::fleet::Stamps;
 use crate::load::{LoadOptions, Sent};
@@ -21,16 +20,13 @@ const AT_HALF_SCRAPES: u32 = 60;
 /// How long a server that has settled gets no requests, to measure its idle CPU time.
 const IDLE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(10));
 
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 struct Cost {
     product: &'static str,
     copies: u32,
     acked_samples: u64,
-    retries: u64,
     /// User and system time of all server processes.
     cpu_us_per_sample: f64,
-    /// The same, divided by what VictoriaMetrics, or else Prometheus, needed in this run.
-    cpu_ratio: Option<f64>,
     samples_per_second: f64,
     p50_ms: f64,
     p99_ms: f64,
@@ -42,7 +38,6 @@ struct Cost {
     /// Bytes written to disk for each copy of a sample, logs included.
     written_bytes_per_sample: f64,
     disk_bytes: u64,
-    wire_bytes_per_sample: f64,
     /// CPU of a process that has all these series and nothing to do, in percent of a core.
     idle_percent: Option<f64>,
 }
@@ -73,10 +68,6 @@ impl Figures for Cost {
     }
 
     fn conclude(results: &mut [Cost]) -> Option<String> {
-        let base_us = base(results).map(|cost| cost.cpu_us_per_sample);
-        for cost in results.iter_mut() {
-            cost.cpu_ratio = base_us.map(|base_us| cost.cpu_us_per_sample / base_us);
-        }
         tls_percent(results).map(|percent| format!("TLS everywhere: {percent:+.1} % CPU a sample"))
     }
 }
@@ -93,11 +84,10 @@ pub(crate) fn run(args: &Args, kind: Kind) -> Result<()> {
     let runs = Runs {
         kind,
         title: format!("{} series, {} scrapes", load.series, load.scrapes),
-        settings: load.settings(),
         count: args.runs.get(),
         together: false,
     };
-    runs.repeat(args, &products, |products| {
+    runs.repeat(&products, |products| {
         products
             .iter()
             .map(|product| measure_product(*product, load_now(), args))
@@ -170,9 +160,7 @@ fn measure_product(product: Product, load: LoadOptions, args: &Args) -> Result<C
         product: product.name(),
         copies: product.copies(),
         acked_samples: sent.acked,
-        retries: sent.retries,
         cpu_us_per_sample: used_s * 1e6 / acked,
-        cpu_ratio: None,
         samples_per_second: acked / sent.wall.as_secs_f64(),
         p50_ms: sent.latency_ms(0.5),
         p99_ms: sent.latency_ms(0.99),
@@ -184,7 +172,6 @@ fn measure_product(product: Product, load: LoadOptions, args: &Args) -> Result<C
         written_bytes_per_sample: written as f64 / acked / f64::from(product.copies()),
         // Measured after a graceful shutdown, when nothing is left to flush.
         disk_bytes: measure::disk_bytes(&data),
-        wire_bytes_per_sample: sent.sent_bytes as f64 / acked,
         idle_percent: idle_s.map(|idle_s| idle_s / IDLE.1.as_secs_f64() / processes * 100.0),
     })
 }

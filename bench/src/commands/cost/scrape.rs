@@ -51,15 +51,10 @@ pub(crate) fn run(args: &Args) -> Result<()> {
             targets.samples,
             INTERVAL * args.intervals()
         ),
-        settings: json!({
-            "targets": targets.count,
-            "samples_per_page": targets.samples,
-            "scrapes": args.intervals(),
-        }),
         count: args.runs.get(),
         together: args.together,
     };
-    runs.repeat(args, &products, |products| measure(args, &targets, products))
+    runs.repeat(&products, |products| measure(args, &targets, products))
 }
 
 impl Targets {

@@ -42,17 +42,10 @@ pub(crate) fn run(args: &Args) -> Result<()> {
                 targets.count,
                 INTERVAL * intervals
             ),
-            settings: json!({
-                "sender": sender.name(),
-                "series": series,
-                "targets": targets.count,
-                "scrapes": intervals,
-                "batch": batch,
-            }),
             count: args.runs.get(),
             together: true,
         };
-        runs.repeat(args, &products, |products| {
+        runs.repeat(&products, |products| {
             measure(args, &targets, products, intervals, (sender, batch))
         })
     });

@@ -5,7 +5,6 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow};
-use serde::Serialize;
 
 use super::args::INTERVAL;
 use super::report::{Column, Figures};
@@ -15,19 +14,17 @@ use crate::measure;
 use crate::servers::Running;
 
 /// All figures are sums over the processes that serve. `quorate dev` itself is not one of them.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub(crate) struct Usage {
     product: &'static str,
     copies: u32,
-    samples: u64,
     /// User and system time.
     cpu_us_per_sample: f64,
     /// The same in percent of a core.
     cpu_percent: f64,
-    /// Scraping has no latency and no retries.
+    /// Scraping has no latency.
     p50_ms: Option<f64>,
     p99_ms: Option<f64>,
-    retries: Option<u64>,
     /// Resident memory with mapped files, as the mean of a reading each second.
     mean_memory_bytes: u64,
     /// The most resident memory since the start, with mapped files.
@@ -37,7 +34,6 @@ pub(crate) struct Usage {
     /// What was written to disk for all copies: logs, flushes and compactions.
     written_bytes_per_sample: f64,
     /// What samples, indexes and logs take after a shutdown, for all copies and with the warm-up. Caches don't count.
-    #[serde(skip_serializing_if = "Option::is_none")]
     bytes_at_rest: Option<u64>,
 }
 
@@ -118,12 +114,10 @@ impl<'s> Window<'s> {
         Ok(Usage {
             product: product.name(),
             copies: product.copies(),
-            samples,
             cpu_us_per_sample: used_s * 1e6 / samples as f64,
             cpu_percent: used_s / self.begin.elapsed().as_secs_f64() * 100.0,
             p50_ms: sent.map(|sent| sent.latency_ms(0.5)),
             p99_ms: sent.map(|sent| sent.latency_ms(0.99)),
-            retries: sent.map(|sent| sent.retries),
             mean_memory_bytes: self.memory.finish()?,
             peak_memory_bytes: peaks.sum::<Result<u64>>()?,
             anonymous_memory_bytes: running.anonymous_memory_bytes()?,

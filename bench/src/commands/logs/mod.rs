@@ -7,8 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::records::{self, Cost, QUIET, Signal, WAIT_LIMIT};
 use crate::lines::files::Files;
@@ -65,7 +64,7 @@ pub(super) struct Args {
 }
 
 /// The mean size of the lines of one file.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 struct FileBytes {
     file: String,
     lines: u64,
@@ -95,7 +94,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
         return measure_files(args, start_s * SECOND_NS);
     }
     ensure!(args.lines >= RARE, "--lines must be at least {RARE}");
-    let writes = args.shared.measure_writes(&LINES, |bytes| {
+    args.shared.measure_writes(&LINES, |bytes| {
         let load = generate((bytes / MIN_LINE_BYTES) as u64 + 1);
         (0..)
             .map_while(|number| load.request(number, &|_| true))
@@ -120,7 +119,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
         costs.push(cost);
         reads.push(timed);
     }
-    let (text_bytes, zstd_bytes) = print_size(&load, args.lines.min(ZSTD_LINES))?;
+    print_size(&load, args.lines.min(ZSTD_LINES))?;
     records::print_costs(&LINES, &READS.map(|read| read.name), &costs);
     for peer in &reads[1..] {
         let mut pairs = reads[0].iter().zip(peer);
@@ -139,11 +138,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
         );
         own.check(loki, Product::Loki)?;
     }
-    let run = json!({
-        "lines": args.lines, "text_bytes": text_bytes, "zstd_bytes": zstd_bytes, "connections": args.shared.connections,
-        "seconds": args.shared.seconds, "peer_keeps_json": args.peer_keeps_json, "writes": writes, "costs": costs, "loki": loki,
-    });
-    args.shared.history.record("logs", &run)
+    Ok(())
 }
 
 /// When the hour of lines begins. It begins with a minute, so that all products count by the same minutes.
@@ -181,12 +176,12 @@ fn dump(source: &dyn Source, path: &Path) -> Result<()> {
     write().with_context(|| format!("can't write {}", path.display()))
 }
 
-/// Prints and returns the mean size of the first lines, as text and in zstd.
-fn print_size(source: &dyn Source, first: u64) -> Result<(f64, f64)> {
+/// Prints the mean size of the first lines, as text and in zstd.
+fn print_size(source: &dyn Source, first: u64) -> Result<()> {
     let (text, zstd) = lines::plain_and_zstd_bytes(source, 0..first)?;
     let count = source.count();
     println!("{count} lines, of {text:.0} bytes each; {zstd:.1} in plain zstd, without times or an index");
-    Ok((text, zstd))
+    Ok(())
 }
 
 fn programs(args: &Args, own: Product) -> Result<Vec<(Product, PathBuf)>> {
@@ -273,7 +268,7 @@ fn measure_files(args: &Args, start_ns: u64) -> Result<()> {
     for (product, program) in programs(args, Product::Quorate)? {
         costs.push(measure_cost(args, (product, &program), &all, |_| Ok(()))?.0);
     }
-    let (text_bytes, zstd_bytes) = print_size(&all, all.count())?;
+    print_size(&all, all.count())?;
     records::print_costs(&LINES, &[], &costs);
 
     eprintln!("each file alone ...");
@@ -297,11 +292,7 @@ fn measure_files(args: &Args, start_ns: u64) -> Result<()> {
         rows.push(row);
     }
     println!("{}", table::render(&rows));
-    let run = json!({
-        "lines": all.count(), "text_bytes": text_bytes, "zstd_bytes": zstd_bytes, "connections": args.shared.connections,
-        "peer_keeps_json": args.peer_keeps_json, "costs": costs, "files": files,
-    });
-    args.shared.history.record("logs", &run)
+    Ok(())
 }
 
 fn measure_file(args: &Args, path: &Path, start_ns: u64) -> Result<FileBytes> {

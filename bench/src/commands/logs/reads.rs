@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
-use serde::Serialize;
 use serde_json::Value;
 
 use crate::differential::loki_api::{LokiApi, Request, Response};
@@ -100,7 +99,7 @@ pub(crate) const READS: [Read; 8] = [
 ];
 
 /// One read on one product.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub(crate) struct Timed {
     pub(crate) name: &'static str,
     pub(crate) median_ms: f64,

@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use serde::Serialize;
 
 use super::{mebibytes, yes_or_no};
 use crate::churn::{Churn, REPLICAS};
@@ -13,7 +12,7 @@ use crate::table;
 
 const MIN_FREED_PERCENT: f64 = 70.0;
 
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub(crate) struct Deletion {
     before: State,
     /// The sizes after `clean_tombstones` has returned.
@@ -24,7 +23,7 @@ pub(crate) struct Deletion {
     deleted_percent: f64,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 struct State {
     disk_mib: f64,
     /// The part of it that is in RocksDB's tables. The rest is logs, and space that is reserved for them.

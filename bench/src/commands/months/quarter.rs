@@ -4,13 +4,11 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
-use serde::Serialize;
 
-use super::deletion::{self, Deletion};
+use super::deletion;
 use super::mebibytes;
-use super::queries::{self, Comparison};
+use super::queries;
 use crate::churn::{Churn, Player, REPLICAS, Targets};
-use crate::history::HistoryArgs;
 use crate::large_node::DAY_MS;
 use crate::measure::{disk_bytes, now_ms};
 use crate::peer::version;
@@ -76,22 +74,10 @@ pub(crate) struct Args {
     hold_seconds: u64,
     #[command(flatten)]
     data: DataArgs,
-    #[command(flatten)]
-    history: HistoryArgs,
-}
-
-/// A line of the history.
-#[derive(Debug, Serialize)]
-struct Run {
-    churn: Churn,
-    peer: String,
-    costs: Vec<Cost>,
-    queries: Vec<Comparison>,
-    deletion: Option<Deletion>,
 }
 
 /// Memory is anonymous resident memory.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 struct Cost {
     what: &'static str,
     quorate: f64,
@@ -159,28 +145,13 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     std::thread::sleep(Duration::from_secs(args.hold_seconds));
     servers.peer.stop()?;
 
-    let mut deletion = None;
     if kept.is_none() || args.delete {
         eprintln!("deleting ...");
         std::fs::remove_file(&churn_file)?;
-        println!(
-            "{}",
-            deletion
-                .insert(deletion::measure(&servers.node, &churn, quiet)?)
-                .show()
-        );
+        println!("{}", deletion::measure(&servers.node, &churn, quiet)?.show());
     }
     servers.node.stop()?;
-    let run = Run {
-        churn,
-        peer: peer_version,
-        costs,
-        queries,
-        deletion,
-    };
-    args.history.record("quarter", &run)?;
-    let problems: Vec<&str> = run
-        .queries
+    let problems: Vec<&str> = queries
         .iter()
         .flat_map(|query| &query.problems)
         .map(String::as_str)

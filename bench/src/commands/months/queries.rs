@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
+use serde::Deserialize;
 use serde::de::IgnoredAny;
-use serde::{Deserialize, Serialize};
 
 use super::yes_or_no;
 use crate::measure::median;
@@ -82,17 +82,16 @@ pub(crate) struct Question {
     query: Query,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub(crate) struct Comparison {
     name: String,
     quorate: Option<Timing>,
     peer: Option<Timing>,
     /// Why the times can't be compared.
-    #[serde(skip)]
     pub(crate) problems: Vec<String>,
 }
 
-#[derive(Debug, Clone, Copy, Serialize)]
+#[derive(Debug, Clone, Copy)]
 pub(crate) struct Timing {
     /// Series, or values of a label.
     results: usize,

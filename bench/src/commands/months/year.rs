@@ -4,11 +4,9 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
-use serde::Serialize;
 
 use super::{mebibytes, yes_or_no};
 use crate::churn::{Churn, Player, Refusals, SERIES_PER_POD, Targets};
-use crate::history::HistoryArgs;
 use crate::large_node::DAY_MS;
 use crate::measure::{disk_bytes, median, now_ms};
 use crate::servers::{DataArgs, Product, Running};
@@ -43,15 +41,12 @@ pub(crate) struct Args {
     quiet_seconds: u64,
     #[command(flatten)]
     data: DataArgs,
-    #[command(flatten)]
-    history: HistoryArgs,
 }
 
-/// A line of the history.
-#[derive(Debug, Serialize)]
+/// The states that are compared.
+#[derive(Debug)]
 struct Run {
     series: usize,
-    samples_per_day: u32,
     /// A separate node with a month of data that ends today.
     month: State,
     /// The year's node after as many days as the month has. None of its series is active then.
@@ -60,10 +55,9 @@ struct Run {
 }
 
 /// A node after some days. Memory is anonymous resident memory.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 struct State {
     days: u32,
-    #[serde(flatten)]
     refusals: Refusals,
     /// Series of the first and the last day that are missing after the restarts.
     missing_series: f64,
@@ -84,13 +78,11 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     let [early, year] = play(args, [args.month_days, args.days])?;
     let run = Run {
         series: pods(args.series) * SERIES_PER_POD,
-        samples_per_day: args.samples_per_day,
         month,
         early,
         year,
     };
     println!("{}", show(&run));
-    args.history.record("year", &run)?;
     for state in [&run.month, &run.early, &run.year] {
         if let Some(refusal) = &state.refusals.first {
             bail!("{refusal}");

@@ -6,10 +6,7 @@ mod report;
 mod run;
 
 use anyhow::{Result, ensure};
-use serde::Serialize;
-use serde_json::json;
 
-use crate::history::HistoryArgs;
 use crate::servers::DataArgs;
 
 /// The default of `alerting.max_alerts`.
@@ -44,12 +41,9 @@ pub(super) struct Args {
     max_alerts: Option<u64>,
     #[command(flatten)]
     data: DataArgs,
-    #[command(flatten)]
-    history: HistoryArgs,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, Serialize)]
-#[serde(rename_all = "snake_case")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 enum Grouping {
     /// All alerts are in one group.
     One,
@@ -57,8 +51,7 @@ enum Grouping {
     Each,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, Serialize)]
-#[serde(rename_all = "snake_case")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 enum Kill {
     /// Between the tick and the delivery.
     Tick,
@@ -104,6 +97,5 @@ pub(super) fn run(args: &Args) -> Result<()> {
         .map(String::as_str)
         .collect();
     ensure!(failures.is_empty(), "{}", failures.join("\n"));
-    let run = json!({"alerts": args.alerts, "interval_s": args.interval, "results": results});
-    args.history.record("storm", &run)
+    Ok(())
 }

@@ -4,7 +4,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Result;
-use serde::Serialize;
 use serde_json::json;
 
 use crate::measure::now_ms;
@@ -35,7 +34,7 @@ impl Span {
 }
 
 /// The longest of some waits, in seconds.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub(crate) struct Worst {
     pub usual_s: Option<f64>,
     /// The longest of the waits that overlap the election.

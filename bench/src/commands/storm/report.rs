@@ -1,13 +1,11 @@
 //! The figures of storms, and their table.
 
-use serde::Serialize;
-
 use super::probes::Worst;
 use super::{Grouping, Kill};
 use crate::table;
 
 /// The results of one storm.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub(crate) struct Figures {
     pub grouping: Grouping,
     pub kill: Kill,
@@ -30,7 +28,6 @@ pub(crate) struct Figures {
     pub deletions: [Worst; 2],
     pub final_deletion_s: Option<f64>,
     pub last_error: String,
-    #[serde(skip)]
     pub failures: Vec<String>,
 }
 
