@@ -132,7 +132,7 @@ fn a_crash_at_any_step_leaves_the_old_or_the_new_blocks() {
 }
 
 #[test]
-fn an_aborted_swap_changes_nothing() {
+fn no_flush_begins_during_a_swap() {
     let disk = Disk::new();
     let node = disk.open();
     fill(&node, 3);
@@ -142,10 +142,7 @@ fn an_aborted_swap_changes_nothing() {
         node.shard.begin_flush().unwrap().is_none(),
         "one change at a time"
     );
-    node.shard.abort_flush(pending).unwrap();
-    assert_eq!(node.shard.checksum().unwrap(), content);
-    assert_eq!(blocks_on_disk(&node).len(), 3);
-    assert!(node.compact_and_swap());
+    node.commit(pending);
     assert_eq!(node.shard.checksum().unwrap(), content);
 }
 

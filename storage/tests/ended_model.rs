@@ -41,7 +41,6 @@ enum Op {
     /// Begins a flush, or commits the one that was begun.
     FlushStep,
     Flush,
-    AbortFlush,
     Compact,
     Crash,
     Move,
@@ -69,7 +68,6 @@ fn op() -> impl Strategy<Value = Op> {
         2 => proptest::option::of(steps()).prop_map(Op::OwnRetention),
         4 => Just(Op::FlushStep),
         4 => Just(Op::Flush),
-        1 => Just(Op::AbortFlush),
         2 => Just(Op::Compact),
         1 => Just(Op::Crash),
         1 => Just(Op::Move),
@@ -231,12 +229,6 @@ impl World {
         }
     }
 
-    fn abort(&mut self) {
-        if let Some(pending) = self.pending.take() {
-            self.busy.node.shard.abort_flush(pending).unwrap();
-        }
-    }
-
     fn step(&mut self, op: Op) {
         match op {
             Op::Write(write) => self.write(&write),
@@ -266,14 +258,13 @@ impl World {
                 self.commit();
                 self.busy.node.flush();
             }
-            Op::AbortFlush => self.abort(),
             Op::Compact => _ = self.busy.node.compact_and_swap(),
             Op::Crash => {
                 self.pending = None;
                 self.busy.crash();
             }
             Op::Move => {
-                self.abort();
+                self.commit();
                 self.busy.move_to_another_disk();
             }
         }

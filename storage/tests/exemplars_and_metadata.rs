@@ -83,10 +83,8 @@ fn they_outlive_flushes_restarts_and_snapshots() {
     );
     check(&node);
     let content = node.shard.checksum().unwrap();
-    let pending = node.shard.begin_flush().unwrap().unwrap();
-    node.shard.abort_flush(pending).unwrap();
-    check(&node);
     node.flush();
+    check(&node);
     node.flush();
     drop(node);
     let node = disk.open();

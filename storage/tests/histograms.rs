@@ -154,11 +154,11 @@ fn a_series_may_hold_floats_and_histograms_in_turn() {
         expected(0..260),
         "flushed, frozen and in memory"
     );
-    node.shard.abort_flush(pending).unwrap();
+    node.commit(pending);
     assert_eq!(
         read(&node, 0, i64::MIN, i64::MAX),
         expected(0..260),
-        "after an abort"
+        "after the commit"
     );
     node.flush();
     let content = node.shard.checksum().unwrap();

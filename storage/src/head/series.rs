@@ -320,17 +320,18 @@ impl SeriesTable {
         }
     }
 
-    /// Returns chunks that [`Self::take_heads`] gave. `false` if the series was retired meanwhile.
-    pub(crate) fn put_back(&mut self, id: u64, chunks: &[Chunk]) -> bool {
-        let head = self.head_mut(id);
-        head.map(|(head, _)| head.put_back(chunks)).is_some()
+    /// Returns chunks that [`Self::take_head`] gave.
+    pub(crate) fn put_back(&mut self, id: u64, chunks: &[Chunk]) {
+        if let Some((head, _)) = self.head_mut(id) {
+            head.put_back(chunks);
+        }
     }
 
-    /// Returns chunks of histograms that [`Self::take_heads`] gave. `false` if the series was retired
-    /// meanwhile.
-    pub(crate) fn put_back_histograms(&mut self, id: u64, chunks: &[Chunk]) -> bool {
-        let head = self.head_mut(id);
-        head.map(|(head, _)| head.put_back_histograms(chunks)).is_some()
+    /// Returns chunks of histograms that [`Self::take_head`] gave.
+    pub(crate) fn put_back_histograms(&mut self, id: u64, chunks: &[Chunk]) {
+        if let Some((head, _)) = self.head_mut(id) {
+            head.put_back_histograms(chunks);
+        }
     }
 
     /// Prefetches the open chunks of some series, if they reach up to `start_ms`.

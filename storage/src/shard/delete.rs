@@ -148,7 +148,7 @@ impl Shard {
         let taken = state.table.take_head(id).map_err(damaged())?;
         let (kept, removed) = without(&taken.floats, start_ms, end_ms).map_err(damaged())?;
         if !kept.is_empty() {
-            let _ = state.table.put_back(id, &kept);
+            state.table.put_back(id, &kept);
         }
         state.head_samples = state.head_samples.saturating_sub(removed);
         let (kept, removed) = without_histograms(&taken.histograms, start_ms, end_ms).map_err(damaged())?;

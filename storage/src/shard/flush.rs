@@ -13,12 +13,9 @@ use quorate_series::{Histogram, Labels};
 use roaring::RoaringBitmap;
 
 use crate::disk::block::{Block, Level};
-use crate::disk::flushed::{
-    Flushed, activity_range, cf, chunk_range, exemplar_range, index_range, state_range,
-};
+use crate::disk::flushed::{Flushed, cf};
 use crate::disk::index::EndedState;
 use crate::disk::meta_row::ShardMeta;
-use crate::disk::recover::delete_range;
 use crate::disk::row_group::{BUCKET_MS, BlockWriter, WrittenBlock, metric_number};
 use crate::disk::rows::{CF_SERIES, CF_SHARD_META, synced};
 use crate::disk::series_rows::{StateRows, encode_labels_row};
@@ -46,8 +43,7 @@ pub struct RiderRow {
 }
 
 /// A flush, or a compaction of blocks, whose rows are ingested. When [`Self::rows`] are durable, give it to
-/// [`Shard::commit_flush`]. If they certainly never will be, give it to [`Shard::abort_flush`]. Dropping it without
-/// either poisons the shard, because it is unknown what is durable.
+/// [`Shard::commit_flush`]. Dropping it instead poisons the shard, because it is unknown what is durable.
 #[derive(Debug)]
 pub struct PendingFlush {
     /// Rows that must become durable before the commit.
@@ -62,9 +58,7 @@ pub struct PendingFlush {
     moved: RoaringBitmap,
     /// Deleted series that are in none of its index blocks.
     left_out: RoaringBitmap,
-    /// Numbers of the blocks ingested for it.
-    written: Vec<u64>,
-    /// What a flush took out of the head.
+    /// What a flush took out of the head. This reference keeps the commit from freeing it while the state is locked.
     frozen: Option<Arc<Frozen>>,
     shard: Weak<Shard>,
     resolved: bool,
@@ -72,17 +66,11 @@ pub struct PendingFlush {
 
 impl PendingFlush {
     /// A meta row that lists a compacted block in place of others. The gate is closed for it.
-    pub(crate) fn of_swap(shard: &Arc<Shard>, meta: ShardMeta, metrics: Arc<Metrics>, written: u64) -> Self {
-        Self::new(shard, meta, metrics, vec![written], None)
+    pub(crate) fn of_swap(shard: &Arc<Shard>, meta: ShardMeta, metrics: Arc<Metrics>) -> Self {
+        Self::new(shard, meta, metrics, None)
     }
 
-    fn new(
-        shard: &Arc<Shard>,
-        meta: ShardMeta,
-        metrics: Arc<Metrics>,
-        written: Vec<u64>,
-        frozen: Option<Arc<Frozen>>,
-    ) -> Self {
+    fn new(shard: &Arc<Shard>, meta: ShardMeta, metrics: Arc<Metrics>, frozen: Option<Arc<Frozen>>) -> Self {
         let row = RiderRow {
             cf: CF_SHARD_META,
             key: shard.key.prefix(),
@@ -96,7 +84,6 @@ impl PendingFlush {
             retired: RoaringBitmap::new(),
             moved: RoaringBitmap::new(),
             left_out: RoaringBitmap::new(),
-            written,
             frozen,
             shard: Arc::downgrade(shard),
             resolved: false,
@@ -107,7 +94,7 @@ impl PendingFlush {
 impl Drop for PendingFlush {
     fn drop(&mut self) {
         if let Some(shard) = self.shard.upgrade().filter(|_| !self.resolved) {
-            shard.poison("a flush was dropped without commit or abort");
+            shard.poison("a flush was dropped without a commit");
             shard.open_gate();
         }
     }
@@ -213,11 +200,8 @@ impl Shard {
         let (moved, deleted) = (sealed.moved.ids.clone(), sealed.meta.ended.deleted.clone());
         self.write_index(&mut sealed.meta, sealed.moved)?;
         crash_point!("flush_after_ingest");
-        let number = sealed.meta.state_block;
-        let written = sealed.meta.blocks.iter().map(|g| g.number);
-        let written = written.filter(|g| *g >= number).collect();
         let frozen = Some(sealed.frozen);
-        let mut pending = PendingFlush::new(self, sealed.meta, sealed.metrics, written, frozen);
+        let mut pending = PendingFlush::new(self, sealed.meta, sealed.metrics, frozen);
         pending.retired = sealed.retired;
         pending.moved = moved;
         pending.left_out = deleted - &pending.meta.ended.deleted;
@@ -502,58 +486,6 @@ impl Shard {
         let mut with_rows = pending.moved.clone();
         with_rows.remove_range(first_new as u32..);
         self.forget_labels(pending.meta.epoch, &(with_rows | &pending.retired));
-    }
-
-    /// Takes a flush back whose rows certainly never become durable: the samples return to the head.
-    pub fn abort_flush(&self, mut pending: PendingFlush) -> Result<(), StorageError> {
-        pending.resolved = true;
-        let result = self
-            .check_poison()
-            .and_then(|()| self.check_own(&pending))
-            .and_then(|()| {
-                let number = pending.meta.state_block;
-                let written = pending.written.iter();
-                let mut ranges: Vec<_> = written.map(|number| chunk_range(self.key, *number)).collect();
-                if let Some(begun) = &pending.frozen {
-                    let mut state = self.state.write();
-                    // Not what the flush began with: deletions may have come meanwhile.
-                    let frozen = state.frozen.take().unwrap_or_else(|| begun.clone());
-                    state.head_samples += frozen.samples;
-                    state.head_bytes += frozen.bytes;
-                    for (id, chunks) in &frozen.series {
-                        if !state.table.put_back(*id, chunks) {
-                            let samples: u64 = chunks.iter().map(|chunk| u64::from(chunk.samples)).sum();
-                            state.head_samples = state.head_samples.saturating_sub(samples);
-                        }
-                    }
-                    for (id, chunks) in &frozen.histograms {
-                        if !state.table.put_back_histograms(*id, chunks) {
-                            let samples: u64 = chunks.iter().map(|chunk| u64::from(chunk.samples)).sum();
-                            state.head_samples = state.head_samples.saturating_sub(samples);
-                        }
-                    }
-                    let first = state
-                        .flushed
-                        .meta
-                        .as_ref()
-                        .map_or(0, |meta| meta.ended.index_blocks.next_number);
-                    let index_blocks = first..pending.meta.ended.index_blocks.next_number;
-                    ranges.extend(
-                        index_blocks
-                            .map(|index_block| index_range(self.key, pending.meta.epoch, index_block)),
-                    );
-                    // Label rows stay: the next flush writes the same ones again.
-                    ranges.push(state_range(self.key, pending.meta.epoch, number));
-                    ranges.push(activity_range(self.key, pending.meta.epoch, number));
-                    ranges.push(exemplar_range(self.key, pending.meta.epoch, number));
-                }
-                let deleted = ranges
-                    .iter()
-                    .try_for_each(|range| delete_range(&self.db, self.key.shard, range));
-                self.or_poison(deleted)
-            });
-        self.open_gate();
-        result
     }
 
     fn check_own(&self, pending: &PendingFlush) -> Result<(), StorageError> {

@@ -233,7 +233,7 @@ impl State {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Gate {
     Idle,
-    /// Between `begin_flush` and its commit or abort.
+    /// Between `begin_flush` and its commit.
     Flushing,
     /// A received snapshot is being switched to.
     Installing,

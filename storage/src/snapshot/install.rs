@@ -82,7 +82,7 @@ impl Shard {
         self.received_bytes.load(Relaxed)
     }
 
-    /// Waits for a flush to be committed or aborted, then keeps others from beginning.
+    /// Waits for a flush to be committed, then keeps others from beginning.
     fn close_gate(&self) {
         let mut gate = self.gate.lock();
         while *gate != Gate::Idle {

@@ -55,7 +55,6 @@ pub enum Op {
     Membership,
     Begin,
     Commit,
-    Abort,
     /// All steps of a flush, or of a merge of a bucket, at once.
     Flush,
     CompactAndSwap,
@@ -155,7 +154,6 @@ pub fn op() -> impl Strategy<Value = Op> {
         1 => Just(Op::Membership),
         3 => Just(Op::Begin),
         3 => Just(Op::Commit),
-        1 => Just(Op::Abort),
         4 => Just(Op::Flush),
         3 => Just(Op::CompactAndSwap),
         2 => Just(Op::Compact),

@@ -244,11 +244,6 @@ impl World {
                     self.pending = self.pending.take().or(begun);
                 }
             }
-            Op::Abort => {
-                if let Some(pending) = self.pending.take() {
-                    self.node.shard.abort_flush(pending).unwrap();
-                }
-            }
             Op::Crash(durable) => self.crash(durable),
             Op::Move => self.take_snapshot_elsewhere(),
         }

@@ -242,7 +242,7 @@ impl Shard {
         })
     }
 
-    /// Proposes a meta row with a compacted block in place of its inputs, to be committed or aborted like a
+    /// Proposes a meta row with a compacted block in place of its inputs, to be committed like a
     /// flush. `None` if a snapshot or the retention has taken the inputs away, or if a flush is under way or
     /// [needed](CompactedBlock::needs_flush). The compacted block is then given up.
     pub fn begin_swap(
@@ -282,6 +282,6 @@ impl Shard {
         let metrics = state.flushed.metrics.clone();
         drop(state);
         meta.tombstones.prune(&meta.blocks);
-        Some(PendingFlush::of_swap(self, meta, metrics, compacted.number))
+        Some(PendingFlush::of_swap(self, meta, metrics))
     }
 }
