@@ -53,7 +53,6 @@ pub struct MemoryBudget {
     budget: u64,
     resident: AtomicU64,
     shedding: AtomicBool,
-    sheds: AtomicU64,
     /// What queries account for now.
     queries: AtomicU64,
     /// The peak of that since freed memory was last returned to the kernel.
@@ -74,7 +73,6 @@ impl MemoryBudget {
             budget,
             resident: AtomicU64::new(0),
             shedding: AtomicBool::new(false),
-            sheds: AtomicU64::new(0),
             queries: AtomicU64::new(0),
             queries_peak: AtomicU64::new(0),
             queries_freed: AtomicU64::new(0),
@@ -141,11 +139,6 @@ impl MemoryBudget {
         self.shedding.load(Ordering::Relaxed)
     }
 
-    /// How often the node began to refuse writes.
-    pub fn times_shed(&self) -> u64 {
-        self.sheds.load(Ordering::Relaxed)
-    }
-
     /// Whether memory should be given back: shards flush early.
     pub fn is_tight(&self) -> bool {
         self.resident_without_queries() >= self.budget / 100 * RELIEVE_PERCENT
@@ -173,11 +166,7 @@ impl MemoryBudget {
         } else {
             resident > self.budget / 100 * RESUME_PERCENT
         };
-        let changed = self.shedding.swap(shed, Ordering::Relaxed) != shed;
-        if changed && shed {
-            self.sheds.fetch_add(1, Ordering::Relaxed);
-        }
-        changed
+        self.shedding.swap(shed, Ordering::Relaxed) != shed
     }
 }
 
@@ -278,7 +267,6 @@ mod tests {
             assert_eq!(memory.sheds(), sheds, "{resident}");
             assert_eq!(memory.check().is_err(), sheds);
         }
-        assert_eq!(memory.times_shed(), 2);
         let error = memory.check().unwrap_err();
         assert_eq!(error.code, ErrorCode::Overloaded);
         assert!(error.message.contains("memory.budget_bytes"), "{error}");

@@ -165,20 +165,6 @@ impl<R: AsyncRuntime> Group<R> {
         self.change(change, timeout).await
     }
 
-    /// Removes members without a vote.
-    pub async fn remove_learners(
-        &self,
-        replicas: &[ReplicaId],
-        timeout: Duration,
-    ) -> Result<(), MembershipChangeError> {
-        let members: BTreeSet<ReplicaId> = replicas.iter().copied().collect();
-        let change = self
-            .inner
-            .raft
-            .change_membership(ChangeMembers::RemoveNodes(members), false);
-        self.change(change, timeout).await
-    }
-
     /// Completes a membership change whose leader died half way. Returns whether there was one.
     pub async fn finish_joint(&self, timeout: Duration) -> Result<bool, MembershipChangeError> {
         let status = self.status();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_raft_log::GroupStatus;
+use quorate_raft_log::{Group, GroupStatus, MembershipChange, MembershipChangeError};
 
 use crate::support::cluster::LIMIT;
 use crate::support::network::{LEFT, Node};
@@ -29,6 +29,12 @@ async fn with_a_learner() -> (Cluster<Rt>, Node) {
     (cluster, leader)
 }
 
+async fn remove_learner(group: &Group<Rt>, replica: u64) -> Result<(), MembershipChangeError> {
+    let noted = group.membership();
+    let change = MembershipChange::RemoveLearners([replica].into());
+    group.change_membership_if(&noted, change, LIMIT).await
+}
+
 /// Asks on the node of the replica, within `limit`.
 async fn has_left(cluster: &Cluster<Rt>, replica: u64, limit: Duration) -> bool {
     let log = cluster.log(cluster.node_of(replica));
@@ -48,7 +54,7 @@ async fn a_replica_has_left_when_the_membership_without_it_is_committed() {
     let group = cluster.group(leader);
     let removing = tokio::spawn({
         let group = group.clone();
-        async move { group.remove_learners(&[replica], LIMIT).await }
+        async move { remove_learner(&group, replica).await }
     });
     let written = |status: &GroupStatus| status.learners.is_empty();
     group.wait_for("written", LIMIT, written).await.unwrap();
@@ -82,11 +88,7 @@ async fn a_replica_that_was_voted_out_has_left() {
 async fn a_leader_that_was_replaced_does_not_say_who_has_left() {
     let (cluster, old) = with_a_learner().await;
     let replica = FOURTH.1;
-    cluster
-        .group(old)
-        .remove_learners(&[replica], LIMIT)
-        .await
-        .unwrap();
+    remove_learner(&cluster.group(old), replica).await.unwrap();
     let others: Vec<Node> = cluster
         .others(old)
         .into_iter()
