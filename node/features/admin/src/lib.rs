@@ -7,6 +7,7 @@ mod credentials;
 mod health;
 mod invitations;
 mod limits;
+mod majority;
 mod membership;
 mod refusals;
 mod reports;

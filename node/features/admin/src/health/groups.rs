@@ -8,6 +8,7 @@ use quorate_proto::v1::problem::{Kind, Severity};
 
 use super::facts::Facts;
 use super::problem::{self, counted, inflected, listed, sentence};
+use crate::majority::is_majority;
 
 /// The leader of each group that works. Any replica may name it, because this node may be cut off from it.
 pub(super) fn leaders(facts: &Facts<'_>, up: &BTreeSet<u64>) -> BTreeMap<u32, u64> {
@@ -23,7 +24,8 @@ pub(super) fn leaders(facts: &Facts<'_>, up: &BTreeSet<u64>) -> BTreeMap<u32, u6
 }
 
 pub(super) fn has_majority(voters: &[u64], up: &BTreeSet<u64>) -> bool {
-    2 * voters.iter().filter(|node| up.contains(node)).count() > voters.len()
+    let running = voters.iter().filter(|node| up.contains(node));
+    is_majority(running.count(), voters.len())
 }
 
 /// The groups that take no writes.

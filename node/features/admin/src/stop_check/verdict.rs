@@ -11,6 +11,8 @@ use quorate_fault::mutant;
 use quorate_proto::v1::GroupAtRisk;
 use quorate_proto::v1::group_at_risk::Risk;
 
+use crate::majority::is_majority;
+
 /// What is known of a node that has responded.
 #[derive(Debug, Clone, Default)]
 pub(super) struct NodeFacts {
@@ -83,7 +85,7 @@ impl Facts {
                 self.risk_after_move(group, info)?
             }
             _ if remaining.is_empty() && stopped.iter().any(is_sound) => (Risk::LastCopy, Vec::new()),
-            _ if 2 * remaining.len() > voters.len() => (
+            _ if is_majority(remaining.len(), voters.len()) => (
                 Risk::Quorum,
                 vec![
                     "the other voters can't connect to each other, or are too far apart to elect a leader"
@@ -135,7 +137,7 @@ impl Facts {
     fn has_quorum(&self, remaining: &[u64], voters: usize) -> bool {
         remaining.iter().any(|&leader| {
             let followers = remaining.iter().filter(|&&node| self.connects(leader, node));
-            2 * followers.count() > voters
+            is_majority(followers.count(), voters)
         })
     }
 
