@@ -11,6 +11,7 @@ use quorate_access::Descriptors;
 use quorate_agent::{Agent, AgentOptions, Host, LogsConfig, LogsOptions, Pods, RemoteWrite, preview_logs};
 use quorate_config::Config;
 use quorate_outgoing::{Client, HttpConfig, Secret};
+use quorate_proto::with_causes;
 use quorate_scrape::ScrapeOptions;
 use quorate_scrape::kubernetes::ApiServer;
 use rustix::process::{Resource, getrlimit};
@@ -229,7 +230,7 @@ pub async fn run(args: AgentArgs) -> anyhow::Result<()> {
         tokio::select! {
             _ = hangup.recv() => match read() {
                 Ok(config) => agent.configure(&config.unwrap_or_default()),
-                Err(error) => tracing::error!("reload failed, keeping the previous jobs: {error:#}"),
+                Err(error) => tracing::error!("reload failed, keeping the previous jobs: {}", with_causes(error.as_ref())),
             },
             _ = interrupt.recv() => break,
             _ = terminate.recv() => break,

@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow, bail};
 use futures_util::future::join_all;
 use quorate_client::{Client, GroupChecksum, GroupStatus, NodeStatus, StatusResponse};
+use quorate_proto::with_causes;
 use serde_json::{Value, json};
 
 use crate::connect::ConnectArgs;
@@ -64,7 +65,7 @@ pub(crate) async fn run(connect: &ConnectArgs, json: bool) -> anyhow::Result<()>
             .values_mut()
             .filter_map(|response| response.as_mut().err())
         {
-            *error = anyhow!("{} {group}: {error:#}", kind.name);
+            *error = anyhow!("{} {group}: {}", kind.name, with_causes(error.as_ref()));
         }
         if !json {
             print::line("")?;
@@ -249,7 +250,10 @@ fn describe_checksums(
     let mut text = format!("{rows}\n");
     for (node, response) in responses {
         if let Err(error) = response {
-            text.push_str(&format!("node {node} gave no checksums: {error:#}\n"));
+            text.push_str(&format!(
+                "node {node} gave no checksums: {}\n",
+                with_causes(error.as_ref())
+            ));
         }
     }
     text
@@ -276,7 +280,7 @@ fn checksums_json(parts: &[Checksums], kinds: &Kinds) -> Value {
     };
     let errors = parts.iter().flatten().filter_map(|(node, response)| {
         let error = response.as_ref().err()?;
-        Some(json!({"node": node, "error": format!("{error:#}")}))
+        Some(json!({"node": node, "error": with_causes(error.as_ref())}))
     });
     json!({"groups": comparisons.iter().map(group).collect::<Value>(), "errors": errors.collect::<Value>()})
 }

@@ -12,6 +12,7 @@ use quorate_config::Config;
 use quorate_config::duration;
 use quorate_dev::{default_dir, running_cluster};
 use quorate_outgoing::Explanation;
+use quorate_proto::with_causes;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
@@ -375,7 +376,9 @@ pub(super) fn parse_duration(text: &str) -> Result<Duration, String> {
 /// Adds to a timeout that the cluster may have made the change, because the error reads as if it hadn't.
 pub(crate) fn with_unknown_outcome(error: anyhow::Error) -> anyhow::Error {
     match error.downcast_ref() {
-        Some(ClientError::DeadlineExceeded { .. }) => anyhow::anyhow!("{error:#}. {UNKNOWN_OUTCOME}"),
+        Some(ClientError::DeadlineExceeded { .. }) => {
+            anyhow::anyhow!("{}. {UNKNOWN_OUTCOME}", with_causes(error.as_ref()))
+        }
         _ => error,
     }
 }

@@ -1,6 +1,6 @@
 //! The errors of calls, and which of them can be retried.
 
-use quorate_proto::{ERROR_CODE_HEADER, ErrorCode, RETRY_AFTER_MS_HEADER, v1};
+use quorate_proto::{ERROR_CODE_HEADER, ErrorCode, RETRY_AFTER_MS_HEADER, append_causes, v1};
 use std::sync::Arc;
 use std::time::Duration;
 use tonic::{Code, Status};
@@ -203,17 +203,7 @@ fn is_broken_connection(message: &str) -> bool {
 
 /// The status with its chain of causes: tonic's own message is often just "transport error".
 fn describe(status: &Status) -> String {
-    let mut text = status.message().to_owned();
-    let mut source = std::error::Error::source(status);
-    while let Some(cause) = source {
-        let cause_text = cause.to_string();
-        if !text.contains(&cause_text) {
-            text.push_str(": ");
-            text.push_str(&cause_text);
-        }
-        source = cause.source();
-    }
-    text
+    append_causes(status.message().to_owned(), status)
 }
 
 #[cfg(test)]

@@ -14,11 +14,13 @@ pub mod internal {
     tonic::include_proto!("quorate.internal.v1");
 }
 
+mod error_chain;
 mod error_code;
 #[cfg(feature = "json")]
 mod json;
 mod status;
 
+pub use error_chain::{append_causes, with_causes};
 pub use error_code::ErrorCode;
 pub use status::{RETRY_AFTER_MS, code_of, status, status_with_wait};
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use quorate_client::{Client, InviteRequest};
+use quorate_proto::with_causes;
 use quorate_terminal::print;
 use tokio::time::Instant;
 
@@ -46,7 +47,7 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
     let directory = Directory::open(&dir)?;
     let ids = directory.node_ids(options.nodes, DEFAULT_NODES)?;
     let mut saved = directory.ports().unwrap_or_else(|error| {
-        print::warnings(&[format!("choosing new ports: {error:#}")]);
+        print::warnings(&[format!("choosing new ports: {}", with_causes(error.as_ref()))]);
         ports::SavedPorts::default()
     });
     // Scripts start many clusters at once, and those would race for the default ports.

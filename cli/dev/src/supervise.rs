@@ -10,6 +10,7 @@ use anyhow::{Context as _, bail, ensure};
 use quorate_access::NewSecret;
 use quorate_agent::{Collector, CollectorOptions, Target};
 use quorate_client::Client;
+use quorate_proto::with_causes;
 use quorate_terminal::print;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -184,7 +185,7 @@ impl Supervisor {
                         Request::Add(token) => self.add(token).map(Reply::Started),
                         Request::Remove(id) => self.remove(*id).await.map(|()| Reply::Removed),
                     };
-                    let reply = reply.unwrap_or_else(|error| Reply::Failed(format!("{error:#}")));
+                    let reply = reply.unwrap_or_else(|error| Reply::Failed(with_causes(error.as_ref())));
                     if let Err(error) = call.respond(&reply).await {
                         tracing::debug!(%error, "the caller is gone");
                     }

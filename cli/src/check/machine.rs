@@ -8,6 +8,7 @@ use anyhow::{Context as _, ensure};
 use quorate_access::{NodeKey, Provider, Tls};
 use quorate_config::{Config, KafkaConfig, Loaded, SaslMechanism};
 use quorate_outgoing::{Dialer, TlsConfig};
+use quorate_proto::with_causes;
 use quorate_ruler_files::read_seed;
 use rustix::fs::{Access, access};
 
@@ -43,7 +44,7 @@ pub(super) fn check(loaded: &Loaded, check_data: CheckData) -> anyhow::Result<()
     for outcome in outcomes {
         match outcome {
             Ok(warnings) => print::warnings(&warnings),
-            Err(error) => diagnostics.push(format!("{error:#}")),
+            Err(error) => diagnostics.push(with_causes(error.as_ref())),
         }
     }
     ensure!(

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use quorate_dashboard_format::{Dashboard, Error, MAX_BYTES, Report};
 use quorate_dashboards_api::as_text;
+use quorate_proto::with_causes;
 
 use crate::print::{self, counted};
 
@@ -41,7 +42,7 @@ pub(super) fn read_all(
                 }
                 visit(file)?;
             }
-            Err(error) => errors.push(format!("{shown}: {error:#}")),
+            Err(error) => errors.push(format!("{shown}: {}", with_causes(error.as_ref()))),
         }
     }
     if let [error] = &errors[..] {

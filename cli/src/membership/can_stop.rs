@@ -7,6 +7,7 @@ use clap::Args;
 use quorate_api::EnumName as _;
 use quorate_client::group_at_risk::Risk;
 use quorate_client::{CheckStopResponse, ErrorCode, GroupAtRisk};
+use quorate_proto::with_causes;
 use serde_json::{Value, json};
 
 use super::describe::name_nodes;
@@ -64,7 +65,7 @@ async fn check(args: &CanStopArgs) -> anyhow::Result<CheckStopResponse> {
     };
     let client = match args.connect.client().await {
         Ok(client) => client,
-        Err(error) => return Ok(unknown(format!("{error:#}"))),
+        Err(error) => return Ok(unknown(with_causes(error.as_ref()))),
     };
     match client.check_stop(&args.nodes).await {
         Ok(verdict) => Ok(verdict),

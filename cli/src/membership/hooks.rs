@@ -12,6 +12,7 @@ use futures_util::future::join_all;
 use quorate_access::{ADMIN, Authority};
 use quorate_client::member::State;
 use quorate_client::{Client, Member, MembershipStatus, SetSettingsRequest};
+use quorate_proto::with_causes;
 
 use super::describe::name_nodes;
 use super::progress::Goal;
@@ -120,7 +121,10 @@ async fn prepare(args: &PrepareArgs) -> anyhow::Result<()> {
                 error.context("no node can be drained; keep replicas as it is until the cluster works")
             );
         }
-        Err(error) => print::note(format_args!("The cluster doesn't respond: {error:#}")),
+        Err(error) => print::note(format_args!(
+            "The cluster doesn't respond: {}",
+            with_causes(error.as_ref())
+        )),
     }
     if args.allow_down {
         return Ok(());
@@ -134,7 +138,10 @@ async fn prepare(args: &PrepareArgs) -> anyhow::Result<()> {
     };
     let check = async || check_ready(&args.hook).await;
     if let Err(error) = poll::until_steady(STEADY_FOR, args.hook.wait, check).await {
-        bail!("restarting a pod could take the majority: {error:#}\n{advice}.");
+        bail!(
+            "restarting a pod could take the majority: {}\n{advice}.",
+            with_causes(error.as_ref())
+        );
     }
     print::line("The pods can be restarted.")
 }
@@ -240,7 +247,7 @@ async fn await_cluster(args: &HookArgs) -> anyhow::Result<(Client, MembershipSta
     let mut shown = String::new();
     let attempt = async || {
         connect(args).await.inspect_err(|error| {
-            let reason = format!("{error:#}");
+            let reason = with_causes(error.as_ref());
             if reason != shown {
                 print::note(format_args!(
                     "Waiting for the cluster: {reason}\nIf pods can't start, upgrade with corrected values, and then delete \

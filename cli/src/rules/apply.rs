@@ -7,9 +7,9 @@ use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use quorate_alerting::rules::{Language, MAX_RULE_BYTES, Reading, RuleGroup, write_rules};
 use quorate_client::{ApplyRuleFilesRequest, Client, RuleFile, RuleGroupChange};
-use quorate_proto::ErrorCode;
 use quorate_proto::v1::ApplyRuleFilesResponse;
 use quorate_proto::v1::rule_group_change::Kind;
+use quorate_proto::{ErrorCode, with_causes};
 use quorate_query::Features;
 use quorate_ruler_files::{Naming, RuleSet};
 
@@ -120,7 +120,7 @@ pub(super) async fn run(args: ApplyArgs) -> anyhow::Result<()> {
     }
     let response = match send(&client, request).await {
         Err(error) if args.if_finalized && awaits_finalization(&error) => {
-            print::warnings(&[format!("nothing is applied: {error:#}")]);
+            print::warnings(&[format!("nothing is applied: {}", with_causes(error.as_ref()))]);
             return Ok(());
         }
         response => response?,

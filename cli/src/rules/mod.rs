@@ -12,6 +12,7 @@ use anyhow::ensure;
 use clap::{Args, Subcommand};
 use quorate_alerting::rules::{Language, Reading, duplicates};
 use quorate_config::patterns::matching;
+use quorate_proto::with_causes;
 use quorate_query::Features;
 use quorate_rule_tests::TestFile;
 use quorate_ruler_files::{Naming, RuleSet};
@@ -165,7 +166,7 @@ pub(crate) fn check(args: &CheckArgs) -> anyhow::Result<()> {
 fn test(files: &[PathBuf], reading: Reading) -> anyhow::Result<()> {
     let mut failures = Vec::new();
     for file in files {
-        let failed = test_file(file, reading).unwrap_or_else(|error| vec![format!("{error:#}")]);
+        let failed = test_file(file, reading).unwrap_or_else(|error| vec![with_causes(error.as_ref())]);
         if failed.is_empty() {
             print::line(format!("{}: passed", file.display()))?;
         } else {

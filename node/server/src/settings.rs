@@ -8,6 +8,7 @@ use quorate_cluster::NodeInfo;
 use quorate_cluster::memory::MemoryBudget;
 use quorate_config::{Balance, Config, ReadBalance, WriteConfig};
 use quorate_ingest::DecodeLimits;
+use quorate_proto::with_causes;
 use quorate_query::source::CURSOR_BYTES;
 use quorate_raft_log::{GroupConfig, LogOptions};
 use quorate_read::{QueryLimits, QueryMemory, ReaderOptions};
@@ -85,7 +86,7 @@ pub(crate) fn ruler_options(config: &Config, http_scheme: &str) -> RulerOptions 
         folder: config.data_dir.clone(),
         seed: seed(config).unwrap_or_else(|error| {
             tracing::error!(
-                error = format!("{error:#}"),
+                error = with_causes(error.as_ref()),
                 "new clusters begin without rules and receivers"
             );
             Vec::new()

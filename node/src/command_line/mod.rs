@@ -13,6 +13,7 @@ use quorate_access::ClusterIds;
 use quorate_cli::print;
 use quorate_cluster::{Identity, IdentityError};
 use quorate_config::{Config, ServerArgs};
+use quorate_proto::with_causes;
 use quorate_server::{allocator, node, server};
 
 use stateful_set::StatefulSetCommand;
@@ -138,7 +139,7 @@ pub fn run() -> ExitCode {
         }
     });
     if let Err(error) = &outcome {
-        print::note(format_args!("error: {error:#}"));
+        print::note(format_args!("error: {}", with_causes(error.as_ref())));
     }
     let code = outcome.as_ref().map_or_else(server::exit_status, |()| 0);
     if is_server {

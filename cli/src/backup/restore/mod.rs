@@ -12,6 +12,7 @@ use anyhow::{Context as _, bail, ensure};
 use clap::{Args, ValueEnum};
 use quorate_api::check_tenant;
 use quorate_backup_store::Choice;
+use quorate_proto::with_causes;
 use xxhash_rust::xxh3::xxh3_64;
 
 use self::report::Report;
@@ -118,7 +119,8 @@ pub(super) async fn run(args: RestoreArgs, reader: TenantReader) -> anyhow::Resu
         };
         if let Err(error) = restored {
             failures.push(format!(
-                "the restore is incomplete, and can be repeated: {error:#}"
+                "the restore is incomplete, and can be repeated: {}",
+                with_causes(error.as_ref())
             ));
             break;
         }

@@ -9,6 +9,7 @@ use http::header::RETRY_AFTER;
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use quorate_backoff::{Backoff, Retries};
 use quorate_outgoing::{Client, Error, HttpConfig, MaskedUrl, Request, Response};
+use quorate_proto::with_causes;
 use quorate_terminal::progress::warn;
 
 /// Attempts per request before the export fails. The pauses between them add up to between one and two minutes.
@@ -101,7 +102,7 @@ impl Attempts {
         if let Some(max) = self.max.filter(|max| self.retries.failures() == *max) {
             return Err(error).with_context(|| format!("failed after {max} attempts"));
         }
-        warn(format_args!("{error:#}; trying again"));
+        warn(format_args!("{}; trying again", with_causes(error.as_ref())));
         tokio::time::sleep(pause.max(wait.unwrap_or_default().min(LONGEST_WAIT))).await;
         Ok(())
     }

@@ -5,6 +5,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::ops::RangeInclusive;
 
 use quorate_client::LabelSet;
+use quorate_proto::with_causes;
 use quorate_terminal::print::{self, counted};
 use quorate_terminal::progress::Progress;
 use serde::{Deserialize, Serialize};
@@ -101,7 +102,8 @@ impl<P: Serialize> Job<P> {
         if let Err(error) = done {
             anyhow::ensure!(
                 !self.state_file.path().is_some_and(|path| path.exists()),
-                "{error:#}\nexported so far: {}; run the same command again to resume",
+                "{}\nexported so far: {}; run the same command again to resume",
+                with_causes(error.as_ref()),
                 counted(self.state.samples, "sample")
             );
             return Err(error);

@@ -19,6 +19,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
+use quorate_proto::with_causes;
 use quorate_terminal::print::{self, counted};
 use quorate_terminal::progress::Progress;
 use serde::Serialize;
@@ -168,7 +169,8 @@ async fn note_start_timestamps<P: Serialize>(job: &Job<P>, form: &str) {
             counted(metrics.len() as u64, "metric")
         )),
         Err(error) => print::note(format_args!(
-            "warning: start timestamps are left out, and it is unknown whether there are any: {error:#}"
+            "warning: start timestamps are left out, and it is unknown whether there are any: {}",
+            with_causes(error.as_ref())
         )),
     }
 }

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{bail, ensure};
+use quorate_proto::with_causes;
 use quorate_series::show_time_ms;
 use quorate_terminal::print;
 
@@ -68,7 +69,11 @@ impl Import {
         }
         let mut text = format!("{} of {all} blocks can't be read, or only in part", damaged.len());
         for (path, error) in damaged {
-            text.push_str(&format!("\n  {}: {error:#}", path.display()));
+            text.push_str(&format!(
+                "\n  {}: {}",
+                path.display(),
+                with_causes(error.as_ref())
+            ));
         }
         bail!(text)
     }

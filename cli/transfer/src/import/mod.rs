@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use quorate_client::{Client, Exemplar};
+use quorate_proto::with_causes;
 use quorate_terminal::print::{self, counted};
 use quorate_terminal::progress::Progress;
 
@@ -109,7 +110,11 @@ pub async fn run(
             Some(_) => "resumes from there",
             None => "starts over, which is harmless",
         };
-        bail!("{error:#}\n{}; the same command {again}", totals.describe());
+        bail!(
+            "{}\n{}; the same command {again}",
+            with_causes(error.as_ref()),
+            totals.describe()
+        );
     }
     print::line(totals.describe())?;
     if import.skipped > 0 {

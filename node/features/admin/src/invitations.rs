@@ -1,6 +1,6 @@
 //! Invites nodes, admits those that ask to join, and renews the certificates that they get.
 
-use std::fmt::Display;
+use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,9 +11,9 @@ use quorate_cluster::groups::ReadIndexes;
 use quorate_cluster::meta::{AdmissionCommand, AdmissionError, Admit, Command, Invitation, Reply};
 use quorate_cluster::{Audit, Identity, MemberList, NodeInfo, check_replacement, level};
 use quorate_config::HostPort;
-use quorate_proto::ErrorCode;
 use quorate_proto::internal::{AdmitRequest, AdmitResponse, RenewResponse};
 use quorate_proto::v1::{InviteRequest, InviteResponse};
+use quorate_proto::{ErrorCode, with_causes};
 use quorate_runtime::{Clock as _, SystemClock};
 use tokio::sync::Mutex;
 
@@ -44,8 +44,8 @@ fn refused(why: impl ToString) -> ApiError {
     ApiError::new(ErrorCode::BadData, why.to_string())
 }
 
-fn with_causes(error: impl Display) -> String {
-    format!("{error:#}")
+fn describe(error: impl AsRef<dyn Error + 'static>) -> String {
+    with_causes(error.as_ref())
 }
 
 fn is_loopback(address: &str) -> bool {
@@ -240,7 +240,7 @@ impl Invitations {
     pub async fn renew(&self, node: u64, certificate: &[u8]) -> Result<RenewResponse, ApiError> {
         self.authority_dir()?;
         let renewable = self.tls.renewable(node, certificate, SystemClock.now_ms());
-        let renewable = renewable.map_err(|error| refused(with_causes(error)))?;
+        let renewable = renewable.map_err(|error| refused(describe(error)))?;
         // This node may not have heard of a removal yet.
         self.catch_up().await?;
         let member = self
@@ -382,13 +382,13 @@ impl Invitations {
     }
 
     /// Makes a certificate with `sign`, and records it.
-    async fn sign<E: Display>(
+    async fn sign<E: AsRef<dyn Error + 'static>>(
         &self,
         sign: impl FnOnce(&mut Authority) -> Result<String, E> + Send + 'static,
     ) -> Result<String, ApiError> {
         let signed = self.with_authority(move |authority, folder| {
-            let certificate = sign(authority).map_err(with_causes)?;
-            authority.save_signed(folder).map_err(with_causes)?;
+            let certificate = sign(authority).map_err(describe)?;
+            authority.save_signed(folder).map_err(describe)?;
             Ok(certificate)
         });
         signed.await
@@ -401,7 +401,7 @@ impl Invitations {
         let folder = self.authority_dir()?.clone().lock_owned().await;
         // It is read each time, because `quorate cert` may have changed it.
         let done = tokio::task::spawn_blocking(move || {
-            work(&mut Authority::open(&folder).map_err(with_causes)?, &folder)
+            work(&mut Authority::open(&folder).map_err(describe)?, &folder)
         });
         let why = match done.await {
             Ok(Ok(result)) => return Ok(result),

@@ -11,6 +11,7 @@ use quorate_cluster::{Peers, Purpose, response_within};
 use quorate_metrics::Metrics;
 use quorate_proto::internal::RenewRequest;
 use quorate_proto::internal::certificates_client::CertificatesClient;
+use quorate_proto::with_causes;
 use quorate_runtime::{Clock as _, SystemClock, next_tick};
 
 /// How often the certificate's age is checked.
@@ -49,7 +50,7 @@ pub(super) async fn renew_certificate(tls: Arc<Tls>, peers: Arc<Peers>, metrics:
         match renewed {
             Ok(()) => tracing::info!("this node's certificate is renewed"),
             Err(error) => tracing::warn!(
-                error = format!("{error:#}"),
+                error = with_causes(error.as_ref()),
                 retry_in = ?pause,
                 "can't renew this node's certificate"
             ),
@@ -72,7 +73,11 @@ async fn renew(tls: &Arc<Tls>, peers: &Peers, certificate: Vec<u8>) -> anyhow::R
     for signer in signers {
         match renew_at(tls.clone(), peers, signer.id, request.clone()).await {
             Ok(()) => return Ok(()),
-            Err(error) => reasons.push(format!("asking node {}: {error:#}", signer.id)),
+            Err(error) => reasons.push(format!(
+                "asking node {}: {}",
+                signer.id,
+                with_causes(error.as_ref())
+            )),
         }
     }
     Err(anyhow!(reasons.join("; ")))

@@ -5,6 +5,7 @@ use std::process::Command;
 
 use quorate_cluster::{IdentityError, StartError};
 use quorate_config::REMOVED_EXIT_STATUS;
+use quorate_proto::with_causes;
 
 /// The message with which a node ends that was removed from its cluster.
 #[derive(Debug)]
@@ -27,7 +28,7 @@ pub(super) fn final_error(failure: &anyhow::Error) -> anyhow::Error {
     };
     match cause {
         Some(removed @ IdentityError::Removed { .. }) => anyhow::Error::msg(Removed(removed.to_string())),
-        _ => anyhow::anyhow!("{failure:#}"),
+        _ => anyhow::Error::msg(with_causes(failure.as_ref())),
     }
 }
 

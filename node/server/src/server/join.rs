@@ -12,7 +12,7 @@ use quorate_config::{Config, read_file};
 use quorate_fault::mutant;
 use quorate_proto::internal::join_client::JoinClient;
 use quorate_proto::internal::{AdmitRequest, AdmitResponse, GetAuthoritiesRequest, GetAuthoritiesResponse};
-use quorate_proto::{ErrorCode, code_of};
+use quorate_proto::{ErrorCode, code_of, with_causes};
 use quorate_transport::connect_to_join;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
@@ -190,7 +190,7 @@ async fn retry_until_admitted(
                     error
                 }
             };
-            reasons.push(format!("{address}: {error:#}"));
+            reasons.push(format!("{address}: {}", with_causes(error.as_ref())));
         }
         let reasons = reasons.join("; ");
         ensure!(may_succeed, "can't join at {reasons}");

@@ -18,6 +18,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use quorate_access::{AccessControl, Descriptors, GrpcPort, Listeners, Provider, Tls, raise_limit};
 use quorate_api::Readiness;
+use quorate_proto::with_causes;
 use quorate_runtime::SystemClock;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -49,7 +50,9 @@ impl End {
         match self {
             End::Signal(name) => tracing::info!(signal = name, "stopping; a second signal exits at once"),
             End::Failure(error) => {
-                tracing::error!(reason = format!("{error:#}"), "stopping because of a failure")
+                let error: &anyhow::Error = error;
+                let reason = with_causes(error.as_ref());
+                tracing::error!(reason, "stopping because of a failure")
             }
         }
     }

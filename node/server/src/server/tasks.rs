@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use anyhow::anyhow;
 use parking_lot::Mutex;
+use quorate_proto::with_causes;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
@@ -149,7 +150,7 @@ impl Drop for Task {
             Some(Ok(())) => None,
         };
         if let Some(error) = failure {
-            let failure = format!("{error:#}");
+            let failure = with_causes(error.as_ref());
             if stopping {
                 tracing::warn!(failure, "while stopping")
             } else {

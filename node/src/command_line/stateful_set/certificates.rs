@@ -8,6 +8,7 @@ use anyhow::anyhow;
 use quorate_access::{Authority, Tls};
 use quorate_cli::write_admin_certificate;
 use quorate_fault::mutant;
+use quorate_proto::with_causes;
 use quorate_runtime::{Clock as _, SystemClock};
 
 const VALID_DAYS: u32 = 365;
@@ -116,7 +117,7 @@ impl Certificates {
     fn check(&mut self, tls: &Tls, now_ms: i64) -> Option<String> {
         let failure = self.renew_if_due(now_ms).err();
         tls.set_issuer_failing(failure.is_some() && !mutant!("failed_renewal_only_logged"));
-        failure.map(|error| format!("{error:#}"))
+        failure.map(|error| with_causes(error.as_ref()))
     }
 
     fn renew_if_due(&mut self, now_ms: i64) -> anyhow::Result<()> {

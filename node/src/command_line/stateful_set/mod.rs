@@ -20,6 +20,7 @@ use clap::{Args, Subcommand};
 use quorate_access::Authority;
 use quorate_cli::{HookCommand, ID_STEP, MAX_PODS, print, read_replicas};
 use quorate_config::{Loaded, REMOVED_EXIT_STATUS, ServerArgs};
+use quorate_proto::with_causes;
 use quorate_server::{node, server};
 
 use self::certificates::{Certificates, Secret};
@@ -195,7 +196,7 @@ async fn run_node(args: Arc<NodeArgs>) -> anyhow::Result<()> {
     let (id, decision, certificates) = decide(&args, &volume).await?;
     // A volume that another user id has written may be usable only through its group.
     if let Err(error) = volume.close_to_others(id) {
-        print::note(format_args!("warning: {error:#}"));
+        print::note(format_args!("warning: {}", with_causes(error.as_ref())));
     }
     let mut own = vec![
         ("data_dir", volume.data_dir(id).display().to_string()),
@@ -308,7 +309,7 @@ async fn await_cluster(
         let erasing = tokio::task::spawn_blocking(move || volume.erase_removed(&identity));
         if let Ok(Err(error)) = erasing.await {
             tracing::warn!(
-                error = format!("{error:#}"),
+                error = with_causes(error.as_ref()),
                 "can't erase the data of a removed node"
             );
         }

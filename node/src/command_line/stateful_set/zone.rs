@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use quorate_cli::print;
+use quorate_proto::with_causes;
 use quorate_scrape::kubernetes::{ApiServer, MAX_OBJECT_BYTES};
 
 const LABEL: &str = "topology.kubernetes.io/zone";
@@ -26,7 +27,8 @@ pub(super) async fn find(name: &str, volume: &Path) -> String {
         }
         Err(error) => {
             print::note(format_args!(
-                "warning: the zone stays {known:?}, because the Node {name} can't be read: {error:#}"
+                "warning: the zone stays {known:?}, because the Node {name} can't be read: {}",
+                with_causes(error.as_ref())
             ));
             known
         }

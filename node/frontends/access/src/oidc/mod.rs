@@ -24,6 +24,7 @@ use quorate_api::Scope;
 use quorate_config::{Config, OidcConfig};
 use quorate_metrics::Metrics;
 use quorate_outgoing::{Client, HttpConfig, Request};
+use quorate_proto::with_causes;
 use quorate_runtime::{Clock as _, SystemClock};
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -188,7 +189,7 @@ impl Provider {
                 }
                 Err(error) => {
                     tracing::warn!(
-                        error = %format!("{error:#}"),
+                        error = %with_causes(error.as_ref()),
                         "the identity provider doesn't give its keys; those known before stay in force"
                     );
                     None

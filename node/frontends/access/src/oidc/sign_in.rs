@@ -17,6 +17,7 @@ use oauth2::{
 };
 use quorate_api::{Scope, Session};
 use quorate_config::OidcConfig;
+use quorate_proto::with_causes;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use tokio::sync::SemaphorePermit;
@@ -111,7 +112,8 @@ pub enum SignInError {
 }
 
 fn unavailable(error: impl Into<anyhow::Error>) -> SignInError {
-    SignInError::Unavailable(format!("{:#}", error.into()))
+    let error: anyhow::Error = error.into();
+    SignInError::Unavailable(with_causes(error.as_ref()))
 }
 
 /// Somebody whom the provider has identified.

@@ -7,6 +7,7 @@ use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use quorate_metrics::Metrics;
+use quorate_proto::with_causes;
 use quorate_runtime::{Clock as _, SystemClock, next_tick};
 
 use super::check::verify;
@@ -53,7 +54,7 @@ impl Tls {
                 let mut complaint = None;
                 loop {
                     next_tick(CHECK_INTERVAL).await;
-                    let failed = web.reload().err().map(|error| format!("{error:#}"));
+                    let failed = web.reload().err().map(|error| with_causes(error.as_ref()));
                     if let Some(error) = failed.as_ref().filter(|_| failed != complaint) {
                         tracing::error!(%error, "can't use the new file; the one before stays in force");
                     }
@@ -75,7 +76,7 @@ impl Tls {
                 Some(Err(error)) => {
                     unusable.set(1);
                     let folder = own.folder.display();
-                    tracing::error!(%folder, error = %format!("{error:#}"), "can't use the new certificates; those before stay in force");
+                    tracing::error!(%folder, error = %with_causes(error.as_ref()), "can't use the new certificates; those before stay in force");
                 }
                 None => {}
             }

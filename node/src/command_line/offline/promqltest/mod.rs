@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, bail};
 use clap::Args;
 use quorate_cli::print;
+use quorate_proto::with_causes;
 use quorate_query::promqltest::{Outcome, Settings, run_script};
 
 use storage::{ScriptStorage, Spread};
@@ -61,7 +62,11 @@ fn run_spread(args: &PromqltestArgs, settings: &Settings, spread: Spread) -> any
         let outcomes = match run_file(file, spread, settings) {
             Ok(outcomes) => outcomes,
             Err(error) => {
-                print::line(format_args!("{}: {error:#}", file.display()))?;
+                print::line(format_args!(
+                    "{}: {}",
+                    file.display(),
+                    with_causes(error.as_ref())
+                ))?;
                 failed += 1;
                 continue;
             }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use quorate_cluster::Db;
+use quorate_proto::with_causes;
 use quorate_query::part::{PartAnswer, PartRequest};
 use quorate_query::promqltest::{ScriptError, TestStorage};
 use quorate_query::source::{SampleColumns, SelectRequest, SeriesCursor, Source, SourceError};
@@ -178,7 +179,7 @@ impl ScriptStorage {
 }
 
 fn script_error(error: anyhow::Error) -> ScriptError {
-    ScriptError::new(format_args!("{error:#}"))
+    ScriptError::new(with_causes(error.as_ref()))
 }
 
 impl TestStorage for ScriptStorage {
