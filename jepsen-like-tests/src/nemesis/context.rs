@@ -22,6 +22,8 @@ use crate::wait;
 
 /// How long a node may take to return its status.
 const STATUS: Duration = Duration::from_secs(1);
+/// How long a transfer of leadership may take. A node gives up after 5 s, and then says why.
+const TRANSFER: Duration = Duration::from_secs(6);
 /// How long a node may take from its start until it is ready, while other faults go on.
 pub const BACK: Duration = Duration::from_secs(90);
 /// How long the rest of the cluster may take to be complete before data of a node is destroyed.
@@ -119,6 +121,7 @@ impl<'a> FaultContext<'a> {
     /// Asks a node to move a group's leader.
     pub fn transfer_leader(&self, via: u64, group: u32, to: u64) -> Result<()> {
         let client = self.clients.get(&via).with_context(|| format!("no node {via}"))?;
+        let client = client.with_timeout(TRANSFER);
         Ok(self.runtime.block_on(client.transfer_leader(group, to))?)
     }
 
