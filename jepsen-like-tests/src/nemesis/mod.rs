@@ -2,7 +2,8 @@
 //!
 //! A [`plan`] says what comes next. A [`Nemesis`] has several lanes, each of which takes the next fault of the plan,
 //! chooses its victims, waits until no other fault holds what it needs ([`claims`]), and runs it to its end. A
-//! [`mixes::Mix`] says which faults go together. A fault repairs what it broke when it ends.
+//! [`mixes::Mix`] says which faults go together. A fault repairs what it broke when it ends. When the lanes have ended,
+//! each kind that has had no effect is drawn again.
 
 pub mod claims;
 pub mod context;
@@ -68,12 +69,14 @@ pub struct Nemesis<'a> {
 pub struct Injected {
     /// How often each kind was injected, had an effect, and was healed.
     pub fired: BTreeMap<FaultKind, u64>,
+    /// How often each kind was drawn again, because none of its faults had had an effect.
+    pub redrawn: BTreeMap<FaultKind, u64>,
     /// Faults that could not be injected, or from which the cluster did not come back in time.
     pub troubles: Vec<String>,
 }
 
 impl<'a> Nemesis<'a> {
-    /// A nemesis that begins no fault after `duration`, but for kinds that did not have their turn yet, and none
+    /// A nemesis that begins no fault after `duration`, but for kinds that have had no effect yet, and none
     /// once `stop` is set.
     pub fn new(
         context: &'a FaultContext<'a>,
@@ -100,7 +103,9 @@ impl<'a> Nemesis<'a> {
                 scope.spawn(|| self.lane());
             }
         });
+        let redrawn = self.redraw();
         Injected {
+            redrawn,
             fired: self.fired.into_inner().unwrap_or_else(PoisonError::into_inner),
             troubles: self.troubles.into_inner().unwrap_or_else(PoisonError::into_inner),
         }
@@ -112,26 +117,51 @@ impl<'a> Nemesis<'a> {
             let Some(planned) = planned.filter(|planned| !self.is_over_before(planned)) else {
                 return;
             };
-            self.context.hold(planned.gap, || self.is_over_before(&planned));
-            if self.is_over_before(&planned) {
-                return;
-            }
-            if let Err(error) = self.run_fault(&planned) {
-                let trouble = format!("fault {} {}: {error:#}", planned.number, planned.kind.name());
-                self.troubles
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .push(trouble);
-                // The cluster is no longer in the state that the plan assumes.
-                self.stop.store(true, Ordering::Relaxed);
-            }
+            self.play(&planned);
+        }
+    }
+
+    /// Plays the kinds without effect again, and returns how often. Each fault runs alone, because other faults are
+    /// the usual reason why one has no effect.
+    fn redraw(&self) -> BTreeMap<FaultKind, u64> {
+        let mut redrawn = BTreeMap::new();
+        while let Some(planned) = self.next_redraw() {
+            *redrawn.entry(planned.kind).or_default() += 1;
+            self.play(&planned);
+        }
+        redrawn
+    }
+
+    fn next_redraw(&self) -> Option<Planned> {
+        let fired = self.fired.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut plan = self.plan.lock().unwrap_or_else(PoisonError::into_inner);
+        plan.redraw(&fired)
+            .filter(|planned| !self.is_over_before(planned))
+    }
+
+    /// Waits for the gap before a fault, and runs it unless it is too late by then.
+    fn play(&self, planned: &Planned) {
+        self.context.hold(planned.gap, || self.is_over_before(planned));
+        if self.is_over_before(planned) {
+            return;
+        }
+        if let Err(error) = self.run_fault(planned) {
+            let trouble = format!("fault {} {}: {error:#}", planned.number, planned.kind.name());
+            self.troubles
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .push(trouble);
+            // The cluster is no longer in the state that the plan assumes.
+            self.stop.store(true, Ordering::Relaxed);
         }
     }
 
     /// Whether it is too late to begin a fault. The first round of a plan has every kind, and is always finished.
+    /// So are the redraws.
     fn is_over_before(&self, planned: &Planned) -> bool {
         let first_round = planned.number <= self.mix.kinds.len() as u64;
-        self.stop.load(Ordering::Relaxed) || (Instant::now() >= self.deadline && !first_round)
+        let is_required = first_round || planned.redraw.is_some();
+        self.stop.load(Ordering::Relaxed) || (Instant::now() >= self.deadline && !is_required)
     }
 
     /// Chooses victims, waits until they are free, and injects the fault.
@@ -157,7 +187,7 @@ impl<'a> Nemesis<'a> {
     }
 
     fn inject(&self, planned: &Planned, fault: &mut dyn Fault) -> Result<()> {
-        let trouble = inject(self.context, planned.number, planned.kind, fault, planned.hold);
+        let trouble = inject(self.context, planned, fault);
         if fault.had_effect() {
             let mut fired = self.fired.lock().unwrap_or_else(PoisonError::into_inner);
             *fired.entry(planned.kind).or_default() += 1;
@@ -183,13 +213,13 @@ impl<'a> Nemesis<'a> {
 }
 
 /// Runs a fault from its beginning to its end, and records it.
-fn inject(
-    context: &FaultContext<'_>,
-    id: u64,
-    kind: FaultKind,
-    fault: &mut dyn Fault,
-    hold: Duration,
-) -> Result<()> {
+fn inject(context: &FaultContext<'_>, planned: &Planned, fault: &mut dyn Fault) -> Result<()> {
+    let Planned {
+        number: id,
+        kind,
+        hold,
+        ..
+    } = *planned;
     let victims = fault.victims();
     let orphaned = if ends_processes(kind) {
         context.led_by_any(&victims)
@@ -202,7 +232,7 @@ fn inject(
             kind,
             phase,
             victims: victims.clone(),
-            detail,
+            detail: planned.describe(detail),
             orphaned,
         };
         context.recorder.record(Stage::Info, action);
@@ -223,7 +253,8 @@ fn inject(
     let undone = fault.end(context);
     let trouble = done.and(undone);
     let detail = match &trouble {
-        Ok(()) => fault.detail(),
+        Ok(()) if fault.had_effect() => fault.detail(),
+        Ok(()) => format!("{}; no effect", fault.detail()),
         Err(error) => format!("{}; {error:#}", fault.detail()),
     };
     note(Phase::End, detail, Vec::new());
@@ -238,9 +269,17 @@ pub fn impair(
     hold: Duration,
     seed: u64,
 ) -> Result<()> {
-    // No earlier fault has this id.
-    let id = context.recorder.len() as u64;
-    inject(context, id, kind, &mut Impair::new(impairments, seed), hold)
+    let planned = Planned {
+        // No earlier fault has this number.
+        number: context.recorder.len() as u64,
+        kind,
+        gap: Duration::ZERO,
+        hold,
+        is_lasting: true,
+        seed,
+        redraw: None,
+    };
+    inject(context, &planned, &mut Impair::new(impairments, seed))
 }
 
 /// The elections while links were slow.

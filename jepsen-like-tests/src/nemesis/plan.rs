@@ -1,5 +1,6 @@
 //! What will be broken, for how long and in which order: all of it from one seed.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -12,6 +13,9 @@ use crate::history::FaultKind;
 
 /// How long a lasting fault lasts, in milliseconds: the time for recovery, and then more than a request may take.
 const LASTING_MS: RangeInclusive<u64> = 22_000..=28_000;
+
+/// How often a kind of fault is drawn again because none of its faults had an effect.
+pub const MAX_REDRAWS: u64 = 3;
 
 /// A fault to come.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,30 +32,60 @@ pub struct Planned {
     pub is_lasting: bool,
     /// The seed of its other random choices: victims, sides and sizes.
     pub seed: u64,
+    /// If it makes up for faults without effect, how often its kind has been drawn again, from 1.
+    pub redraw: Option<u64>,
+}
+
+impl Planned {
+    /// Adds to the description of a fault whether it was drawn again.
+    pub(super) fn describe(&self, detail: String) -> String {
+        match self.redraw {
+            Some(redraw) => format!("redraw {redraw} of {MAX_REDRAWS}: {detail}"),
+            None => detail,
+        }
+    }
 }
 
 /// An endless plan. Kinds come in rounds, each round in an order of its own, so that none is left out.
 #[derive(Debug)]
 pub struct Plan {
+    seed: u64,
     rng: StdRng,
-    kinds: Vec<FaultKind>,
-    max_gap: Duration,
-    lasting_every: Option<u64>,
+    mix: Mix,
     round: Vec<FaultKind>,
     number: u64,
+    redraws: BTreeMap<FaultKind, u64>,
 }
 
 impl Plan {
     /// The plan of a seed.
     pub fn new(seed: u64, mix: &Mix) -> Plan {
         Plan {
+            seed,
             rng: StdRng::seed_from_u64(seed),
-            kinds: mix.kinds.to_vec(),
-            max_gap: mix.max_gap,
-            lasting_every: mix.lasting_every,
+            mix: *mix,
             round: Vec::new(),
             number: 0,
+            redraws: BTreeMap::new(),
         }
+    }
+
+    /// Another fault of a kind that is missing in `fired`. `None` once each of them has had [`MAX_REDRAWS`].
+    pub fn redraw(&mut self, fired: &BTreeMap<FaultKind, u64>) -> Option<Planned> {
+        let has_redraws_left = |kind| self.redraws.get(kind).is_none_or(|count| *count < MAX_REDRAWS);
+        let mut kinds = self.mix.kinds.iter();
+        let kind = *kinds.find(|kind| !fired.contains_key(kind) && has_redraws_left(*kind))?;
+        let redraw = self.redraws.entry(kind).or_default();
+        *redraw += 1;
+        // The state of `self.rng` depends on how many faults had time, so it would not repeat with the seed.
+        let of_kind = u64::from(crc32c::crc32c(kind.name().as_bytes())) << 32;
+        let mut rng = StdRng::seed_from_u64(self.seed ^ of_kind ^ *redraw);
+        self.number += 1;
+        let is_lasting = self.mix.lasting_every == Some(1);
+        Some(Planned {
+            redraw: Some(*redraw),
+            ..draw(self.number, kind, is_lasting, self.mix.max_gap, &mut rng)
+        })
     }
 }
 
@@ -60,24 +94,36 @@ impl Iterator for Plan {
 
     fn next(&mut self) -> Option<Planned> {
         if self.round.is_empty() {
-            self.round.clone_from(&self.kinds);
+            self.round.extend(self.mix.kinds);
             self.round.shuffle(&mut self.rng);
         }
         let kind = self.round.pop()?;
         self.number += 1;
-        let max_gap_ms = u64::try_from(self.max_gap.as_millis()).unwrap_or(u64::MAX);
         let is_lasting = self
+            .mix
             .lasting_every
             .is_some_and(|every| self.number.is_multiple_of(every));
-        let hold_ms = if is_lasting { LASTING_MS } else { hold_ms(kind) };
-        Some(Planned {
-            number: self.number,
+        Some(draw(
+            self.number,
             kind,
-            gap: Duration::from_millis(self.rng.random_range(max_gap_ms / 5..=max_gap_ms)),
-            hold: Duration::from_millis(self.rng.random_range(hold_ms)),
             is_lasting,
-            seed: self.rng.random(),
-        })
+            self.mix.max_gap,
+            &mut self.rng,
+        ))
+    }
+}
+
+fn draw(number: u64, kind: FaultKind, is_lasting: bool, max_gap: Duration, rng: &mut StdRng) -> Planned {
+    let max_gap_ms = u64::try_from(max_gap.as_millis()).unwrap_or(u64::MAX);
+    let hold_ms = if is_lasting { LASTING_MS } else { hold_ms(kind) };
+    Planned {
+        number,
+        kind,
+        gap: Duration::from_millis(rng.random_range(max_gap_ms / 5..=max_gap_ms)),
+        hold: Duration::from_millis(rng.random_range(hold_ms)),
+        is_lasting,
+        seed: rng.random(),
+        redraw: None,
     }
 }
 
@@ -105,7 +151,48 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::nemesis::mixes::ROTATION;
+    use crate::history::FaultKind::{SlowDisk, TransferStorm};
+    use crate::nemesis::mixes::{CHAOS, ROTATION};
+
+    fn fired_except(missing: &[FaultKind]) -> BTreeMap<FaultKind, u64> {
+        let fired = CHAOS.kinds.iter().filter(|kind| !missing.contains(kind));
+        fired.map(|kind| (*kind, 1)).collect()
+    }
+
+    #[test]
+    fn a_kind_is_drawn_again_until_it_has_an_effect() {
+        let mut plan = Plan::new(1, &CHAOS);
+        let last = plan.nth(20).unwrap();
+        let again = plan.redraw(&fired_except(&[TransferStorm])).unwrap();
+        assert_eq!(again.kind, TransferStorm);
+        assert_eq!(again.number, last.number + 1);
+        assert_eq!(again.describe("x".to_owned()), "redraw 1 of 3: x");
+        assert_eq!(last.describe("x".to_owned()), "x");
+        assert_eq!(plan.redraw(&fired_except(&[])), None);
+    }
+
+    #[test]
+    fn each_kind_has_a_limited_number_of_different_redraws() {
+        let mut plan = Plan::new(1, &CHAOS);
+        let fired = fired_except(&[SlowDisk, TransferStorm]);
+        let redraws = Vec::from_iter(std::iter::from_fn(|| plan.redraw(&fired)).take(100));
+        let kinds = Vec::from_iter(redraws.iter().map(|planned| planned.kind));
+        assert_eq!(kinds, [[SlowDisk; 3], [TransferStorm; 3]].concat());
+        let seeds = BTreeSet::from_iter(redraws.iter().map(|planned| planned.seed));
+        assert_eq!(seeds.len(), redraws.len());
+    }
+
+    #[test]
+    fn a_redraw_follows_from_the_seed_however_many_faults_had_time() {
+        let redraw = |seed, played| {
+            let mut plan = Plan::new(seed, &CHAOS);
+            plan.nth(played);
+            let planned = plan.redraw(&fired_except(&[TransferStorm])).unwrap();
+            Planned { number: 0, ..planned }
+        };
+        assert_eq!(redraw(7, 20), redraw(7, 31));
+        assert_ne!(redraw(7, 20), redraw(8, 20));
+    }
 
     #[test]
     fn a_seed_is_a_plan() {

@@ -147,6 +147,10 @@ fn faults(history: &[Operation]) -> Vec<FaultWindow> {
                 let window = open.remove(id).and_then(|at| windows.get_mut(at));
                 if let Some(window) = window {
                     window.to_s = Some(seconds(operation));
+                    // Only the end of a fault says what effect it had.
+                    if !detail.is_empty() {
+                        window.detail.clone_from(detail);
+                    }
                 }
             }
         }

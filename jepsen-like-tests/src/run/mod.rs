@@ -2,7 +2,7 @@
 //!
 //! [`run`] starts a testbed, waits for leaders, puts load on it, lets a nemesis at it, heals it, has every shard
 //! acknowledge writes again, reads all of it back from every node, restarts all nodes, and reads once more.
-//! A run in which some kind of its mix never fired proves nothing, and is an error.
+//! A run in which some kind of its mix had no effect, even when it was drawn again, proves nothing, and is an error.
 
 mod archived;
 mod monitor;

@@ -12,6 +12,7 @@ use crate::checker::{Verdict, check_availability};
 use crate::failover::{Times, stalls, write_failovers};
 use crate::history::{Action, FaultKind, Operation};
 use crate::nemesis::Injected;
+use crate::nemesis::plan::MAX_REDRAWS;
 use crate::report_html::{CheckerResult, Coverage, Outcome, RunSummary};
 
 /// The result of a run.
@@ -25,6 +26,8 @@ pub struct RunResult {
     pub mix: String,
     /// Faults by kind, begun and undone.
     pub fired: BTreeMap<FaultKind, u64>,
+    /// How often each kind was drawn again, because none of its faults had had an effect.
+    pub redrawn: BTreeMap<FaultKind, u64>,
     /// Samples that had to be there.
     pub acked: u64,
     /// Samples that had to be gone because they were deleted.
@@ -64,6 +67,7 @@ impl RunResult {
             seed: options.seed,
             mix: options.mix.name.to_owned(),
             fired: injected.fired.clone(),
+            redrawn: injected.redrawn.clone(),
             began: jiff::Zoned::now().strftime("%Y-%m-%d %H:%M:%S").to_string(),
             acked: 0,
             deleted: 0,
@@ -102,7 +106,7 @@ impl RunResult {
             .collect();
         ensure!(
             missing.is_empty() || !self.is_good(),
-            "the run is void, it was too short: {missing:?} never fired"
+            "the run is void: {missing:?} had no effect, also in {MAX_REDRAWS} redraws"
         );
         let omissions = self
             .archived
@@ -227,13 +231,15 @@ impl RunResult {
     }
 }
 
+fn list(counts: &BTreeMap<FaultKind, u64>) -> String {
+    let counts = counts
+        .iter()
+        .map(|(kind, count)| format!("{count} {}", kind.name()));
+    Vec::from_iter(counts).join(", ")
+}
+
 impl fmt::Display for RunResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let fired: Vec<String> = self
-            .fired
-            .iter()
-            .map(|(kind, count)| format!("{count} {}", kind.name()))
-            .collect();
         write!(
             f,
             "mix {} seed {}: {} acknowledged samples in {:.0} s, {} deleted, {} spans, {} lines, {} faults ({}); ",
@@ -245,8 +251,11 @@ impl fmt::Display for RunResult {
             self.spans,
             self.lines,
             self.faults(),
-            fired.join(", ")
+            list(&self.fired)
         )?;
+        if !self.redrawn.is_empty() {
+            write!(f, "drawn again for lack of effect: {}; ", list(&self.redrawn))?;
+        }
         if let Some(archived) = &self.archived {
             write!(f, "{archived}; ")?;
         }
