@@ -13,6 +13,7 @@ pub mod availability;
 pub mod certificates;
 pub mod checker;
 pub mod cluster;
+pub mod cpu_monitor;
 pub mod failover;
 pub mod history;
 pub mod http;

@@ -17,6 +17,7 @@ pub use cuts::{Cut, cuts};
 pub use latency::{distant, regions};
 
 use crate::checker::{Availability, MAX_DELAY, RECOVERY, Verdict, Violation, check_availability};
+use crate::cpu_monitor::CpuMonitor;
 use crate::history::{FaultKind, Impairment, Operation, Recorder};
 use crate::nemesis::context::FaultContext;
 use crate::report::{against, say};
@@ -156,6 +157,7 @@ fn measure<T>(
     testbed.start_all()?;
     let (runtime, recorder) = (Runtime::new()?, Recorder::to_file(&directory.join(HISTORY))?);
     let outcome = (|| {
+        let _cpu_monitor = CpuMonitor::start(&recorder);
         let (context, nodes) = (
             FaultContext::new(&testbed, recorder.clone(), runtime.handle().clone())?,
             testbed.nodes(),

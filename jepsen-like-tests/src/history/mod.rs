@@ -10,6 +10,7 @@ use crate::retention::{Extent, KEPT, Order, Sample, tenant_of};
 use crate::values::Batch;
 
 mod availability;
+mod cpu;
 mod fault;
 mod file;
 mod found;
@@ -20,6 +21,7 @@ mod records;
 mod zstd;
 
 pub use availability::{Impairment, Latency, Link, Observation, Service, Task};
+pub use cpu::CpuSample;
 pub use fault::{FaultKind, Phase};
 pub use file::{Recorded, read_file};
 pub use found::{Found, Group, GroupSum, Sorter};
@@ -146,6 +148,8 @@ pub enum Action {
         /// Shard, the node that leads it if any is known, and the term.
         leaders: Vec<(u32, Option<u64>, u64)>,
     },
+    /// The use of the machine's processors, sampled about once a second.
+    Cpu(CpuSample),
     /// A process of a node ended, and no fault did it.
     Crash {
         /// Which node.

@@ -24,6 +24,7 @@ use anyhow::{Context as _, Result, anyhow};
 use tokio::runtime::Runtime;
 
 use crate::cluster::Node;
+use crate::cpu_monitor::CpuMonitor;
 use crate::history::{Action, Recorder, Signal, Stage};
 use crate::nemesis::context::FaultContext;
 use crate::nemesis::mixes::Mix;
@@ -110,7 +111,9 @@ pub fn run(options: &RunOptions) -> Result<RunResult> {
             wished: options.mix.kinds.to_vec(),
         },
     );
+    let cpu_monitor = CpuMonitor::start(&recorder);
     let checked = inject_and_check(options, &testbed, brokers, store.clone(), &recorder, &runtime);
+    drop(cpu_monitor);
     runtime.shutdown_timeout(Duration::from_secs(10));
     recorder.finish()?;
     let is_passed =
