@@ -16,7 +16,7 @@ use tokio::runtime::Runtime;
 pub use cuts::{Cut, cuts};
 pub use latency::{distant, regions};
 
-use crate::checker::{Availability, MAX_DELAY, RECOVERY, Verdict, Violation, check_availability};
+use crate::checker::{Availability, MAX_DELAY, RECOVERY, STARVED, Verdict, Violation, check_availability};
 use crate::cpu_monitor::CpuMonitor;
 use crate::history::{FaultKind, Impairment, Operation, Recorder};
 use crate::nemesis::context::FaultContext;
@@ -98,9 +98,13 @@ impl fmt::Display for Report {
                 writeln!(f, "  {}: {violation:?}", violation.checker())?;
             }
         }
-        let outages = availability.violations.len() as f64;
+        let starved = verdict.by_checker.get(STARVED).copied().unwrap_or(0) as f64;
+        if starved > 0.0 {
+            writeln!(f, "the run is void, because other work has starved the nodes")?;
+        }
+        let outages = availability.violations.len() as f64 - starved;
         writeln!(f, "{}", against("violations of availability", outages, 0.0))?;
-        let others = verdict.violations as f64 - outages;
+        let others = verdict.violations as f64 - outages - starved;
         writeln!(f, "{}", against("violations of safety", others, 0.0))?;
         for figure in &self.figures {
             writeln!(f, "{}", against(&figure.name, figure.value, figure.max))?;

@@ -23,6 +23,7 @@ mod results;
 mod retention;
 pub mod scrapes;
 mod sessions;
+mod starvation;
 mod stored;
 mod terms;
 #[cfg(test)]
@@ -53,7 +54,7 @@ pub use sessions::check_sessions;
 pub use stored::{check_found, check_samples, check_seen};
 pub use terms::check_terms;
 pub use verdict::Verdict;
-pub use violation::{CHECKERS, Violation};
+pub use violation::{CHECKERS, STARVED, Violation};
 
 /// Checks a history alone. If the cluster was read back into it, that is checked too.
 pub fn check_history(history: &[Operation]) -> Verdict {

@@ -6,10 +6,13 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use super::starvation::{Overrun, Starvation};
 use super::{REQUEST_TIMEOUT, Violation};
 use crate::history::{Action, FaultKind, Observation, Operation, RecordCall, Stage};
 use crate::retention::Order;
 use crate::store::URL;
+
+const RULE: &str = "waits_for_store";
 
 /// Checks each time in which only the store was away.
 pub fn check_outages(history: &[Operation]) -> Vec<Violation> {
@@ -26,26 +29,28 @@ pub fn check_outages(history: &[Operation]) -> Vec<Violation> {
         let failure = failure(operation).filter(|(_, error)| error.contains(URL));
         violations.extend(failure.map(|(request, error)| blame(format!("{request} has failed: {error}"))));
     }
+    let starvation = Starvation::of(history);
     for outage_us in &outages {
         for (service, times_us) in &served {
             let within = times_us.iter().copied().filter(|at| outage_us.contains(at));
             let marks_us = [outage_us.start].into_iter().chain(within).chain([outage_us.end]);
             let marks_us = Vec::from_iter(marks_us);
             let is_stall = |pair: &&[u64]| u128::from(pair[1] - pair[0]) > REQUEST_TIMEOUT.as_micros();
-            violations.extend(marks_us.windows(2).find(is_stall).map(|pair| {
+            let stalls = marks_us.windows(2).filter(is_stall).map(|pair| {
                 let [from_s, to_s] = [pair[0], pair[1]].map(|us| us / 1_000_000);
-                blame(format!("{service} stood still from second {from_s} to {to_s}"))
-            }));
+                Overrun {
+                    window_us: pair[0]..pair[1],
+                    detail: format!("{service} stood still from second {from_s} to {to_s}"),
+                }
+            });
+            violations.extend(starvation.judge(RULE, stalls));
         }
     }
     violations
 }
 
 fn blame(detail: String) -> Violation {
-    Violation::Unavailable {
-        rule: "waits_for_store",
-        detail,
-    }
+    Violation::Unavailable { rule: RULE, detail }
 }
 
 fn outages(history: &[Operation]) -> Vec<Range<u64>> {
@@ -106,11 +111,15 @@ fn failure(operation: &Operation) -> Option<(&'static str, &str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checker::testing::Script;
-    use crate::history::{Level, Phase};
+    use crate::checker::testing::{BESIDE_COMPILER, SPINNING, Script};
+    use crate::history::{CpuSample, Level, Phase};
+
+    fn check(failing_s: Range<u64>, error: &str) -> Vec<Violation> {
+        check_with(None, failing_s, error)
+    }
 
     /// An outage of 20 s with a query in each second, which fails in some of them.
-    fn check(failing_s: Range<u64>, error: &str) -> Vec<Violation> {
+    fn check_with(cpu: Option<CpuSample>, failing_s: Range<u64>, error: &str) -> Vec<Violation> {
         let mut script = Script::default();
         let impaired = |impairments| Action::Availability {
             observation: Observation::Impaired {
@@ -121,7 +130,11 @@ mod tests {
         script.fault(1, FaultKind::StoreAway, Phase::Begin, &[1]);
         script.add(Stage::Info, impaired(Some(Vec::new())));
         for second in 0..40 {
+            let since_us = script.now_us;
             script.now_us += 1_000_000;
+            if let Some(cpu) = cpu {
+                script.add(Stage::Info, Action::Cpu(CpuSample { since_us, ..cpu }));
+            }
             let error = failing_s.contains(&second).then(|| error.to_owned());
             let stage = error.as_ref().map_or(Stage::Ok, |_| Stage::Info);
             let query = Action::Query {
@@ -143,6 +156,14 @@ mod tests {
     fn a_few_timeouts_and_a_stall_after_the_outage_are_accepted() {
         assert_eq!(check(3..8, "timeout"), []);
         assert_eq!(check(22..39, "timeout"), []);
+    }
+
+    #[test]
+    fn starvation_explains_a_stall_but_no_error_that_names_the_store() {
+        let rule = |cpu, failing_s, error| check_with(Some(cpu), failing_s, error)[0].checker();
+        assert_eq!(rule(BESIDE_COMPILER, 8..30, "timeout"), "starved");
+        assert_eq!(rule(SPINNING, 8..30, "timeout"), RULE);
+        assert_eq!(rule(BESIDE_COMPILER, 3..4, URL), RULE);
     }
 
     #[test]

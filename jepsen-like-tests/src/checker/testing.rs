@@ -1,10 +1,27 @@
 //! Histories for tests, line by line.
 
 use crate::history::{
-    Action, Counts, FaultKind, Form, Level, Matcher, Operation, Pattern, Phase, Query, QueryResult, Read,
-    Receipt, SeriesPoints, ShardRead, Stage,
+    Action, Counts, CpuSample, FaultKind, Form, Level, Matcher, Operation, Pattern, Phase, Query,
+    QueryResult, Read, Receipt, SeriesPoints, ShardRead, Stage,
 };
 use crate::values::Batch;
+
+/// A second in which another program has half of the machine.
+pub(super) const BESIDE_COMPILER: CpuSample = CpuSample {
+    since_us: 0,
+    cpus: 2,
+    nodes_us: 900_000,
+    waited_us: 2_000_000,
+    outside_us: 1_000_000,
+    steal_us: 0,
+};
+
+/// A second in which the nodes have the machine, and wait for each other.
+pub(super) const SPINNING: CpuSample = CpuSample {
+    nodes_us: 1_900_000,
+    outside_us: 20_000,
+    ..BESIDE_COMPILER
+};
 
 /// A history in the making. Unless said otherwise each line is a millisecond after the last.
 #[derive(Debug, Default)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::Violation;
+use super::{STARVED, Violation};
 
 /// Violations of each rule that are kept word for word; the others are counted.
 const MAX_SHOWN: usize = 20;
@@ -78,7 +78,7 @@ impl Verdict {
 
     /// Whether the run proves nothing.
     pub fn is_void(&self) -> bool {
-        self.by_checker.contains_key("void")
+        self.by_checker.contains_key("void") || self.by_checker.contains_key(STARVED)
     }
 
     /// An error that lists the violations, if there are any.

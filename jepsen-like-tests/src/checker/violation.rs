@@ -260,6 +260,13 @@ pub enum Violation {
         /// The faults, the time, and what failed.
         detail: String,
     },
+    /// A time bound was missed while work outside the run starved the nodes. The run proves nothing.
+    Starved {
+        /// The rule that would be broken otherwise.
+        rule: &'static str,
+        /// The faults, the time, what failed, and how starved the nodes were.
+        detail: String,
+    },
     /// A node's response about spans or lines is wrong.
     Records {
         /// The rule of [`super::check_records`] that is broken.
@@ -271,8 +278,11 @@ pub enum Violation {
     },
 }
 
+/// The name of [`Violation::Starved`].
+pub const STARVED: &str = "starved";
+
 /// Every name that [`Violation::checker`] gives.
-pub const CHECKERS: [&str; 56] = [
+pub const CHECKERS: [&str; 57] = [
     "lost",
     "invented",
     "altered",
@@ -293,6 +303,7 @@ pub const CHECKERS: [&str; 56] = [
     "over_limit",
     "quota_lost",
     "void",
+    STARVED,
     "crashed",
     "gap",
     "double",
@@ -359,6 +370,7 @@ impl Violation {
             Violation::OverLimit { .. } => "over_limit",
             Violation::QuotaLost { .. } => "quota_lost",
             Violation::NeverFired(_) | Violation::Idle(_) => "void",
+            Violation::Starved { .. } => STARVED,
             Violation::Crashed { .. } => "crashed",
             Violation::Cycle { rule, .. }
             | Violation::Records { rule, .. }

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use serde::Serialize;
 
 use super::RunOptions;
 use super::archived::Archived;
-use crate::checker::{Verdict, check_availability};
+use crate::checker::{STARVED, Verdict, check_availability};
 use crate::failover::{Times, stalls, write_failovers};
 use crate::history::{Action, FaultKind, Operation};
 use crate::nemesis::Injected;
@@ -16,7 +16,7 @@ use crate::nemesis::plan::MAX_REDRAWS;
 use crate::report_html::{CheckerResult, Coverage, Outcome, RunSummary};
 
 /// The result of a run.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Default, Serialize)]
 pub struct RunResult {
     /// The seed that repeats it.
     pub seed: u64,
@@ -51,6 +51,8 @@ pub struct RunResult {
     pub violations: BTreeMap<String, u64>,
     /// The first of them: the rule and what it saw.
     pub shown: Vec<(String, String)>,
+    /// The first time bounds that were missed while the nodes were starved. They make the run void.
+    pub starved: Option<String>,
     /// What kept the run from its end: a fault that could not be injected or undone, a cluster that did not heal.
     pub troubles: Vec<String>,
     /// From a killed leader's end to the first acknowledgement of each shard that it led, in milliseconds.
@@ -69,21 +71,9 @@ impl RunResult {
             fired: injected.fired.clone(),
             redrawn: injected.redrawn.clone(),
             began: jiff::Zoned::now().strftime("%Y-%m-%d %H:%M:%S").to_string(),
-            acked: 0,
-            deleted: 0,
-            spans: 0,
-            lines: 0,
-            unknown_stored: 0,
-            unknown_absent: 0,
-            lasting_faults: 0,
             archived: options.mix.archive.then(Archived::default),
-            loaded_s: 0.0,
-            violations: BTreeMap::new(),
-            shown: Vec::new(),
             troubles: injected.troubles.clone(),
-            failover_ms: Vec::new(),
-            failover_unfinished: 0,
-            stalls: 0,
+            ..RunResult::default()
         }
     }
 
@@ -97,8 +87,13 @@ impl RunResult {
         self.fired.values().sum()
     }
 
-    /// Fails if a planned kind of fault never fired, or a step of archiving never happened.
+    /// Fails if a planned kind of fault never fired, a step of archiving never happened, or starved nodes were late.
     pub fn ensure_not_void(&self, wished: &[FaultKind]) -> Result<()> {
+        if let Some(starved) = self.starved.as_ref().filter(|_| self.is_good()) {
+            bail!(
+                "the run is void, because other work has starved the nodes; repeat it on an idle machine: {starved}"
+            );
+        }
         let missing: Vec<&str> = wished
             .iter()
             .filter(|kind| !self.fired.contains_key(kind))
@@ -148,6 +143,10 @@ impl RunResult {
                 .take(3)
                 .map(|violation| format!("{violation:?}"))
                 .collect();
+            if *checker == STARVED {
+                self.starved = Some(shown.join(" "));
+                continue;
+            }
             // A later reading checks the same history again, and more.
             self.violations.remove(*checker);
             self.blame(checker, *count, format!("{when}: {}", shown.join(" ")));
@@ -262,10 +261,46 @@ impl fmt::Display for RunResult {
         if self.lasting_faults > 0 {
             write!(f, "availability was checked in {} of them; ", self.lasting_faults)?;
         }
+        if let Some(starved) = &self.starved {
+            write!(f, "{starved}; ")?;
+        }
         match (self.violations.is_empty(), self.troubles.is_empty()) {
             (true, true) => write!(f, "no violation"),
             (false, _) => write!(f, "VIOLATIONS {:?}", self.violations),
             (true, false) => write!(f, "NOT FINISHED: {}", self.troubles.join("; ")),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::checker::Violation;
+
+    fn result_of(violations: impl IntoIterator<Item = Violation>) -> RunResult {
+        let mut verdict = Verdict::default();
+        verdict.blame_all(violations);
+        let mut result = RunResult::default();
+        result.add_reading("healed", Ok(verdict));
+        result
+    }
+
+    #[test]
+    fn starvation_makes_a_run_void_unless_it_has_a_violation() {
+        let starved = Violation::Starved {
+            rule: "work_stalled",
+            detail: "50 %".to_owned(),
+        };
+        let void = result_of([starved.clone()]);
+        assert!(void.violations.is_empty());
+        let error = void.ensure_not_void(&[]).unwrap_err().to_string();
+        assert!(
+            error.contains("work_stalled") && error.contains("50 %"),
+            "{error}"
+        );
+
+        let failed = result_of([starved, Violation::UnknownSeries("x".to_owned())]);
+        assert!(!failed.is_good());
+        assert!(failed.ensure_not_void(&[]).is_ok());
     }
 }

@@ -4,7 +4,7 @@
 //!
 //! The history is divided into *periods* in which no fault begins or ends. Only periods with a known state of the links
 //! are checked, from [`RECOVERY`] after their start. A request that hangs counts as failed even if it succeeds once the
-//! fault is healed.
+//! fault is healed. A breach while other work starved the nodes makes the run void instead.
 
 mod links;
 #[cfg(test)]
@@ -17,6 +17,7 @@ use std::time::Duration;
 use links::Links;
 
 use super::Violation;
+use super::starvation::{Overrun, Starvation};
 use crate::history::{Action, Impairment, Observation, Operation, Phase, Service, Task};
 
 /// How long a cluster may take to work again after a change of its links.
@@ -53,8 +54,10 @@ pub fn check_availability(history: &[Operation]) -> Availability {
     let Some(observed) = Observed::of(history) else {
         return result;
     };
+    let starvation = Starvation::of(history);
     for period in periods(history) {
         let check = Check {
+            starvation: &starvation,
             observed: &observed,
             links: Links(&period.impairments),
             period: &period,
@@ -203,6 +206,7 @@ impl<'a> Observed<'a> {
 /// The check of one period.
 struct Check<'a> {
     observed: &'a Observed<'a>,
+    starvation: &'a Starvation,
     period: &'a Period,
     links: Links<'a>,
     checked_us: Range<u64>,
@@ -280,17 +284,23 @@ impl Check<'_> {
                 .iter()
                 .filter(is_promised),
         );
-        let failed = Vec::from_iter(promised.iter().copied().filter(has_failed));
-        let first = failed.iter().min_by_key(|request| request.span_us.start)?;
+        let mut failed = Vec::from_iter(promised.iter().copied().filter(has_failed));
+        failed.sort_by_key(|request| request.span_us.start);
+        let overruns = failed.iter().map(|request| {
+        let Range { start, end } = request.span_us;
         let what = format!(
-            "node {node} was ready, but {} of {} requests of the kind {service:?} failed or hung; the first ended after \
-             {:.1} s: {}",
+            "node {node} was ready, but {} of {} requests of the kind {service:?} failed or hung; this one ended after \
+                 {:.1} s: {}",
             failed.len(),
             promised.len(),
-            seconds(first.span_us.end - first.span_us.start),
-            first.error.unwrap_or("success")
+            seconds(end - start),
+            request.error.unwrap_or("success")
         );
-        Some(self.violation("ready_but_failing", first.span_us.start, &what))
+        // A request that fails at once does so because of what happened before it was sent.
+        let breach_us = end.min(start + max_us);
+        self.overrun(start, breach_us.saturating_sub(max_us)..breach_us, &what)
+        });
+        self.starvation.judge("ready_but_failing", overruns)
     }
 
     /// At any time, at least one of these nodes has to be ready.
@@ -306,25 +316,39 @@ impl Check<'_> {
             let polls = self.observed.polls_in(*node, &self.checked_us);
             polls.iter().map(move |poll| (node, poll))
         });
-        let (node, poll) = polls
-            .filter(|(_, poll)| !is_covered(poll))
-            .min_by_key(|(_, poll)| poll.time_us)?;
-        let reason = poll.error.unwrap_or_default();
-        let what = format!("none of the nodes {nodes:?} was ready; node {node}: {reason}");
-        Some(self.violation(rule, poll.time_us, &what))
+        let mut uncovered = Vec::from_iter(polls.filter(|(_, poll)| !is_covered(poll)));
+        uncovered.sort_by_key(|(_, poll)| poll.time_us);
+        let overruns = uncovered.into_iter().map(|(node, poll)| {
+            let reason = poll.error.unwrap_or_default();
+            let what = format!("none of the nodes {nodes:?} was ready; node {node}: {reason}");
+            // A cluster has the time of recovery to become ready again.
+            self.overrun(
+                poll.time_us,
+                poll.time_us.saturating_sub(RECOVERY_US)..poll.time_us,
+                &what,
+            )
+        });
+        self.starvation.judge(rule, overruns)
     }
 
     fn tasks_go_on(&self) -> Option<Violation> {
         let max_us = self.max_delay_us(None);
-        let tasks = self.observed.progress.iter();
-        let stalled = tasks
-            .filter_map(|(task, progress)| Some((*task, stalled_since(progress, &self.checked_us, max_us)?)));
-        let (tasks, times_us): (Vec<Task>, Vec<u64>) = stalled.unzip();
+        let mut tasks = BTreeSet::new();
+        let mut times_us = BTreeSet::new();
+        for (task, progress) in &self.observed.progress {
+            for since_us in stalls(progress, &self.checked_us, max_us) {
+                tasks.insert(*task);
+                times_us.insert(since_us);
+            }
+        }
+        let tasks = Vec::from_iter(tasks);
         let what = format!("{tasks:?} fell behind by more than {:.1} s", seconds(max_us));
-        Some(self.violation("work_stalled", times_us.into_iter().min()?, &what))
+        let overrun = |since_us| self.overrun(since_us, since_us..since_us + max_us, &what);
+        self.starvation
+            .judge("work_stalled", times_us.into_iter().map(overrun))
     }
 
-    fn violation(&self, rule: &'static str, time_us: u64, what: &str) -> Violation {
+    fn overrun(&self, time_us: u64, window_us: Range<u64>, what: &str) -> Overrun {
         let time = jiff::Timestamp::from_millisecond(self.observed.start_ms + (time_us / 1_000) as i64);
         let detail = format!(
             "[{}] at {}, {:.1} s after the change: {what}",
@@ -332,8 +356,15 @@ impl Check<'_> {
             time.unwrap_or_default(),
             seconds(time_us - self.period.span_us.start)
         );
-        Violation::Unavailable { rule, detail }
+        Overrun { window_us, detail }
     }
+}
+
+/// The start of each stall of a task. After a stall, the check begins anew as it does after the time of recovery, so a
+/// task that stays behind once the machine is no longer starved has another stall.
+fn stalls(progress: &[(u64, u64)], checked_us: &Range<u64>, max_us: u64) -> impl Iterator<Item = u64> {
+    let next = move |since_us: &u64| stalled_since(progress, &(since_us + max_us..checked_us.end), max_us);
+    std::iter::successors(stalled_since(progress, checked_us, max_us), next)
 }
 
 /// Up to when a task had done its work, if it then fell behind by more than `max_us`. `progress` is as in [`Observed`].

@@ -1,7 +1,8 @@
 use super::*;
+use crate::checker::testing::{BESIDE_COMPILER, SPINNING};
 use crate::checker::{CHECKERS, check_history};
 use crate::history::Impairment::{Closed, Down, Flapping, Lost, NoClients, NoDiscovery, Refused};
-use crate::history::{FaultKind, Latency, Link, Stage, read_lines, write_lines};
+use crate::history::{CpuSample, FaultKind, Latency, Link, Stage, read_lines, write_lines};
 
 const SECOND_US: u64 = 1_000_000;
 const TASKS: [Task; 4] = [
@@ -25,6 +26,8 @@ struct Run {
     slow: (Range<u64>, u64),
     /// What is due in these seconds is done only at their end.
     stalled: (Task, Range<u64>),
+    /// A compiler runs in these seconds, and the nodes spin in the others. With `None`, the history has no samples.
+    compiling: Option<Range<u64>>,
 }
 
 fn link(from: u64, to: u64) -> Link {
@@ -39,6 +42,7 @@ fn run(impairments: &[Impairment]) -> Run {
         failing: (Vec::new(), Service::Write, NEVER),
         slow: (NEVER, 0),
         stalled: (Task::Rule, NEVER),
+        compiling: None,
     }
 }
 
@@ -69,6 +73,21 @@ impl Run {
     fn stalled(mut self, task: Task, seconds: Range<u64>) -> Run {
         self.stalled = (task, seconds);
         self
+    }
+
+    fn compiling(mut self, seconds: Range<u64>) -> Run {
+        self.compiling = Some(seconds);
+        self
+    }
+
+    fn cpu_sample_of(&self, second: u64) -> Option<(u64, Action)> {
+        let is_compiling = self.compiling.as_ref()?.contains(&second);
+        let sample = if is_compiling { BESIDE_COMPILER } else { SPINNING };
+        let since_us = second * SECOND_US;
+        Some((
+            since_us + SECOND_US,
+            Action::Cpu(CpuSample { since_us, ..sample }),
+        ))
     }
 
     fn observations_of(&self, second: u64) -> Vec<(u64, Observation)> {
@@ -126,6 +145,7 @@ impl Run {
         let mut lines = vec![(1, fault(Phase::Begin)), (30 * SECOND_US, fault(Phase::End))];
         let line = |(time_us, observation)| (time_us, Action::Availability { observation });
         lines.extend(observations.into_iter().map(line));
+        lines.extend(ALWAYS.filter_map(|second| self.cpu_sample_of(second)));
         lines.sort_by_key(|(time_us, _)| *time_us);
         let operation = |(index, (time_us, action))| Operation {
             index,
@@ -226,6 +246,57 @@ fn the_backlog_of_the_recovery_has_to_shrink() {
 }
 
 #[test]
+fn a_breach_is_excused_only_if_its_own_window_was_starved_from_outside() {
+    let breaches = [
+        ("work_stalled", isolated().stalled(Task::Rule, 15..22)),
+        (
+            "ready_but_failing",
+            isolated().failing(&[2], Service::Write, 20..21),
+        ),
+        ("nobody_ready", isolated().unready(&[2, 3], 18..22)),
+    ];
+    for (rule, run) in breaches {
+        assert_eq!(run.clone().compiling(13..22).broken(), ["starved"], "{rule}");
+        for seconds in [NEVER, 0..8, 23..60, 17..18] {
+            assert_eq!(
+                run.clone().compiling(seconds.clone()).broken(),
+                [rule],
+                "{seconds:?}"
+            );
+        }
+    }
+    assert!(isolated().compiling(ALWAYS).broken().is_empty());
+}
+
+#[test]
+fn a_starved_breach_hides_no_later_one() {
+    let run = || isolated().compiling(5..16);
+    assert_eq!(run().stalled(Task::Rule, 10..17).broken(), ["starved"]);
+    assert_eq!(run().stalled(Task::Rule, 10..30).broken(), ["work_stalled"]);
+    assert_eq!(run().failing(&[2], Service::Write, 10..15).broken(), ["starved"]);
+    assert_eq!(
+        run().failing(&[2], Service::Write, 10..25).broken(),
+        ["ready_but_failing"]
+    );
+}
+
+#[test]
+fn a_breach_states_the_starvation_also_from_a_file() {
+    for (seconds, percent) in [(NEVER, 1), (ALWAYS, 50)] {
+        let mut text = Vec::new();
+        let run = isolated()
+            .failing(&[2], Service::Query, 12..13)
+            .compiling(seconds);
+        write_lines(&run.history(), &mut text).unwrap();
+        let verdict = check_history(&read_lines(text.as_slice()).unwrap());
+        assert_eq!(verdict.is_void(), percent == 50);
+        let shown = format!("{:?}", verdict.shown);
+        assert!(shown.contains(&format!("lost {percent} % of")), "{shown}");
+        assert!(verdict.into_result().is_err());
+    }
+}
+
+#[test]
 fn a_node_with_a_route_through_a_third_one_has_to_be_ready() {
     let cycle = run(&[Refused(link(1, 2)), Refused(link(2, 3)), Refused(link(3, 1))]);
     assert_eq!(cycle.unready(&[3], 0..30).broken(), ["not_relayed"]);
@@ -304,7 +375,7 @@ fn a_violation_names_the_cut_the_node_and_the_time_also_from_a_file() {
     write_lines(&run.history(), &mut text).unwrap();
     let verdict = check_history(&read_lines(text.as_slice()).unwrap());
     let detail = "[1-2 lost; 3-1 lost] at 1970-01-01T00:00:12Z, 12.0 s after the change: node 2 was ready, but 2 of 20 \
-                  requests of the kind Query failed or hung; the first ended after 0.0 s: 503";
+                  requests of the kind Query failed or hung; this one ended after 0.0 s: 503";
     let (rule, detail) = ("ready_but_failing", detail.to_owned());
     assert_eq!(verdict.shown, [Violation::Unavailable { rule, detail }]);
 }

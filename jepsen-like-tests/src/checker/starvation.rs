@@ -1,0 +1,133 @@
+//! Decides whether the breach of a time bound is the cluster's fault, or whether other work has starved it.
+
+use std::ops::Range;
+
+use super::Violation;
+use crate::history::{Action, CpuSample, Operation};
+
+/// A window is starved if the nodes have lost this share of it to other work. One busy thread beside four of the run gets
+/// this share of the processors, while the daemons of an idle machine get far less.
+const STARVED_PERCENT: u64 = 20;
+
+/// A time bound that was missed.
+#[derive(Debug)]
+pub(super) struct Overrun {
+    /// The time that the cluster had, up to the moment of the breach.
+    pub(super) window_us: Range<u64>,
+    /// What was late, and when.
+    pub(super) detail: String,
+}
+
+/// The samples of a history, each with the time that it covers.
+#[derive(Debug, Default)]
+pub(super) struct Starvation(Vec<(Range<u64>, CpuSample)>);
+
+impl Starvation {
+    pub(super) fn of(history: &[Operation]) -> Starvation {
+        let samples = history.iter().filter_map(|operation| match operation.action {
+            Action::Cpu(sample) => Some((sample.since_us..operation.time_us, sample)),
+            _ => None,
+        });
+        Starvation(samples.collect())
+    }
+
+    /// Reports the first overrun that wasn't starved, so that a starved one hides no violation. If all were starved,
+    /// it reports the first as [`Violation::Starved`].
+    pub(super) fn judge(
+        &self,
+        rule: &'static str,
+        overruns: impl IntoIterator<Item = Overrun>,
+    ) -> Option<Violation> {
+        let mut starved = None;
+        for Overrun { window_us, detail } in overruns {
+            let Some(percent) = self.percent(&window_us) else {
+                return Some(Violation::Unavailable { rule, detail });
+            };
+            let detail = format!(
+                "{detail}; the nodes lost {percent} % of that time to work outside the run, and {STARVED_PERCENT} % \
+                 count as starved"
+            );
+            if percent < STARVED_PERCENT {
+                return Some(Violation::Unavailable { rule, detail });
+            }
+            starved.get_or_insert(Violation::Starved { rule, detail });
+        }
+        starved
+    }
+
+    /// The share of a window that the nodes have lost to other work. Time without a sample counts as not starved.
+    /// `None` if all of it has none.
+    fn percent(&self, window_us: &Range<u64>) -> Option<u64> {
+        let within_us = self.0.iter().filter_map(|(span_us, sample)| {
+            let overlap_us = length_us(&(span_us.start.max(window_us.start)..span_us.end.min(window_us.end)));
+            (overlap_us > 0)
+                .then(|| lost_us(sample).min(length_us(span_us)) * overlap_us / length_us(span_us))
+        });
+        let total_us = within_us.reduce(|sum_us, part_us| sum_us + part_us)?;
+        Some((100.0 * total_us as f64 / length_us(window_us) as f64).round() as u64)
+    }
+}
+
+/// The time that the nodes have lost to other work. It is at most what that work took of each processor, so nodes that
+/// spin and wait for each other lose nothing. It is also at most what they waited, so paused or dead nodes lose nothing.
+fn lost_us(sample: &CpuSample) -> u64 {
+    let cpus = sample.cpus.max(1);
+    let taken_us = (sample.outside_us + sample.steal_us) / cpus;
+    // A thread whose processor is stolen counts as running, so its wait has to be added.
+    let stolen_us = if sample.nodes_us > 0 {
+        sample.steal_us / cpus
+    } else {
+        0
+    };
+    taken_us.min(sample.waited_us + stolen_us)
+}
+
+fn length_us(span_us: &Range<u64>) -> u64 {
+    span_us.end.saturating_sub(span_us.start)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::checker::testing::{BESIDE_COMPILER, SPINNING};
+
+    const SECOND_US: u64 = 1_000_000;
+
+    fn percent(sample: CpuSample) -> Option<u64> {
+        Starvation(vec![(0..SECOND_US, sample)]).percent(&(0..SECOND_US))
+    }
+
+    #[test]
+    fn nodes_are_starved_only_while_they_wait_and_others_run() {
+        assert_eq!(percent(BESIDE_COMPILER), Some(50));
+        assert_eq!(percent(SPINNING), Some(1));
+        let with_enough_processors = CpuSample {
+            waited_us: 30_000,
+            ..BESIDE_COMPILER
+        };
+        assert_eq!(percent(with_enough_processors), Some(3));
+    }
+
+    #[test]
+    fn steal_starves_only_nodes_that_run() {
+        let paused = CpuSample {
+            nodes_us: 0,
+            waited_us: 0,
+            steal_us: 600_000,
+            ..BESIDE_COMPILER
+        };
+        assert_eq!(percent(paused), Some(0));
+        let running = CpuSample {
+            nodes_us: 100_000,
+            ..paused
+        };
+        assert_eq!(percent(running), Some(30));
+    }
+
+    #[test]
+    fn only_the_measured_part_of_a_window_counts() {
+        let starvation = Starvation(vec![(0..SECOND_US, BESIDE_COMPILER)]);
+        assert_eq!(starvation.percent(&(500_000..3 * SECOND_US)), Some(10));
+        assert_eq!(starvation.percent(&(SECOND_US..3 * SECOND_US)), None);
+    }
+}
