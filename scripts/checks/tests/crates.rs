@@ -46,7 +46,10 @@ pub(crate) fn folder_of(name: &str) -> PathBuf {
 /// The platform that the compiler builds for.
 pub(crate) fn host() -> String {
     let rustc = std::env::var("RUSTC").unwrap_or_else(|_| "rustc".into());
-    let output = Command::new(rustc).args(["--print", "host-tuple"]).output().unwrap();
+    let output = Command::new(rustc)
+        .args(["--print", "host-tuple"])
+        .output()
+        .unwrap();
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }
 

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use super::replicas::Replicas;
 use crate::leader_call::{CallError, Directory, call_leader};
 use crate::meta::{GroupInfo, ReplicaRole};
-use crate::peers::{Peers, Purpose};
+use crate::peers::{CONNECT_TIMEOUT, Peers, Purpose};
 use crate::view::CurrentView;
 
 /// The metadata key that names the group of a call. Earlier releases neither send nor read it: they call only the rules group.
@@ -185,8 +185,10 @@ impl GroupNetwork for Grpc {
             let Some(node) = self.peers.info(node).filter(|_| !has_relay) else {
                 return false;
             };
-            let connected = tokio::net::TcpStream::connect(node.grpc).await;
-            connected.is_err_and(|error| error.kind() == std::io::ErrorKind::ConnectionRefused)
+            // On a link that loses all packets, the kernel tries for minutes. The caller may have a relay long before.
+            let connecting = tokio::net::TcpStream::connect(node.grpc);
+            let connected = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await;
+            matches!(connected, Ok(Err(error)) if error.kind() == std::io::ErrorKind::ConnectionRefused)
         }
         .boxed()
     }
@@ -219,6 +221,10 @@ impl GroupNetwork for Grpc {
 
 #[cfg(test)]
 mod tests {
+    use std::net::SocketAddr;
+
+    use tokio::net::{TcpSocket, TcpStream};
+
     use std::io;
 
     use quorate_raft_log::LogKey;
@@ -269,19 +275,41 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn a_node_that_refuses_connections_is_gone_unless_a_relay_reaches_it() {
-        // A socket that doesn't listen refuses connections, and keeps its port from other tests.
-        let closed = tokio::net::TcpSocket::new_v4().unwrap();
-        closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    fn network_with_node_2_at(address: SocketAddr) -> Grpc {
         let mut nodes = test_cluster().nodes;
-        nodes.get_mut(&2).unwrap().grpc = closed.local_addr().unwrap().to_string();
-        let network = Grpc {
+        nodes.get_mut(&2).unwrap().grpc = address.to_string();
+        Grpc {
             group: 1,
             purpose: Purpose::Read,
             peers: Peers::new(1, nodes.into_values()),
             view: Arc::default(),
-        };
+        }
+    }
+
+    fn bound_socket() -> TcpSocket {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        socket
+    }
+
+    /// A new ruler waits for this answer before it asks the old one again whether it still sends notifications.
+    #[tokio::test]
+    async fn a_node_behind_a_link_that_loses_all_packets_soon_counts_as_not_gone() {
+        // The kernel drops the first packets of further connections while the queue of a listener is full.
+        let full = bound_socket().listen(0).unwrap();
+        let address = full.local_addr().unwrap();
+        let _queued = TcpStream::connect(address).await.unwrap();
+        let network = network_with_node_2_at(address);
+        tokio::time::pause();
+        let is_gone = tokio::time::timeout(2 * CONNECT_TIMEOUT, network.is_gone(2)).await;
+        assert_eq!(is_gone, Ok(false));
+    }
+
+    #[tokio::test]
+    async fn a_node_that_refuses_connections_is_gone_unless_a_relay_reaches_it() {
+        // A socket that doesn't listen refuses connections, and keeps its port from other tests.
+        let closed = bound_socket();
+        let network = network_with_node_2_at(closed.local_addr().unwrap());
         assert!(network.is_gone(2).await);
         network.peers.change_link(2, |links| {
             links.dialled(2, false, now(), now());
