@@ -79,10 +79,10 @@ fn arguments() -> Result<Option<Arguments>> {
             "--only" => {
                 let name = value()?;
                 let (played, simulated) = (mutants::find(&name), mutants::find_simulated(&name));
-                let tested = TESTED.iter().find(|(mutant, ..)| *mutant == name);
+                let tested: Vec<&Tested> = TESTED.iter().filter(|(mutant, ..)| *mutant == name).collect();
                 let operated = OPERATED.iter().find(|(mutant, ..)| *mutant == name);
                 ensure!(
-                    played.is_some() || operated.is_some() || simulated.is_some() || tested.is_some(),
+                    played.is_some() || operated.is_some() || simulated.is_some() || !tested.is_empty(),
                     "no mutant {name}"
                 );
                 parsed.tested.extend(tested);
