@@ -1,5 +1,6 @@
 //! Planted bugs that an ordinary test has to catch.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Instant;
@@ -7,27 +8,18 @@ use std::time::Instant;
 use anyhow::{Result, ensure};
 use tokio::process::Command;
 
-use super::{Findings, Tested, Trial};
+use super::{Findings, TESTED, Tested, Trial};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
 /// Builds the test with planted bugs. It has to pass while its bug is off; then it runs with the bug, and is itself the
 /// checker. `node` is `quorate-mutant`.
 pub async fn run_test(&(name, file, test): &Tested, node: &Path) -> Result<Trial> {
-    let mut cargo = Command::new(Path::new(ROOT).join("scripts/cargo.sh"));
-    if !file.starts_with("node/tests/") {
-        // These tests need little CPU, and the crates with planted bugs are built again for them.
-        cargo.env("QUORATE_OPTIMISE", "0");
-    }
+    let mut cargo = cargo_test(file);
     cargo
-        .args(["test", "--locked", "--workspace"])
-        .args(arguments_for(file))
         .args(["--", "--include-ignored", test])
-        .current_dir(ROOT)
         .env("QUORATE_BIN", node)
-        .env("QUORATE_TEST_REQUIRE", "1")
-        .stdin(Stdio::null())
-        .kill_on_drop(true);
+        .env("QUORATE_TEST_REQUIRE", "1");
     let clean = cargo.env_remove("QUORATE_MUTANT").output().await?;
     let [printed, errors] = [&clean.stdout, &clean.stderr].map(|bytes| String::from_utf8_lossy(bytes));
     ensure!(
@@ -46,6 +38,34 @@ pub async fn run_test(&(name, file, test): &Tested, node: &Path) -> Result<Trial
         took: began.elapsed(),
         detail,
     })
+}
+
+/// Builds all tests that [`run_test`] runs, so that it compiles nothing.
+pub async fn build_tests() -> Result<()> {
+    let mut built = BTreeSet::new();
+    for (_, file, _) in TESTED {
+        if built.insert(arguments_for(file)) {
+            let status = cargo_test(file).arg("--no-run").status().await?;
+            ensure!(status.success(), "the build of {file} ended with {status}");
+        }
+    }
+    Ok(())
+}
+
+/// The call of Cargo for the tests in a file.
+fn cargo_test(file: &str) -> Command {
+    let mut cargo = Command::new(Path::new(ROOT).join("scripts/cargo.sh"));
+    if !file.starts_with("node/tests/") {
+        // These tests need little CPU, and the crates with planted bugs are built again for them.
+        cargo.env("QUORATE_OPTIMISE", "0");
+    }
+    cargo
+        .args(["test", "--locked", "--workspace"])
+        .args(arguments_for(file))
+        .current_dir(ROOT)
+        .stdin(Stdio::null())
+        .kill_on_drop(true);
+    cargo
 }
 
 /// Cargo's arguments that build the test in a file with planted bugs. They select nearly the whole workspace, because a

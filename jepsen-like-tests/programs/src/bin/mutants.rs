@@ -9,11 +9,12 @@ use quorate_jepsen_like_tests::mutants::{
     self, MUTANTS, Mutant, OPERATED, Operated, SCENARIOS, Simulated, TESTED, Tested, Trial,
 };
 
-const USAGE: &str = "mutants [--only NAME]... [--repeat N] [--clean N] [--seed N] [--list]
+const USAGE: &str = "mutants [--only NAME]... [--repeat N] [--clean N] [--seed N] [--build] [--list]
   --only NAME   only this mutant, in the simulation too; with --clean, only the scenario of this mutant
   --repeat N    run each N times (1)
   --clean N     instead, play every scenario without a mutant, N times
   --seed N      the seed of times and damage (1)
+  --build       only build the tests that have to catch mutants
   --list        print the table and exit";
 
 struct Arguments {
@@ -24,6 +25,7 @@ struct Arguments {
     repeat: u64,
     clean: u64,
     seed: u64,
+    only_builds: bool,
 }
 
 #[tokio::main]
@@ -31,6 +33,10 @@ async fn main() -> Result<ExitCode> {
     let Some(arguments) = arguments()? else {
         return Ok(ExitCode::SUCCESS);
     };
+    if arguments.only_builds {
+        mutants::build_tests().await?;
+        return Ok(ExitCode::SUCCESS);
+    }
     if let Some(missing) = quorate_jepsen_like_tests::testbed::Testbed::missing()
         .filter(|_| !arguments.only.is_empty() || !arguments.operated.is_empty())
     {
@@ -67,6 +73,7 @@ fn arguments() -> Result<Option<Arguments>> {
         repeat: 1,
         clean: 0,
         seed: 1,
+        only_builds: false,
     };
     let mut words = std::env::args().skip(1);
     while let Some(word) = words.next() {
@@ -93,6 +100,7 @@ fn arguments() -> Result<Option<Arguments>> {
             "--repeat" => parsed.repeat = value()?.parse()?,
             "--clean" => parsed.clean = value()?.parse()?,
             "--seed" => parsed.seed = value()?.parse()?,
+            "--build" => parsed.only_builds = true,
             "--list" => {
                 for mutant in &MUTANTS {
                     println!("{:28} {:22} {:?}", mutant.name, mutant.expected, mutant.scenario);
