@@ -1,6 +1,7 @@
 //! `make mutants`: runs every planted bug and prints which checker caught it and after how long. Ends with 1 when
 //! one is missed, is caught by another checker than the one meant for it, or when a clean cluster raises an alarm.
 
+use std::cell::Cell;
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -161,28 +162,46 @@ async fn simulate(bugs: &[&Simulated], program: &Path) -> u64 {
 
 /// Runs bugs through an operator's mistakes; returns how many runs were wrong.
 async fn run_operated(arguments: &Arguments, program: &Path) -> u64 {
-    let mut wrong = 0;
-    for bug @ (name, scenario, expected) in &arguments.operated {
+    two_at_once(&arguments.operated, async |bug| {
+        let (name, scenario, expected) = bug;
+        let mut wrong = 0;
         for round in 0..arguments.repeat {
             let trial = mutants::operate(bug, program, arguments.seed + round).await;
             let missed = why_missed_at_all(&trial, expected);
             wrong += u64::from(missed.is_some());
             print(name, scenario, &trial, ("caught", "MISSED"), missed.as_deref());
         }
-    }
-    wrong
+        wrong
+    })
+    .await
 }
 
 /// Runs bugs through their tests; returns how many runs were wrong.
 async fn run_tests(bugs: &[&Tested], program: &Path) -> u64 {
-    let mut wrong = 0;
-    for bug @ (name, _, test) in bugs {
+    two_at_once(bugs, async |bug| {
+        let (name, _, test) = bug;
         let trial = mutants::run_test(bug, program).await;
         let missed = why_missed_at_all(&trial, &[test]);
-        wrong += u64::from(missed.is_some());
         print(name, "test", &trial, ("caught", "MISSED"), missed.as_deref());
-    }
-    wrong
+        u64::from(missed.is_some())
+    })
+    .await
+}
+
+/// Adds up what `run` returns for each bug. It is for bugs without a time limit, whose tests and scenarios also run side
+/// by side when no bug is planted.
+async fn two_at_once<Bug>(bugs: &[&Bug], run: impl AsyncFn(&Bug) -> u64) -> u64 {
+    let next = Cell::new(0);
+    let lane = async || {
+        let mut sum = 0;
+        while let Some(bug) = bugs.get(next.get()) {
+            next.set(next.get() + 1);
+            sum += run(bug).await;
+        }
+        sum
+    };
+    let (first, second) = tokio::join!(lane(), lane());
+    first + second
 }
 
 /// Without a time limit: a test or a scenario that waits for something fails only at its own deadline.
