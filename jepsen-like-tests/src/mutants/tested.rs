@@ -26,6 +26,8 @@ pub async fn run_test(&(name, file, test): &Tested, node: &Path) -> Result<Trial
         clean.status.success() && printed.contains(" 1 passed"),
         "{test} doesn't pass without the bug: {errors}{printed}"
     );
+    // A property test that catches the bug would write its seed into the checkout.
+    cargo.env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1");
     let began = Instant::now();
     let planted = cargo.env("QUORATE_MUTANT", name).output().await?;
     let detail = String::from_utf8_lossy(&planted.stdout).into_owned();
