@@ -1,0 +1,76 @@
+//! The key under which results are kept. It changes with what is tested, so that no result counts for other code.
+
+use std::collections::BTreeMap;
+use std::ffi::{OsStr, OsString};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context as _, Result, ensure};
+
+/// What the results depend on.
+#[derive(Debug)]
+pub(crate) struct Inputs {
+    pub(crate) checkout: PathBuf,
+    /// The file that `QUORATE_BIN` names.
+    pub(crate) binary: Option<PathBuf>,
+    /// The other `QUORATE_` variables. They can make a test shorter, or fix its seed.
+    pub(crate) settings: BTreeMap<OsString, OsString>,
+}
+
+impl Inputs {
+    pub(crate) fn of_this_process() -> Result<Inputs> {
+        let mut settings: BTreeMap<OsString, OsString> = std::env::vars_os()
+            .filter(|(name, _)| name.as_bytes().starts_with(b"QUORATE_"))
+            .collect();
+        let binary = settings.remove(OsStr::new("QUORATE_BIN")).map(PathBuf::from);
+        ensure!(
+            binary.as_deref().is_none_or(Path::is_absolute),
+            "QUORATE_BIN must be an absolute path, because tests run in the directories of their crates"
+        );
+        Ok(Inputs {
+            checkout: std::env::current_dir()?,
+            binary,
+            settings,
+        })
+    }
+
+    /// The commit, and a hash of the uncommitted changes, the binary and the settings.
+    pub(crate) fn key(&self) -> Result<String> {
+        let commit = String::from_utf8(self.git(&["rev-parse", "--short=12", "HEAD"])?)?;
+        // Another version of Rust may hash differently, but its programs deserve new results anyway.
+        let mut hasher = DefaultHasher::new();
+        self.git(&["diff", "--binary", "--no-ext-diff", "HEAD", "--"])?
+            .hash(&mut hasher);
+        let untracked = self.git(&["ls-files", "--others", "--exclude-standard", "-z"])?;
+        untracked.hash(&mut hasher);
+        let paths = untracked
+            .split(|byte| *byte == 0)
+            .map(|name| self.checkout.join(OsStr::from_bytes(name)));
+        // Git also lists nested repositories and links to directories, which count only by their names.
+        for path in paths.filter(|path| path.is_file()).chain(self.binary.clone()) {
+            let content = std::fs::read(&path).with_context(|| format!("can't read {}", path.display()))?;
+            content.hash(&mut hasher);
+        }
+        self.settings.hash(&mut hasher);
+        Ok(format!("{}-{:016x}", commit.trim(), hasher.finish()))
+    }
+
+    /// What git prints in the checkout.
+    pub(crate) fn git(&self, arguments: &[&str]) -> Result<Vec<u8>> {
+        let output = Command::new("git")
+            .args(arguments)
+            .current_dir(&self.checkout)
+            .output()
+            .context("can't run git")?;
+        ensure!(
+            output.status.success(),
+            "`git {}` ended with {}: {}",
+            arguments.join(" "),
+            output.status,
+            String::from_utf8_lossy(&output.stderr).trim()
+        );
+        Ok(output.stdout)
+    }
+}

@@ -1,0 +1,158 @@
+//! `make test-long`: builds what the long tier needs, runs its steps in turn, and prints one table. The results are kept
+//! by commit, so the next call continues where this one was stopped.
+
+mod journal;
+mod key;
+mod listing;
+mod runner;
+mod session;
+mod step;
+mod table;
+#[cfg(test)]
+mod tests;
+mod tier;
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use anyhow::{Context as _, Result, ensure};
+use clap::Parser;
+use quorate_jepsen_like_tests::report::say;
+use tokio::runtime::Runtime;
+use tokio::signal::unix::{SignalKind, signal};
+
+use journal::Journal;
+use key::Inputs;
+use runner::Runner;
+use step::{Build, Selection};
+use table::Table;
+use tier::Tier;
+
+/// Runs the steps of the long tier that haven't passed on this commit. Start it with `make test-long`.
+#[derive(Debug, Parser)]
+struct Args {
+    /// Run only these steps. A name such as `mix` or `tests/node` stands for all steps below it.
+    steps: Vec<String>,
+    /// Forget the earlier results of the steps, and run them again.
+    #[arg(long)]
+    afresh: bool,
+    /// The commit that the upgrade starts from.
+    #[arg(long)]
+    release: String,
+    /// The program of that commit, if it is built already.
+    #[arg(long)]
+    from: Option<PathBuf>,
+    /// Cargo's target directory. Results and logs are kept in `long-tier` there.
+    #[arg(long, env = "CARGO_TARGET_DIR")]
+    target_dir: PathBuf,
+}
+
+fn main() -> ExitCode {
+    match run(Args::parse()) {
+        Ok(true) => ExitCode::SUCCESS,
+        Ok(false) => ExitCode::FAILURE,
+        Err(error) => {
+            eprintln!("long-tier: {error:#}");
+            ExitCode::from(2)
+        }
+    }
+}
+
+/// Returns whether nothing has failed and nothing is left.
+fn run(args: Args) -> Result<bool> {
+    let runtime = Runtime::new()?;
+    let stop = stop_on_signals(&runtime)?;
+    let tier = Tier {
+        target_dir: std::path::absolute(&args.target_dir)?,
+        release: args.release,
+        from: args.from,
+        has_nextest: is_installed("cargo-nextest"),
+        has_micromamba: is_installed("micromamba"),
+    };
+    if let Some(from) = &tier.from {
+        ensure!(from.is_file(), "FROM names {}, which is no file", from.display());
+    }
+    let directory = tier.target_dir.join("long-tier");
+    let _lock = lock(&directory)?;
+    let inputs = Inputs::of_this_process()?;
+    let key = inputs.key()?;
+    let directory = directory.join(&key);
+    say(format_args!("Results and logs are in {}", directory.display()));
+
+    let selection = Selection(args.steps);
+    let mut journal = Journal::open(&directory)?;
+    if args.afresh {
+        journal.forget(&selection)?;
+    }
+    let is_unchanged = || Ok(inputs.key()? == key);
+    let mut runner = Runner::new(journal, &stop, &is_unchanged);
+    let mut table = Table::default();
+    if let Err(error) = run_tier(&tier, &selection, &mut runner, &mut table) {
+        table.error = Some(format!("{error:#}"));
+    }
+    table.builds = runner.build_rows();
+    say(format_args!("\n{table}"));
+    std::fs::write(directory.join("table.txt"), format!("{table}\n"))?;
+    Ok(table.is_good())
+}
+
+/// Builds, and runs the steps. Once the steps are known, `table` gets their rows, also after an error.
+fn run_tier(tier: &Tier, selection: &Selection, runner: &mut Runner<'_>, table: &mut Table) -> Result<()> {
+    let upgrade = tier.upgrade();
+    // After the build of another commit, all our crates are compiled again. So that build comes first.
+    if selection.contains(&upgrade.name) && runner.needs(&upgrade, Build::Release) {
+        runner.build(Build::Release, &tier.build(Build::Release))?;
+    }
+    runner.build(Build::Tests, &tier.build(Build::Tests))?;
+    ensure!(
+        runner.has_built(Build::Tests),
+        "the tests weren't built, so no step ran"
+    );
+    let all = tier.steps(&listing::tests()?)?;
+    let steps = selection.among(&all)?;
+    table.unselected = all.len() - steps.len();
+    let mut run_steps = || {
+        for build in [Build::Programs, Build::Mutants, Build::MutantTests] {
+            if steps.iter().any(|step| runner.needs(step, build)) {
+                runner.build(build, &tier.build(build))?;
+            }
+        }
+        runner.run(&steps)
+    };
+    let ran = run_steps();
+    table.steps = runner.rows(&steps);
+    ran
+}
+
+/// A flag that SIGINT and SIGTERM set, for as long as `runtime` exists.
+fn stop_on_signals(runtime: &Runtime) -> Result<Arc<AtomicBool>> {
+    let _entered = runtime.enter();
+    let stop = Arc::new(AtomicBool::new(false));
+    for kind in [SignalKind::interrupt(), SignalKind::terminate()] {
+        let mut signals = signal(kind)?;
+        let stop = Arc::clone(&stop);
+        runtime.spawn(async move {
+            signals.recv().await;
+            stop.store(true, Ordering::Relaxed);
+        });
+    }
+    Ok(stop)
+}
+
+/// Keeps a second runner out, which would replace the programs under test and disturb the tests that measure times.
+fn lock(directory: &Path) -> Result<File> {
+    std::fs::create_dir_all(directory).with_context(|| format!("can't create {}", directory.display()))?;
+    let path = directory.join("lock");
+    let file = File::create(&path).with_context(|| format!("can't create {}", path.display()))?;
+    file.try_lock()
+        .with_context(|| format!("can't lock {}; does the long tier run already?", path.display()))?;
+    Ok(file)
+}
+
+fn is_installed(program: &str) -> bool {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    std::env::split_paths(&path).any(|directory| directory.join(program).is_file())
+}

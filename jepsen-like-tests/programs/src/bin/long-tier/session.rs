@@ -1,0 +1,104 @@
+//! Runs a step in a session of its own, by which all its processes are found.
+//!
+//! A process group wouldn't do, because nextest gives each test another one. The reaper of a testbed leaves the
+//! session, so it survives to clean up.
+
+use std::fs::File;
+use std::io::Write as _;
+use std::path::Path;
+use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+use quorate_jepsen_like_tests::process::{self, Process};
+use quorate_jepsen_like_tests::wait;
+use rustix::process::Signal;
+
+use crate::journal::Outcome;
+use crate::step::Step;
+
+/// How long processes get to end after each signal. nextest gives its tests 10 s.
+const GRACE: Duration = Duration::from_secs(20);
+
+/// Runs a step until it ends, exceeds its limit or `stop` is set. None of its processes is left afterwards.
+pub(crate) fn execute(step: &Step, log: &Path, stop: &AtomicBool) -> Result<Outcome> {
+    std::fs::write(log, format!("$ {}\n", step.command.join(" ")))
+        .with_context(|| format!("can't write {}", log.display()))?;
+    let mut output = File::options().append(true).open(log)?;
+    let mut command = Command::new("setsid");
+    command.args(&step.command);
+    // Python would write its caches into the checkout, which changes the key of the results.
+    command.env("PYTHONDONTWRITEBYTECODE", "1");
+    let mut leader = Process::spawn_with_output(&step.name, command, output.try_clone()?, log)?;
+    let outcome = await_outcome(&mut leader, step.limit, stop);
+    let remaining = members(leader.pid())?;
+    if !remaining.is_empty() {
+        end(leader.pid())?;
+        writeln!(output, "long-tier: ended the remaining processes {remaining:?}")?;
+    }
+    outcome
+}
+
+fn await_outcome(leader: &mut Process, limit: Duration, stop: &AtomicBool) -> Result<Outcome> {
+    let deadline = Instant::now() + limit;
+    // The check itself ends the wait at the deadline, because that is an outcome and not an error.
+    wait::until("the end of the step", limit + GRACE, || {
+        let outcome = match leader.try_wait()? {
+            Some(status) if status.success() => Outcome::Passed,
+            _ if stop.load(Ordering::Relaxed) => Outcome::Stopped,
+            Some(status) => Outcome::Failed {
+                reason: status.to_string(),
+            },
+            None => {
+                ensure!(Instant::now() >= deadline, "it still runs");
+                Outcome::Failed {
+                    reason: format!("exceeded its limit of {limit:?}"),
+                }
+            }
+        };
+        Ok(outcome)
+    })
+}
+
+/// Ends all processes of a session: with SIGTERM, so that scripts clean up, and then with SIGKILL.
+fn end(session: u32) -> Result<()> {
+    let signal_all = |signal| -> Result<()> {
+        for pid in members(session)? {
+            // An error means that the process has just ended. One that stays is reported below.
+            let _ended = process::send(pid, signal);
+        }
+        Ok(())
+    };
+    let ensure_empty = || -> Result<()> {
+        let remaining = members(session)?;
+        ensure!(remaining.is_empty(), "{remaining:?} still run");
+        Ok(())
+    };
+    let what = "the end of the step's processes";
+    signal_all(Signal::TERM)?;
+    wait::until(what, GRACE, ensure_empty).or_else(|_| {
+        wait::until(what, GRACE, || {
+            signal_all(Signal::KILL)?;
+            ensure_empty()
+        })
+    })
+}
+
+/// The running processes of a session. Its leader counts even before it has called `setsid`.
+fn members(session: u32) -> Result<Vec<u32>> {
+    let entries = std::fs::read_dir("/proc").context("can't list processes")?;
+    Ok(entries
+        .flatten()
+        .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+        .filter(|pid| *pid == session || session_of(*pid) == Some(session))
+        .filter(|pid| process::is_alive(*pid))
+        .collect())
+}
+
+fn session_of(pid: u32) -> Option<u32> {
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    // The name in parentheses is followed by the state, the parent, the group and the session.
+    let (_, fields) = stat.rsplit_once(") ")?;
+    fields.split(' ').nth(3)?.parse().ok()
+}
