@@ -143,24 +143,14 @@ test-sign-in: ## Sign in at Glewlwyd, a second real OpenID provider, with the bi
 	@scripts/unpack-debian.sh "$(PROVIDER)" $(PROVIDER_PACKAGES)
 	@scripts/ui.sh test-sign-in
 
-# A long test is an ignored one, unless the start of its name says that it is ignored for another reason.
+# The runner has the steps, and builds what they need.
 .PHONY: test-long
 test-long: export QUORATE_SIM_SECONDS ?= 300
-test-long: ## Run the long tests: the other fault tests, more seeds of the simulation, all planted bugs, and rustdoc (as root)
+test-long: ## Run the long tier, or continue it on this commit (as root): make test-long ARGS="--afresh mix upgrade"
 	@scripts/setup.sh test
 	@scripts/setup.sh image
-	@$(MAKE) --no-print-directory quorate-mutant
-	@failed=0; \
-		$(RUN_TESTS) --no-fail-fast -- --ignored --skip ::child_ --skip ::conda_ --skip ::manual_ --skip log_senders:: --skip real_kubelet:: || failed=1; \
-		$(RUN_TESTS) -- no_seed_breaks_a_rule || failed=1; \
-		$(MAKE) --no-print-directory test-senders || failed=1; \
-		$(MAKE) --no-print-directory test-grafana || failed=1; \
-		$(MAKE) --no-print-directory test-sign-in || failed=1; \
-		if command -v micromamba >/dev/null; then $(MAKE) --no-print-directory test-kubelet || failed=1; \
-		else echo "SKIPPED make test-kubelet: micromamba not found"; fi; \
-		$(MAKE) --no-print-directory mutants || failed=1; \
-		$(MAKE) --no-print-directory rustdoc || failed=1; \
-		exit $$failed
+	@$(BUILD) --bin long-tier
+	@exec "$(dir $(QUORATE))long-tier" --release "$(RELEASE)" $(if $(FROM),--from "$(FROM)") $(ARGS)
 
 # These tests are not part of `make test`, which has to work without micromamba. They are ignored, and their names begin
 # with conda_.
@@ -358,7 +348,7 @@ peers: ## Count what Quorate, Prometheus and VictoriaMetrics lose to power cuts 
 	@exec "$(dir $(QUORATE))peers" $(ARGS)
 
 # The release to upgrade from: a commit that node/tests/released has a folder of, or any other.
-RELEASE ?= 83491e24
+RELEASE ?= 312a73d2
 # Its program, if it is built already.
 FROM ?=
 

@@ -6,7 +6,7 @@
 #   scripts/machine.sh needed    the memory in MiB that one compiler needs
 set -euo pipefail
 
-# The largest process of a build is the C++ compiler, for a part of RocksDB.
+# The memory of the largest compiler process of a build, with a margin.
 readonly JOB_MIB=2200
 # Tests give both a folder of their own.
 proc=${QUORATE_PROC:-/proc}

@@ -23,7 +23,7 @@ env:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 240
+    timeout-minutes: 360
     # scripts/setup.sh installs Debian's packages. The fault tests create network namespaces and loop devices, and
     # kill processes whose children an init has to reap.
     container:
@@ -31,6 +31,9 @@ jobs:
       options: --privileged --init --volume /dev:/dev
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The long tier builds the commit of the last release.
+          fetch-depth: ${{ env.IS_LONG == 'true' && '0' || '1' }}
       - name: Keep compiled dependencies
         uses: actions/cache@v4
         with:
@@ -52,7 +55,16 @@ jobs:
         run: .ci/run
       - name: Long tier
         if: env.IS_LONG == 'true'
-        run: make test-long
+        # The checkout belongs to another user than the container's, and the long tier asks git for the commit.
+        run: |
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          make test-long
         env:
           CI: "true"
           NEXTEST_PROFILE: ci
+      - name: Keep the logs of the long tier's steps
+        if: always() && env.IS_LONG == 'true'
+        uses: actions/upload-artifact@v4
+        with:
+          name: long-tier
+          path: ${{ env.CARGO_TARGET_DIR }}/long-tier

@@ -115,8 +115,10 @@ impl Tier {
             Build::Release => step("release", command(["scripts/released.sh", &self.release])),
             Build::Tests => step("tests", self.test_runner(["--no-run"])),
             Build::Programs => {
-                let packages = ["--package", "quorate-node", "--package", "quorate-fault-programs"];
-                let words = [CARGO, "build", "--locked"].into_iter().chain(packages);
+                let programs = ["--bin=quorate", "--bin=jepsen", "--bin=mutants", "--bin=upgrade"];
+                let words = [CARGO, "build", "--locked", "--workspace"]
+                    .into_iter()
+                    .chain(programs);
                 step("programs", command(words))
             }
             Build::Mutants => step("mutants", make(["quorate-mutant", "ruler-mutant"], "")),
