@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use comfy_table::ColumnConstraint;
 use quorate_client::{Change, Refusal};
+use quorate_sorting::Order as _;
 use serde_json::{Value, json};
 
 use super::connect::{NodesArgs, parse_duration};
@@ -58,7 +59,7 @@ pub async fn run(args: AuditArgs) -> anyhow::Result<()> {
     records.retain(|Record { request, .. }| {
         request.time_ms >= since_ms && args.who.as_ref().is_none_or(|who| request.who.contains(who))
     });
-    records.sort_by_key(|record| record.request.time_ms);
+    records.order_by_key(|record| record.request.time_ms);
     if args.json {
         records.iter().try_for_each(|record| print::line(as_json(record)))
     } else {

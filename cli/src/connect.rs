@@ -13,6 +13,7 @@ use quorate_config::duration;
 use quorate_dev::{default_dir, running_cluster};
 use quorate_outgoing::Explanation;
 use quorate_proto::with_causes;
+use quorate_sorting::Order as _;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
@@ -276,7 +277,7 @@ async fn probe_endpoints(client: &Client) -> Result<(), Unreachable> {
         needs_tls |= matches!(failure, ProbeError::NeedsTls);
         reasons.push(format!("{address}: {failure}"));
     }
-    reasons.sort();
+    reasons.order();
     Err(Unreachable { reasons, needs_tls })
 }
 

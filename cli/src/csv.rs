@@ -5,6 +5,7 @@ use std::io::IsTerminal as _;
 
 use jiff::Timestamp;
 use quorate_client::{Answer, Histogram, LabelSet, Sample, SeriesData, Value};
+use quorate_sorting::Order as _;
 
 use crate::{json, print, table};
 
@@ -109,7 +110,7 @@ impl<'a> Columns<'a> {
             .iter()
             .map(|sent| (sent.timestamp, histogram(sent)));
         let mut samples: Vec<(i64, String)> = floats.chain(histograms).collect();
-        samples.sort_by_key(|(time_ms, _)| *time_ms);
+        samples.order_by_key(|(time_ms, _)| *time_ms);
         let row = |(time_ms, values)| format!("{},{labels}{values}{}", timestamp(time_ms), self.line_end);
         samples.into_iter().map(row).collect()
     }

@@ -5,6 +5,7 @@
 use prost::Message as _;
 use quorate_client::{Client, ClientError, Label, LogLine, RestoreLinesRequest};
 use quorate_line::Line;
+use quorate_sorting::Order as _;
 use quorate_terminal::progress::warn;
 
 use crate::batches::{REQUEST_BYTES, Record, Stored};
@@ -59,7 +60,7 @@ fn pairs(labels: &[Label]) -> impl Iterator<Item = (&str, &str)> {
 /// labels and metadata sorted by name.
 pub(crate) fn divide(mut lines: Vec<LogLine>, store: &mut dyn FnMut(Together) -> bool) -> bool {
     // The sort is stable, so the lines of one stream and time keep the order of their arrival.
-    lines.sort_by(|a, b| {
+    lines.order_by(|a, b| {
         pairs(&a.labels)
             .cmp(pairs(&b.labels))
             .then(a.time_ns.cmp(&b.time_ns))
@@ -70,7 +71,7 @@ pub(crate) fn divide(mut lines: Vec<LogLine>, store: &mut dyn FnMut(Together) ->
             let lines = lines.iter_mut().map(std::mem::take).collect();
             return store(Together { lines, left_out: 0 });
         }
-        lines.sort_by(|a, b| (a.text.cmp(&b.text)).then_with(|| pairs(&a.metadata).cmp(pairs(&b.metadata))));
+        lines.order_by(|a, b| (a.text.cmp(&b.text)).then_with(|| pairs(&a.metadata).cmp(pairs(&b.metadata))));
         lines.chunk_by(PartialEq::eq).all(|equal| store(fitting(equal)))
     })
 }

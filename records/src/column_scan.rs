@@ -1,6 +1,7 @@
 //! The scan over columns. It gives the values of some fields in the matching rows, and builds no records.
 
 use quorate_attribute::{Column, Value, ValueRef, Window, find};
+use quorate_sorting::Order as _;
 
 use crate::dictionary::Dictionary;
 use crate::error::{Result, StoreError};
@@ -49,7 +50,7 @@ impl Reader {
     /// Prepares a scan of the records that start in the window and match.
     pub fn scan<'a>(&'a self, filter: &'a Filter, window: Window) -> Result<Scan<'a>> {
         let (sources, mut matching) = self.sources_in(filter, window)?;
-        matching.sort_by_key(|place| sources[*place].extent().start_ns.min);
+        matching.order_by_key(|place| sources[*place].extent().start_ns.min);
         Ok(Scan {
             sources,
             matching,

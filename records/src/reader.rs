@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
 use hashbrown::HashSet;
 use quorate_attribute::Window;
+use quorate_sorting::Order as _;
 
 use crate::archived_file::Need;
 use crate::error::{Result, StoreError};
@@ -135,7 +136,7 @@ impl Reader {
                 extent.distance_ns(around) == 0
             })?,
         );
-        sources.sort_by_key(Source::place);
+        sources.order_by_key(Source::place);
         Ok(sources)
     }
 

@@ -1,5 +1,7 @@
 //! How many slots each shard is to own: exact shares, rounded to whole slots.
 
+use quorate_sorting::Order as _;
+
 use crate::{MIN_SLOTS_PER_SHARD, RingError, SLOTS};
 
 /// A shard's claim on slots.
@@ -34,7 +36,7 @@ pub(crate) fn quotas(claims: &[Claim]) -> Result<Vec<usize>, RingError> {
 
     // Each step below moves one slot more or less than the shards would like, whichever shard it hits.
     let mut by_fraction: Vec<usize> = (0..claims.len()).collect();
-    by_fraction.sort_by_key(|&i| (std::cmp::Reverse(bounds[i].remainder), i));
+    by_fraction.order_by_key(|&i| (std::cmp::Reverse(bounds[i].remainder), i));
     let mut sum: usize = quotas.iter().sum();
     for &i in &by_fraction {
         if sum < SLOTS && quotas[i] < bounds[i].ceil() {

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use quorate_sorting::Order as _;
+
 use crate::hash::tagged;
 use crate::preference::{Member, PreferenceRing};
 use crate::quota::{Claim, max_owned, quotas};
@@ -202,7 +204,7 @@ impl Ring {
                 continue;
             }
             // The epoch is hashed too: otherwise the same slots would be the first to move every time.
-            slots.sort_by_cached_key(|slot| (tagged("ring.move", &[epoch, u64::from(*slot)]), *slot));
+            slots.order_by_cached_key(|slot| (tagged("ring.move", &[epoch, u64::from(*slot)]), *slot));
             moving.extend_from_slice(&slots[keep..]);
         }
         moving.sort_unstable();
@@ -249,7 +251,7 @@ impl Members {
             return Err(RingError::TooManyShards { count: shards.len() });
         }
         let mut shards = shards.to_vec();
-        shards.sort_by_key(|s| s.shard);
+        shards.order_by_key(|s| s.shard);
         if shards[0].shard == 0 {
             return Err(RingError::ReservedShard);
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_series::{Labels, MatchOp, Matcher, MatcherError};
+use quorate_sorting::Order as _;
 use quorate_yaml::{Fields, Node, Value};
 
 /// Why a matcher can't be parsed.
@@ -185,7 +186,7 @@ pub(super) fn read_matchers(fields: &mut Fields<'_>, prefix: &str) -> Vec<Matche
             Err(error) => add(at, Err(error)),
         }
     }
-    matchers.sort_by(|a, b| (a.name(), a.value()).cmp(&(b.name(), b.value())));
+    matchers.order_by(|a, b| (a.name(), a.value()).cmp(&(b.name(), b.value())));
     matchers
 }
 

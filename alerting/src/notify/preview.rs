@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use quorate_series::Labels;
+use quorate_sorting::Order as _;
 
 use super::alert::Alert;
 use super::config::NotifyConfig;
@@ -83,7 +84,7 @@ impl<'a> Preview<'a> {
             })
         });
         let mut changes: Vec<Alert> = changes.collect();
-        changes.sort_by_key(|alert| std::cmp::Reverse(alert.updated_at_ms));
+        changes.order_by_key(|alert| std::cmp::Reverse(alert.updated_at_ms));
         let mut state = Notifications::default();
         state.overrides = overrides;
         Preview {

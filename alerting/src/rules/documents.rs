@@ -1,5 +1,6 @@
 //! Rule files as repositories have them: several documents, manifests of Kubernetes, SLOs, and the keys of other rulers.
 
+use quorate_sorting::Order as _;
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node, Value};
 
 use super::file::{Reader, Reading, gather};
@@ -52,7 +53,7 @@ pub fn read_rule_file(text: &str, reading: Reading) -> Result<RuleFile, Vec<Diag
         }
         file.warnings = reader.into_warnings();
         file.warnings.extend(slos.warnings);
-        file.warnings.sort();
+        file.warnings.order();
         file.slos = slos.slos;
         file.is_plain &= roots.len() <= 1 && file.warnings.is_empty();
         // The language may come from the caller, so the text alone may be read in another one.

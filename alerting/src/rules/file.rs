@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_go_template::{Template, TemplateError};
 use quorate_promql::Features;
 use quorate_promql::parse::parse_duration;
+use quorate_sorting::Order as _;
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node};
 
 use super::functions::RuleFunctions;
@@ -143,7 +144,7 @@ impl<'a> Reader<'a> {
 
     pub(super) fn into_warnings(self) -> Vec<Diagnostic> {
         let mut warnings = self.warnings.unwrap_or_default();
-        warnings.sort();
+        warnings.order();
         warnings
     }
 

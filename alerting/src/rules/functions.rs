@@ -7,6 +7,7 @@ use quorate_go_template::{
 };
 use quorate_promql::parse::parse_duration;
 use quorate_promql::value::VectorSample;
+use quorate_sorting::Order as _;
 
 use super::lines::AlertLine;
 use crate::function_error::FunctionError;
@@ -174,7 +175,7 @@ fn sort_by_label(label: &str, samples: &List, budget: &mut Budget) -> Result<Val
         .map(str::len)
         .sum();
     budget.work((count + key_bytes) * count.max(2).ilog2() as usize)?;
-    keyed.sort_by(|(a, _), (b, _)| a.as_text().cmp(&b.as_text()));
+    keyed.order_by(|(a, _), (b, _)| a.as_text().cmp(&b.as_text()));
     let sorted = keyed.into_iter().map(|(_, sample)| sample.clone());
     Ok(Value::list(ListKind::Plain, sorted.collect()))
 }

@@ -4,6 +4,7 @@ use std::net::{Ipv4Addr, TcpListener};
 
 use anyhow::{Context as _, ensure};
 use quorate_config::Config;
+use quorate_sorting::Order as _;
 use serde::{Deserialize, Serialize};
 
 /// A node's addresses on loopback, as `host:port`.
@@ -101,7 +102,7 @@ pub(crate) fn choose(
         }
     }
     // Bind explicit ports first, then regular ones, then fallbacks, so that no node takes another's port.
-    slots.sort_by_key(|slot| !slot.is_given);
+    slots.order_by_key(|slot| !slot.is_given);
     for choice in 0..2 {
         for slot in slots.iter_mut().filter(|slot| slot.held.is_none()) {
             let Some(port) = slot.wanted.get(choice) else {

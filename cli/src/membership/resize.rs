@@ -3,6 +3,7 @@
 use anyhow::{bail, ensure};
 use quorate_client::member::State;
 use quorate_client::{Member, PlanMovesRequest};
+use quorate_sorting::Order as _;
 
 use crate::print::counted;
 
@@ -17,7 +18,7 @@ pub(super) fn change(members: &[Member], size: usize) -> anyhow::Result<PlanMove
         counted((size - members.len()) as u64, "node"),
     );
     let mut members: Vec<&Member> = members.iter().collect();
-    members.sort_by_key(|member| {
+    members.order_by_key(|member| {
         (
             member.state() == State::Removing,
             member.state() != State::Active,

@@ -5,6 +5,7 @@ use clap::Args;
 use quorate_alerting::rules::Language;
 use quorate_client::{RuleGroupStatus, SearchRulesRequest};
 use quorate_proto::RULE_SUSPENDED;
+use quorate_sorting::Order as _;
 use serde_json::{Value, json};
 
 use crate::connect::ConnectArgs;
@@ -66,7 +67,7 @@ pub(super) async fn run(args: ListArgs) -> anyhow::Result<()> {
 pub(super) async fn show(namespace: Option<&str>, connect: &ConnectArgs) -> anyhow::Result<()> {
     let mut groups = connect.client().await?.rules().await?;
     groups.retain(|group| namespace.is_none_or(|name| name == group.namespace));
-    groups.sort_by(|a, b| a.namespace.cmp(&b.namespace));
+    groups.order_by(|a, b| a.namespace.cmp(&b.namespace));
     match (groups.as_slice(), namespace) {
         ([], Some(name)) => bail!("there are no rules in namespace {name}; `quorate rules list` shows all"),
         ([], None) => bail!(NO_RULES),

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
+use quorate_sorting::Order as _;
 use quorate_span::{Span, Status};
 
 /// Why a span is at the top of the tree.
@@ -31,7 +32,7 @@ pub(super) struct Tree {
 impl Tree {
     pub(super) fn new(spans: &[Span]) -> Tree {
         let mut by_start: Vec<usize> = (0..spans.len()).collect();
-        by_start.sort_by_key(|at| (spans[*at].start_ns, spans[*at].span_id));
+        by_start.order_by_key(|at| (spans[*at].start_ns, spans[*at].span_id));
         let (parents, root_kind) = parents(spans, &by_start);
         let (mut roots, mut children) = (Vec::new(), vec![Vec::new(); spans.len()]);
         let mut has_error = vec![false; spans.len()];
@@ -46,7 +47,7 @@ impl Tree {
                 next = parents[above];
             }
         }
-        roots.sort_by_key(|at| root_kind[*at]);
+        roots.order_by_key(|at| root_kind[*at]);
         let main = roots
             .iter()
             .min_by_key(|at| (root_kind[**at], Reverse(spans[**at].duration_ns)));
@@ -105,7 +106,7 @@ fn critical_path(spans: &[Span], children: &[Vec<usize>], root: Option<usize>) -
             )
         };
         let mut by_end = Vec::from_iter(children[at].iter().map(clip));
-        by_end.sort_by_key(|(_, child)| Reverse(child.end));
+        by_end.order_by_key(|(_, child)| Reverse(child.end));
         let mut until_ns = parent.end;
         for (at, child) in by_end {
             if !child.is_empty() && child.end <= until_ns {

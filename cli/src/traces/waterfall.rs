@@ -6,6 +6,7 @@ use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
 use quorate_attribute::find;
+use quorate_sorting::Order as _;
 use quorate_span::{Span, Status};
 
 use super::tree::{Root, Tree};
@@ -68,7 +69,7 @@ pub(super) fn draw(spans: &[Span], style: Style) -> String {
     };
     let mut failed: Vec<_> = spans.iter().filter(|span| span.status == Status::Error).collect();
     // A failure reaches the callers later, so the span that ends first is closest to its cause.
-    failed.sort_by_key(|span| (span.end_ns(), Reverse(span.start_ns)));
+    failed.order_by_key(|span| (span.end_ns(), Reverse(span.start_ns)));
     let services: HashSet<_> = spans.iter().map(Span::service).collect();
     let mut out = format!(
         "Trace {} at {}\n{}, {}, {}\n\n{}\n",

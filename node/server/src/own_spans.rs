@@ -13,6 +13,7 @@ use quorate_api::Caller;
 use quorate_attribute::{Attribute, SERVICE_NAME, Stream, Text, Value};
 use quorate_context::Context;
 use quorate_ingest::spans::{DecodedSpans, SpanLimits};
+use quorate_sorting::Order as _;
 use quorate_span::{Kind, Span, SpanId, Status, TraceId};
 use tokio::sync::Notify;
 use tracing::Subscriber;
@@ -66,7 +67,7 @@ async fn store(context: Context) {
     loop {
         FINISHED.added.notified().await;
         let mut requests = std::mem::take(&mut *FINISHED.requests.lock());
-        requests.sort_by(|left, right| left.0.cmp(&right.0));
+        requests.order_by(|left, right| left.0.cmp(&right.0));
         for of_tenant in requests.chunk_by(|left, right| left.0 == right.0) {
             let spans = of_tenant.iter().flat_map(|(_, spans)| spans);
             let spans = spans

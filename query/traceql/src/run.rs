@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::iter::successors;
 
 use quorate_attribute::{Attribute, Comparison, Test, Window, find};
+use quorate_sorting::Order as _;
 use quorate_span::{Field, Filter, Span, TraceId};
 
 use crate::evaluate::{Set, Trace};
@@ -71,7 +72,7 @@ fn run_from<S: Source>(
         Err(End::Failed(_) | End::Limited) => run.result.searched_back_to_ns = Some(run.reached_ns),
     }
     let traces = &mut run.result.traces;
-    traces.sort_by_key(|found| Reverse((found.time_ns, found.summary.trace_id)));
+    traces.order_by_key(|found| Reverse((found.time_ns, found.summary.trace_id)));
     Ok(run.result)
 }
 
@@ -392,7 +393,7 @@ pub fn merge(results: Vec<SearchResult>, limit: usize) -> SearchResult {
     let outside_reach_ns = results.iter().filter_map(|result| result.outside_reach_ns).min();
     let mut traces: Vec<Found> = results.into_iter().flat_map(|result| result.traces).collect();
     traces.retain(|found| Some(found.time_ns) >= reached_ns);
-    traces.sort_by_key(|found| Reverse((found.time_ns, found.summary.trace_id)));
+    traces.order_by_key(|found| Reverse((found.time_ns, found.summary.trace_id)));
     traces.truncate(limit);
     if traces.len() == limit && traces.iter().all(|found| Some(found.time_ns) > reached_ns) {
         reached_ns = None;

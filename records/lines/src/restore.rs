@@ -14,6 +14,7 @@ use quorate_line::{
 use quorate_records::field::{EVERY_RECORD, Filter};
 use quorate_records::select::selected;
 use quorate_records::{Omitted, Result, Store, StoreError, Table, decode_message, encode_part};
+use quorate_sorting::Order as _;
 
 use crate::batches::{Batches, StreamCache};
 use crate::page::{PageRequest, read_page};
@@ -51,7 +52,7 @@ fn whole_line(batch: &LineBatch, row: usize) -> (&Arc<LineStream>, Vec<Label>) {
 }
 
 fn by_name(mut labels: Vec<Label>) -> Vec<Label> {
-    labels.sort_by(|one, other| one.0.cmp(&other.0));
+    labels.order_by(|one, other| one.0.cmp(&other.0));
     labels.dedup_by(|later, earlier| later.0 == earlier.0);
     labels
 }

@@ -9,6 +9,7 @@ use std::ops::Range;
 use hashbrown::HashMap;
 use hashbrown::hash_map::Entry;
 use quorate_records::{Bounds, Reader, Result, Source, StoreError, Table};
+use quorate_sorting::Order as _;
 
 use crate::fields::{SPAN_IDS, property};
 
@@ -44,7 +45,7 @@ pub(crate) struct Copies<'a> {
 impl<'a> Copies<'a> {
     pub(crate) fn new(reader: &'a Reader, sources: &'a [Source]) -> Copies<'a> {
         let mut unread: Vec<usize> = (0..sources.len()).collect();
-        unread.sort_by_key(|place| std::cmp::Reverse(sources[*place].extent().start_ns.min));
+        unread.order_by_key(|place| std::cmp::Reverse(sources[*place].extent().start_ns.min));
         Copies {
             reader,
             sources,

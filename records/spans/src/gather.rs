@@ -8,6 +8,7 @@ use hashbrown::HashMap;
 use quorate_attribute::Window;
 use quorate_records::select::{Selection, keep_matching};
 use quorate_records::{Result, Source, StoreError, Table, field};
+use quorate_sorting::Order as _;
 use quorate_span::{Filter, Span, TraceId};
 
 use crate::fields::{PARENT_IDS, stored_filter};
@@ -224,7 +225,7 @@ impl Partial {
     fn finish(mut self) -> Vec<Span> {
         let key = |span: &Span| (span.start_ns, span.span_id, span.kind);
         self.spans
-            .sort_by_key(|span| (key(span), std::cmp::Reverse(span.duration_ns)));
+            .order_by_key(|span| (key(span), std::cmp::Reverse(span.duration_ns)));
         self.spans.dedup_by_key(|span| key(span));
         self.spans
     }

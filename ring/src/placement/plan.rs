@@ -9,6 +9,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_sorting::Order as _;
+
 use crate::flow::{Assignment, Rules};
 use crate::hash::tagged;
 use crate::preference::{Member, PreferenceRing};
@@ -93,7 +95,7 @@ impl Plan {
                 .map(|n| self.ids[n])
                 .collect();
             // No node is everybody's second choice.
-            followers.sort_by_key(|&node| (tagged("place.follower", &[u64::from(shard), node]), node));
+            followers.order_by_key(|&node| (tagged("place.follower", &[u64::from(shard), node]), node));
             let leader = self.ids[leaders[index]];
             assignments.insert(shard, std::iter::once(leader).chain(followers).collect());
         }
@@ -276,7 +278,7 @@ fn check_nodes(nodes: &[NodeSpec], replicas: usize) -> Result<Vec<&NodeSpec>, Ri
         return Err(RingError::TooManyNodes { count: nodes.len() });
     }
     let mut nodes: Vec<&NodeSpec> = nodes.iter().collect();
-    nodes.sort_by_key(|node| node.id);
+    nodes.order_by_key(|node| node.id);
     if let Some(twins) = nodes.windows(2).find(|pair| pair[0].id == pair[1].id) {
         return Err(RingError::DuplicateNode { node: twins[0].id });
     }

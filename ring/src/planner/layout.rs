@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use quorate_sorting::Order as _;
+
 use super::model::{Cluster, Group, GroupKind, Health, Learners, MAX_META_VOTERS, PlannedMove, Reason};
 use super::shares::{Holder, Usage, divide};
 use crate::placement::zone_limit;
@@ -284,7 +286,7 @@ impl<'a> Layout<'a> {
             .iter()
             .filter_map(|group| self.move_of(group))
             .collect();
-        moves.sort_by_key(|planned| (planned.reason, planned.group));
+        moves.order_by_key(|planned| (planned.reason, planned.group));
         moves
     }
 

@@ -2,6 +2,8 @@
 
 use std::cmp::Reverse;
 
+use quorate_sorting::Order as _;
+
 use super::layout::{Layout, MAX_AMOUNT};
 use super::model::{GroupKind, LeaderChange};
 use super::shares::{Directions, Usage};
@@ -61,7 +63,7 @@ fn led_shards(layout: &Layout) -> Vec<Led> {
             Some(Led { group, load, leader })
         })
         .collect();
-    shards.sort_by_key(|shard| Reverse(shard.load));
+    shards.order_by_key(|shard| Reverse(shard.load));
     shards
 }
 

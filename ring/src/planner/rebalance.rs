@@ -2,6 +2,8 @@
 
 use std::cmp::Reverse;
 
+use quorate_sorting::Order as _;
+
 use super::layout::Layout;
 use super::shares::Directions;
 
@@ -49,7 +51,7 @@ fn best_move(layout: &Layout, mut sources: Vec<usize>, to: usize, scope: Scope) 
     sources.retain(|&from| {
         scope == Scope::PlannedReplicas || layout.nodes[from].usage.is_uneven_with(target, TOLERANCE_PERCENT)
     });
-    sources.sort_by_cached_key(|&from| Reverse(layout.nodes[from].usage.fill()));
+    sources.order_by_cached_key(|&from| Reverse(layout.nodes[from].usage.fill()));
     let is_fuller = |from: &usize| layout.nodes[*from].usage.fill() > target.fill();
     let mut fuller = sources.into_iter().take_while(is_fuller);
     fuller.find_map(|from| Some((best_shard(layout, from, to, scope)?, from)))

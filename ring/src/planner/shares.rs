@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use quorate_sorting::Order as _;
+
 /// The fill of a node that holds exactly its share.
 const FULL: u128 = 1 << 32;
 
@@ -72,7 +74,7 @@ pub(super) struct Holder {
 pub(super) fn divide(holders: &[Holder], one_copy: u128, copies: usize, zone_limit: usize) -> Vec<u128> {
     let mut shares = vec![0; holders.len()];
     let mut open: Vec<usize> = (0..holders.len()).collect();
-    open.sort_by_key(|&index| std::cmp::Reverse(holders[index].units));
+    open.order_by_key(|&index| std::cmp::Reverse(holders[index].units));
     let zones = holders.iter().map(|holder| holder.zone + 1).max().unwrap_or(0);
     let (mut rest, zone_cap) = (one_copy * copies as u128, one_copy * zone_limit as u128);
     loop {

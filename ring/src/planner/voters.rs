@@ -2,6 +2,8 @@
 
 use std::cmp::Reverse;
 
+use quorate_sorting::Order as _;
+
 use super::layout::Layout;
 use super::model::{Blocked, GroupKind, Health, Obstacle, Reason};
 
@@ -29,7 +31,7 @@ pub(super) fn restore(layout: &mut Layout) -> Vec<Blocked> {
     for &group in &changeable {
         blocked.extend(grow(layout, group).err());
     }
-    blocked.sort_by_key(|blocked| (blocked.reason, blocked.group));
+    blocked.order_by_key(|blocked| (blocked.reason, blocked.group));
     blocked
 }
 
@@ -43,7 +45,7 @@ pub(super) fn spread_over_zones(layout: &mut Layout) -> Vec<Blocked> {
         }
         let mut voters = placed.voters.clone();
         voters.retain(|&node| layout.nodes[node].leaves.is_none());
-        voters.sort_by_key(|&node| Reverse(removal_rank(layout, group, node)));
+        voters.order_by_key(|&node| Reverse(removal_rank(layout, group, node)));
         for node in voters {
             if excess_in_zone(layout, group, node) > 0 {
                 blocked.extend(replace(layout, group, node, Reason::Balance).err());
@@ -56,7 +58,7 @@ pub(super) fn spread_over_zones(layout: &mut Layout) -> Vec<Blocked> {
 /// Large groups are placed first, and the small ones even out what is left.
 fn largest_first(layout: &Layout) -> Vec<usize> {
     let mut groups: Vec<usize> = (0..layout.groups.len()).collect();
-    groups.sort_by_key(|&group| Reverse(layout.groups[group].size));
+    groups.order_by_key(|&group| Reverse(layout.groups[group].size));
     groups
 }
 

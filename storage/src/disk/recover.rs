@@ -2,6 +2,7 @@
 
 use std::ops::ControlFlow;
 
+use quorate_sorting::Order as _;
 use rocksdb::{DBRawIteratorWithThreadMode, LiveFile, Range, ReadOptions};
 
 use crate::disk::flushed::{
@@ -172,7 +173,7 @@ pub(crate) fn unlisted(
     }
     if let Some(staged) = Staged::load(db, key)? {
         chunks.extend(staged.ranges(key));
-        chunks.sort_by(|a, b| a.from.cmp(&b.from));
+        chunks.order_by(|a, b| a.from.cmp(&b.from));
     }
     let mut found = gaps(db, key, CF_CHUNKS, chunks)?;
     found.extend(gaps(db, key, CF_SERIES, series)?);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_series::{Exemplar, Labels, Matcher, Metadata, SeriesExemplars};
+use quorate_sorting::Order as _;
 
 use crate::error::StorageError;
 use crate::exemplars::StoredExemplar;
@@ -69,13 +70,13 @@ impl Shard {
         });
         let mut series: Vec<SeriesExemplars> = series.collect();
         drop(state);
-        series.sort_by(|a, b| a.labels.cmp(&b.labels));
+        series.order_by(|a, b| a.labels.cmp(&b.labels));
         // After the log's time was set back, labels can have exemplars under two ids.
         series.dedup_by(|later, kept| {
             let is_same = later.labels == kept.labels;
             if is_same {
                 kept.exemplars.append(&mut later.exemplars);
-                kept.exemplars.sort_by_key(|exemplar| exemplar.timestamp_ms);
+                kept.exemplars.order_by_key(|exemplar| exemplar.timestamp_ms);
             }
             is_same
         });

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use quorate_fault::mutant;
 use quorate_series::Labels;
+use quorate_sorting::Order as _;
 use roaring::RoaringBitmap;
 
 use crate::disk::index::{DiskIndex, EndedSeries, IndexBlock, IndexBlocks, Selection, write_block};
@@ -179,11 +180,11 @@ impl<'a> IndexFlush<'a> {
             }
         }
         // A block then covers a short time.
-        moved.sort_by_key(|(series, _)| series.newest_ms);
+        moved.order_by_key(|(series, _)| series.newest_ms);
         for (series, labels) in moved {
             self.push(tenant, series, labels)?;
         }
-        clean.sort_by_key(|block| block.series);
+        clean.order_by_key(|block| block.series);
         for block in clean {
             if self.batch.takes_in(&block) {
                 self.take_in(tenant, block, kept_ms)?;

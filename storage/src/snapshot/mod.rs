@@ -22,6 +22,7 @@ use bytes::Bytes;
 use hashbrown::HashMap;
 use quorate_fault::{crash_point, mutant};
 use quorate_series::varint::{put_bytes, put_u64};
+use quorate_sorting::Order as _;
 
 use crate::disk::flushed::{Flushed, RowRange};
 use crate::disk::meta_row::ShardMeta;
@@ -165,7 +166,7 @@ impl ShardSnapshot {
         self.staged = alike.collect();
         self.offsets = Some(offsets);
         // The rows of series change with each flush and aren't staged. They go last, so that an interruption rarely wastes them.
-        self.ranges.sort_by_key(|range| range.cf == CF_SERIES);
+        self.ranges.order_by_key(|range| range.cf == CF_SERIES);
         true
     }
 

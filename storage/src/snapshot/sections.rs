@@ -3,6 +3,7 @@
 use std::ops::ControlFlow;
 
 use quorate_archive::ItemRef;
+use quorate_sorting::Order as _;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{FAMILY_CHUNKS, FAMILY_SERIES, PREFIX_BYTES, ShardSnapshot};
@@ -66,7 +67,7 @@ impl ShardSnapshot {
     /// All sections, in the order in which a seed takes them.
     pub fn sections(&self) -> Vec<Section> {
         let mut sections: Vec<Section> = (0..self.ranges.len()).map(|range| self.section(range)).collect();
-        sections.sort_by_key(|section| section.prefix.first() == Some(&FAMILY_SERIES));
+        sections.order_by_key(|section| section.prefix.first() == Some(&FAMILY_SERIES));
         sections
     }
 

@@ -2,6 +2,7 @@
 //! they have flushed and whichever ids their series have.
 
 use quorate_series::{Labels, SampleColumns, varint::put_bytes};
+use quorate_sorting::Order as _;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::disk::flushed::Flushed;
@@ -104,7 +105,7 @@ impl Shard {
             reader: RowGroupReader::new(self.key, READER_BYTES_MAX, false),
             digest,
         };
-        rows.sort_by(|a, b| (&a.tenant, a.labels.as_bytes()).cmp(&(&b.tenant, b.labels.as_bytes())));
+        rows.order_by(|a, b| (&a.tenant, a.labels.as_bytes()).cmp(&(&b.tenant, b.labels.as_bytes())));
         rows.iter().try_for_each(|row| pass.add(row))?;
         for (tenant, watermark_ms) in watermarks {
             let selection = Selection::within((watermark_ms, i64::MAX), &deleted);
@@ -225,7 +226,7 @@ impl Digest {
             return;
         }
         samples.sort_unstable();
-        histograms.sort_by_key(|(t, _)| *t);
+        histograms.order_by_key(|(t, _)| *t);
         for bytes in [tenant.as_bytes(), labels.as_bytes()] {
             self.hasher.update(&(bytes.len() as u64).to_le_bytes());
             self.hasher.update(bytes);

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use quorate_sorting::Order as _;
+
 use crate::codec::values;
 use crate::disk::block::Block;
 use crate::disk::flushed::{chunk_range, row_group_range};
@@ -75,7 +77,7 @@ impl ChunkStats {
         // Pins the rows.
         let flushed = shard.state.read().flushed.clone();
         let mut newest_first: Vec<&Block> = flushed.blocks().iter().collect();
-        newest_first.sort_by_key(|block| std::cmp::Reverse((block.max_ms, block.number)));
+        newest_first.order_by_key(|block| std::cmp::Reverse((block.max_ms, block.number)));
         let mut bytes = 0;
         for (at, block) in newest_first.into_iter().enumerate() {
             bytes += block.bytes;
@@ -154,7 +156,7 @@ impl ChunkStats {
             ])
             .filter(|(_, stats)| stats.chunks > 0)
             .collect();
-        all.sort_by_key(|(_, stats)| std::cmp::Reverse(stats.bytes));
+        all.order_by_key(|(_, stats)| std::cmp::Reverse(stats.bytes));
         all
     }
 }

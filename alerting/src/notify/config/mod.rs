@@ -5,6 +5,7 @@ mod fragment;
 use std::collections::BTreeMap;
 
 use quorate_go_template::{TemplateError, Templates};
+use quorate_sorting::Order as _;
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node, Value};
 
 pub use self::fragment::{Fragment, FragmentProblems};
@@ -87,7 +88,7 @@ impl NotifyConfig {
             return Err(diagnostics);
         }
         config.warnings.extend(diagnostics);
-        config.warnings.sort();
+        config.warnings.order();
         Ok(config)
     }
 
@@ -161,7 +162,7 @@ impl NotifyConfig {
     /// All warnings for somebody who applies it at this time, in the order of the file.
     pub fn warnings_at(&self, now_ms: i64) -> Vec<Diagnostic> {
         let mut all = [self.warnings.clone(), self.on_call.gaps(now_ms)].concat();
-        all.sort();
+        all.order();
         all
     }
 

@@ -4,6 +4,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use quorate_sorting::Order as _;
+
 use super::Schedule;
 use super::layer::Layer;
 use super::overrides::{Override, Overrides};
@@ -54,7 +56,7 @@ impl<'a> Timeline<'a> {
             .iter()
             .filter(|(_, one)| one.schedule == name && people.contains_key(&one.person));
         let mut overrides: Vec<_> = own.collect();
-        overrides.sort_by_key(|(_, one)| Reverse(one.number));
+        overrides.order_by_key(|(_, one)| Reverse(one.number));
         Timeline {
             schedule,
             people,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_http_config::HttpConfig;
+use quorate_sorting::Order as _;
 use quorate_yaml::Value;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -185,7 +186,7 @@ impl Jira {
             label.chars().take(MAX_LABEL_CHARS).collect::<String>()
         });
         let mut labels: Vec<String> = own.filter(|label| !label.is_empty()).chain([label]).collect();
-        labels.sort();
+        labels.order();
         let mut fields = Map::new();
         let mut set = |name: &str, value: Json| fields.insert(name.to_owned(), value);
         set("project", json!({"key": project}));

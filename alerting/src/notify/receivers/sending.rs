@@ -3,6 +3,7 @@
 use std::sync::OnceLock;
 
 use quorate_http_config::HttpConfig;
+use quorate_sorting::Order as _;
 use serde::Serialize;
 
 use super::keys::{Secret, Source, is_http_url};
@@ -204,7 +205,7 @@ impl<'a> Sending<'a> {
                     self.hide(&secret);
                 }
             }
-            self.hidden.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
+            self.hidden.order_by_key(|secret| std::cmp::Reverse(secret.len()));
             for secret in &self.hidden {
                 *why = why.replace(secret, "<secret>");
             }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use quorate_series::Labels;
+use quorate_sorting::Order as _;
 
 use super::moves::Moves;
 use super::waiting::rank;
@@ -185,7 +186,7 @@ impl Notifications {
         let pending = self.intents.iter().flat_map(|(_, intent)| &intent.firing);
         let known: HashSet<&u64> = logged.chain(pending).collect();
         let mut alerts: Vec<&Arc<Alert>> = self.alerts.iter().map(|(_, alert)| alert).collect();
-        alerts.sort_by_cached_key(|alert| (!known.contains(&alert.fingerprint()), rank(alert)));
+        alerts.order_by_cached_key(|alert| (!known.contains(&alert.fingerprint()), rank(alert)));
         alerts
     }
 

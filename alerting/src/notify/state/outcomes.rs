@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use quorate_sorting::Order as _;
+
 use super::{Context, Notifications};
 use crate::notify::alert::Alert;
 use crate::notify::event::{EventKind, MAX_TEXT};
@@ -114,7 +116,7 @@ impl Notifications {
             return None;
         };
         let mut order: Vec<&Arc<Alert>> = alerts.iter().collect();
-        order.sort_by_cached_key(|&alert| alert.order());
+        order.order_by_cached_key(|&alert| alert.order());
         let group = self.groups.get(&id)?;
         let notification = Notification {
             id: name.clone(),

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use quorate_client::{LogLine, SearchLinesRequest};
+use quorate_sorting::Order as _;
 use quorate_terminal::progress::Progress;
 use quorate_transfer::state_file::StateFile;
 use serde::{Deserialize, Serialize};
@@ -113,7 +114,7 @@ async fn write_arrived(
     mut lines: Vec<LogLine>,
     writer: &mut Writer,
 ) -> anyhow::Result<()> {
-    lines.sort_by_key(|line| line.time_ns);
+    lines.order_by_key(|line| line.time_ns);
     let lines = numbered(lines, &mut Ids::default())?;
     let existing = writer.write(&lines).await?;
     let doubtful: HashSet<u128> = existing.iter().map(|id| id.content).collect();

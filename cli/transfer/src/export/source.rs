@@ -8,6 +8,7 @@ use anyhow::Context as _;
 use quorate_backoff::Backoff;
 use quorate_client::{Client, ClientError, ErrorCode, LabelOptions, ReadLevel, SeriesData};
 use quorate_series::show_time_ms;
+use quorate_sorting::Order as _;
 use quorate_terminal::progress::warn;
 
 use super::openmetrics::{Exemplars, quoted};
@@ -193,7 +194,7 @@ impl Source {
             all.extend(found.into_iter().filter(|series| series.sample_count() > 0));
         }
         // A series that several selectors match is exported once.
-        all.sort_by(|one, other| one.labels.cmp(&other.labels));
+        all.order_by(|one, other| one.labels.cmp(&other.labels));
         all.dedup_by(|one, other| one.labels == other.labels);
         Ok(Some(all))
     }

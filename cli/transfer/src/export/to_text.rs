@@ -6,6 +6,7 @@ use std::io::{BufWriter, Seek as _, SeekFrom, Write};
 use std::os::unix::fs::FileExt as _;
 
 use anyhow::Context as _;
+use quorate_sorting::Order as _;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -92,7 +93,7 @@ pub(super) async fn export(
             .iter()
             .filter_map(|series| Some((places.get(series.labels.metric_name()?)?, series)));
         let mut placed: Vec<_> = placed.collect();
-        placed.sort_by_key(|((place, _), _)| *place);
+        placed.order_by_key(|((place, _), _)| *place);
         let mut samples = job.state.samples;
         for ((_, family), series) in placed {
             samples += writer.series(family, series)?;

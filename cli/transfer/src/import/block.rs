@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use quorate_client::Histogram;
+use quorate_sorting::Order as _;
 use quorate_tsdb_chunks::decode::{histogram, xor};
 use serde::Deserialize;
 
@@ -123,7 +124,7 @@ pub(super) fn find(directory: &Path) -> anyhow::Result<BlockListing> {
     }
     found
         .blocks
-        .sort_by_key(|(_, meta)| (meta.min_time, meta.max_time));
+        .order_by_key(|(_, meta)| (meta.min_time, meta.max_time));
     Ok(found)
 }
 

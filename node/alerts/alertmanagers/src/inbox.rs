@@ -4,6 +4,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
 use quorate_ruler_api::RuleAlerts;
+use quorate_sorting::Order as _;
 
 /// It always has the last evaluation of each rule. Earlier ones are kept while there is room, so that an alert of one
 /// tick isn't overlooked.
@@ -43,7 +44,7 @@ impl Inbox {
     /// alerts before it fires them again.
     pub(crate) fn into_evaluations(self) -> impl Iterator<Item = RuleAlerts> {
         let mut rules: Vec<_> = self.by_rule.into_values().collect();
-        rules.sort_by_key(|waiting| !waiting.back().is_some_and(|last| last.is_deleted));
+        rules.order_by_key(|waiting| !waiting.back().is_some_and(|last| last.is_deleted));
         rules.into_iter().flatten()
     }
 }

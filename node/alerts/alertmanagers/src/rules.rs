@@ -8,6 +8,7 @@ use quorate_alerting::rules::AlertState;
 use quorate_fault::mutant;
 use quorate_ruler_api::RuleAlerts;
 use quorate_series::Labels;
+use quorate_sorting::Order as _;
 
 use crate::alert::{Alert, RESOLVED_RETENTION_MS, text_bytes};
 
@@ -92,7 +93,7 @@ impl Rules {
 
 /// Relabelling may give two alerts the same labels. The later one counts, and that should be the one that fires.
 fn resolved_first(mut alerts: Vec<Alert>) -> Vec<Alert> {
-    alerts.sort_by_key(|alert| !alert.is_resolved);
+    alerts.order_by_key(|alert| !alert.is_resolved);
     alerts
 }
 

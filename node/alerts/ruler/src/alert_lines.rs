@@ -17,6 +17,7 @@ use quorate_logql::{LineSource, MetricQuery};
 use quorate_proto::ErrorCode;
 use quorate_records_api::{LineApi, LineSearch};
 use quorate_series::Labels;
+use quorate_sorting::Order as _;
 use tokio::time::{Instant, timeout_at};
 
 /// The longest that the alerts of a group wait for their lines.
@@ -58,7 +59,7 @@ impl RecentLines {
             .iter()
             .filter(|(_, due_ms)| **due_ms <= time_ms)
             .collect();
-        old.sort_by_key(|(_, due_ms)| **due_ms);
+        old.order_by_key(|(_, due_ms)| **due_ms);
         let all = new.chain(old.into_iter().map(|(series, _)| series));
         all.take(MAX_READS).cloned().collect()
     }
@@ -131,7 +132,7 @@ impl LineReader<'_> {
             found.retain(|entry| !entries.contains(entry));
             entries.extend(found);
         }
-        entries.sort_by_key(|entry| Reverse(entry.time_ns));
+        entries.order_by_key(|entry| Reverse(entry.time_ns));
         let lines = entries.iter().take(MAX_ALERT_LINES).map(|entry| {
             let labels = [&entry.labels, &entry.metadata, &entry.parsed]
                 .into_iter()

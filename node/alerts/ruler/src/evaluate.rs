@@ -15,6 +15,7 @@ use quorate_proto::ErrorCode;
 use quorate_records_api::LineApi;
 use quorate_ruler_api::ExternalAlerting;
 use quorate_runtime::off_worker;
+use quorate_sorting::Order as _;
 
 use crate::alert_lines::{LINES_WITHIN, LineReader};
 use crate::backend::{Recorder, Sample};
@@ -217,7 +218,7 @@ impl Evaluator {
                 }
             }
         }
-        steps.sort_by_key(|step| step.planned.stage);
+        steps.order_by_key(|step| step.planned.stage);
         steps
     }
 }

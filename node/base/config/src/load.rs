@@ -6,6 +6,7 @@ use super::check;
 use super::diagnostic::{Diagnostic, Origin};
 use super::setting::{Item, Problem, Visit};
 use crate::sections::Config;
+use quorate_sorting::Order as _;
 use quorate_yaml::{Node, Value};
 
 /// Gives the value of an environment variable.
@@ -73,7 +74,7 @@ pub(super) fn load_keys(sources: &Sources<'_>, prefix: &str) -> Result<Loaded, V
             warnings: findings.warnings,
         })
     } else {
-        loader.errors.sort();
+        loader.errors.order();
         loader.errors.dedup();
         Err(loader.errors)
     }

@@ -5,6 +5,7 @@ use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use glob::Pattern;
+use quorate_sorting::Order as _;
 
 /// Most files that a pattern or a folder may stand for.
 pub const MAX_FILES: usize = 100_000;
@@ -71,7 +72,7 @@ pub fn names_in(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
     };
     let names = entries.map(|entry| entry.map(|entry| PathBuf::from(entry.file_name())));
     let mut names: Vec<PathBuf> = names.collect::<Result<_, _>>().with_context(context)?;
-    names.sort();
+    names.order();
     Ok(names)
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use quorate_api::ReadLevel;
 use quorate_ingest::push::{Naming, otlp::Translation};
 use quorate_promql::Features;
+use quorate_sorting::Order as _;
 
 use crate::group_roles::GroupRoles;
 use crate::kafka::KafkaConfig;
@@ -535,7 +536,7 @@ impl Config {
             .filter(|peer| peer.id != self.node_id)
             .cloned();
         let mut nodes: Vec<Peer> = std::iter::once(own).chain(others).collect();
-        nodes.sort_by_key(|peer| peer.id);
+        nodes.order_by_key(|peer| peer.id);
         nodes
     }
 

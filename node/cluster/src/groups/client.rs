@@ -11,6 +11,7 @@ use quorate_fault::mutant;
 use quorate_proto::internal::{WatchCallRequest, WatchCallResponse};
 use quorate_proto::{ErrorCode, code_of};
 use quorate_raft_log::{GroupId, Lane};
+use quorate_sorting::Order as _;
 use tokio::time::Instant;
 
 use super::replicas::Replicas;
@@ -174,7 +175,7 @@ impl GroupNetwork for Grpc {
             .filter(|(_, role)| *role != ReplicaRole::Leaving || !mutant!("leaving_sender_not_asked"));
         let nodes = replicas.map(|(replica, _)| replica.node);
         let mut nodes: Vec<u64> = nodes.filter(|node| *node != self.peers.own()).collect();
-        nodes.sort_by_key(|node| self.peers.is_unresponsive(*node) || !self.peers.is_usable(*node));
+        nodes.order_by_key(|node| self.peers.is_unresponsive(*node) || !self.peers.is_usable(*node));
         nodes
     }
 

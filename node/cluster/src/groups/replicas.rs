@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::RwLock;
 use quorate_raft_log::{GroupId, LogKey, ReplicaId};
+use quorate_sorting::Order as _;
 use tokio::sync::watch;
 
 use super::kind::GroupKind;
@@ -34,7 +35,7 @@ impl Replicas {
     /// If the id ranges of two kinds overlap.
     pub fn new(kinds: Vec<Arc<dyn GroupKind>>) -> Replicas {
         let mut specs: Vec<_> = kinds.iter().map(|kind| kind.spec()).collect();
-        specs.sort_by_key(|spec| *spec.ids.start());
+        specs.order_by_key(|spec| *spec.ids.start());
         for (lower, higher) in specs.iter().zip(specs.iter().skip(1)) {
             let are_apart = lower.ids.end() < higher.ids.start();
             assert!(are_apart, "{} and {} share group ids", lower.name, higher.name);
@@ -167,7 +168,7 @@ impl Replicas {
     /// Flushes all replicas before the node stops. The meta group is last, because its log is the quickest to apply again.
     pub async fn flush_all(&self) {
         let mut all = self.with_successors();
-        all.sort_by_key(|replica| replica.id() == META_GROUP);
+        all.order_by_key(|replica| replica.id() == META_GROUP);
         for replica in all {
             replica.flush().await;
         }

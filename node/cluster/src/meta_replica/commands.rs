@@ -8,6 +8,7 @@ use quorate_proto::internal::MetaRequest;
 use quorate_proto::{ErrorCode, code_of};
 use quorate_raft_log::Role;
 use quorate_replica::Group;
+use quorate_sorting::Order as _;
 use tokio::time::Instant;
 
 use crate::errors::propose_error;
@@ -39,7 +40,7 @@ impl Directory for MetaDirectory<'_> {
         }
         let (voters, leader) = (peers.meta_voters(), peers.meta_leader());
         let mut nodes = peers.others();
-        nodes.sort_by_cached_key(|&node| {
+        nodes.order_by_cached_key(|&node| {
             (
                 !peers.reachable(node),
                 Some(node) != leader,

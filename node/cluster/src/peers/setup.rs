@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use quorate_sorting::Order as _;
+
 use super::Peers;
 
 /// Hashes by the name of what they stand for, such as "the section kafka".
@@ -57,7 +59,7 @@ impl Peers {
         let differing = parts.into_iter().filter(|(_, variants)| variants.len() > 1);
         let warnings = differing.map(|(name, variants)| {
             let mut alike: Vec<Vec<u64>> = variants.into_values().collect();
-            alike.sort();
+            alike.order();
             let alike: Vec<String> = alike.iter().map(|nodes| format!("{nodes:?}")).collect();
             format!(
                 "Nodes {} differ in {name}. Make them equal, or work that needs it stops when it moves to another node.",

@@ -15,6 +15,7 @@ use quorate_cluster::meta::{
 use quorate_cluster::{Audit, CurrentView, DocumentStore, MetaReplica, Peers, View, flush_meta};
 use quorate_proto::ErrorCode;
 use quorate_runtime::{Clock as _, SystemClock};
+use quorate_sorting::Order as _;
 use tokio::sync::watch;
 
 use crate::sessions;
@@ -154,7 +155,7 @@ impl AccessApi for Credentials {
             .into_values()
             .map(|(token, _)| token)
             .collect();
-        tokens.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
+        tokens.order_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
         Ok(tokens)
     }
 
@@ -190,7 +191,7 @@ impl AccessApi for Credentials {
             .into_values()
             .map(|(user, _)| user)
             .collect();
-        users.sort_by(|a, b| a.name.cmp(&b.name));
+        users.order_by(|a, b| a.name.cmp(&b.name));
         Ok(users)
     }
 
@@ -225,7 +226,7 @@ impl AccessApi for Credentials {
         );
         let mut all: Vec<Session> = known.into_values().map(|(session, _)| session).collect();
         all.retain(|session| session.expires_ms > now_ms);
-        all.sort_by(|a, b| (&a.name, a.created_ms).cmp(&(&b.name, b.created_ms)));
+        all.order_by(|a, b| (&a.name, a.created_ms).cmp(&(&b.name, b.created_ms)));
         Ok(all)
     }
 

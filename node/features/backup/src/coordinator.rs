@@ -16,6 +16,7 @@ use quorate_cluster::{is_recovered_from, level};
 use quorate_config::StoreUrl;
 use quorate_fault::{crash_point, mutant};
 use quorate_raft_log::GroupId;
+use quorate_sorting::Order as _;
 use tokio::time::{Instant, sleep};
 
 use crate::archive::{ArchiveState, Archiving, Outcome, Refusal, check_own, open_copy};
@@ -304,7 +305,7 @@ impl Coordinator<'_> {
             ));
         }
         let mut groups = Vec::from_iter(uploaded.into_iter().map(|group| group.entry));
-        groups.sort_by_key(|entry| entry.group);
+        groups.order_by_key(|entry| entry.group);
         archiving.prepare(&groups, store, &order.reason).await;
         // If a group that was uploaded lists an item, this has the document.
         let state = ArchiveState::read(&*documents.latest().await?)?;
@@ -356,7 +357,7 @@ impl Coordinator<'_> {
             .previous
             .and_then(|manifest| manifest.group(group))
             .map(|entry| entry.node);
-        nodes.sort_by_key(|node| {
+        nodes.order_by_key(|node| {
             (
                 !peers.reachable(*node),
                 view.is_damaged(group, *node),

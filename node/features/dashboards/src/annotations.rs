@@ -7,6 +7,7 @@ use quorate_cluster::table::Row;
 use quorate_dashboards_api::{Annotation, AnnotationChange, AnnotationFilter, AnnotationPatch};
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
+use quorate_sorting::Order as _;
 
 use crate::limits::Limits;
 use crate::rows::{self, ANNOTATION_IDS, Rows};
@@ -33,7 +34,7 @@ pub(crate) fn find(
         let ((_, annotation), _): (Value, _) = rows::decode(value)?;
         found.extend(filter.matches(&annotation).then_some(annotation));
     }
-    found.sort_by_key(|annotation| Reverse((annotation.end_ms, annotation.time_ms, annotation.id)));
+    found.order_by_key(|annotation| Reverse((annotation.end_ms, annotation.time_ms, annotation.id)));
     found.truncate(filter.limit);
     Ok(found)
 }

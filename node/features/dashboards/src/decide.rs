@@ -7,6 +7,7 @@ use quorate_cluster::table::Row;
 use quorate_dashboards_api::Summary;
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
+use quorate_sorting::Order as _;
 
 use crate::limits::{Limits, counted_bytes};
 use crate::request::{Change, Draft, Request, Response};
@@ -35,7 +36,7 @@ pub fn decide(request: &Request, stored: &Rows, limits: Limits, now_ms: i64) -> 
         Request::List(_) => {
             let summaries = stored.iter().map(|(_, value)| Ok(Stored::decode(value)?.summary));
             let mut summaries = summaries.collect::<Result<Vec<Summary>, ApiError>>()?;
-            summaries.sort_by_cached_key(|summary| summary.title.to_lowercase());
+            summaries.order_by_cached_key(|summary| summary.title.to_lowercase());
             Ok(Response::List(summaries).into())
         }
         Request::Get(tenant, uid) => {

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use quorate_api::ApiError;
 use quorate_cluster::table::Row;
 use quorate_dashboards_api::Summary;
+use quorate_sorting::Order as _;
 
 use crate::limits::{Limits, counted_bytes};
 use crate::rows::{self, Rows, Stored};
@@ -17,7 +18,7 @@ pub(crate) fn keep(tenant: &str, value: &Bytes, stored: &Rows, limits: Limits) -
     );
     let mut others = rows::below(stored, &rows::tenant_versions(tenant));
     // A key ends with its revision, which counts through all dashboards.
-    others.sort_by_key(|(key, _)| std::cmp::Reverse(key.last_chunk::<8>().copied()));
+    others.order_by_key(|(key, _)| std::cmp::Reverse(key.last_chunk::<8>().copied()));
     let (mut count, mut bytes) = (1, counted_bytes(&key, value));
     let mut changed = vec![Row::new(key, Some(value.clone()))];
     for (key, value) in others {

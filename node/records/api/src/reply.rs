@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 
 use futures_util::future::BoxFuture;
 use quorate_api::ApiError;
+use quorate_sorting::Order as _;
 use serde::{Deserialize, Serialize};
 
 /// The most entries of a list of keys, values, operations or streams.
@@ -26,7 +27,7 @@ impl<T> Listed<T> {
     pub fn merge(lists: Vec<Listed<T>>, order: impl Fn(&T, &T) -> Ordering) -> Listed<T> {
         let is_incomplete = lists.iter().any(|list| list.is_incomplete);
         let mut entries: Vec<T> = lists.into_iter().flat_map(|list| list.entries).collect();
-        entries.sort_by(&order);
+        entries.order_by(&order);
         entries.dedup_by(|left, right| order(left, right).is_eq());
         let is_incomplete = is_incomplete || entries.len() > MAX_LISTED;
         entries.truncate(MAX_LISTED);

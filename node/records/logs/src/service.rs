@@ -26,6 +26,7 @@ use quorate_records_api::{
     Arrived, LineApi, LinePage, LineSearch, LineSelection, Listed, MAX_LINES, MAX_PAGE_BYTES, PatternSearch,
     PendingErasure, Reply, Restored, Scanned, parse_query, query_error,
 };
+use quorate_sorting::Order as _;
 
 use crate::execute::{line_query, list_filter, metric_plan};
 use crate::message::{Aggregated, Paged, ReadQuery, Response};
@@ -301,7 +302,7 @@ impl LineApi for Logs {
             let has_more = groups.iter().any(|group| group.page.is_cut);
             let position = position(&groups, &tails);
             let mut lines: Vec<_> = groups.into_iter().flat_map(|group| group.page.lines).collect();
-            lines.sort_by_key(|(place, _)| place.key());
+            lines.order_by_key(|(place, _)| place.key());
             Ok(Arrived {
                 entries: lines.into_iter().map(|(_, entry)| entry).collect(),
                 position,

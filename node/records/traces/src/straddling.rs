@@ -12,6 +12,7 @@ use quorate_raft_log::GroupId;
 use quorate_record_groups::{Placement, mismatch, replies};
 use quorate_records_api::{MAX_SPANS_OF_TRACE, SearchPosition, SpanPosition, Trace};
 use quorate_runtime::off_worker;
+use quorate_sorting::Order as _;
 use quorate_span::{Filter, Span, Status, TraceId};
 use quorate_span_store::MAX_FURTHER_FAILED_SPANS;
 use quorate_traceql::{Found, Plan, Search, SearchResult, Source, TRACE_REACH_NS};
@@ -28,7 +29,7 @@ fn position(span: &Span) -> SpanPosition {
 
 /// The final copies, in the order of a trace.
 fn ordered(mut spans: Vec<Span>) -> Vec<Span> {
-    spans.sort_by_key(|span| (position(span), Reverse(span.duration_ns)));
+    spans.order_by_key(|span| (position(span), Reverse(span.duration_ns)));
     spans.dedup_by_key(|span| position(span));
     spans
 }

@@ -14,6 +14,7 @@ use quorate_metrics::{
 use quorate_raft_log::{TransferStats, WriterStats};
 use quorate_replica::Group;
 use quorate_runtime::{Clock as _, SystemClock};
+use quorate_sorting::Order as _;
 use quorate_storage::{ExemplarAndMetadataCounts, ShardStats, Urgency};
 use quorate_write::InvalidExtras;
 
@@ -180,7 +181,7 @@ fn limited_tenants(node: &Node) -> Vec<TenantMetrics> {
         })
     };
     let mut tenants: Vec<TenantMetrics> = known.into_iter().filter_map(of_tenant).collect();
-    tenants.sort_by_key(|tenant| Reverse(tenant.active_series.saturating_mul(1_000) / tenant.max_series));
+    tenants.order_by_key(|tenant| Reverse(tenant.active_series.saturating_mul(1_000) / tenant.max_series));
     tenants.truncate(MAX_TENANTS);
     tenants
 }

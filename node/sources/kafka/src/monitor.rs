@@ -15,6 +15,7 @@ use quorate_config::{Config, HostPort, KafkaConfig};
 use quorate_fault::mutant;
 use quorate_proto::UNREAD_SOURCE_WEIGHT;
 use quorate_runtime::next_tick;
+use quorate_sorting::Order as _;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
@@ -137,7 +138,7 @@ impl Monitor<'_> {
             })
         });
         let mut reports: Vec<_> = reports.collect();
-        reports.sort_by_key(|report| !report.is_bootstrap);
+        reports.order_by_key(|report| !report.is_bootstrap);
         reports
     }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_config::Config;
+use quorate_sorting::Order as _;
 use serde_json::Value;
 
 use crate::object::{Key, Kind, Object, text};
@@ -151,7 +152,7 @@ pub(crate) struct Demand<'a> {
 /// over the limit.
 pub(crate) fn follow_sources<'a>(demands: impl Iterator<Item = Demand<'a>>, secrets: &mut Secrets) {
     let mut demands = Vec::from_iter(demands);
-    demands.sort_by_key(|demand| demand.created);
+    demands.order_by_key(|demand| demand.created);
     let mut by_tenant: BTreeMap<&str, BTreeSet<&Source>> = BTreeMap::new();
     for demand in demands {
         let all = by_tenant.entry(demand.tenant).or_default();

@@ -16,6 +16,7 @@ use quorate_line::{DETECTED_LEVEL, Line, LineStream, SERVICE_NAME};
 use quorate_proto::{DEFAULT_TENANT, ErrorCode};
 use quorate_records_api::LineApi;
 use quorate_scrape::kubernetes::Update;
+use quorate_sorting::Order as _;
 use serde_json::Value;
 use tokio::sync::{mpsc, watch};
 use xxhash_rust::xxh3::xxh3_64;
@@ -118,7 +119,7 @@ impl Events {
                 }
             }
             // A list and a watch may both have an event, and equal lines of one request would both be stored.
-            lines.sort_by(|one, other| (one.time_ns, &one.text).cmp(&(other.time_ns, &other.text)));
+            lines.order_by(|one, other| (one.time_ns, &one.text).cmp(&(other.time_ns, &other.text)));
             lines.dedup();
             for some in lines.chunks(LINES_PER_WRITE) {
                 self.store(some).await;

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_config::Config;
 use quorate_proto::DEFAULT_TENANT;
 use quorate_scrape::Scraper;
+use quorate_sorting::Order as _;
 
 use crate::entries::{Demand, Entries, Inputs, Parsed};
 use crate::monitor::{self, Jobs, Owner};
@@ -67,7 +68,7 @@ impl Monitors {
         let mut selections = BTreeSet::new();
         // The oldest come first, so that a new monitor can't push another one over the limit.
         let mut by_age = Vec::from_iter(self.of_file.0.iter().chain(&self.of_server.0));
-        by_age.sort_by_key(|(_, entry)| &entry.created);
+        by_age.order_by_key(|(_, entry)| &entry.created);
         self.too_many.clear();
         for (key, entry) in by_age {
             let (Some(own), Some(all)) = (entry.value(), by_tenant.get_mut(entry.tenant.as_str())) else {

@@ -6,6 +6,7 @@ use std::fmt;
 use quorate_config::OperatorConfig;
 pub(crate) use quorate_scrape::kubernetes::text;
 use quorate_scrape::kubernetes::{Resource, related, trim};
+use quorate_sorting::Order as _;
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -249,6 +250,6 @@ pub(crate) fn in_turns<T>(all: impl IntoIterator<Item = T>, namespace: impl Fn(&
         *count += 1;
         ranked.push((*count, one));
     }
-    ranked.sort_by_key(|(rank, _)| *rank);
+    ranked.order_by_key(|(rank, _)| *rank);
     ranked.into_iter().map(|(_, one)| one).collect()
 }

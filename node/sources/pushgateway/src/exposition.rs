@@ -8,6 +8,7 @@ use quorate_ingest::{
     ExpositionValue, METRIC_TYPES, MetadataField, MetadataRef, TextDescription, read_exposition,
 };
 use quorate_proto::ErrorCode;
+use quorate_sorting::Order as _;
 
 use crate::group::{Families, Series, Value};
 use crate::histogram::Histogram;
@@ -109,7 +110,7 @@ impl ExpositionReader for Reader<'_> {
         let mut labels: Vec<_> = labels
             .filter(|(name, value)| !value.is_empty() && !self.key.contains_key(name))
             .collect();
-        labels.sort();
+        labels.order();
         let value = match sample.value {
             ExpositionValue::Float(value) => Value::Float(value),
             ExpositionValue::Histogram(sent) => {

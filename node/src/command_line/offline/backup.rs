@@ -14,6 +14,7 @@ use quorate_cluster::Db;
 use quorate_replica::{ShardMachine, Unflushed};
 use quorate_runtime::{Clock as _, SystemClock};
 use quorate_series::{Labels, SampleColumns};
+use quorate_sorting::Order as _;
 use quorate_storage::{MAX_CLOCK_LAG_MS, SelectLimits, Shard, Store, StoreOptions, encode_time_entry};
 use tempfile::TempDir;
 use tokio::sync::mpsc::Sender;
@@ -121,7 +122,7 @@ fn read(selection: &ShardSelection, out: &Sender<(Labels, SampleColumns)>) -> an
     for matchers in &selection.selectors {
         all.extend(shard.select(&selection.tenant, matchers, start_ms, end_ms, &UNLIMITED)?);
     }
-    all.sort_by(|one, other| one.labels.cmp(&other.labels));
+    all.order_by(|one, other| one.labels.cmp(&other.labels));
     all.dedup_by(|one, other| one.labels == other.labels);
     for series in all {
         let mut samples = SampleColumns::new();

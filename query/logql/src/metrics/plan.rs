@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use quorate_promql::value::{EvalError, EvalOptions, LimitKind, MatrixSeries, Value, VectorSample};
 use quorate_series::Labels;
+use quorate_sorting::Order as _;
 
 use super::engine::Engine;
 use super::operators::{Evaluation, Matrix, series_bytes};
@@ -121,7 +122,7 @@ impl MetricPlan {
         };
         let mut matrix = self.matrix(&self.expr, &mut partials, &evaluation, 0)?;
         if !(self.sorts && self.steps.is_instant) {
-            matrix.sort_by(|one, other| one.labels.cmp(&other.labels));
+            matrix.order_by(|one, other| one.labels.cmp(&other.labels));
         }
         if !self.steps.is_instant {
             return join_equal_series(matrix).map(Value::Matrix);
@@ -213,7 +214,7 @@ fn join_equal_series(mut matrix: Matrix) -> Result<Matrix, QueryError> {
             .drain(..)
             .zip(series.values.drain(..))
             .collect();
-        points.sort_by_key(|(time_ms, _)| *time_ms);
+        points.order_by_key(|(time_ms, _)| *time_ms);
         (series.timestamps_ms, series.values) = points.into_iter().unzip();
         if !ascends(series) {
             return Err(QueryError::Invalid(format!(

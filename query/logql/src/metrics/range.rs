@@ -7,6 +7,7 @@ use quorate_attribute::Window;
 use quorate_line::{LineFilter, Needs};
 use quorate_promql::value::MatrixSeries;
 use quorate_series::{Labels, LabelsBuilder, MatchOp};
+use quorate_sorting::Order as _;
 
 use super::aggregator::Aggregator;
 use super::operators::{Evaluation, POINT_BYTES, empty_series, series_bytes};
@@ -112,7 +113,7 @@ impl RangePlan {
             matrix = vec![evaluation.constant(self.absent_labels(), 1.0, is_absent, bytes)?];
         }
         matrix.retain(|series| !series.values.is_empty());
-        matrix.sort_by(|one, other| one.labels.cmp(&other.labels));
+        matrix.order_by(|one, other| one.labels.cmp(&other.labels));
         Ok(matrix)
     }
 

@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use quorate_attribute::Text;
+use quorate_sorting::Order as _;
 
 use super::byte_set::ByteSet;
 use super::shape::{FIXED, Shape, WORD};
@@ -78,7 +79,7 @@ fn fold_class(mut class: Vec<Variant>, share: usize) -> Vec<Variant> {
         }
     }
     // They have nothing in common.
-    class.sort_by_key(|variant| Reverse(variant.tally.lines));
+    class.order_by_key(|variant| Reverse(variant.tally.lines));
     for variant in class.iter_mut().skip(share.saturating_sub(2)) {
         cut(&mut variant.shape, 0);
     }
@@ -97,7 +98,7 @@ fn fold_families(class: &mut Vec<Variant>, words: usize, min_family: usize, shar
         .into_iter()
         .map(|(start, members)| (start.len(), members));
     let mut families = Vec::from_iter(families.filter(|(_, members)| members.len() >= min_family));
-    families.sort_by_key(|(_, members)| Reverse(members.len()));
+    families.order_by_key(|(_, members)| Reverse(members.len()));
     let mut count = class.len();
     for (length, members) in families {
         if count > share {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_attribute::Text;
 use quorate_series::quote::quote;
+use quorate_sorting::Order as _;
 
 use super::counter::Shapes;
 use super::fold::at_most;
@@ -84,7 +85,7 @@ impl Patterns {
                 example: tally.example,
             });
         let mut patterns = Vec::from_iter(patterns);
-        patterns.sort_by_key(|pattern| Reverse(pattern.lines));
+        patterns.order_by_key(|pattern| Reverse(pattern.lines));
         Patterns {
             patterns,
             is_folded: was_folded || is_folded,

@@ -6,6 +6,8 @@
 
 use std::collections::BTreeMap;
 
+use quorate_sorting::Order as _;
+
 use super::byte_set::ByteSet;
 use super::shape::{FIXED, HOLE, MERGED, Shape, Token, VALUE, WORD};
 use super::variant::{Variant, join_equal};
@@ -69,7 +71,7 @@ fn divide(table: &mut [Row<'_>], merged: &mut Vec<Variant>) {
             merged.extend(merge(rows, &columns));
             continue;
         };
-        rows.sort_by_key(|row| row.tokens[column].text);
+        rows.order_by_key(|row| row.tokens[column].text);
         let parts = rows.chunk_by_mut(|one, next| one.tokens[column].text == next.tokens[column].text);
         pending.extend(parts.map(|part| (part, columns.clone(), combinations)));
     }

@@ -1,6 +1,7 @@
 //! The lines of one service, level and shape.
 
 use quorate_attribute::Text;
+use quorate_sorting::Order as _;
 use serde::{Deserialize, Serialize};
 
 use super::shape::Shape;
@@ -111,7 +112,7 @@ impl Variant {
 
 /// Sorts variants by class and shape, and joins equal ones.
 pub(super) fn join_equal(variants: &mut Vec<Variant>) {
-    variants.sort_by(|one, other| (one.class(), &one.shape.key).cmp(&(other.class(), &other.shape.key)));
+    variants.order_by(|one, other| (one.class(), &one.shape.key).cmp(&(other.class(), &other.shape.key)));
     variants.dedup_by(|later, first| {
         let are_equal = later.class() == first.class() && later.shape.key == first.shape.key;
         if are_equal {

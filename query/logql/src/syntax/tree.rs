@@ -6,6 +6,7 @@ use memchr::memmem::Finder;
 use quorate_promql::ast::BinaryOp;
 use quorate_series::Matcher;
 use quorate_series::regex::{Replacement, Search};
+use quorate_sorting::Order as _;
 use regex_syntax::hir::Hir;
 
 use crate::template::Format;
@@ -83,7 +84,7 @@ pub(crate) fn compare_first(stages: &mut [Stage]) {
             first => !matches!(first, Stage::Parser(_) | Stage::Unpack),
         };
         if !is_in_order {
-            run[1..].sort_by_key(|stage| !matches!(stage, Stage::LabelFilter(Condition::Compare(..))));
+            run[1..].order_by_key(|stage| !matches!(stage, Stage::LabelFilter(Condition::Compare(..))));
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Patterns such as `<method> <_> took <time>`, of the parser `pattern` and the filter `|>`.
 
 use memchr::memmem::Finder;
+use quorate_sorting::Order as _;
 
 /// The name of a capture that makes no label.
 const UNNAMED: &str = "_";
@@ -62,7 +63,7 @@ impl Pattern {
     pub(crate) fn of_parser(text: &str) -> Result<Pattern, PatternError> {
         let pattern = Pattern::parse(text)?;
         let mut names: Vec<_> = pattern.names().collect();
-        names.sort();
+        names.order();
         match names.windows(2).find(|pair| pair[0] == pair[1]) {
             Some(pair) => Err(PatternError::Repeated(pair[0].clone())),
             None if names.is_empty() => Err(PatternError::NoName),

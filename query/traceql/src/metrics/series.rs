@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use quorate_attribute::{Text, ValueRef};
+use quorate_sorting::Order as _;
 use quorate_span::{Field, TraceId};
 
 use super::compare;
@@ -307,7 +308,7 @@ fn apply(filter: SampleFilter, rows: &mut [Row], steps: usize) {
     };
     let mut order = Vec::from_iter(0..rows.len());
     let keys = |row: &usize| rows[*row].labels.iter().map(tie_key);
-    order.sort_by(|left, right| keys(left).cmp(keys(right)));
+    order.order_by(|left, right| keys(left).cmp(keys(right)));
     let mut ranks = vec![0; rows.len()];
     order
         .into_iter()

@@ -5,6 +5,7 @@ use std::ops::{ControlFlow, Range};
 
 use quorate_series::labels::canonical_pairs;
 use quorate_series::{Labels, Matcher};
+use quorate_sorting::Order as _;
 use roaring::RoaringBitmap;
 use rocksdb::{DBPinnableSlice, ReadOptions};
 
@@ -288,7 +289,7 @@ impl<'a> IndexBlockReader<'a> {
         }
         // Listed values cost least, and most often leave nothing.
         let mut matchers: Vec<&Matcher> = selection.matchers.iter().collect();
-        matchers.sort_by_key(|matcher| (matcher.matches_empty(), matcher.values().is_none()));
+        matchers.order_by_key(|matcher| (matcher.matches_empty(), matcher.values().is_none()));
         for matcher in matchers {
             if positions.is_empty() {
                 break;

@@ -4,6 +4,7 @@ use hashbrown::HashMap;
 use quorate_series::Labels;
 use quorate_series::labels::{LabelPair, canonical_pairs};
 use quorate_series::varint::{put_bytes, put_u64};
+use quorate_sorting::Order as _;
 use roaring::RoaringBitmap;
 
 use super::list::IndexBlock;
@@ -141,7 +142,7 @@ impl<'l> Pairs<'l> {
                 .for_each(|pairs| put_bytes(out, pairs[0].label.name))
         });
         put(&[KIND_NAMES], &names)?;
-        by_name.sort_by_cached_key(|pairs| rows::postings_key(pairs[0].label.name, b""));
+        by_name.order_by_cached_key(|pairs| rows::postings_key(pairs[0].label.name, b""));
         let (mut entries, mut postings) = (Vec::new(), Vec::new());
         for pairs in by_name {
             let mut close = |first: LabelPair<'_>, entries: &mut Vec<u8>| {

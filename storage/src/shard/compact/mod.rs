@@ -24,6 +24,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use quorate_fault::{crash_point, mutant};
+use quorate_sorting::Order as _;
 use roaring::RoaringBitmap;
 
 use crate::disk::block::Block;
@@ -276,7 +277,7 @@ impl Shard {
         }
         meta.blocks.retain(|g| !compacted.inputs.contains(g));
         meta.blocks.extend(compacted.block);
-        meta.blocks.sort_by_key(|g| g.number);
+        meta.blocks.order_by_key(|g| g.number);
         meta.next_block = state.next_block;
         meta.tombstones.note_unaffected_of(&state.tombstones);
         let metrics = state.flushed.metrics.clone();

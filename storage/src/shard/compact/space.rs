@@ -5,6 +5,8 @@
 
 use std::sync::Arc;
 
+use quorate_sorting::Order as _;
+
 use crate::disk::flushed::{RowRange, cf};
 use crate::disk::rows::{CF_CHUNKS, CF_SERIES};
 use crate::error::StorageError;
@@ -32,7 +34,7 @@ impl Shard {
         let flushed = self.state.read().flushed.clone();
         let is_kept = |range: &&Arc<RowRange>| range.cf == family && Some(*range) != flushed.labels.as_ref();
         let mut kept: Vec<_> = flushed.ranges().filter(is_kept).collect();
-        kept.sort_by_key(|range| &range.from);
+        kept.order_by_key(|range| &range.from);
         let starts = std::iter::once(self.key.prefix()).chain(kept.iter().map(|range| range.to.clone()));
         let ends = kept
             .iter()

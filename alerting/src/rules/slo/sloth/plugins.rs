@@ -1,6 +1,7 @@
 //! The SLO plugins that are built into Sloth: the steps that make and change the rules of an SLO.
 
 use quorate_promql::parse_duration;
+use quorate_sorting::Order as _;
 use quorate_yaml::{Diagnostics, Fields, Node};
 
 use super::{Indicator, Objective, section};
@@ -100,7 +101,7 @@ impl<'a> Chain<'a> {
             name: format!("sloth-slo-{part}-{}", slo.id()),
             ..RuleGroup::default()
         });
-        self.plugins.sort_by_key(|plugin| plugin.priority);
+        self.plugins.order_by_key(|plugin| plugin.priority);
         for plugin in &self.plugins {
             if let (Step::CorrectedRatios { .. }, Indicator::Ratio(_)) = (&plugin.step, &slo.indicator) {
                 let what = format!("this plugin needs `events`, which the SLO {:?} lacks", slo.id());

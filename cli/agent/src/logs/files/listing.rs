@@ -10,6 +10,7 @@ use std::rc::Rc;
 use std::time::{Duration, SystemTime};
 
 use glob::Pattern;
+use quorate_sorting::Order as _;
 
 use crate::logs::config::AS_A_SHELL;
 
@@ -145,7 +146,7 @@ impl Listing {
                 }
             }
         }
-        found.sort();
+        found.order();
         found
     }
 

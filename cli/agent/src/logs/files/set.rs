@@ -9,6 +9,8 @@ use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
 use std::time::{Duration, Instant};
 
+use quorate_sorting::Order as _;
+
 use super::content::key_of;
 use super::copies::{self, Succession};
 use super::file::{Followed, POLL, Polled, Shared, Stream, Unsaved, report_unreadable};
@@ -228,7 +230,7 @@ impl<'a> Files<'a> {
         let inodes = self.files.values().filter_map(|file| Some(file.place.key?.inode));
         let mut survey = Survey::take(self.sources, &self.expanded, known, &HashSet::from_iter(inodes));
         let mut unknown = self.recognize(std::mem::take(&mut survey.met), &survey.listing, now);
-        unknown.sort_by_key(|met| (key_of(&met.metadata).born_ns, met.metadata.modified().ok()));
+        unknown.order_by_key(|met| (key_of(&met.metadata).born_ns, met.metadata.modified().ok()));
         let mut origins = HashSet::new();
         if !unknown.is_empty() {
             origins.extend(self.files.values().map(|file| file.place.origin.clone()));
@@ -263,7 +265,7 @@ impl<'a> Files<'a> {
             .filter_map(|(id, file)| Some((file.place.key?, *id)));
         let ids: HashMap<_, _> = ids.collect();
         // Of several links to one file, one that a glob matches counts.
-        all.sort_by_key(|met| (met.own.is_none(), met.relative.is_some()));
+        all.order_by_key(|met| (met.own.is_none(), met.relative.is_some()));
         let (mut seen, mut unknown) = (HashSet::new(), Vec::new());
         for met in all.into_iter().filter(|met| seen.insert(key_of(&met.metadata))) {
             let Some(id) = ids.get(&key_of(&met.metadata)) else {

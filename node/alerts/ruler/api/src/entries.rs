@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use quorate_alerting::notify::{Acknowledgement, DeliveryState};
 use quorate_alerting::rules::{ActiveAlert, AlertState, Rule, RuleGroup};
 use quorate_series::Labels;
+use quorate_sorting::Order as _;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -155,7 +156,7 @@ pub fn entries<'a>(groups: &'a [LoadedGroup], routed: &'a [DispatchedAlert]) -> 
 /// The most urgent alerts, the oldest first. Among equally urgent ones the names take turns, so that the storm of
 /// one rule hides no other.
 pub fn most_urgent(mut entries: Vec<Entry<'_>>, limit: usize) -> Vec<Entry<'_>> {
-    entries.sort_by_key(|entry| entry.since_ms);
+    entries.order_by_key(|entry| entry.since_ms);
     let mut turns: HashMap<(Urgency, &str), usize> = HashMap::new();
     let mut ranked = Vec::with_capacity(entries.len());
     for entry in entries {
@@ -164,13 +165,13 @@ pub fn most_urgent(mut entries: Vec<Entry<'_>>, limit: usize) -> Vec<Entry<'_>> 
         *turn += 1;
         ranked.push(((urgency, *turn), entry));
     }
-    ranked.sort_by_key(|(rank, _)| *rank);
+    ranked.order_by_key(|(rank, _)| *rank);
     ranked.into_iter().take(limit).map(|(_, entry)| entry).collect()
 }
 
 /// Firing alerts first, then by severity, then those that nobody handles, and then the newest.
 pub fn sort_by_severity(entries: &mut [Entry<'_>]) {
-    entries.sort_by_cached_key(|entry| {
+    entries.order_by_cached_key(|entry| {
         let handling = (entry.is_suppressed(), entry.acknowledgement().is_some());
         // An alert with a long `for` has been active for long when it begins to fire.
         let began_ms = entry

@@ -9,6 +9,7 @@ use quorate_alerting::notify::{
 use quorate_api::{ApiError, Grant};
 use quorate_proto::{ErrorCode, v1};
 use quorate_series::{DAY_MS, show_time_ms};
+use quorate_sorting::Order as _;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -174,7 +175,7 @@ impl OnCallState {
                 });
             }
         }
-        listed.overrides.sort_by_key(|one| one.start_ms);
+        listed.overrides.order_by_key(|one| one.start_ms);
         Ok(listed)
     }
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_cluster::meta::{META_GROUP, RULES_GROUP, is_record_group, is_shard};
 use quorate_proto::v1::Problem;
 use quorate_proto::v1::problem::{Kind, Severity};
+use quorate_sorting::Order as _;
 
 use super::facts::Facts;
 use super::problem::{self, counted, inflected, listed, sentence};
@@ -16,7 +17,7 @@ pub(super) fn leaders(facts: &Facts<'_>, up: &BTreeSet<u64>) -> BTreeMap<u32, u6
     let mut working: Vec<_> = reports.flat_map(|report| &report.replicas).collect();
     working.retain(|replica| replica.has_quorum);
     // The replica with the highest term is collected last, and so replaces the others.
-    working.sort_by_key(|replica| replica.term);
+    working.order_by_key(|replica| replica.term);
     let named = working
         .iter()
         .filter_map(|replica| Some((replica.group, replica.leader_node?)));

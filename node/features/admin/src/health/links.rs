@@ -7,6 +7,7 @@ use quorate_fault::mutant;
 use quorate_proto::v1::impaired_link::State;
 use quorate_proto::v1::problem::{Kind, Severity};
 use quorate_proto::v1::{ImpairedLink, Problem};
+use quorate_sorting::Order as _;
 
 use super::facts::Facts;
 use super::problem::{self, inflected, listed};
@@ -34,7 +35,7 @@ pub(super) fn impaired(facts: &Facts<'_>, up: &BTreeSet<u64>) -> Vec<ImpairedLin
             });
         }
     }
-    found.sort_by_key(|link| (link.from_node, link.to_node));
+    found.order_by_key(|link| (link.from_node, link.to_node));
     found
 }
 

@@ -14,6 +14,7 @@ use std::cmp::Reverse;
 
 use quorate_proto::v1::problem::Severity;
 use quorate_proto::v1::{ClusterHealth, Problem};
+use quorate_sorting::Order as _;
 
 pub(crate) use facts::Facts;
 
@@ -31,7 +32,7 @@ pub(crate) fn assess(facts: &Facts<'_>) -> ClusterHealth {
     problems.extend(nodes::problems(facts, &up, !leaderless.is_empty()));
     problems.extend(links.iter().map(links::problem));
     problems.extend(maintenance::problems(facts));
-    problems.sort_by_key(|problem| (Reverse(problem.severity()), problem.kind()));
+    problems.order_by_key(|problem| (Reverse(problem.severity()), problem.kind()));
 
     ClusterHealth {
         node: facts.own,

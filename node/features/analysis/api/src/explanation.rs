@@ -7,6 +7,7 @@ use quorate_promql::ast::{Expr, ValueType};
 use quorate_promql::{Features, check_height, parse_with};
 use quorate_proto::ErrorCode;
 use quorate_series::Labels;
+use quorate_sorting::Order as _;
 
 use crate::explain::{Explanation, Explanations};
 
@@ -95,7 +96,7 @@ pub fn explanations(
     }
     let mut all = Vec::from_iter(all);
     let size = |found: &SeriesResult| found.results[0].map_or(-1.0, f64::abs);
-    all.sort_by(|a, b| size(&b.1).total_cmp(&size(&a.1)));
+    all.order_by(|a, b| size(&b.1).total_cmp(&size(&a.1)));
     let explain = |(labels, found): &(Labels, SeriesResult)| {
         let labels = found.labels.as_ref().unwrap_or(labels).iter();
         Explanation {

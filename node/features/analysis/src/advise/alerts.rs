@@ -9,6 +9,7 @@ use quorate_api::{ApiError, RangeParams};
 use quorate_query::Value;
 use quorate_query::ast::ValueType;
 use quorate_read::Read;
+use quorate_sorting::Order as _;
 
 use super::rules::{ParsedRule, Rules};
 use super::run::{AdviceRun, COMPLETE, DAY_MS, NAME, show_second};
@@ -52,7 +53,7 @@ pub(super) fn check_firing(run: &mut AdviceRun<'_>, rules: &Rules) {
                 .map(|newest_ms| (parsed, old_ms.len(), *newest_ms)),
         );
     }
-    found.sort_by_key(|(_, alerts, _)| Reverse(*alerts));
+    found.order_by_key(|(_, alerts, _)| Reverse(*alerts));
     for (parsed, alerts, since_ms) in found.into_iter().take(run.params.limit) {
         let action = format!(
             "# Fix the cause, or change the threshold in {}. This shows what fires:\n{}",
@@ -89,7 +90,7 @@ pub(super) async fn check_never_firing(run: &mut AdviceRun<'_>, rules: &Rules) -
         }
     }
     // Those whose metrics are missing probably can't fire.
-    unfired.sort_by_key(|(parsed, _, missing): &(_, Vec<String>, Vec<String>)| {
+    unfired.order_by_key(|(parsed, _, missing): &(_, Vec<String>, Vec<String>)| {
         (missing.is_empty(), Reverse(evaluations_per_day(parsed)))
     });
     if !unfired.is_empty() && run.old_metrics().await?.is_empty() {

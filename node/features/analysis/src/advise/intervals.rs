@@ -14,6 +14,7 @@ use quorate_query::parse_selector;
 use quorate_read::Read;
 use quorate_runtime::off_worker;
 use quorate_series::SampleColumns;
+use quorate_sorting::Order as _;
 
 use super::inventory::Inventory;
 use super::rules::ParsedRule;
@@ -42,7 +43,7 @@ pub(super) async fn check(run: &mut AdviceRun<'_>, inventory: &Inventory<'_>) ->
     let longest_ms = MAX_INTERVAL_MS.min(run.lookback_ms() / INTERVALS_PER_RANGE);
     let mut jobs: Vec<Job<'_>> = sources.jobs.iter().filter_map(Job::of).collect();
     jobs.retain(|job| 2 * job.interval_ms <= longest_ms);
-    jobs.sort_by_key(|job| Reverse(job.saved_per_day()));
+    jobs.order_by_key(|job| Reverse(job.saved_per_day()));
     let (mut too_new, left_out) = (Vec::new(), jobs.len().saturating_sub(MAX_JOBS));
     for job in jobs.into_iter().take(MAX_JOBS) {
         if run.is_full(Kind::ScrapeInterval) {

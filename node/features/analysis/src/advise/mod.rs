@@ -28,6 +28,7 @@ use quorate_proto::ErrorCode;
 use quorate_query::parse::format_duration;
 use quorate_read::Usage;
 use quorate_runtime::{Bound, FairQueue, QueueOptions};
+use quorate_sorting::Order as _;
 
 use inventory::{Inventory, unreadable};
 use observed::Observed;
@@ -182,7 +183,7 @@ fn conclude(mut report: Report, unanswered: Option<ApiError>, is_late: bool) -> 
     }
     report
         .advice
-        .sort_by_key(|line| (line.kind, Reverse(line.amount)));
+        .order_by_key(|line| (line.kind, Reverse(line.amount)));
     Ok(report)
 }
 

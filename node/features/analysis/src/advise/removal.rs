@@ -6,6 +6,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use quorate_series::Labels;
+use quorate_sorting::Order as _;
 
 use super::run::NAME;
 
@@ -84,7 +85,7 @@ impl SeriesSet {
         let mut labels: Vec<_> = labels
             .filter(|(name, label)| label.values >= MIN_VALUES && accepts(name))
             .collect();
-        labels.sort_by_key(|(name, label)| (std::cmp::Reverse(label.values), *name));
+        labels.order_by_key(|(name, label)| (std::cmp::Reverse(label.values), *name));
         labels.truncate(MAX_TRIED_LABELS);
         let single = labels.chunks(1).filter_map(|one| self.without(one));
         let best = single.min_by_key(|removal| removal.left);

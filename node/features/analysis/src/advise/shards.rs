@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_analysis_api::advise::{Advice, Kind};
 use quorate_api::{ApiError, Cardinality, Overview};
+use quorate_sorting::Order as _;
 
 use super::run::{AdviceRun, HOUR_MS, selector};
 
@@ -68,7 +69,7 @@ fn hot(series: &BTreeMap<u32, u64>) -> Vec<(u32, u64, u64)> {
         (count >= MIN_SERIES && count > 2 * mean).then_some((shard, count, mean))
     });
     let mut hot: Vec<_> = hot.collect();
-    hot.sort_by_key(|(_, count, _)| std::cmp::Reverse(*count));
+    hot.order_by_key(|(_, count, _)| std::cmp::Reverse(*count));
     hot
 }
 

@@ -8,6 +8,7 @@ use quorate_api::{ApiError, parsing};
 use quorate_proto::ErrorCode;
 use quorate_ruler_api::{LoadedGroup, RulerApi, RulerRequest, RulerResponse};
 use quorate_series::{Labels, LabelsBuilder, MatchOp, Matcher};
+use quorate_sorting::Order as _;
 
 use super::meaning::NAME;
 use super::request::{Request, blocking};
@@ -133,7 +134,7 @@ pub(super) async fn find(
         choices.select_nth_unstable(MAX_NAMED);
         choices.truncate(MAX_NAMED + 1);
     }
-    choices.sort();
+    choices.order();
     let Some((chosen, others)) = choices.split_first() else {
         return Err(not_found(&groups));
     };

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use quorate_series::{CounterResetHint, Histogram, Labels, LabelsBuilder, SampleColumns};
+use quorate_sorting::Order as _;
 
 use super::grid::{Grid, usable};
 use super::meaning::NAME;
@@ -140,7 +141,7 @@ impl Family {
             resolution_ms: window_ms,
         };
         let mut signals = Vec::new();
-        self.buckets.sort_by(|a, b| a.0.total_cmp(&b.0));
+        self.buckets.order_by(|a, b| a.0.total_cmp(&b.0));
         if let [_, .., (f64::INFINITY, all)] = &self.buckets[..] {
             for rank in RANKS {
                 let values = (0..all.len()).map(|at| classic_quantile(rank, &self.buckets, at));

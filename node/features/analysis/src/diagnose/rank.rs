@@ -7,6 +7,7 @@ use std::collections::HashMap;
 
 use quorate_analysis_api::diagnose::Change;
 use quorate_series::Labels;
+use quorate_sorting::Order as _;
 
 use super::grid::Grid;
 use super::meaning::{Component, NAME, Relation};
@@ -116,7 +117,7 @@ impl Ranking {
 
     fn fold(&mut self) {
         let mut lines = std::mem::take(&mut self.lines);
-        lines.sort_by(|Line { head: a, .. }, Line { head: b, .. }| {
+        lines.order_by(|Line { head: a, .. }, Line { head: b, .. }| {
             b.score
                 .total_cmp(&a.score)
                 .then_with(|| a.signal.labels.cmp(&b.signal.labels))

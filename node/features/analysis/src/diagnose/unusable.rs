@@ -1,6 +1,7 @@
 //! Series that change to or between values from which no statistic can be computed. They are named in a warning.
 
 use quorate_series::{Labels, STALE_NAN_BITS, show_time_ms};
+use quorate_sorting::Order as _;
 
 use super::grid::{MAX_MAGNITUDE, usable};
 use super::signal::selector;
@@ -51,7 +52,7 @@ impl Unusable {
         });
         let distance = |example: &Example| example.time_ms.abs_diff(self.time_ms);
         self.nearest
-            .sort_by(|a, b| (distance(a), &a.labels).cmp(&(distance(b), &b.labels)));
+            .order_by(|a, b| (distance(a), &a.labels).cmp(&(distance(b), &b.labels)));
         self.nearest.truncate(MAX_NAMED);
     }
 

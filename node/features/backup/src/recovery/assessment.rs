@@ -11,6 +11,7 @@ use quorate_fault::mutant;
 use quorate_proto::v1::RecoveredGroup;
 use quorate_raft_log::{GroupId, LogKey, ReplicaId};
 use quorate_ring::{NodeSpec, place};
+use quorate_sorting::Order as _;
 
 use super::plan::Plan;
 use super::survey::{Placement, ReplicaSurvey, Survey};
@@ -249,7 +250,7 @@ impl<'a> Assessment<'a> {
         };
         let roster = self.roster(&survivors, groups.get(&META_GROUP));
         let mut nodes: Vec<u64> = survivors.iter().copied().collect();
-        nodes.sort_by_key(|node| *node != self.meta.node);
+        nodes.order_by_key(|node| *node != self.meta.node);
         let recovery = Recovery {
             survivors,
             groups,

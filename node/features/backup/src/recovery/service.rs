@@ -14,6 +14,7 @@ use quorate_proto::ErrorCode;
 use quorate_proto::v1::{PlanRecoveryRequest, RecoveryPlan, SurveyResponse};
 use quorate_raft_log::{GroupId, LogKey};
 use quorate_replica::RaftLog;
+use quorate_sorting::Order as _;
 
 use super::assessment::{self, Assessment, PlanError};
 use super::pending::{self, VERSION};
@@ -185,7 +186,7 @@ impl Recovery {
             .map(|bytes| framed::decode(survey::MAGIC, VERSION, bytes));
         let surveys: Result<Vec<Survey>, String> = surveys.collect();
         let mut surveys = surveys.map_err(|why| refused(format!("a survey can't be read: {why}")))?;
-        surveys.sort_by_key(|survey| survey.node);
+        surveys.order_by_key(|survey| survey.node);
         surveys.dedup_by_key(|survey| survey.node);
         let encode = |plan: &Plan| framed::encode(plan::MAGIC, VERSION, plan).map_err(internal);
         let begun = |plan: &Plan, nodes| {

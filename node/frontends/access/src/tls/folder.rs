@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use quorate_sorting::Order as _;
 use rustls::client::WebPkiServerVerifier;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
@@ -120,7 +121,7 @@ impl Loaded {
         // The fastest one first, as Go and browsers have it.
         provider
             .cipher_suites
-            .sort_by_key(|one| one.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
+            .order_by_key(|one| one.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
         let secured = Secured {
             provider: Arc::new(provider),
             roots: Arc::new(roots),

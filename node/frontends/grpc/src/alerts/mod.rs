@@ -30,6 +30,7 @@ use quorate_ruler_api::{
     DispatchedAlert, NotifySource, Precondition, RulerRequest, RulerResponse, alert_preview, silence_revision,
 };
 use quorate_runtime::{Clock as _, SystemClock, off_worker};
+use quorate_sorting::Order as _;
 use tonic::metadata::AsciiMetadataValue;
 use tonic::{Request, Response, Status};
 
@@ -499,7 +500,7 @@ impl Alerts for AlertsService {
             .map(|(name, text)| TemplateFile { name, text })
             .collect();
         // Of two templates with one name, the later file's counts: always the same one.
-        templates.sort_by(|a, b| a.name.cmp(&b.name));
+        templates.order_by(|a, b| a.name.cmp(&b.name));
         self.put_config(
             &request,
             NotifySource { text, templates },

@@ -4,6 +4,7 @@ use quorate_alerting::notify::{DeliveryState, all_match, parse_matchers};
 use quorate_api::ApiError;
 use quorate_proto::v1::{self, AlertCounts, AlertStatus, SearchAlertsRequest};
 use quorate_ruler_api::DispatchedAlert;
+use quorate_sorting::Order as _;
 
 use super::bad;
 
@@ -58,7 +59,7 @@ pub(super) fn search(
         }
         found.push((rank, alert));
     }
-    found.sort_by(|(rank, one), (other_rank, other)| {
+    found.order_by(|(rank, one), (other_rank, other)| {
         let (one, other) = (&one.alert.labels, &other.alert.labels);
         let by_name = || one.get("alertname").cmp(&other.get("alertname"));
         rank.cmp(other_rank)

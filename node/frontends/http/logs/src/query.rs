@@ -13,6 +13,7 @@ use quorate_logql::{Query, Times};
 use quorate_promql::value::Value;
 use quorate_records_api::LineSearch;
 use quorate_runtime::off_worker;
+use quorate_sorting::Order as _;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -164,7 +165,7 @@ fn keep_largest(value: &mut Value) -> Option<String> {
         return None;
     }
     let mut sums = Vec::from_iter(series.drain(..).map(|one| (one.values.iter().sum::<f64>(), one)));
-    sums.sort_by(|one, other| other.0.total_cmp(&one.0));
+    sums.order_by(|one, other| other.0.total_cmp(&one.0));
     *series = sums
         .into_iter()
         .take(MAX_DRILLDOWN_SERIES)

@@ -17,6 +17,7 @@ use quorate_promql::value::{MatrixSeries, Value};
 use quorate_records_api::{LineSelection, Scanned};
 use quorate_series::quote::quote;
 use quorate_series::{Labels, Matcher};
+use quorate_sorting::Order as _;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -288,7 +289,7 @@ fn largest_first(series: &[MatrixSeries], is_by_name: bool) -> Vec<(LabelSet<'_>
         }
     }
     let mut sums = Vec::from_iter(sums);
-    sums.sort_by_cached_key(|(_, bytes)| std::cmp::Reverse(bytes.values().sum::<u64>()));
+    sums.order_by_cached_key(|(_, bytes)| std::cmp::Reverse(bytes.values().sum::<u64>()));
     sums
 }
 

@@ -2,6 +2,7 @@
 
 use http::header::{ACCEPT, CONTENT_TYPE, VARY};
 use http::{HeaderMap, HeaderValue};
+use quorate_sorting::Order as _;
 
 use super::escape::Escaping;
 
@@ -75,7 +76,7 @@ impl Wanted {
             .map(|offer| (weight(offer), offer))
             .filter(|(weight, _)| *weight > 0.0)
             .collect();
-        offers.sort_by(|(a, _), (b, _)| b.total_cmp(a));
+        offers.order_by(|(a, _), (b, _)| b.total_cmp(a));
         let mut wanted = Wanted {
             format: Format::Text,
             escaping: Escaping::Underscores,

@@ -9,6 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use quorate_attribute::{Attribute, SERVICE_NAME, Stream, Value, find};
 use quorate_records_api::Trace;
 use quorate_records_api::warnings::trace_warning;
+use quorate_sorting::Order as _;
 use quorate_span::{Event, Kind, Span, SpanId, Status, TraceId};
 use serde::{Serialize, Serializer};
 use serde_json::{Value as Json, json};
@@ -53,7 +54,7 @@ fn processes(spans: &[Span]) -> (Vec<Arc<Stream>>, Vec<usize>) {
 fn process(stream: &Stream) -> Json {
     let others = stream.resource.iter().filter(|one| &*one.key != SERVICE_NAME);
     let mut others: Vec<_> = others.collect();
-    others.sort_by_key(|one| &one.key);
+    others.order_by_key(|one| &one.key);
     json!({"serviceName": stream.service(), "tags": Vec::from_iter(others.into_iter().map(Tag::of))})
 }
 

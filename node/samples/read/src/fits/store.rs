@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use quorate_query::source::FIT_BYTES;
 use quorate_series::Labels;
+use quorate_sorting::Order as _;
 use quorate_statistics::fit::{Fit, Model};
 use quorate_statistics::history::{HISTORY, HOUR};
 
@@ -181,7 +182,7 @@ impl Store {
             .filter(|(key, _)| !keys.contains(key))
             .collect();
         let is_idle = |allocation: &Allocation| now.duration_since(allocation.used) >= IDLE;
-        candidates.sort_by_key(|(key, allocation)| {
+        candidates.order_by_key(|(key, allocation)| {
             (
                 allocation.is_pinned,
                 allocation.is_pinned && !is_idle(allocation),

@@ -7,6 +7,7 @@ use quorate_api::{
     ApiError, Caller, ExemplarParams, MetadataParams, QueryCost, QueryResponse, ReadOptions, Reserved,
 };
 use quorate_series::{Metadata, SeriesExemplars};
+use quorate_sorting::Order as _;
 use tokio::runtime::Handle;
 
 use super::Queries;
@@ -37,7 +38,7 @@ pub(super) async fn exemplars(
     let shards = touched.into_iter().collect();
     let mut response = read(queries, caller, params.read, shards, query).await?;
     let mut series = std::mem::take(&mut response.value.exemplars);
-    series.sort_by(|a, b| a.labels.cmp(&b.labels));
+    series.order_by(|a, b| a.labels.cmp(&b.labels));
     Ok(of(response, series))
 }
 

@@ -9,6 +9,7 @@ use quorate_api::{ApiError, BytesInFlight, Charge};
 use quorate_ingest::decompress_snappy;
 use quorate_proto::ErrorCode;
 use quorate_runtime::Encoding;
+use quorate_sorting::Order as _;
 
 use super::wire::{Reader, known_epoch, malformed};
 
@@ -50,7 +51,7 @@ struct RecordBatch<'a> {
 
 impl Records {
     pub(super) fn new(bytes: Bytes, mut aborted: Vec<(i64, i64)>) -> Records {
-        aborted.sort_by_key(|(_, offset)| *offset);
+        aborted.order_by_key(|(_, offset)| *offset);
         Records { bytes, aborted }
     }
 

@@ -5,6 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use quorate_series::Labels;
+use quorate_sorting::Order as _;
 use quorate_yaml::Fields;
 use simple_dns::rdata::RData;
 use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE};
@@ -98,7 +99,7 @@ impl Dns {
                     }
                 }
                 // Servers rotate their answers.
-                targets.sort();
+                targets.order();
             }
             discoverer
                 .publish_and_wait(targets.concat(), problem, self.every)

@@ -6,6 +6,7 @@ use std::collections::{BTreeSet, HashMap};
 use quorate_analysis_api::diagnose::Change;
 use quorate_logql::LinePattern;
 use quorate_series::Labels;
+use quorate_sorting::Order as _;
 
 use super::level::{is_serious, is_verbose};
 use super::rise::{History, MIN_DEVIATIONS, Rise, first_step, service_of};
@@ -161,13 +162,13 @@ pub(super) fn candidates<'a>(history: &History<'a>, clues: &Clues) -> Vec<Candid
         Some(one)
     };
     let mut all = Vec::from_iter(history.patterns.iter().filter_map(candidate));
-    all.sort_by(|one, other| other.score.total_cmp(&one.score));
+    all.order_by(|one, other| other.score.total_cmp(&one.score));
     all.truncate(MAX_CANDIDATES);
     for one in &mut all {
         one.counts = history.counts(one.pattern);
     }
     weigh_services(&mut all, clues);
-    all.sort_by(|one, other| other.score.total_cmp(&one.score));
+    all.order_by(|one, other| other.score.total_cmp(&one.score));
     all
 }
 

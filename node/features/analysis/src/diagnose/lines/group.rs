@@ -1,5 +1,6 @@
 //! Folds the echoes of one cause, and the lines of one start, into the pattern that is likeliest to explain them.
 
+use quorate_sorting::Order as _;
 use quorate_statistics::correlation::{Moments, Samples};
 
 use super::candidate::{Candidate, SLACK_STEPS};
@@ -17,7 +18,7 @@ const BURST_WEIGHT: f64 = 0.8;
 /// The groups, the likeliest cause first. Each begins with the pattern that stands for it.
 pub(super) fn group(mut candidates: Vec<Candidate<'_>>, step_ms: i64) -> Vec<Vec<Candidate<'_>>> {
     // A cause is logged before its echoes.
-    candidates.sort_by_key(|one| (one.is_symptom, one.is_shared, one.onset_ms, one.pattern.first_ns));
+    candidates.order_by_key(|one| (one.is_symptom, one.is_shared, one.onset_ms, one.pattern.first_ns));
     let is_in_burst = |one| {
         candidates
             .iter()
@@ -42,7 +43,7 @@ pub(super) fn group(mut candidates: Vec<Candidate<'_>>, step_ms: i64) -> Vec<Vec
             }
         }
     }
-    groups.sort_by(|one, other| other[0].score.total_cmp(&one[0].score));
+    groups.order_by(|one, other| other[0].score.total_cmp(&one[0].score));
     groups
 }
 

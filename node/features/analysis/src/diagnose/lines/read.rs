@@ -10,6 +10,7 @@ use quorate_proto::ErrorCode;
 use quorate_query::value::Value;
 use quorate_records_api::{LineApi, PatternSearch};
 use quorate_series::quote::quote;
+use quorate_sorting::Order as _;
 
 use super::level::is_serious;
 use crate::diagnose::grid::Grid;
@@ -151,7 +152,7 @@ async fn volumes(
 /// the largest services instead, and their errors and warnings last.
 fn query_within(mut volumes: Vec<Volume>, max_lines: f64, warnings: &mut Vec<String>) -> String {
     let cost = |volume: &Volume| volume.lines / if is_serious(&volume.level) { 10.0 } else { 1.0 };
-    volumes.sort_by(|one, other| cost(other).total_cmp(&cost(one)));
+    volumes.order_by(|one, other| cost(other).total_cmp(&cost(one)));
     let (mut query, mut left, mut names) = (ALL_STREAMS.to_owned(), total(&volumes), Vec::new());
     for Volume {
         service,

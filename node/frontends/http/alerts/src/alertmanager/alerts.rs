@@ -12,6 +12,7 @@ use quorate_http_server::response::to_json;
 use quorate_ruler_api::{DispatchedAlert, RulerRequest};
 use quorate_runtime::off_worker;
 use quorate_series::Matcher;
+use quorate_sorting::Order as _;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -155,7 +156,7 @@ async fn list(
 
 pub(crate) async fn alerts(State(app): State<App>, request: Request) -> Response {
     let show = |_: &Filter, mut alerts: Vec<DispatchedAlert>, now_ms| {
-        alerts.sort_by_cached_key(|routed| routed.alert.fingerprint());
+        alerts.order_by_cached_key(|routed| routed.alert.fingerprint());
         to_json(&List(alerts.iter().map(|routed| show_alert(routed, &[], now_ms))))
     };
     respond(list(&app, request, show).await)

@@ -15,6 +15,7 @@ use quorate_http_server::response::to_json;
 use quorate_http_server::routes::schema::Schema::{self, Boolean, Named, Object, Text};
 use quorate_ruler_api::{RulerRequest, RulerResponse, silence_revision};
 use quorate_runtime::off_worker;
+use quorate_sorting::Order as _;
 use schemars::{JsonSchema, SchemaGenerator, json_schema};
 use serde::Serialize;
 use serde_json::json;
@@ -110,7 +111,7 @@ fn show_all(params: &Params, silences: &BTreeMap<String, Silence>, now_ms: i64) 
     });
     let mut wanted: Vec<_> = wanted.collect();
     // As in Alertmanager: what ends next, then what begins next, then what has ended last.
-    wanted.sort_by_key(|(_, silence)| match silence.state(now_ms) {
+    wanted.order_by_key(|(_, silence)| match silence.state(now_ms) {
         SilenceState::Active => (0, silence.ends_at_ms),
         SilenceState::Pending => (1, silence.starts_at_ms),
         SilenceState::Expired => (2, silence.ends_at_ms.saturating_neg()),

@@ -16,6 +16,7 @@ use quorate_proto::ErrorCode;
 use quorate_ruler_api::EvaluationSettings;
 use quorate_runtime::off_worker;
 use quorate_series::{DAY_MS, show_time_ms};
+use quorate_sorting::Order as _;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -154,9 +155,9 @@ pub(crate) async fn preview(State(app): State<App>, request: Request) -> JsonRes
             periods.len(),
             periods.iter().filter(|period| has_fired(period)).count(),
         );
-        periods.sort_by_key(|period| (!has_fired(period), period.alert.active_at_ms));
+        periods.order_by_key(|period| (!has_fired(period), period.alert.active_at_ms));
         periods.truncate(MAX_LISTED);
-        periods.sort_by_key(|period| period.alert.active_at_ms);
+        periods.order_by_key(|period| period.alert.active_at_ms);
         let alerts = periods.iter().map(|period| PreviewedAlert {
             labels: LabelSet(&period.alert.labels),
             active_at: Time(period.alert.active_at_ms),

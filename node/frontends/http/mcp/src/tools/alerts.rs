@@ -14,6 +14,7 @@ use quorate_proto::ErrorCode;
 use quorate_ruler_api::entries::{Entry, entries, most_urgent};
 use quorate_ruler_api::{LoadedGroup, LoadedRule, RulerRequest, RulerResponse};
 use quorate_runtime::off_worker;
+use quorate_sorting::Order as _;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -127,7 +128,7 @@ fn alerts_report(
                 .or_default() += 1;
         }
         let mut counts = Vec::from_iter(counts);
-        counts.sort_by_key(|(_, count)| Reverse(*count));
+        counts.order_by_key(|(_, count)| Reverse(*count));
         let list = List::new("count_by_name", MAX_NAMES, "They are the most frequent.");
         report.list(
             list.within_percent(20),
@@ -193,7 +194,7 @@ impl Arguments for ListRules {
                     &[&rule.name, &loaded.group.name, &loaded.namespace, &rule.expr].map(String::as_str),
                 )
             }));
-            found.sort_by_key(|(_, _, state)| state.last_error.is_empty());
+            found.order_by_key(|(_, _, state)| state.last_error.is_empty());
             let mut report = Report::default();
             let list = List::new("rules", self.limit, "Narrow it with `search`, or raise `limit`.");
             report.list(
@@ -254,7 +255,7 @@ impl Arguments for ListSilences {
                 let texts = matchers.chain([*id, &silence.created_by, &silence.comment]);
                 words.are_in(&Vec::from_iter(texts.map(String::as_str)))
             }));
-            found.sort_by_key(|(_, silence)| {
+            found.order_by_key(|(_, silence)| {
                 let state = silence.state(call.now_ms);
                 (
                     state == SilenceState::Expired,

@@ -3,6 +3,7 @@
 use quorate_config::duration::format_ms;
 use quorate_promql::value::{MatrixSeries, Value as QueryValue, VectorSample};
 use quorate_runtime::off_worker;
+use quorate_sorting::Order as _;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -107,7 +108,7 @@ fn write_matrix(
         (Order::Lowest, Some([min, _])) => one.values[*min],
         (_, None) => f64::INFINITY,
     };
-    ranked.sort_by(|one, other| rank(one).total_cmp(&rank(other)));
+    ranked.order_by(|one, other| rank(one).total_cmp(&rank(other)));
     if series.iter().any(|one| !one.histograms.is_empty()) {
         report.note(HISTOGRAMS);
     }

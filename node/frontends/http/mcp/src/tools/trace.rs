@@ -11,6 +11,7 @@ use quorate_records_api::NS_PER_MS;
 use quorate_records_api::Trace;
 use quorate_records_api::warnings::trace_warning;
 use quorate_runtime::off_worker;
+use quorate_sorting::Order as _;
 use quorate_span::{Event, IdError, Span, SpanId, Status, TraceId, separate_shared_ids};
 use quorate_traceql::summarize;
 use schemars::JsonSchema;
@@ -130,7 +131,7 @@ impl<'a> Tree<'a> {
             }
         }
         for siblings in children.values_mut() {
-            siblings.sort_by_key(|span| span.start_ns);
+            siblings.order_by_key(|span| span.start_ns);
         }
         Tree {
             spans,
@@ -157,7 +158,7 @@ impl<'a> Tree<'a> {
         let mut timed = Vec::from_iter(self.spans.iter().map(|span| (span, self.self_ns(span))));
         // An error usually passes up through the callers, so those without a failed child say the most.
         let mut failed = Vec::from_iter(self.spans.iter().filter(|span| has_failed(span)));
-        failed.sort_by_cached_key(|span| self.children(span).iter().any(|child| has_failed(child)));
+        failed.order_by_cached_key(|span| self.children(span).iter().any(|child| has_failed(child)));
         // Operations take turns, so that a thousand equal errors hide no other.
         let mut turns = HashMap::<(&str, &str), usize>::new();
         let mut failed = Vec::from_iter(failed.into_iter().map(|span| {
@@ -165,7 +166,7 @@ impl<'a> Tree<'a> {
             *turn += 1;
             (*turn, span)
         }));
-        failed.sort_by_key(|(turn, _)| *turn);
+        failed.order_by_key(|(turn, _)| *turn);
         let advice = "Operations take turns in it. Raise `limit`, or select others with search_traces.";
         let list = List::new("failed_spans", limit, advice).within_percent(55);
         report.list(list, failed.into_iter().map(|(_, span)| self.failure(span)));
@@ -179,7 +180,7 @@ impl<'a> Tree<'a> {
         }
         if self.spans.len() > limit {
             let mut operations = Vec::from_iter(operations);
-            operations.sort_by_key(|(_, operation)| Reverse(operation.self_ns));
+            operations.order_by_key(|(_, operation)| Reverse(operation.self_ns));
             let items = operations.into_iter().map(|((service, name), Operation { spans, errors, self_ns })| {
                 json!({"service": service, "name": name, "spans": spans, "errors": errors, "self_ms": milliseconds(self_ns)})
             });
@@ -187,7 +188,7 @@ impl<'a> Tree<'a> {
             report.list(list.within_percent(30), items);
         }
 
-        timed.sort_by_key(|(_, self_ns)| Reverse(*self_ns));
+        timed.order_by_key(|(_, self_ns)| Reverse(*self_ns));
         let list = List::new(
             "slowest_spans",
             limit,
@@ -202,7 +203,7 @@ impl<'a> Tree<'a> {
         report.field("attributes", attributes(&span.attributes));
         report.field("resource", attributes(&span.stream.resource));
         let mut events = Vec::from_iter(&span.events);
-        events.sort_by_key(|event| &*event.name != EXCEPTION);
+        events.order_by_key(|event| &*event.name != EXCEPTION);
         report.list(
             list("events").within_percent(60),
             events.into_iter().map(|event| self.event(event)),
@@ -213,7 +214,7 @@ impl<'a> Tree<'a> {
             .map(|link| json!({"trace_id": link.trace_id.to_string(), "span_id": link.span_id.to_string()}));
         report.list(list("links").within_percent(30), links);
         let mut children = self.children(span).to_vec();
-        children.sort_by_key(|child| (!has_failed(child), Reverse(child.duration_ns)));
+        children.order_by_key(|child| (!has_failed(child), Reverse(child.duration_ns)));
         let list = List::new(
             "children",
             limit,

@@ -15,6 +15,7 @@ use quorate_http_server::app::App;
 use quorate_http_server::formats::{Format, Wanted};
 use quorate_http_server::response::refused;
 use quorate_http_server::{body, query_call};
+use quorate_sorting::Order as _;
 
 use super::federate::newest::{Newest, name_of, newest};
 
@@ -64,6 +65,6 @@ async fn latest(app: &App, request: Request) -> Result<Vec<Newest>, ApiError> {
     };
     let answer = call.apis.query.raw(call.caller, params).await?;
     let mut found: Vec<Newest> = answer.value.into_iter().filter_map(newest).collect();
-    found.sort_by(|a, b| (name_of(&a.labels), &a.labels).cmp(&(name_of(&b.labels), &b.labels)));
+    found.order_by(|a, b| (name_of(&a.labels), &a.labels).cmp(&(name_of(&b.labels), &b.labels)));
     Ok(found)
 }

@@ -8,6 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use quorate_series::Labels;
+use quorate_sorting::Order as _;
 use quorate_statistics::fit::{Fit, Fitted, Model};
 use quorate_statistics::history::{HISTORY, MIN_VALUES, POINT_MS, RECENT, end_at, point_at};
 
@@ -135,7 +136,7 @@ impl<'a> Observed<'a> {
     }
 
     fn into_sorted(mut self) -> (Vec<Labels>, Vec<Packed<'a>>) {
-        self.series.sort_by(|one, other| one.0.cmp(&other.0));
+        self.series.order_by(|one, other| one.0.cmp(&other.0));
         self.series.into_iter().unzip()
     }
 }

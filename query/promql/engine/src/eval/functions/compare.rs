@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use quorate_series::Labels;
+use quorate_sorting::Order as _;
 use quorate_statistics::correlation::{Moments, Samples};
 use quorate_statistics::outliers::{self, MAX_PEERS, MIN_SERIES, Shape};
 
@@ -79,7 +80,7 @@ pub(super) fn outliers<'q>(
     let mut columns = columns.collect::<Result<Vec<_>, _>>()?;
     // The order decides which series are sampled, so it must not depend on the other steps.
     let mut order: Vec<usize> = (0..all.len()).collect();
-    order.sort_by_key(|series| &input.labels[*series]);
+    order.order_by_key(|series| &input.labels[*series]);
     let mut is_complete = true;
     for step in 0..grid.count {
         let (start_ms, end_ms) = input.bounds_ms(grid.time_ms(step));

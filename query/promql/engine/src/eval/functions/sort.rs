@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 
 use quorate_series::Labels;
+use quorate_sorting::Order as _;
 
 use super::labels::text_of;
 use super::natural_order;
@@ -95,7 +96,7 @@ fn reorder<'q>(
         Cell::Number(value) => *value,
         Cell::Histogram(_) => f64::NAN,
     };
-    samples.sort_by(|(a, of_a, _), (b, of_b, _)| compare((a, value_of(of_a)), (b, value_of(of_b))));
+    samples.order_by(|(a, of_a, _), (b, of_b, _)| compare((a, value_of(of_a)), (b, value_of(of_b))));
     let mut columns = Vec::with_capacity(samples.len());
     let mut labels = Vec::with_capacity(samples.len());
     for (set, cell, loses_metadata) in samples {

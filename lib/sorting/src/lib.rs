@@ -1,0 +1,99 @@
+//! A stable sort that is compiled once.
+//!
+//! Each call of the standard library's `sort` adds its own copy of the algorithm to the program, about 7 kB, and the time
+//! to compile it. The methods here give the same results, and take longer by an indirect call for each comparison. Use
+//! them unless a profile shows the sort, as it does for samples, labels and the results of queries.
+
+use std::cmp::Ordering;
+
+/// The stable sorts of a slice, under other names.
+pub trait Order<T> {
+    /// Like [`slice::sort`].
+    fn order(&mut self)
+    where
+        T: Ord;
+
+    /// Like [`slice::sort_by`].
+    fn order_by(&mut self, compare: impl FnMut(&T, &T) -> Ordering);
+
+    /// Like [`slice::sort_by_key`].
+    fn order_by_key<K: Ord>(&mut self, key: impl FnMut(&T) -> K);
+
+    /// Like [`slice::sort_by_cached_key`].
+    fn order_by_cached_key<K: Ord>(&mut self, key: impl FnMut(&T) -> K);
+}
+
+impl<T> Order<T> for [T] {
+    fn order(&mut self)
+    where
+        T: Ord,
+    {
+        self.order_by(T::cmp);
+    }
+
+    fn order_by(&mut self, mut compare: impl FnMut(&T, &T) -> Ordering) {
+        let indexes = sorted_indexes(self.len(), &mut |left, right| compare(&self[left], &self[right]));
+        permute(indexes, &mut |left, right| self.swap(left, right));
+    }
+
+    fn order_by_key<K: Ord>(&mut self, mut key: impl FnMut(&T) -> K) {
+        self.order_by(|left, right| key(left).cmp(&key(right)));
+    }
+
+    fn order_by_cached_key<K: Ord>(&mut self, key: impl FnMut(&T) -> K) {
+        if self.len() < 2 {
+            return;
+        }
+        let keys: Vec<K> = self.iter().map(key).collect();
+        let indexes = sorted_indexes(keys.len(), &mut |left, right| keys[left].cmp(&keys[right]));
+        permute(indexes, &mut |left, right| self.swap(left, right));
+    }
+}
+
+/// The indexes of `count` elements, in the order of the elements.
+#[inline(never)]
+fn sorted_indexes(count: usize, compare: &mut dyn FnMut(usize, usize) -> Ordering) -> Vec<usize> {
+    let mut indexes = Vec::from_iter(0..count);
+    indexes.sort_by(|left, right| compare(*left, *right));
+    indexes
+}
+
+/// Moves the element at `sources[index]` to `index`, for each index.
+#[inline(never)]
+fn permute(mut sources: Vec<usize>, swap: &mut dyn FnMut(usize, usize)) {
+    for start in 0..sources.len() {
+        // Each swap puts one element of a cycle in its place, and passes the cycle's first element on.
+        let mut index = start;
+        while sources[index] != start {
+            let source = sources[index];
+            swap(index, source);
+            sources[index] = index;
+            index = source;
+        }
+        sources[index] = index;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        /// The keys repeat, so the values show whether equal elements keep their order.
+        #[test]
+        fn each_method_agrees_with_the_standard_library(pairs in prop::collection::vec((0..8u8, any::<u16>()), 0..100)) {
+            let sorted = |sort: fn(&mut [(u8, u16)])| {
+                let mut copy = pairs.clone();
+                sort(&mut copy);
+                copy
+            };
+            let by_key = sorted(|pairs| pairs.sort_by_key(|pair| pair.0));
+            prop_assert_eq!(&sorted(|pairs| pairs.order_by(|left, right| left.0.cmp(&right.0))), &by_key);
+            prop_assert_eq!(&sorted(|pairs| pairs.order_by_key(|pair| pair.0)), &by_key);
+            prop_assert_eq!(&sorted(|pairs| pairs.order_by_cached_key(|pair| pair.0)), &by_key);
+            prop_assert_eq!(sorted(|pairs| pairs.order()), sorted(|pairs| pairs.sort()));
+        }
+    }
+}
