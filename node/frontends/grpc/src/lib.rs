@@ -52,6 +52,7 @@ use quorate_proto::v1::streaming_query_server::{StreamingQuery, StreamingQuerySe
 use quorate_proto::v1::traces_server::{Traces, TracesServer};
 use quorate_runtime::Clock;
 use tonic::codec::CompressionEncoding::Gzip;
+use tonic::service::Routes;
 
 pub use admission::{Admission, Admitted};
 pub use gate::{Inside, PublicGate};
@@ -80,6 +81,22 @@ pub struct Frontend {
 }
 
 impl Frontend {
+    /// Adds the services that carry samples, spans and lines to `routes`.
+    ///
+    /// Messages are decoded and encoded by code of the crate that adds their service. This crate is optimised, and the
+    /// server's, which adds the services of the administration, is not.
+    pub fn add_data_services(&self, routes: Routes, max_write_bytes: usize) -> Routes {
+        routes
+            .add_service(self.write(max_write_bytes))
+            .add_service(self.otlp())
+            .add_service(self.otlp_traces())
+            .add_service(self.otlp_logs())
+            .add_service(self.query())
+            .add_service(self.streaming_query())
+            .add_service(self.traces())
+            .add_service(self.logs())
+    }
+
     /// `quorate.v1.Write`.
     pub fn write(&self, max_message_bytes: usize) -> WriteService {
         WriteService {

@@ -17,7 +17,7 @@ use quorate_proto::v1::{InviteRequest, InviteResponse};
 use quorate_proto::{ErrorCode, status};
 use tonic::{Request, Response, Status};
 
-use super::cells::Cells;
+use super::Cells;
 
 /// The largest request of a node that joins or looks for a member. Anybody may send one.
 pub(super) const MAX_REQUEST_BYTES: usize = 4 << 10;

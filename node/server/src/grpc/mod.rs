@@ -1,23 +1,21 @@
 //! The gRPC services: the public ones beside those for peers.
 
-mod cells;
 #[cfg(test)]
 mod formation_tests;
 #[cfg(test)]
 mod guard_tests;
 mod join;
-mod peer;
 #[cfg(test)]
 mod relay_tests;
 
 use anyhow::Context as _;
 use quorate_access::GrpcPort;
 use quorate_cluster::MAX_MESSAGE_BYTES;
+use quorate_peer::add_peer_service;
 use quorate_proto::FILE_DESCRIPTOR_SET;
 use quorate_proto::internal::certificates_server::CertificatesServer;
 use quorate_proto::internal::join_server::JoinServer;
 use quorate_proto::internal::locator_server::LocatorServer;
-use quorate_proto::internal::peer_server::PeerServer;
 use quorate_proto::internal::relay_server::RelayServer;
 use quorate_proto::v1::invitations_server::InvitationsServer;
 use quorate_transport::{RaftService, RelayService};
@@ -25,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::codec::CompressionEncoding::Gzip;
 use tonic::service::Routes;
 
-pub use cells::{Cells, ForPeers};
+pub use quorate_peer::{Cells, ForPeers};
 pub(crate) use quorate_transport::connect;
 
 /// Serves every service on `port` until cancelled.
@@ -44,19 +42,14 @@ pub async fn serve(port: GrpcPort, cells: Cells, stop: CancellationToken) -> any
         log: cells.log.clone(),
         gate: cells.gate.clone(),
     };
-    let peer = peer::PeerService { cells: cells.clone() };
-    let peer = PeerServer::new(peer)
-        .max_decoding_message_size(MAX_MESSAGE_BYTES)
-        .max_encoding_message_size(MAX_MESSAGE_BYTES);
     let joining = join::JoinService {
         cells: cells.clone(),
         tls: port.tls().clone(),
     };
-    let public = cells.public;
+    let public = cells.public.clone();
     let routes = Routes::new(health_service.accept_compressed(Gzip))
         .add_service(reflection_v1.accept_compressed(Gzip))
         .add_service(reflection_v1alpha.accept_compressed(Gzip))
-        .add_service(peer)
         .add_service(RelayServer::new(RelayService::new(
             cells.peers.clone(),
             cells.relays,
@@ -65,22 +58,16 @@ pub async fn serve(port: GrpcPort, cells: Cells, stop: CancellationToken) -> any
         .add_service(LocatorServer::new(joining.clone()).max_decoding_message_size(join::MAX_REQUEST_BYTES))
         .add_service(CertificatesServer::new(joining.clone()))
         .add_service(InvitationsServer::new(joining).accept_compressed(Gzip))
-        .add_service(public.write(MAX_MESSAGE_BYTES))
-        .add_service(public.otlp())
-        .add_service(public.otlp_traces())
-        .add_service(public.otlp_logs())
-        .add_service(public.query())
-        .add_service(public.streaming_query())
         .add_service(public.cluster())
         .add_service(public.membership())
         .add_service(public.backups())
         .add_service(public.recovery())
         .add_service(public.alerts())
         .add_service(public.scrape())
-        .add_service(public.traces())
-        .add_service(public.logs())
         .add_service(public.dashboards())
         .add_service(public.cleaning());
+    let routes = public.add_data_services(routes, MAX_MESSAGE_BYTES);
+    let routes = add_peer_service(routes, cells.clone());
     let admission = quorate_transport::AdmissionLayer::new(quorate_grpc::Admission(cells.access));
     let server = quorate_transport::serve(port, raft, routes, admission, stop);
     tokio::select! {

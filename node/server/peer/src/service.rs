@@ -7,8 +7,10 @@ use std::time::Duration;
 use futures_util::Stream;
 use quorate_admin::{own_refusals, report_to_proto};
 use quorate_cluster::meta::{Command, META_GROUP, Reply, decode_command, encode_reply};
-use quorate_cluster::{Peers, check_replacement, note_greeting, propose_error, serve_hello};
-use quorate_proto::internal::peer_server::Peer;
+use quorate_cluster::{
+    MAX_MESSAGE_BYTES, Peers, check_replacement, note_greeting, propose_error, serve_hello,
+};
+use quorate_proto::internal::peer_server::{Peer, PeerServer};
 use quorate_proto::internal::{
     CleanTombstonesRequest, CleanTombstonesResponse, DeleteExpiredRequest, DeleteExpiredResponse,
     EvaluatePartRequest, EvaluatePartResponse, ForwardRequest, ForwardResponse, FoundRequest, FoundResponse,
@@ -25,17 +27,25 @@ use quorate_write::serve_forwards;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataMap;
+use tonic::service::Routes;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::cells::{Cells, ForPeers};
+use crate::cells::{Cells, ForPeers};
 
 /// Messages of a shard read that wait for a slow peer.
 const READ_QUEUE: usize = 4;
 
-/// The service.
-pub(super) struct PeerService {
+/// Adds the service to `routes`. Its messages are decoded and encoded by code of the crate that adds it.
+pub fn add_peer_service(routes: Routes, cells: Cells) -> Routes {
+    let server = PeerServer::new(PeerService { cells })
+        .max_decoding_message_size(MAX_MESSAGE_BYTES)
+        .max_encoding_message_size(MAX_MESSAGE_BYTES);
+    routes.add_service(server)
+}
+
+struct PeerService {
     /// The node, as far as it is up.
-    pub cells: Cells,
+    cells: Cells,
 }
 
 impl PeerService {

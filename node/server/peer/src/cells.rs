@@ -18,17 +18,28 @@ use tonic::Status;
 
 /// The parts of a node that answer other nodes.
 pub struct ForPeers {
-    pub(crate) view: Arc<CurrentView>,
-    pub(crate) meta: MetaReplica,
-    pub(crate) invitations: Invitations,
-    pub(crate) planner: Arc<Planner>,
-    pub(crate) leaders: Arc<Leaders>,
-    pub(crate) batchers: Arc<Batchers>,
-    pub(crate) commands: Arc<ShardCommands>,
-    pub(crate) reader: Arc<Reader>,
-    pub(crate) groups: GroupServer,
-    pub(crate) scraping: Arc<Scraping>,
-    pub(crate) reports: Arc<Reports>,
+    /// The cluster as this node knows it.
+    pub view: Arc<CurrentView>,
+    /// This node's replica of the meta group.
+    pub meta: MetaReplica,
+    /// Lets new nodes join.
+    pub invitations: Invitations,
+    /// Plans moves, and knows what the replicas here use.
+    pub planner: Arc<Planner>,
+    /// Who leads each group.
+    pub leaders: Arc<Leaders>,
+    /// Collect forwarded samples into entries.
+    pub batchers: Arc<Batchers>,
+    /// Deletions and other commands for shards.
+    pub commands: Arc<ShardCommands>,
+    /// Reads the shards of this node.
+    pub reader: Arc<Reader>,
+    /// Serves the requests to other kinds of groups.
+    pub groups: GroupServer,
+    /// The targets that this node scrapes.
+    pub scraping: Arc<Scraping>,
+    /// What this node says of its health.
+    pub reports: Arc<Reports>,
 }
 
 /// What the services share; the cells fill while the node starts.
@@ -53,16 +64,17 @@ pub struct Cells {
     /// Whether this node relays for its peers.
     pub relays: bool,
     /// How the node's HTTP port is reached.
-    pub(crate) http_scheme: &'static str,
+    pub http_scheme: &'static str,
 }
 
 impl Cells {
     /// What looks for members, and answers those that look for this node.
-    pub(crate) fn peer_discovery(&self) -> PeerDiscovery {
+    pub fn peer_discovery(&self) -> PeerDiscovery {
         PeerDiscovery::new(self.binding.clone(), self.peers.clone())
     }
 
-    pub(super) fn node(&self) -> Result<Arc<ForPeers>, Status> {
+    /// The parts that answer other nodes, or an error while the node starts.
+    pub fn node(&self) -> Result<Arc<ForPeers>, Status> {
         self.node
             .get()
             .cloned()

@@ -1,0 +1,10 @@
+//! The gRPC service by which other nodes write to this node and read from it.
+//!
+//! The service is a crate of its own because it runs for each request, while the rest of the server runs once and isn't
+//! optimised.
+
+mod cells;
+mod service;
+
+pub use cells::{Cells, ForPeers};
+pub use service::add_peer_service;
