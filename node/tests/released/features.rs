@@ -14,9 +14,9 @@ use crate::{dashboards, traces};
 const ARCHIVE: &str = "features.tar.gz";
 const BACKUP: &str = "backup.tar.gz";
 const ANSWERS: &str = "features.json";
-const KEY: &str = "only for tests: 0123456789abcdefghij\n";
+pub(super) const KEY: &str = "only for tests: 0123456789abcdefghij\n";
 /// Where the store lies in its directory, so that [`archive::pack`] takes it.
-const STORE: &str = "backup/data";
+pub(super) const STORE: &str = "backup/data";
 /// Nothing expires before the test is forgotten.
 const LASTING: [(&str, &str); 4] = [
     ("QUORATE_ENABLE_ADMIN_API", "true"),
@@ -29,7 +29,7 @@ route: {receiver: team, escalations: [{after: 1h, receiver: boss}]}
 receivers: [{name: team}, {name: boss}]
 ";
 
-fn post(address: &str, path: &str, body: &str) {
+pub(super) fn post(address: &str, path: &str, body: &str) {
     wait_until(path, || {
         let (status, text) = crate::support::post(address, path, &[JSON], body);
         assert!(matches!(status, 200..300 | 503), "{path}: {text}");
@@ -38,7 +38,7 @@ fn post(address: &str, path: &str, body: &str) {
 }
 
 /// The part of a response at a JSON pointer.
-fn read(address: &str, path: &str, parameters: &[(&str, &str)], pointer: &str) -> Value {
+pub(super) fn read(address: &str, path: &str, parameters: &[(&str, &str)], pointer: &str) -> Value {
     let (status, text) = wait_for(path, || {
         Some(get(address, path, parameters)).filter(|(status, _)| *status != 503)
     });
@@ -46,6 +46,25 @@ fn read(address: &str, path: &str, parameters: &[(&str, &str)], pointer: &str) -
     let response: Value = serde_json::from_str(&text).unwrap();
     let found = response.pointer(pointer).cloned();
     found.unwrap_or_else(|| panic!("{path} has no {pointer}: {text}"))
+}
+
+/// Runs a command of a released program, which must succeed.
+pub(super) fn run(mut program: Command, cluster: &Cluster, line: &str) {
+    program
+        .args(line.split(' '))
+        .env("QUORATE_ENDPOINT", cluster.grpc(0));
+    let output = program.output().unwrap();
+    assert!(output.status.success(), "{line}: {output:?}");
+}
+
+/// Kills the only node of a cluster, and waits until it is gone.
+pub(super) fn kill(cluster: Cluster) {
+    cluster.kill(0);
+    let address = cluster.http(0).to_owned();
+    drop(cluster);
+    wait_for("the node's death", || {
+        std::net::TcpStream::connect(&address).err()
+    });
 }
 
 fn answers(address: &str, time: &str) -> Value {
@@ -81,14 +100,6 @@ fn without_report(mut dashboard: Value) -> Value {
 /// Has a released program write the files of its folder. The last spans are only in the log: the node is killed.
 pub(crate) fn record(program: &dyn Fn() -> Command, release: &Path) {
     let [dir, store] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let run = |cluster: &Cluster, line: &str| {
-        let mut command = program();
-        command
-            .args(line.split(' '))
-            .env("QUORATE_ENDPOINT", cluster.grpc(0));
-        let output = command.output().unwrap();
-        assert!(output.status.success(), "{line}: {output:?}");
-    };
     let path = |name: &str| store.path().join(name).display().to_string();
     let (url, key_file, dashboard) = (path(STORE), path("key"), path("hosts.json"));
     std::fs::create_dir_all(&url).unwrap();
@@ -106,9 +117,13 @@ pub(crate) fn record(program: &dyn Fn() -> Command, release: &Path) {
     );
     let alerts = json!([{"labels": {"alertname": "Handled"}, "endsAt": "2200-01-01T00:00:00Z"}]);
     post(address, "/alertmanager/api/v2/alerts", &alerts.to_string());
-    run(&cluster, "alerts ack Handled --author ana --comment mine");
-    run(&cluster, &format!("dashboards apply {dashboard}"));
-    run(&cluster, "traces delete 2 --yes");
+    run(
+        program(),
+        &cluster,
+        "alerts ack Handled --author ana --comment mine",
+    );
+    run(program(), &cluster, &format!("dashboards apply {dashboard}"));
+    run(program(), &cluster, "traces delete 2 --yes");
     cluster.stop();
 
     let with_store = [
@@ -117,17 +132,12 @@ pub(crate) fn record(program: &dyn Fn() -> Command, release: &Path) {
     ];
     let cluster = Cluster::start_by(program(), dir.path(), 1, &[&LASTING[..], &with_store].concat());
     post(cluster.http(0), "/v1/traces", &traces::body(21..26, 10));
-    run(&cluster, "backup create");
+    run(program(), &cluster, "backup create");
     let time = (now_ms() / 1_000 + 600).to_string();
     let backup = answers(cluster.http(0), &time);
     post(cluster.http(0), "/v1/traces", &traces::body(26..31, 10));
     let expected = json!({"time": time, "backup": backup, "node": answers(cluster.http(0), &time)});
-    cluster.kill(0);
-    let address = cluster.http(0).to_owned();
-    drop(cluster);
-    wait_for("the node's death", || {
-        std::net::TcpStream::connect(&address).err()
-    });
+    kill(cluster);
     std::fs::write(release.join(ANSWERS), format!("{expected:#}\n")).unwrap();
     archive::pack(dir.path(), &release.join(ARCHIVE));
     archive::pack(store.path(), &release.join(BACKUP));
@@ -139,7 +149,7 @@ pub(crate) fn is_recorded(release: &Path) -> bool {
 }
 
 /// Opens what a release has stored, restores its backup, and takes its store over.
-pub(crate) fn check(release: &Path) {
+pub(crate) fn check(release: &Path, is_below_level_7: bool) {
     let mut expected: Value = serde_json::from_slice(&std::fs::read(release.join(ANSWERS)).unwrap()).unwrap();
     for source in ["node", "backup"] {
         expected[source]["dashboard"] = without_report(expected[source]["dashboard"].take());
@@ -155,7 +165,9 @@ pub(crate) fn check(release: &Path) {
             "{}, {when}",
             release.display()
         );
-        check_before_finalization(&cluster);
+        if is_below_level_7 {
+            check_before_finalization(&cluster);
+        }
         cluster.stop();
     }
 

@@ -7,13 +7,13 @@
 //! To add a release, build its program and have it write its folder:
 //!
 //! ```sh
-//! QUORATE_BIN=/path/to/quorate QUORATE_RELEASE=COMMIT \
-//!     cargo test --workspace --test main -- --ignored manual_record_a_release
+//! QUORATE_BIN=/path/to/quorate QUORATE_RELEASE=COMMIT make test-node ARGS="--ignored manual_record_a_release"
 //! ```
 
 mod alerting;
 mod answers;
 mod archive;
+mod archived;
 mod commands;
 mod content;
 mod descriptors;
@@ -144,15 +144,8 @@ async fn what_a_release_stored_is_answered_alike() {
                 if !features::is_recorded(&release) {
                     refuses_what_needs_level_6(&cluster);
                 }
-                let rate = [("q", "{} | rate()"), ("since", "1h")];
-                let (status, said) =
-                    crate::support::get(cluster.http(0), "/tempo/api/metrics/query_range", &rate);
-                assert!(
-                    status == 503 && said.contains("a TraceQL metrics query needs the newest formats"),
-                    "{status} {said}"
-                );
-                for limit in ["max_concurrent_queries=100", "max_query_range=100y"] {
-                    assert_needs_finalize(&cluster, &format!("limits set {limit}"));
+                if !archived::is_recorded(&release) {
+                    refuses_what_needs_level_7(&cluster);
                 }
                 let endpoint = cluster.grpc(0).to_string();
                 let finalized = quorate()
@@ -182,7 +175,17 @@ fn the_spans_dashboards_acknowledgements_and_backup_of_a_release_are_whole() {
     let mut releases = releases();
     releases.retain(|release| features::is_recorded(release));
     assert!(!releases.is_empty());
-    releases.iter().for_each(|release| features::check(release));
+    for release in releases {
+        features::check(&release, !archived::is_recorded(&release));
+    }
+}
+
+#[test]
+fn the_lines_and_the_archive_of_a_release_are_whole() {
+    let mut releases = releases();
+    releases.retain(|release| archived::is_recorded(release));
+    assert!(!releases.is_empty());
+    releases.iter().for_each(|release| archived::check(release));
 }
 
 #[tokio::test]
@@ -199,6 +202,7 @@ async fn manual_record_a_release() {
 
     alerting::record(program(), &release);
     features::record(&program, &release);
+    archived::record(&program, &release);
     let dir = tempfile::tempdir().unwrap();
     let answers = content::record(&program, dir.path()).await;
     answers.write(&release.join("answers.json"));
@@ -226,6 +230,19 @@ fn refuses_what_needs_level_6(cluster: &Cluster) {
         "rebalance",
     ] {
         assert_needs_finalize(cluster, line);
+    }
+}
+
+/// Until the upgrade is finalized, metrics from TraceQL and the limits of queries fail, and say what to do.
+fn refuses_what_needs_level_7(cluster: &Cluster) {
+    let rate = [("q", "{} | rate()"), ("since", "1h")];
+    let (status, said) = crate::support::get(cluster.http(0), "/tempo/api/metrics/query_range", &rate);
+    assert!(
+        status == 503 && said.contains("a TraceQL metrics query needs the newest formats"),
+        "{status} {said}"
+    );
+    for limit in ["max_concurrent_queries=100", "max_query_range=100y"] {
+        assert_needs_finalize(cluster, &format!("limits set {limit}"));
     }
 }
 

@@ -1,0 +1,167 @@
+//! An archive of samples, spans and log lines, local lines, an annotation and a schedule, as a release has stored them.
+
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use super::archive;
+use super::features::{KEY, STORE, kill, post, read, run};
+use crate::support::nodes::Nodes;
+use crate::support::{Cluster, assert_contains, exposed_metric, get, now_ms, wait_until};
+use crate::{logs, traces};
+
+const NODE: &str = "archived.tar.gz";
+const BUCKET: &str = "archived-store.tar.gz";
+const ANSWERS: &str = "archived.json";
+const HOUR_S: i64 = 3_600;
+const HOURS: i64 = 120;
+/// Nothing expires before the test is forgotten.
+const SETTINGS: [(&str, &str); 5] = [
+    ("QUORATE_LIMITS_RETENTION", "36500d"),
+    ("QUORATE_LIMITS_SPAN_RETENTION", "36500d"),
+    ("QUORATE_LIMITS_LINE_RETENTION", "36500d"),
+    ("QUORATE_LOGS_STORE_OWN", "false"),
+    ("QUORATE_BACKUP_INTERVAL", "1h"),
+];
+const SCHEDULE: &str = "
+route: {receiver: db}
+people: [{name: ann, receiver: team}]
+receivers:
+- {name: team}
+- {name: db, on_call: {fallback: team, layers: [{people: [ann], start: 2020-01-01 00:00, shift: 1w}]}}
+";
+
+/// Starts a node whose store is in `store`.
+fn start(program: Command, dir: &Path, store: &Path) -> Cluster {
+    let url = store.join(STORE).display().to_string();
+    let key_file = store.join("key").display().to_string();
+    std::fs::create_dir_all(&url).unwrap();
+    std::fs::write(&key_file, KEY).unwrap();
+    let with_store = [
+        ("QUORATE_STORE_URL", url.as_str()),
+        ("QUORATE_STORE_KEY_FILE", key_file.as_str()),
+    ];
+    Cluster::start_by(program, dir, 1, &[&SETTINGS[..], &with_store].concat())
+}
+
+/// What a node answers about the time up to `end_s`.
+fn answers(address: &str, end_s: i64) -> Value {
+    let end = end_s.to_string();
+    let start = (end_s - 6 * HOUR_S).to_string();
+    let lines = [
+        ("query", logs::ALL),
+        ("start", &start),
+        ("end", &end),
+        ("limit", "1000"),
+    ];
+    let samples = [("query", "old[10d]"), ("time", &end)];
+    json!({
+        "samples": read(address, "/api/v1/query", &samples, "/data/result"),
+        "trace": read(address, "/jaeger/api/traces/a", &[], "/data"),
+        "lines": read(address, "/loki/api/v1/query_range", &lines, "/data/result"),
+        "annotations": read(address, "/api/annotations", &[("tags", "deploy")], ""),
+    })
+}
+
+/// A sample for each of the last [`HOURS`], in OpenMetrics.
+fn old_samples(now_s: i64) -> String {
+    let samples = (1..=HOURS)
+        .rev()
+        .map(|hour| format!("old {hour} {}\n", now_s - hour * HOUR_S));
+    samples.collect::<String>() + "# EOF\n"
+}
+
+/// Has a released program write the files of its folder. The last lines are only in the log: the node is killed.
+pub(crate) fn record(program: &dyn Fn() -> Command, release: &Path) {
+    let dir = tempfile::tempdir().unwrap();
+    let store = tempfile::tempdir().unwrap();
+    let began_ms = now_ms();
+    let push = |cluster: &Cluster, age_h: i64, numbers| {
+        let body = logs::body(began_ms - age_h * HOUR_S * 1_000, numbers);
+        post(cluster.http(0), "/loki/api/v1/push", &body);
+    };
+
+    let cluster = start(program(), dir.path(), store.path());
+    let address = cluster.http(0);
+    let samples = store.path().join("samples.txt");
+    std::fs::write(&samples, old_samples(began_ms / 1_000)).unwrap();
+    run(
+        program(),
+        &cluster,
+        &format!("import --openmetrics {}", samples.display()),
+    );
+    post(address, "/v1/traces", &traces::body(1..21, 10));
+    push(&cluster, 4, 0..40);
+    post(
+        address,
+        "/api/annotations",
+        r#"{"text": "v2", "tags": ["deploy"]}"#,
+    );
+    let schedule = json!({"alertmanager_config": SCHEDULE});
+    post(address, "/alertmanager/api/v1/alerts", &schedule.to_string());
+    let stored =
+        || ["span", "line"].map(|record| exposed_metric(address, &format!("quorate_stored_{record}s")));
+    wait_until("the counts of records", || stored() == [60.0, 40.0]);
+    let limits = "cluster limits set local_retention=2d span_local_retention=1s line_local_retention=1s";
+    run(program(), &cluster, limits);
+    wait_until("archived records", || {
+        run(program(), &cluster, "backup create");
+        stored() == [0.0; 2]
+    });
+    run(program(), &cluster, "cluster limits set line_local_retention=0");
+    push(&cluster, 2, 40..60);
+    cluster.stop();
+
+    let cluster = start(program(), dir.path(), store.path());
+    run(program(), &cluster, "backup create");
+    let end_s = now_ms() / 1_000 + 600;
+    let backup = answers(cluster.http(0), end_s);
+    push(&cluster, 1, 60..80);
+    let expected = json!({"end_s": end_s, "backup": backup, "node": answers(cluster.http(0), end_s)});
+    kill(cluster);
+    std::fs::write(release.join(ANSWERS), format!("{expected:#}\n")).unwrap();
+    archive::pack(dir.path(), &release.join(NODE));
+    archive::pack(store.path(), &release.join(BUCKET));
+}
+
+/// The releases before format level 7 had none of this.
+pub(crate) fn is_recorded(release: &Path) -> bool {
+    release.join(NODE).exists()
+}
+
+/// Opens what a release has stored and archived, and restores its backup.
+pub(crate) fn check(release: &Path) {
+    let expected: Value = serde_json::from_slice(&std::fs::read(release.join(ANSWERS)).unwrap()).unwrap();
+    let end_s = expected["end_s"].as_i64().unwrap();
+    let count = |series: &Value| series["values"].as_array().unwrap().len();
+    let lines = expected["node"]["lines"].as_array().unwrap();
+    assert_eq!(lines.iter().map(count).sum::<usize>(), 80);
+    assert_eq!(count(&expected["node"]["samples"][0]), HOURS as usize);
+
+    let dir = tempfile::tempdir().unwrap();
+    let store = tempfile::tempdir().unwrap();
+    archive::unpack(&release.join(NODE), dir.path());
+    archive::unpack(&release.join(BUCKET), store.path());
+    std::fs::write(store.path().join("key"), KEY).unwrap();
+    check_backup(store.path(), end_s, &expected["backup"]);
+    for when in ["as released", "after a stop by this version"] {
+        let cluster = start(crate::support::quorate(), dir.path(), store.path());
+        let found = answers(cluster.http(0), end_s);
+        assert_eq!(found, expected["node"], "{}, {when}", release.display());
+        assert_contains!(get(cluster.http(0), "/api/v1/on_call", &[]).1, "ann");
+        cluster.stop();
+    }
+}
+
+fn check_backup(store: &Path, end_s: i64, expected: &Value) {
+    let url = store.join(STORE).display().to_string();
+    let flags = [
+        format!("--restore-from={url}"),
+        format!("--store-url={url}"),
+        format!("--store-key-file={}", store.join("key").display()),
+        "--backup-interval=0s".to_owned(),
+    ];
+    let restored = Nodes::new(&flags).bootstrapped(1, 1);
+    assert_eq!(&answers(restored.http(1), end_s), expected);
+}
