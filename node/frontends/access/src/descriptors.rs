@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use quorate_config::Config;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use crate::connections::SPARE;
+use quorate_connections::SPARE;
 
 /// What a node has open besides connections and tables of the database: its log, the files that flushes and
 /// merges write, folders, `/proc`, the runtime. About 50 were seen.

@@ -1,13 +1,14 @@
-//! Access to a node: the ports, the connections on them and how they are secured, and their share of the process's open
-//! files.
+//! Access to a node: the ports, how their connections are secured, the credentials of requests, and the ports' share of
+//! the process's open files.
+//!
+//! Code that runs for each read or write of a socket belongs in `quorate-connections`. Rare work returns boxed futures,
+//! because an `async fn` is compiled in each crate that awaits it.
 
-mod connections;
 mod control;
 mod cookies;
 mod descriptors;
 mod expiries;
 mod join_token;
-mod listen_addrs;
 mod listeners;
 mod login_throttle;
 mod oidc;
@@ -20,15 +21,14 @@ mod tls;
 mod token;
 mod web;
 
-pub use connections::{Busy, ClientKind, Connection, Connections, Sending};
 pub use control::{ADMIN, AccessControl, Permissions, Presented, StreamCredentials, Tokens, Users};
 pub use descriptors::{Descriptors, raise_limit};
 pub use expiries::{CredentialKind, Expiries, Expiring, register_example_metrics};
 pub use join_token::JoinToken;
-pub use listen_addrs::ListenAddrs;
 pub use listeners::{GrpcPort, Listeners};
 pub use oidc::{Person, Provider, SignIn, SignInError};
 pub use passwords::{PASSWORD_BYTES, hash_password};
+pub use quorate_connections::{Busy, ClientKind, Connection, Connections, ListenAddrs, Sending};
 pub use refusals::Refusals;
 pub use request_span::request_span;
 pub use sessions::KnownSessions;

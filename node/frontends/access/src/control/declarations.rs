@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use futures_util::future::BoxFuture;
 use quorate_api::User;
 use quorate_runtime::off_worker;
 
@@ -13,11 +14,11 @@ use crate::token::hash_secret;
 
 impl AccessControl {
     /// Reads `credentials_dir`, and returns the task that follows its changes. Fails if it can't be listed.
-    pub fn follow_declared(self: Arc<Self>, path: PathBuf) -> anyhow::Result<impl Future<Output = ()>> {
+    pub fn follow_declared(self: Arc<Self>, path: PathBuf) -> anyhow::Result<BoxFuture<'static, ()>> {
         let mut directory = Directory::new(path.clone());
         let first = off_worker(true, || directory.read());
         self.declare(first.with_context(|| format!("can't read credentials_dir {}", path.display()))?);
-        Ok(async move {
+        Ok(Box::pin(async move {
             let mut is_failing = false;
             loop {
                 tokio::time::sleep(READ_INTERVAL).await;
@@ -32,7 +33,7 @@ impl AccessControl {
                     }
                 }
             }
-        })
+        }))
     }
 
     fn declare(&self, changed: Option<Declared>) {

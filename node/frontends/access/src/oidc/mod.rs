@@ -15,6 +15,7 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use arc_swap::ArcSwap;
 use aws_lc_rs::digest::{SHA256, digest};
+use futures_util::future::BoxFuture;
 use http::{HeaderMap, Method};
 use jsonwebtoken::Header;
 use oauth2::url::Url;
@@ -170,7 +171,11 @@ impl Provider {
     }
 
     /// Keeps the keys up to date for as long as the node runs.
-    pub async fn run(self: Arc<Self>, metrics: Arc<Metrics>) {
+    pub fn run(self: Arc<Self>, metrics: Arc<Metrics>) -> BoxFuture<'static, ()> {
+        Box::pin(self.follow_keys(metrics))
+    }
+
+    async fn follow_keys(self: Arc<Self>, metrics: Arc<Metrics>) {
         let fetched = Gauge::<i64>::default();
         metrics.register(|registry| {
             registry.register(

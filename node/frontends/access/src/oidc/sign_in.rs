@@ -4,6 +4,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use futures_util::future::BoxFuture;
 use http::header::{ACCEPT, AUTHORIZATION};
 use http::{HeaderMap, HeaderValue, Method};
 use oauth2::basic::{
@@ -27,6 +28,9 @@ use super::{Discovered, Identity, LONGEST_WAIT, Provider, TokenError, claims, jw
 use crate::cookies::Cookie;
 use crate::sessions;
 use crate::token::{NewSecret, TokenHash};
+
+/// Looks up a parameter of the callback by its name.
+type Parameter<'a> = dyn Fn(&str) -> Option<String> + Sync + 'a;
 
 /// OpenID Connect allows no longer subject.
 const MAX_SUBJECT_BYTES: usize = 255;
@@ -194,7 +198,15 @@ impl<'a> SignIn<'a> {
     }
 
     /// Returns the provider's URL to which the browser goes, and the value of `Set-Cookie`.
-    pub async fn begin(self, return_to: &str, now_ms: i64) -> Result<(String, String), SignInError> {
+    pub fn begin(
+        self,
+        return_to: &'a str,
+        now_ms: i64,
+    ) -> BoxFuture<'a, Result<(String, String), SignInError>> {
+        Box::pin(self.begin_flow(return_to, now_ms))
+    }
+
+    async fn begin_flow(self, return_to: &str, now_ms: i64) -> Result<(String, String), SignInError> {
         if !flow::is_own_path(return_to) {
             return Err(SignInError::ForeignReturn);
         }
@@ -215,10 +227,19 @@ impl<'a> SignIn<'a> {
     }
 
     /// Finishes a sign-in with the headers and the parameters of its callback.
-    pub async fn finish(
+    pub fn finish(
+        self,
+        headers: &'a HeaderMap,
+        parameter: &'a Parameter<'a>,
+        now_ms: i64,
+    ) -> BoxFuture<'a, Result<Person, SignInError>> {
+        Box::pin(self.finish_flow(headers, parameter, now_ms))
+    }
+
+    async fn finish_flow(
         self,
         headers: &HeaderMap,
-        parameter: impl Fn(&str) -> Option<String>,
+        parameter: &Parameter<'_>,
         now_ms: i64,
     ) -> Result<Person, SignInError> {
         let state = parameter("state").unwrap_or_default();

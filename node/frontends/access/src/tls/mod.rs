@@ -9,10 +9,9 @@ mod folder;
 mod foreign;
 mod issue;
 mod joining;
+mod login;
 mod renewal;
 mod signed;
-mod socket;
-mod subject;
 mod syslog;
 mod watch;
 
@@ -24,6 +23,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use anyhow::{Context as _, ensure};
 use arc_swap::ArcSwap;
 use quorate_config::Config;
+use quorate_connections::{socket, subject};
 use quorate_fault::mutant;
 use rustls::pki_types::ServerName;
 use rustls::{CertificateError, ServerConfig};
@@ -213,7 +213,7 @@ impl Tls {
             Protocol::Grpc => current.grpc.clone(),
         };
         let stream = self.handshake(config, stream).await?;
-        Ok(Socket::encrypted(stream, own, &current))
+        Ok(login::by_certificate(stream, own, &current))
     }
 
     async fn handshake(&self, config: Arc<ServerConfig>, stream: TcpStream) -> io::Result<socket::Encrypted> {
@@ -271,7 +271,7 @@ impl Tls {
             .connect(name, socket::buffered(stream))
             .await
         {
-            Ok(stream) => Ok(Socket::encrypted(stream.into(), own, &current)),
+            Ok(stream) => Ok(login::by_certificate(stream.into(), own, &current)),
             // Plain connections are allowed until the last node has its certificate.
             Err(_) if self.plain => Ok(Socket::plain(connect().await?)),
             Err(error) => Err(io::Error::new(

@@ -7,7 +7,7 @@ use quorate_api::Role;
 use rustls::ServerConfig;
 use tokio::net::TcpStream;
 
-use super::{Socket, Subject, Tls};
+use super::{Socket, Subject, Tls, login};
 
 impl Tls {
     /// Begins a connection with the TLS of the HTTP port. With `writes_to`, it uses the cluster's certificates instead, and
@@ -24,7 +24,7 @@ impl Tls {
         };
         let current = own.current.load_full();
         let stream = self.handshake(for_syslog(&current.http), stream).await?;
-        let socket = Socket::encrypted(stream, own, &current);
+        let socket = login::by_certificate(stream, own, &current);
         if let Some(tenant) = writes_to {
             let remote = socket.remote();
             let is_user =

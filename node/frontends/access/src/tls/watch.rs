@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -27,7 +28,11 @@ struct Which {
 
 impl Tls {
     /// Looks after the certificates for as long as the node runs.
-    pub async fn watch(self: Arc<Self>, metrics: Arc<Metrics>) {
+    pub fn watch(self: Arc<Self>, metrics: Arc<Metrics>) -> BoxFuture<'static, ()> {
+        Box::pin(self.follow_files(metrics))
+    }
+
+    async fn follow_files(self: Arc<Self>, metrics: Arc<Metrics>) {
         let insecure = Gauge::<i64>::default();
         insecure.set(i64::from(self.plain));
         let expires = Family::<Which, Gauge>::default();

@@ -131,7 +131,9 @@ async fn callback(State(app): State<App>, head: Parts) -> Response {
         let (sign_in, params) = (configured(&app)?, params(&head)?);
         let access = &app.backend.apis()?.access;
         let parameter = |name: &str| params.get(name).map(str::to_owned);
-        let person = sign_in.finish(&head.headers, parameter, app.clock.now_ms()).await;
+        let person = sign_in
+            .finish(&head.headers, &parameter, app.clock.now_ms())
+            .await;
         if let Err(SignInError::Roles { subject, .. }) = &person {
             let record = grant(&head.extensions)?
                 .asks(format!("end the sessions of {subject}, who has lost their roles"));

@@ -35,7 +35,8 @@ impl From<TcpListener> for ListenAddrs {
 }
 
 impl ListenAddrs {
-    pub(crate) fn add(&mut self, listener: TcpListener) {
+    /// Adds an address at which the server listens itself.
+    pub fn add(&mut self, listener: TcpListener) {
         self.all.push(ListenAddr::Own(listener));
     }
 

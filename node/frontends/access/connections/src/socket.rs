@@ -1,4 +1,6 @@
 //! A connection, encrypted or not.
+//!
+//! Enforces ACC-4.
 
 use std::io;
 use std::net::IpAddr;
@@ -9,16 +11,13 @@ use std::time::Duration;
 
 use quorate_api::Scope;
 use quorate_runtime::{Clock as _, SystemClock};
-use rustls::pki_types::{CertificateDer, UnixTime};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncBufRead as _, AsyncRead, AsyncWrite, BufReader, DuplexStream, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsStream;
-use tokio_util::sync::WaitForCancellationFutureOwned;
+use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
-use super::folder::Loaded;
-use super::{Certificates, Subject, expiry, subject};
-use crate::expiries::CredentialKind;
+use crate::subject::Subject;
 
 /// rustls asks for 4 KiB at a time. Without a buffer below it, each would be a system call.
 const READ_BUFFER_BYTES: usize = 32 << 10;
@@ -29,10 +28,12 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 /// The kernel closes a connection to a peer that has acknowledged neither data nor probes for this long.
 const DEAD_AFTER: Duration = Duration::from_secs(4);
 
-pub(super) type Encrypted = TlsStream<BufReader<Wire>>;
+/// A connection after its TLS handshake.
+pub type Encrypted = TlsStream<BufReader<Wire>>;
 
 /// What carries the bytes of a connection.
-pub(super) enum Wire {
+pub enum Wire {
+    /// A direct connection.
     Tcp(TcpStream),
     /// A tunnel through another node.
     Tunnel(DuplexStream),
@@ -45,7 +46,8 @@ impl From<TcpStream> for Wire {
 }
 
 impl Wire {
-    fn address(&self) -> Option<IpAddr> {
+    /// The address of the other side. A tunnel has none.
+    pub fn address(&self) -> Option<IpAddr> {
         match self {
             Wire::Tcp(stream) => address(stream),
             Wire::Tunnel(_) => None,
@@ -99,7 +101,8 @@ impl AsyncWrite for Wire {
     }
 }
 
-pub(super) async fn connect(address: &str) -> io::Result<TcpStream> {
+/// Makes a connection that sends small writes at once.
+pub async fn connect(address: &str) -> io::Result<TcpStream> {
     let stream = TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;
     Ok(stream)
@@ -116,7 +119,8 @@ pub async fn connect_to_peer(address: &str) -> io::Result<TcpStream> {
     Ok(stream)
 }
 
-pub(super) fn buffered(wire: impl Into<Wire>) -> BufReader<Wire> {
+/// Adds the read buffer that a wire needs below TLS.
+pub fn buffered(wire: impl Into<Wire>) -> BufReader<Wire> {
     BufReader::with_capacity(READ_BUFFER_BYTES, wire.into())
 }
 
@@ -127,29 +131,34 @@ pub struct Socket {
     shown: Option<Box<Shown>>,
 }
 
+/// Verifies a certificate by the files that are in force. If it is valid, returns the token that is cancelled when they
+/// are replaced.
+pub type Verify = Box<dyn Fn() -> Option<CancellationToken> + Send + Sync>;
+
 /// The certificate of the other side. The connection lasts only while that is valid.
-struct Shown {
-    certificate: CertificateDer<'static>,
-    between: Vec<CertificateDer<'static>>,
-    /// The last second of a client's certificate. Nodes keep their connections: an expiry must not part a cluster.
+pub struct Shown {
     last_s: Option<i64>,
-    own: Arc<Certificates>,
+    verify: Verify,
     /// Completes when the files that verified the certificate are replaced.
     replaced: Pin<Box<WaitForCancellationFutureOwned>>,
 }
 
 impl Shown {
+    /// A certificate that is valid until the second `last_s`, if any. `verify` is called when `replaced` is cancelled.
+    pub fn new(last_s: Option<i64>, replaced: CancellationToken, verify: Verify) -> Shown {
+        Shown {
+            last_s,
+            verify,
+            replaced: Box::pin(replaced.cancelled_owned()),
+        }
+    }
+
     fn counts(&mut self, context: &mut Context<'_>) -> bool {
         while self.replaced.as_mut().poll(context).is_ready() {
-            let current = self.own.current.load();
-            let verified =
-                current
-                    .trusted
-                    .verify_client_cert(&self.certificate, &self.between, UnixTime::now());
-            if verified.is_err() {
+            let Some(replaced) = (self.verify)() else {
                 return false;
-            }
-            self.replaced.set(current.replaced.clone().cancelled_owned());
+            };
+            self.replaced.set(replaced.cancelled_owned());
         }
         self.last_s
             .is_none_or(|last_s| SystemClock.now_ms() / 1_000 <= last_s)
@@ -186,7 +195,8 @@ impl From<TcpStream> for Socket {
 }
 
 impl Socket {
-    pub(super) fn plain(wire: Wire) -> Socket {
+    /// A connection without encryption.
+    pub fn plain(wire: Wire) -> Socket {
         Socket {
             remote: Arc::new(Remote {
                 address: wire.address(),
@@ -198,7 +208,7 @@ impl Socket {
     }
 
     /// A connection whose certificates are no login: one by the web configuration file, or of a node that joins.
-    pub(super) fn without_login(stream: Encrypted) -> Socket {
+    pub fn without_login(stream: Encrypted) -> Socket {
         Socket {
             remote: Arc::new(Remote {
                 address: stream.get_ref().0.get_ref().address(),
@@ -209,45 +219,18 @@ impl Socket {
         }
     }
 
-    /// An encrypted connection, which was begun by the files `verified_by`.
-    pub(super) fn encrypted(stream: Encrypted, own: &Arc<Certificates>, verified_by: &Loaded) -> Socket {
-        let (connection, session) = stream.get_ref();
-        let mut remote = Remote {
-            address: connection.get_ref().address(),
-            ..Remote::default()
-        };
-        let chain = session.peer_certificates().and_then(|chain| chain.split_first());
-        let shown = chain.map(|(certificate, between)| {
-            remote.subject = Subject::of(certificate);
-            remote.scopes = subject::scopes(certificate, &own.cluster);
-            if let (Some(Subject::User { name, .. }), Some(seconds)) =
-                (&remote.subject, expiry::validity(certificate))
-            {
-                own.expiries.note_certificate(
-                    CredentialKind::ClientCertificate,
-                    name,
-                    seconds,
-                    SystemClock.now_ms(),
-                );
-            }
-            let is_node = matches!(remote.subject, Some(Subject::Node { .. }));
-            Box::new(Shown {
-                certificate: certificate.clone(),
-                between: between.to_vec(),
-                last_s: expiry::of(certificate).filter(|_| !is_node),
-                own: own.clone(),
-                replaced: Box::pin(verified_by.replaced.clone().cancelled_owned()),
-            })
-        });
+    /// An encrypted connection, which lasts only while the certificate that was `shown` is valid.
+    pub fn encrypted(stream: Encrypted, remote: Remote, shown: Option<Shown>) -> Socket {
         Socket {
             remote: Arc::new(remote),
             stream: Stream::Encrypted(Box::new(stream)),
-            shown,
+            shown: shown.map(Box::new),
         }
     }
 }
 
-pub(super) fn address(stream: &TcpStream) -> Option<IpAddr> {
+/// The address of the other side.
+pub fn address(stream: &TcpStream) -> Option<IpAddr> {
     stream.peer_addr().ok().map(|address| address.ip().to_canonical())
 }
 

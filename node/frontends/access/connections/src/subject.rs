@@ -9,7 +9,7 @@ use rustls::pki_types::pem::PemObject as _;
 use webpki::EndEntityCert;
 
 /// Where the names of nodes end. No DNS server knows them: they stand in certificates alone.
-pub(super) const DOMAIN: &str = "quorate.internal";
+pub const DOMAIN: &str = "quorate.internal";
 const SCHEME: &str = "quorate://";
 
 /// A node, a person or an authority, by an alternative name in its certificate. Addresses say nothing: they change.
@@ -70,17 +70,17 @@ impl Subject {
 }
 
 /// The alternative name that gives a certificate a role.
-pub(super) fn scope_name(cluster: &str, scope: &Scope) -> String {
+pub fn scope_name(cluster: &str, scope: &Scope) -> String {
     format!("{SCHEME}{cluster}/role/{scope}")
 }
 
 /// The alternative name of a certificate that a node got by joining. The cluster renews only those.
-pub(super) fn joined_name(cluster: &str) -> String {
+pub fn joined_name(cluster: &str) -> String {
     format!("{SCHEME}{cluster}/joined")
 }
 
 /// The roles that a verified certificate has in a cluster.
-pub(super) fn scopes(certificate: &CertificateDer<'_>, cluster: &str) -> Vec<Scope> {
+pub fn scopes(certificate: &CertificateDer<'_>, cluster: &str) -> Vec<Scope> {
     let Ok(certificate) = EndEntityCert::try_from(certificate) else {
         return Vec::new();
     };

@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 
 /// Connections beyond the limit of a port: those that are being closed, and those that only receive the error that
 /// all others are busy. More wait to be accepted.
-pub(crate) const SPARE: usize = 32;
+pub const SPARE: usize = 32;
 /// Pause after a failure to accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Shortest time between two log lines about failures to accept.

@@ -1,0 +1,12 @@
+//! The connections of a node: their sockets, who is on the other side, and their limits.
+//!
+//! This code runs for each read and write of a socket. It is apart from `quorate-access`, which sets connections up, so
+//! that only this crate has to be optimised.
+
+mod connections;
+mod listen_addrs;
+pub mod socket;
+pub mod subject;
+
+pub use connections::{Busy, ClientKind, Connection, Connections, SPARE, Sending};
+pub use listen_addrs::ListenAddrs;
