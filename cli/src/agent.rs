@@ -12,8 +12,8 @@ use quorate_agent::{Agent, AgentOptions, Host, LogsConfig, LogsOptions, Pods, Re
 use quorate_config::Config;
 use quorate_outgoing::{Client, HttpConfig, Secret};
 use quorate_proto::with_causes;
-use quorate_scrape::ScrapeOptions;
-use quorate_scrape::kubernetes::ApiServer;
+use quorate_scrape_discovery::ScrapeOptions;
+use quorate_scrape_discovery::kubernetes::ApiServer;
 use rustix::process::{Resource, getrlimit};
 use tokio::signal::unix::{SignalKind, signal};
 

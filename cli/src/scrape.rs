@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use quorate_client::{ScrapeJob, ScrapeTarget};
 use quorate_config::file_errors;
 use quorate_config::patterns::matching;
-use quorate_scrape::{Diagnostic, Reading, ScrapeConfig};
+use quorate_scrape_discovery::{Diagnostic, Reading, ScrapeConfig};
 use serde_json::{Value, json};
 
 use super::connect::ConnectArgs;

@@ -9,9 +9,8 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use quorate_scrape::{
-    Backend, BackendError, Refusal, ScrapeConfig, ScrapeOptions, Scraper, Stored, TargetKey,
-};
+use quorate_scrape::{Backend, BackendError, Refusal, Scraper, Stored, TargetKey};
+use quorate_scrape_discovery::{ScrapeConfig, ScrapeOptions};
 use quorate_series::Labels;
 use tokio::sync::{Notify, watch};
 use tokio::task::{JoinSet, block_in_place};

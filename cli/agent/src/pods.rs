@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use quorate_scrape::kubernetes::{
+use quorate_scrape_discovery::kubernetes::{
     Api, ApiError, Collection, MAX_OBJECT_BYTES, Reflector, Resource, Update, sanitized, text,
 };
 use serde_json::Value;

@@ -315,7 +315,7 @@ fn no_secret_of_a_scrape_job_is_shown_anywhere() {
     // What a failed `expect` or `assert` would print.
     shown.push(format!(
         "{:?}",
-        quorate_scrape::ScrapeConfig::read(&text, &Default::default()).unwrap()
+        quorate_scrape_discovery::ScrapeConfig::read(&text, &Default::default()).unwrap()
     ));
     assert_no_canary(dir, shown);
 }

@@ -38,6 +38,7 @@ const ONLY: &[(&str, &[&str])] = &[
             "access",
             "connections",
             "scrape",
+            "scrape-discovery",
             "operator",
             "dashboards",
             "alertmanagers",

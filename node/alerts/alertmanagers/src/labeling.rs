@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_relabel::Relabelling;
 use quorate_ruler_api::AlertLabeling;
-use quorate_scrape::AlertingConfig;
+use quorate_scrape_discovery::AlertingConfig;
 use quorate_series::{Labels, LabelsBuilder};
 
 /// The settings of a tenant.

@@ -25,7 +25,7 @@ use prometheus_client::registry::Registry;
 use quorate_api::AlertmanagerList;
 use quorate_ruler_api::{AlertLabeling, ExternalAlerting, RuleAlerts};
 use quorate_runtime::Clock;
-use quorate_scrape::{AlertingConfig, DiscoveryHealth, ScrapeOptions};
+use quorate_scrape_discovery::{AlertingConfig, DiscoveryHealth, ScrapeOptions};
 
 use crate::tenant::Tenant;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use quorate_backoff::Backoff;
 use quorate_runtime::Clock;
-use quorate_scrape::AlertmanagerSet;
+use quorate_scrape_discovery::AlertmanagerSet;
 use quorate_series::show_time_ms;
 use tokio::sync::Notify;
 

@@ -10,7 +10,7 @@ use prometheus_client::metrics::counter::Counter;
 use quorate_api::AlertmanagerList;
 use quorate_ruler_api::{AlertLabeling, RuleAlerts};
 use quorate_runtime::off_worker;
-use quorate_scrape::{AlertingConfig, AlertmanagerDiscovery, AlertmanagerSet, FoundAlertmanagers};
+use quorate_scrape_discovery::{AlertingConfig, AlertmanagerDiscovery, AlertmanagerSet, FoundAlertmanagers};
 use quorate_series::Labels;
 use tokio::sync::{Notify, watch};
 use tokio_util::task::AbortOnDropHandle;

@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_config::Config;
-use quorate_scrape::kubernetes::{Api, ApiError, ApiServer, Collection, Reflector, SetupError, Update};
+use quorate_scrape_discovery::kubernetes::{
+    Api, ApiError, ApiServer, Collection, Reflector, SetupError, Update,
+};
 use serde_json::Value;
 use tokio::sync::{Mutex, mpsc};
 use tokio_util::task::AbortOnDropHandle;

@@ -15,7 +15,7 @@ use quorate_ingest::lines::DecodedLines;
 use quorate_line::{DETECTED_LEVEL, Line, LineStream, SERVICE_NAME};
 use quorate_proto::{DEFAULT_TENANT, ErrorCode};
 use quorate_records_api::LineApi;
-use quorate_scrape::kubernetes::Update;
+use quorate_scrape_discovery::kubernetes::Update;
 use quorate_sorting::Order as _;
 use serde_json::Value;
 use tokio::sync::{mpsc, watch};

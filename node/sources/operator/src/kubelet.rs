@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_scrape::kubernetes::Resource;
+use quorate_scrape_discovery::kubernetes::Resource;
 use serde_json::{Value, json};
 
 use crate::object::{Kind, Name, Object, ObjectLabels, items, text};

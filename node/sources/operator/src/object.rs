@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use quorate_config::OperatorConfig;
-pub(crate) use quorate_scrape::kubernetes::text;
-use quorate_scrape::kubernetes::{Resource, related, trim};
+pub(crate) use quorate_scrape_discovery::kubernetes::text;
+use quorate_scrape_discovery::kubernetes::{Resource, related, trim};
 use quorate_sorting::Order as _;
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use quorate_scrape::kubernetes::ApiError;
-use quorate_scrape::{DiscoveryHealth, ProviderHealth};
+use quorate_scrape_discovery::kubernetes::ApiError;
+use quorate_scrape_discovery::{DiscoveryHealth, ProviderHealth};
 use serde_json::Value;
 use tokio::sync::{Semaphore, mpsc};
 use tokio_util::task::AbortOnDropHandle;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_config::OperatorConfig;
-use quorate_scrape::kubernetes::Resource;
+use quorate_scrape_discovery::kubernetes::Resource;
 
 use crate::object::ObjectLabels;
 

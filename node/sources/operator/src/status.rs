@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use quorate_scrape::kubernetes::{Api, ApiError};
+use quorate_scrape_discovery::kubernetes::{Api, ApiError};
 use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_config::Config;
-use quorate_scrape::kubernetes::{self, ApiError, Resource};
-use quorate_scrape::{DiscoveryHealth, ProviderHealth};
+use quorate_scrape_discovery::kubernetes::{self, ApiError, Resource};
+use quorate_scrape_discovery::{DiscoveryHealth, ProviderHealth};
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 

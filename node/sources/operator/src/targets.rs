@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use quorate_config::OperatorConfig;
-use quorate_scrape::TargetFeed;
-use quorate_scrape::kubernetes::{Objects, Resource, related, targets_of};
+use quorate_scrape_discovery::TargetFeed;
+use quorate_scrape_discovery::kubernetes::{Objects, Resource, related, targets_of};
 use quorate_series::Labels;
 
 use crate::object::{Kind, Name, Object, ObjectLabels};

@@ -1,6 +1,5 @@
 //! The backend of a scraper: a node of the cluster, or an agent's buffer.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,41 +8,6 @@ use quorate_series::Labels;
 use tokio::sync::watch;
 
 use crate::values::Samples;
-
-/// The limits of a scraper. No job can raise them.
-#[derive(Debug, Clone)]
-pub struct ScrapeOptions {
-    /// The id of the node, for messages and the list of targets.
-    pub node: u64,
-    /// The largest scrape body after decompression, and the largest response of service discovery.
-    pub max_body_bytes: usize,
-    /// The most samples in one scrape, before relabelling.
-    pub max_samples: usize,
-    /// The most targets in one job.
-    pub max_targets_per_job: usize,
-    /// The most targets that the scraper connects to; each keeps a connection open. Further targets count as down.
-    pub max_connections: usize,
-    /// The name server for `dns_sd_configs`. `None` uses those of `/etc/resolv.conf`.
-    pub dns_server: Option<SocketAddr>,
-    /// Whether `ec2_sd_configs` may use the credentials of the environment and the role of the machine.
-    pub allow_aws_credentials: bool,
-}
-
-impl ScrapeOptions {
-    /// The options of a configuration. `database_files` is how many files the database may open, negative for any number.
-    pub fn new(config: &quorate_config::Config, database_files: i32) -> ScrapeOptions {
-        ScrapeOptions {
-            node: config.node_id,
-            max_body_bytes: config.scrape.max_body_bytes.bytes(),
-            max_samples: config.scrape.max_samples as usize,
-            max_targets_per_job: config.scrape.max_targets_per_job as usize,
-            // Only half, so that the database never runs out of file descriptors.
-            max_connections: usize::try_from(database_files).unwrap_or(1 << 16) / 2,
-            dns_server: config.scrape.dns_server.parse().ok(),
-            allow_aws_credentials: config.scrape.allow_aws_credentials,
-        }
-    }
-}
 
 /// The key that decides which scraper owns a target.
 #[derive(Debug, Clone)]

@@ -1,8 +1,8 @@
 //! Why a target counts as down.
 
 use quorate_ingest::ExpositionError;
+use quorate_scrape_discovery::HttpError;
 
-use crate::http_client::HttpError;
 use crate::resolution::TooManyBuckets;
 
 /// Why a scrape has no samples. Users see it as the last error of the target.

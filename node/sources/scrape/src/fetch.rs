@@ -8,10 +8,9 @@ use bytes::Bytes;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use quorate_ingest::ExpositionFormat;
 use quorate_outgoing::Error;
+use quorate_scrape_discovery::{HttpError, Job};
 
-use crate::config::Job;
 use crate::error::ScrapeError;
-use crate::http_client::HttpError;
 use crate::media_type::media_type;
 use crate::target::Target;
 

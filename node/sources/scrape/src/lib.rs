@@ -1,20 +1,14 @@
 //! Scrapes targets as Prometheus's `scrape_configs` say.
 //!
-//! Every node has a [`Scraper`] with the same [`ScrapeConfig`]s, and finds the same targets. Its [`Backend`] says which
+//! Every node has a [`Scraper`] with the same configurations, and finds the same targets. Its [`Backend`] says which
 //! of them it owns, and stores their samples. `scrape_loop` says how a target changes its owner without a gap.
 //!
-//! The file's section `alerting` is read here too, since Alertmanagers are found and reached as targets are.
+//! `quorate-scrape-discovery` reads the configuration and finds the targets.
 
-mod alertmanagers;
 mod backend;
 mod classic;
-mod config;
-mod discovery;
 mod error;
-mod fed;
 mod fetch;
-mod http_client;
-mod keys;
 mod layout;
 mod media_type;
 mod messages;
@@ -30,15 +24,8 @@ mod tests;
 mod values;
 mod write_aligner;
 
-pub use alertmanagers::{AlertmanagerDiscovery, FoundAlertmanagers};
-pub use backend::{Backend, BackendError, Refusal, ScrapeOptions, Stored, TargetKey};
-pub use config::{AlertingConfig, AlertmanagerSet, ScrapeConfig, hide_secrets, newer_feature};
-pub use discovery::{DiscoveryHealth, FailingProviders, ProviderHealth, kubernetes};
-pub use fed::{FedJob, TargetFeed};
-pub use http_client::HttpError;
-pub use keys::Reading;
+pub use backend::{Backend, BackendError, Refusal, Stored, TargetKey};
 pub use messages::Requests;
 pub use metrics::ScrapeMetrics;
-pub use quorate_yaml::Diagnostic;
 pub use scraper::{Scraper, add_scrapes};
 pub use values::{Samples, Values};

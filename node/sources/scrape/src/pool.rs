@@ -7,17 +7,15 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use quorate_proto::v1::{LastScrape, ScrapeJob, ScrapeTarget};
+use quorate_scrape_discovery::{Discovered, Discovery, Job, TargetError, blocking};
 use quorate_series::Labels;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
-use crate::config::Job;
-use crate::discovery::{Discovered, Discovery};
 use crate::error::TargetLimitExceeded;
-use crate::http_client::blocking;
 use crate::scrape_loop::{LoopConfig, ScrapeLoop, Shared};
-use crate::target::{Target, TargetError, before_relabelling, show_labels};
+use crate::target::{Target, before_relabelling, show_labels};
 
 /// Dropped targets that are shown unless `keep_dropped_targets` says otherwise.
 const DROPPED_SHOWN: usize = 100;
@@ -251,8 +249,9 @@ impl LoopStarter {
 
 #[cfg(test)]
 mod tests {
+    use quorate_scrape_discovery::{Reading, ScrapeConfig};
+
     use super::*;
-    use crate::{Reading, ScrapeConfig};
 
     #[test]
     fn a_dropped_target_is_relabelled_again_only_by_another_job() {

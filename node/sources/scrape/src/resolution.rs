@@ -1,25 +1,11 @@
 //! Lowers the resolution of native histograms to what a job allows.
 
 use quorate_ingest::{BucketSpan, ExpositionValue, HistogramRef, WireCount};
+use quorate_scrape_discovery::Resolution;
 use quorate_series::histogram::{CUSTOM_SCHEMA, Histogram, MAX_SCHEMA, MIN_SCHEMA, Span};
 
 /// The finest schema that is reserved for exponential buckets.
 const FINEST_SCHEMA: i32 = 52;
-
-/// What a job allows.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Resolution {
-    pub max_schema: Option<i32>,
-    /// Empty buckets and the zero bucket don't count.
-    pub max_buckets: Option<usize>,
-}
-
-/// The finest schema whose buckets grow at least by this factor, else the coarsest. `None`: any will do.
-pub(crate) fn schema_of_factor(factor: f64) -> Option<i32> {
-    let is_wide_enough = |schema: &i32| f64::from(-*schema).exp2().exp2() >= factor;
-    let finest = (MIN_SCHEMA..=MAX_SCHEMA).rfind(is_wide_enough);
-    (factor > 1.0).then_some(finest.unwrap_or(MIN_SCHEMA))
-}
 
 /// A histogram that exceeds `native_histogram_bucket_limit` at every resolution.
 #[derive(Debug, thiserror::Error)]
@@ -30,44 +16,42 @@ pub(crate) enum TooManyBuckets {
     Exponential { limit: usize },
 }
 
-impl Resolution {
-    /// Calls `store` with the value, or with a coarser one. It fails if even the coarsest has too many buckets.
-    pub(crate) fn fit(
-        self,
-        value: ExpositionValue<'_>,
-        store: impl FnOnce(ExpositionValue<'_>),
-    ) -> Result<(), TooManyBuckets> {
-        let limit = self.max_buckets.unwrap_or(usize::MAX);
+/// Calls `store` with the value, or with a coarser one. It fails if even the coarsest has too many buckets.
+pub(crate) fn fit(
+    resolution: Resolution,
+    value: ExpositionValue<'_>,
+    store: impl FnOnce(ExpositionValue<'_>),
+) -> Result<(), TooManyBuckets> {
+    let limit = resolution.max_buckets.unwrap_or(usize::MAX);
 
-        let limited = match value {
-            // Custom buckets have no lower resolution.
-            ExpositionValue::Histogram(sent)
-                if sent.schema == CUSTOM_SCHEMA && sent.positive_counts.len() > limit =>
-            {
-                return Err(TooManyBuckets::Custom { limit });
-            }
-            ExpositionValue::Histogram(sent) if self != Resolution::default() => {
-                Some(sent).zip(checked(sent))
-            }
-            _ => None,
-        };
-        // An invalid histogram goes on too: the write refuses it, and says why.
-        let Some((sent, mut histogram)) = limited else {
-            store(value);
-            return Ok(());
-        };
-        histogram.compact();
-        histogram.reduce_resolution(self.max_schema.unwrap_or(MAX_SCHEMA));
-        while histogram.positive_buckets.len() + histogram.negative_buckets.len() > limit {
-            if histogram.schema <= MIN_SCHEMA {
-                return Err(TooManyBuckets::Exponential { limit });
-            }
-            histogram.reduce_resolution(histogram.schema - 1);
+    let limited = match value {
+        // Custom buckets have no lower resolution.
+        ExpositionValue::Histogram(sent)
+            if sent.schema == CUSTOM_SCHEMA && sent.positive_counts.len() > limit =>
+        {
+            return Err(TooManyBuckets::Custom { limit });
         }
-        histogram.zero_threshold = sent.zero_threshold;
-        with_value(&histogram, sent.reset_hint, store);
-        Ok(())
+        ExpositionValue::Histogram(sent) if resolution != Resolution::default() => {
+            Some(sent).zip(checked(sent))
+        }
+        _ => None,
+    };
+    // An invalid histogram goes on too: the write refuses it, and says why.
+    let Some((sent, mut histogram)) = limited else {
+        store(value);
+        return Ok(());
+    };
+    histogram.compact();
+    histogram.reduce_resolution(resolution.max_schema.unwrap_or(MAX_SCHEMA));
+    while histogram.positive_buckets.len() + histogram.negative_buckets.len() > limit {
+        if histogram.schema <= MIN_SCHEMA {
+            return Err(TooManyBuckets::Exponential { limit });
+        }
+        histogram.reduce_resolution(histogram.schema - 1);
     }
+    histogram.zero_threshold = sent.zero_threshold;
+    with_value(&histogram, sent.reset_hint, store);
+    Ok(())
 }
 
 /// Calls `take` with a histogram as the value of a sample. `reset_hint` is that of [`HistogramRef`].

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use quorate_proto::v1::ListTargetsResponse;
+use quorate_scrape_discovery::{
+    Discovery, DiscoveryHealth, FedJob, Job, ScrapeConfig, ScrapeOptions, TargetFeed,
+};
 use quorate_series::Labels;
 use tokio_util::sync::CancellationToken;
 
-use crate::backend::{Backend, ScrapeOptions};
-use crate::config::{Job, ScrapeConfig};
-use crate::discovery::{Discovery, DiscoveryHealth};
-use crate::fed::{FedJob, TargetFeed};
+use crate::backend::Backend;
 use crate::metrics::ScrapeMetrics;
 use crate::pool::{LoopStarter, Plan, Pool};
 use crate::scrape_loop::Shared;

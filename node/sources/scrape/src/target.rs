@@ -3,55 +3,16 @@
 use std::sync::Arc;
 
 use quorate_promql::parse::{format_duration, parse_duration};
+use quorate_scrape_discovery::{
+    ADDRESS, INTERVAL, Job, SCHEME, TIMEOUT, TargetError, check_address, checked_scheme, escape_path, shown,
+    with_query,
+};
 use quorate_series::{Labels, LabelsBuilder};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::config::{Job, shown};
-use crate::discovery::{ADDRESS, AddressError, check_address};
-use crate::http_client::{escape_path, with_query};
-
 pub(crate) const NAME: &str = "__name__";
 const PARAM: &str = "__param_";
-pub(crate) const SCHEME: &str = "__scheme__";
 const PATH: &str = "__metrics_path__";
-const INTERVAL: &str = "__scrape_interval__";
-const TIMEOUT: &str = "__scrape_timeout__";
-
-/// Why the labels of a target or an Alertmanager, after relabeling, name nothing that can be reached.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum TargetError {
-    #[error(transparent)]
-    Address(#[from] AddressError),
-    #[error("{address}: {label} is {found:?}; expected {expected}")]
-    Label {
-        address: String,
-        label: &'static str,
-        found: String,
-        expected: &'static str,
-    },
-    #[error("{address}: {TIMEOUT} is longer than {INTERVAL}")]
-    TimeoutExceedsInterval { address: String },
-}
-
-impl TargetError {
-    fn label(address: &str, label: &'static str, found: &str, expected: &'static str) -> TargetError {
-        TargetError::Label {
-            address: address.to_owned(),
-            label,
-            found: found.to_owned(),
-            expected,
-        }
-    }
-}
-
-/// The scheme in lower case, if it is `http` or `https`.
-pub(crate) fn checked_scheme(address: &str, scheme: &str) -> Result<String, TargetError> {
-    let scheme = scheme.to_ascii_lowercase();
-    if scheme != "http" && scheme != "https" {
-        return Err(TargetError::label(address, SCHEME, &scheme, "http or https"));
-    }
-    Ok(scheme)
-}
 
 /// An endpoint to scrape.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

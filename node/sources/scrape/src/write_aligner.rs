@@ -5,11 +5,10 @@
 
 use std::time::Duration;
 
+use quorate_scrape_discovery::duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
-
-use crate::keys::duration;
 
 /// Each period divides a second. Rules are evaluated on whole seconds, and would miss the scrapes that wait across one.
 const PERIODS_MS: [i64; 2] = [1_000, 500];

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use quorate_cli::print;
-use quorate_scrape::kubernetes::{Api, ApiError, ApiServer, Collection, MAX_OBJECT_BYTES};
+use quorate_scrape_discovery::kubernetes::{Api, ApiError, ApiServer, Collection, MAX_OBJECT_BYTES};
 use serde_json::{Value, json};
 
 use super::hooks::ObjectArgs;

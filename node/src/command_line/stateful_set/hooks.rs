@@ -9,7 +9,7 @@ use quorate_access::{Authority, NewSecret, Subject};
 use quorate_api::Scope;
 use quorate_cli::cert::{kept_secret_annotations, new_cluster_id, secret_of};
 use quorate_cli::{print, write_admin_certificate};
-use quorate_scrape::kubernetes::{ApiError, ApiServer};
+use quorate_scrape_discovery::kubernetes::{ApiError, ApiServer};
 use serde_json::{Value, json};
 
 use super::plan::reported_clusters;

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use quorate_cli::print;
 use quorate_proto::with_causes;
-use quorate_scrape::kubernetes::{ApiServer, MAX_OBJECT_BYTES};
+use quorate_scrape_discovery::kubernetes::{ApiServer, MAX_OBJECT_BYTES};
 
 const LABEL: &str = "topology.kubernetes.io/zone";
 /// The file on the volume that has the last known zone.

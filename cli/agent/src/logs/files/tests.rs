@@ -117,7 +117,7 @@ impl Host {
 
 #[test]
 fn the_lines_of_a_pod_get_its_labels_once_it_is_known_and_keep_them() {
-    use quorate_scrape::kubernetes::Update;
+    use quorate_scrape_discovery::kubernetes::Update;
 
     let pods: &crate::Pods = Box::leak(Box::default());
     let (mut host, file) = (Host::started("pods/*/*/*.log"), "pods/shop_cart-1_uid/web/0.log");

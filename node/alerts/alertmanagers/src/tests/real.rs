@@ -8,7 +8,7 @@ use prometheus_client::registry::Registry;
 use quorate_mocks::{MockServer, Response};
 use quorate_ruler_api::ExternalAlerting as _;
 use quorate_runtime::{Clock as _, SystemClock};
-use quorate_scrape::{Reading, ScrapeConfig, ScrapeOptions};
+use quorate_scrape_discovery::{Reading, ScrapeConfig, ScrapeOptions};
 use serde_json::{Value, json};
 
 use super::*;

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use quorate_api::ApiError;
 use quorate_config::Config;
 use quorate_proto::ErrorCode;
-use quorate_scrape::kubernetes;
+use quorate_scrape_discovery::kubernetes;
 use tokio::sync::watch;
 
 use super::{Copies, Destination, Differences, Outcome, Problems, Wanted};

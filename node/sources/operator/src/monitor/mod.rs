@@ -10,8 +10,8 @@ use std::cell::RefCell;
 
 use quorate_config::{Config, OperatorConfig};
 use quorate_proto::DEFAULT_TENANT;
-use quorate_scrape::kubernetes::ACCOUNT;
-use quorate_scrape::{FedJob, Reading};
+use quorate_scrape_discovery::kubernetes::ACCOUNT;
+use quorate_scrape_discovery::{FedJob, Reading};
 use serde_json::{Value, json};
 
 use self::relabelings::{OF_RULE, own_relabelings};

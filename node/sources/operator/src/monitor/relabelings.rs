@@ -3,7 +3,7 @@
 //! The operator also generates rules for the label selector and for sharding. Here the selector is applied before a
 //! target gets labels, and the nodes divide the targets among themselves.
 
-use quorate_scrape::kubernetes::{Resource, sanitized};
+use quorate_scrape_discovery::kubernetes::{Resource, sanitized};
 use serde_json::{Value, json};
 
 use crate::object::Name;

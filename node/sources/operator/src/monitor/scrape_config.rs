@@ -1,7 +1,7 @@
 //! The job of a ScrapeConfig, which has its own service discovery.
 
 use quorate_alerting::notify::file_key;
-use quorate_scrape::kubernetes::ApiServer;
+use quorate_scrape_discovery::kubernetes::ApiServer;
 use serde_json::{Value, json};
 
 use super::{Context, Draft};

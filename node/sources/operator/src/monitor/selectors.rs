@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_scrape::kubernetes::Resource;
+use quorate_scrape_discovery::kubernetes::Resource;
 use serde_json::Value;
 
 use super::{Context, Owner};

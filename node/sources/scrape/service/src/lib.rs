@@ -24,8 +24,9 @@ use quorate_proto::internal::{ScrapedRequest, ScrapedResponse};
 use quorate_proto::v1::ListTargetsResponse;
 use quorate_ruler_api::{AlertLabeling, ExternalAlerting, RuleAlerts};
 use quorate_runtime::off_worker;
-use quorate_scrape::{
-    Diagnostic, Reading, ScrapeConfig, ScrapeOptions, Scraper, add_scrapes, hide_secrets, newer_feature,
+use quorate_scrape::{Scraper, add_scrapes};
+use quorate_scrape_discovery::{
+    Diagnostic, Reading, ScrapeConfig, ScrapeOptions, hide_secrets, newer_feature,
 };
 use tonic::Status;
 

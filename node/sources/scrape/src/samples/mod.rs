@@ -6,10 +6,9 @@ mod reader;
 use std::sync::Arc;
 
 use hashbrown::{HashMap, HashSet};
+use quorate_scrape_discovery::{Job, ScrapeOptions};
 use quorate_series::Labels;
 
-use crate::backend::ScrapeOptions;
-use crate::config::Job;
 use crate::error::ScrapeError;
 use crate::fetch::Exposition;
 use crate::layout::Layout;

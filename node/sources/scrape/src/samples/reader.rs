@@ -8,17 +8,17 @@ use quorate_ingest::{
     TextDescription, TextError, TextExemplar, read_exposition,
 };
 use quorate_proto::v1::MetricMetadata;
+use quorate_scrape_discovery::ScrapeOptions;
 use quorate_series::Labels;
 
 use super::labels::{ExposedLabels, refused};
 use super::{CachedSeries, SMALL_BODY_BYTES, SMALL_SAMPLES_BYTES, Sampler, Scrape};
-use crate::backend::ScrapeOptions;
 use crate::classic::Collector;
 use crate::error::ScrapeError;
 use crate::fetch::Exposition;
 use crate::layout::Layout;
 use crate::messages::Requests;
-use crate::resolution::with_value;
+use crate::resolution::{fit, with_value};
 use crate::target::NAME;
 
 /// Labels repeat in every series, so the samples of an exposition may take up to this many times `max_body_bytes`.
@@ -281,7 +281,7 @@ impl Reader<'_> {
         }
         if !is_repeated || own_ms.is_some() {
             let time_ms = own_ms.unwrap_or(self.time_ms);
-            let fitted = sampler.job.settings.resolution.fit(sample.value, |value| {
+            let fitted = fit(sampler.job.settings.resolution, sample.value, |value| {
                 scrape.samples.sample(labels, time_ms, value, sample.exemplars);
             });
             // Parsing goes on, so that the report counts the whole exposition.

@@ -22,17 +22,15 @@ use hashbrown::HashSet;
 use parking_lot::Mutex;
 use quorate_fault::mutant;
 use quorate_proto::v1::LastScrape;
+use quorate_scrape_discovery::{Job, blocking, duration};
 use quorate_series::Labels;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 pub(crate) use self::shared::Shared;
 use crate::backend::TargetKey;
-use crate::config::Job;
 use crate::error::{ScrapeError, TargetLimitExceeded};
 use crate::fetch::fetch;
-use crate::http_client::blocking;
-use crate::keys::duration;
 use crate::samples::{DURATION, Sampler, Scrape};
 use crate::target::Target;
 

@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use hashbrown::HashMap;
 use parking_lot::Mutex;
+use quorate_scrape_discovery::ScrapeOptions;
 use quorate_series::Labels;
 use tokio::sync::Semaphore;
 
-use crate::backend::{Backend, ScrapeOptions, TargetKey};
+use crate::backend::{Backend, TargetKey};
 use crate::metrics::ScrapeMetrics;
 use crate::target::Target;
 use crate::write_aligner::WriteAligner;

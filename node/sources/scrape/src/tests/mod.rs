@@ -1,19 +1,18 @@
 //! What needs no servers. `node/tests/scraping` has the rest.
 
-mod alerting;
 mod classic;
-mod config;
 mod layout;
 mod samples;
 mod scrape_loop;
+mod target;
 
 use std::sync::Arc;
 
+use quorate_scrape_discovery::{Job, Reading, ScrapeConfig, ScrapeOptions};
 use quorate_series::Labels;
 
-use crate::config::Job;
+use crate::Stored;
 use crate::target::Target;
-use crate::{Reading, ScrapeConfig, ScrapeOptions, Stored};
 
 const OPTIONS: ScrapeOptions = ScrapeOptions {
     node: 1,

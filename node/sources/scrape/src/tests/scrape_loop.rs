@@ -166,7 +166,7 @@ impl World {
             ['a', 'b'].map(|name| Scraper::new(Arc::new(Node(name, store.clone(), began)), OPTIONS));
         let world = World(store, scrapers);
         world.configure(keys);
-        sleep(crate::keys::duration(
+        sleep(quorate_scrape_discovery::duration(
             target(&read(keys).unwrap().jobs[0]).cycle_ms(59_999) + 1_000,
         ))
         .await;

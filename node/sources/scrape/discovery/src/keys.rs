@@ -200,7 +200,8 @@ impl Keys for Fields<'_> {
 }
 
 /// Converts milliseconds. A negative number becomes zero.
-pub(crate) fn duration(ms: i64) -> Duration {
+#[inline]
+pub fn duration(ms: i64) -> Duration {
     Duration::from_millis(u64::try_from(ms).unwrap_or(0))
 }
 

@@ -12,11 +12,11 @@ use quorate_outgoing::Response;
 use quorate_series::{Labels, LabelsBuilder};
 use tokio::sync::watch;
 
-use crate::backend::ScrapeOptions;
 use crate::config::AlertmanagerSet;
 use crate::discovery::{ADDRESS, Discovered, Discovery, DiscoveryHealth, check_address};
 use crate::http_client::{HttpError, escape_path};
-use crate::target::{SCHEME, TargetError, checked_scheme};
+use crate::options::ScrapeOptions;
+use crate::target_labels::{SCHEME, TargetError, checked_scheme};
 
 const PATH: &str = "__alerts_path__";
 /// Most Alertmanagers of a set that get alerts, and most dropped ones that are shown. Each has a queue.

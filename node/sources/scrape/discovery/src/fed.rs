@@ -11,7 +11,7 @@ use crate::keys::Reading;
 
 /// A job that gets its targets from a [`TargetFeed`], from its own discovery, or from both.
 #[derive(Debug, Clone)]
-pub struct FedJob(pub(crate) Arc<Job>);
+pub struct FedJob(pub Arc<Job>);
 
 impl FedJob {
     /// Reads a `prometheus.yml` with one job, and returns its warnings too. They and the errors have no positions,
@@ -32,7 +32,8 @@ impl FedJob {
 #[derive(Clone)]
 pub struct TargetFeed {
     updates: watch::Sender<Option<Arc<Discovered>>>,
-    pub(crate) discovery: Arc<Discovery>,
+    /// What a job follows to get these targets.
+    pub discovery: Arc<Discovery>,
 }
 
 impl Default for TargetFeed {

@@ -13,8 +13,8 @@ use tokio::time::Instant;
 
 use super::health::{DiscoveryHealth, ProviderHealth};
 use super::json::JsonError;
-use crate::backend::ScrapeOptions;
 use crate::http_client::{HttpClient, HttpError, blocking};
+use crate::options::ScrapeOptions;
 
 /// The timeout of one request.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
@@ -27,7 +27,8 @@ pub(super) const HANDOVER: Duration = Duration::from_secs(10);
 
 /// The targets of a source. After a failure, they are those of the last success.
 #[derive(Debug, Default, PartialEq)]
-pub(crate) struct Discovered {
+pub struct Discovered {
+    /// Their labels before relabelling.
     pub targets: Vec<Labels>,
     /// The message of the last error, which users see beside the targets.
     pub problem: Option<String>,

@@ -3,17 +3,17 @@
 use quorate_outgoing::MaskedUrl;
 
 /// The label with a target's host and port.
-pub(crate) const ADDRESS: &str = "__address__";
+pub const ADDRESS: &str = "__address__";
 
 /// An address that is not a host with an optional port.
 #[derive(Debug, thiserror::Error)]
 #[error("the target \"{address}\" is no host:port; scheme, path and login have keys of their own")]
-pub(crate) struct AddressError {
+pub struct AddressError {
     address: MaskedUrl,
 }
 
 /// Fails unless `address` is a host with an optional port.
-pub(crate) fn check_address(address: &str) -> Result<(), AddressError> {
+pub fn check_address(address: &str) -> Result<(), AddressError> {
     if address.parse::<http::uri::Authority>().is_ok() && !address.contains('@') {
         return Ok(());
     }

@@ -4,6 +4,7 @@ mod alerting;
 mod job;
 mod newer;
 mod protocol;
+mod resolution;
 mod variables;
 
 use std::sync::Arc;
@@ -14,9 +15,10 @@ use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node, Value};
 
 use alerting::MASK;
 pub use alerting::{AlertingConfig, AlertmanagerSet};
-pub(crate) use job::Job;
-use job::Settings;
+pub use job::{Job, Settings};
 pub use newer::newer_feature;
+pub use protocol::Protocol;
+pub use resolution::Resolution;
 
 use crate::discovery::Source;
 use crate::keys::{Reading, plain_text, rewrite};
@@ -63,7 +65,8 @@ const OTHER_GLOBALS: [(&str, &str); 3] = [
 /// The scrape jobs and the alerting settings of a tenant.
 #[derive(Debug, Default)]
 pub struct ScrapeConfig {
-    pub(crate) jobs: Vec<Arc<Job>>,
+    /// The entries of `scrape_configs`.
+    pub jobs: Vec<Arc<Job>>,
     /// The section `alerting`, with the external labels.
     pub alerting: AlertingConfig,
     /// Warnings about keys that have no effect.
@@ -278,7 +281,7 @@ fn refuse_masks(node: &Node, diagnostics: &Diagnostics) {
 }
 
 /// The value, or the mask if the key's name says that it is a secret.
-pub(crate) fn shown<'a>(key: &str, value: &'a str) -> &'a str {
+pub fn shown<'a>(key: &str, value: &'a str) -> &'a str {
     let is_secret = SECRET_KEYS.iter().any(|secret| secret.eq_ignore_ascii_case(key));
     if is_secret && !value.is_empty() {
         MASK

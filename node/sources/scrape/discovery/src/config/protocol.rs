@@ -22,7 +22,7 @@ const PROTOCOLS: [(&str, &str); 5] = [
 
 /// An exposition format, by its media type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Protocol(pub &'static str);
+pub struct Protocol(pub &'static str);
 
 impl Protocol {
     pub(super) fn parse(name: &str) -> Result<Protocol, ValueError> {

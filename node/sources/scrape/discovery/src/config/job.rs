@@ -9,16 +9,16 @@ use quorate_series::Labels;
 use quorate_yaml::{Fields, Value};
 
 use super::protocol::Protocol;
+use super::resolution::{Resolution, schema_of_factor};
 use crate::discovery::Source;
 use crate::http_client::HttpClient;
 use crate::keys::{Keys as _, Reading, parse_bytes, parse_unless_off, plain_text};
-use crate::resolution::{Resolution, schema_of_factor};
 
 pub(super) const CONVERT: &str = "convert_classic_histograms_to_nhcb";
 
 /// The keys that a job takes from `global` unless it has its own. Fields have their names.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Settings {
+pub struct Settings {
     interval_ms: Option<i64>,
     timeout_ms: Option<i64>,
     protocols: Vec<Protocol>,
@@ -26,16 +26,27 @@ pub(crate) struct Settings {
     escaping_scheme: Option<&'static str>,
     /// Only `global` has this key.
     pub external_labels: Labels,
+    /// The largest body after decompression, in bytes.
     pub body_size_limit: Option<usize>,
+    /// The most samples in a scrape, after relabelling.
     pub sample_limit: Option<usize>,
+    /// The most targets, after relabelling.
     pub target_limit: Option<usize>,
+    /// The most labels of a series.
     pub label_limit: Option<usize>,
+    /// The longest label name, in bytes.
     pub label_name_length_limit: Option<usize>,
+    /// The longest label value, in bytes.
     pub label_value_length_limit: Option<usize>,
+    /// The most dropped targets that are shown.
     pub keep_dropped_targets: Option<usize>,
+    /// Whether native histograms are read.
     pub scrape_native_histograms: bool,
+    /// Whether the classic form of a native histogram is read too.
     pub always_scrape_classic_histograms: bool,
+    /// Whether classic histograms become native ones with custom buckets.
     pub convert_classic_histograms_to_nhcb: bool,
+    /// Whether each scrape has further series about itself.
     pub extra_scrape_metrics: bool,
     /// From `native_histogram_bucket_limit` and `native_histogram_min_bucket_factor`.
     pub resolution: Resolution,
@@ -119,16 +130,19 @@ impl Settings {
         new
     }
 
-    pub(crate) fn interval_ms(&self) -> i64 {
+    /// `scrape_interval`, or its default.
+    pub fn interval_ms(&self) -> i64 {
         self.interval_ms.unwrap_or(60_000)
     }
 
-    pub(crate) fn timeout_ms(&self) -> i64 {
+    /// `scrape_timeout`, or its default.
+    pub fn timeout_ms(&self) -> i64 {
         self.timeout_ms.unwrap_or(10_000)
     }
 
     /// Whether names may have only letters, digits and `_`.
-    pub(crate) fn has_legacy_names(&self) -> bool {
+    #[inline]
+    pub fn has_legacy_names(&self) -> bool {
         self.validation_scheme == Some("legacy")
     }
 
@@ -149,24 +163,38 @@ impl Settings {
 }
 
 /// A scrape job: targets that share their discovery and settings.
-pub(crate) struct Job {
+pub struct Job {
+    /// `job_name`.
     pub name: String,
     /// The normalised YAML of the job, with its secrets.
     pub text: String,
+    /// The keys that `global` may have too.
     pub settings: Settings,
+    /// `http` or `https`.
     pub scheme: &'static str,
+    /// The path in a target's URL.
     pub metrics_path: String,
+    /// The parameters in a target's URL.
     pub params: BTreeMap<String, Vec<String>>,
     /// The header `Accept`.
     pub accept: String,
+    /// `fallback_scrape_protocol`.
     pub fallback: Option<Protocol>,
+    /// Whether targets are asked for gzip.
     pub enable_compression: bool,
+    /// Whether exposed labels win over the target's.
     pub honor_labels: bool,
+    /// Whether exposed timestamps are kept.
     pub honor_timestamps: bool,
+    /// Whether series with exposed timestamps get stale markers.
     pub track_timestamps_staleness: bool,
+    /// `relabel_configs`.
     pub relabelling: Relabelling,
+    /// `metric_relabel_configs`.
     pub metric_relabelling: Relabelling,
+    /// The client that reaches the targets.
     pub http: HttpClient,
+    /// What finds the targets.
     pub sources: Vec<Arc<Source>>,
 }
 

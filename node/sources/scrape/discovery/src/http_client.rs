@@ -42,7 +42,8 @@ pub enum HttpError {
 
 /// An HTTP client that is built at its first use, and again after a failure, because its certificates may appear later.
 #[derive(Debug, Clone)]
-pub(crate) struct HttpClient {
+pub struct HttpClient {
+    /// The keys that it is built from.
     pub config: HttpConfig,
     folder: PathBuf,
     /// A Unix socket that takes the place of every host.
@@ -102,7 +103,8 @@ impl HttpClient {
     }
 
     /// Gets a URL, and fails unless the status is 200.
-    pub(crate) async fn get(
+    #[inline]
+    pub async fn get(
         &self,
         url: &str,
         headers: &[(&'static str, &str)],
@@ -118,6 +120,7 @@ impl HttpClient {
     }
 
     /// Sends a request, and returns the response whatever its status.
+    #[inline]
     pub(crate) async fn send(
         &self,
         (method, body): (Method, Bytes),
@@ -164,6 +167,7 @@ impl HttpClient {
         Ok(self.client().await?.stream(request).await?)
     }
 
+    #[inline]
     async fn client(&self) -> Result<&Client, Error> {
         let client = self.client.get_or_try_init(async || {
             let (config, folder, socket) = (self.config.clone(), self.folder.clone(), self.socket.clone());
@@ -178,7 +182,7 @@ impl HttpClient {
 }
 
 /// `base` with parameters.
-pub(crate) fn with_query<'a>(base: &str, parameters: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
+pub fn with_query<'a>(base: &str, parameters: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
     match form_urlencoded::Serializer::new(String::new())
         .extend_pairs(parameters)
         .finish()
@@ -189,7 +193,7 @@ pub(crate) fn with_query<'a>(base: &str, parameters: impl IntoIterator<Item = (&
 }
 
 /// A path as it stands in a URL.
-pub(crate) fn escape_path(path: &str) -> String {
+pub fn escape_path(path: &str) -> String {
     const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
         .remove(b'-')
         .remove(b'_')
@@ -208,7 +212,7 @@ pub(crate) fn escape_path(path: &str) -> String {
 }
 
 /// Runs slow or blocking work on another thread, because heartbeats run on the runtime's workers.
-pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     match tokio::task::spawn_blocking(work)
         .await
         .map_err(|error| error.try_into_panic())

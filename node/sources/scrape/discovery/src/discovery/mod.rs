@@ -24,16 +24,16 @@ use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 use xxhash_rust::xxh3::xxh3_64;
 
-pub(crate) use self::address::{ADDRESS, AddressError, check_address};
-pub(crate) use self::discoverer::Discovered;
+pub use self::address::{ADDRESS, AddressError, check_address};
+pub use self::discoverer::Discovered;
 use self::discoverer::Discoverer;
 pub use self::health::{DiscoveryHealth, FailingProviders, ProviderHealth};
-use crate::backend::ScrapeOptions;
+use crate::options::ScrapeOptions;
 
 use crate::keys::{Reading, plain_text};
 
 /// An entry of `static_configs` or of some `*_sd_configs`.
-pub(crate) struct Source {
+pub struct Source {
     key: &'static str,
     /// The normalised YAML. Sources with equal texts discover the same targets.
     pub text: String,
@@ -137,7 +137,7 @@ impl Source {
 }
 
 /// A source that is followed until this is dropped.
-pub(crate) struct Discovery {
+pub struct Discovery {
     /// The [`Source::text`] of its source.
     pub text: String,
     updates: watch::Sender<Option<Arc<Discovered>>>,
@@ -145,7 +145,8 @@ pub(crate) struct Discovery {
 }
 
 impl Discovery {
-    pub(crate) fn start(
+    /// Follows a source on a task of its own. `failures` counts the attempts that fail.
+    pub fn start(
         source: Arc<Source>,
         options: ScrapeOptions,
         failures: Counter,
@@ -197,7 +198,7 @@ impl Discovery {
     }
 
     /// `None` until the source has responded or failed.
-    pub(crate) fn updates(&self) -> watch::Receiver<Option<Arc<Discovered>>> {
+    pub fn updates(&self) -> watch::Receiver<Option<Arc<Discovered>>> {
         self.updates.subscribe()
     }
 }
