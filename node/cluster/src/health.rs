@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use quorate_api::ApiError;
 use quorate_fault::mutant;
@@ -280,7 +281,17 @@ pub async fn monitor_disk(gate: Arc<Gate>, dir: PathBuf, reserve_bytes: u64, sto
 
 /// Compares clocks and incarnations with all peers. The same calls show the peer table which peers respond. Changes are
 /// logged. It ends only if this node must not take part in the cluster.
-pub async fn probe_peers(
+pub fn probe_peers(
+    gate: Arc<Gate>,
+    peers: Arc<Peers>,
+    identity: Identity,
+    incarnations: Arc<Incarnations>,
+    log: Arc<OnceLock<RaftLog>>,
+) -> BoxFuture<'static, StartError> {
+    Box::pin(keep_probing(gate, peers, identity, incarnations, log))
+}
+
+async fn keep_probing(
     gate: Arc<Gate>,
     peers: Arc<Peers>,
     identity: Identity,

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use quorate_proto::internal::PingRequest;
 use quorate_proto::internal::locator_client::LocatorClient;
@@ -22,9 +23,11 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const REDIAL_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Checks this node's links, and sets their relays if it `uses_relays`. It never returns.
-pub async fn monitor_links(peers: Arc<Peers>, uses_relays: bool) {
-    peers.set_uses_relays(uses_relays);
-    tokio::join!(check_suspects(&peers, uses_relays), redial(&peers));
+pub fn monitor_links(peers: Arc<Peers>, uses_relays: bool) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        peers.set_uses_relays(uses_relays);
+        tokio::join!(check_suspects(&peers, uses_relays), redial(&peers));
+    })
 }
 
 async fn check_suspects(peers: &Peers, uses_relays: bool) {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use quorate_fault::mutant;
 use quorate_raft_log::{GroupId, MAX_ROUND_TRIP};
@@ -131,8 +131,10 @@ impl Availability {
     }
 
     /// Reports to the peers which groups this node leads, and probes the leaders that are distant or unknown. It never returns.
-    pub async fn run(self: Arc<Self>, indexes: Arc<ReadIndexes>) {
-        tokio::join!(self.announce(), self.probe(&indexes));
+    pub fn run(self: Arc<Self>, indexes: Arc<ReadIndexes>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            tokio::join!(self.announce(), self.probe(&indexes));
+        })
     }
 
     async fn announce(&self) {

@@ -14,7 +14,7 @@ mod shards;
 
 pub use cleanings::CleaningError;
 pub use flush::{KEEP_ENTRIES, flush, flush_replica, purge_after_flush, purge_through, swap};
-pub use log::{Group, RaftLog};
+pub use log::{Group, RaftLog, open_log};
 pub use machine::{Observer, ShardMachine, Unflushed};
 pub use merge::{CompactionStats, LogSpace};
 pub use outcome::{decode_outcome, encode_outcome};

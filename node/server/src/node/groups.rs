@@ -186,9 +186,13 @@ fn open_log(
     tasks.spawn("group monitor", Kind::Essential, move |stop| {
         monitor_groups(stopped_group, cells, stop)
     });
-    let log =
-        quorate_raft_log::RaftLog::open(device, Arc::new(network), settings::log_options(config), hooks)?;
-    Ok(Arc::new(log))
+    let options = settings::log_options(config);
+    Ok(quorate_replica::open_log(
+        device,
+        Arc::new(network),
+        options,
+        hooks,
+    )?)
 }
 
 /// Begins the journal once the format level allows it.

@@ -6,6 +6,7 @@ use std::future::Future;
 use std::sync::Arc;
 
 use anyhow::anyhow;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use quorate_proto::with_causes;
 use tokio::sync::Notify;
@@ -60,6 +61,12 @@ impl Tasks {
     where
         F: Future<Output = anyhow::Result<()>> + Send + 'static,
     {
+        let work = make(self.shared.stop.clone());
+        self.spawn_boxed(name.into(), kind, Box::pin(work));
+    }
+
+    /// The runtime's code for a task is compiled for each type of future, so all tasks have the same one.
+    fn spawn_boxed(&self, name: String, kind: Kind, work: BoxFuture<'static, anyhow::Result<()>>) {
         let mut task = Task {
             shared: self.shared.clone(),
             kind,
@@ -70,11 +77,10 @@ impl Tasks {
             let mut state = self.shared.state.lock();
             state.next_id += 1;
             task.id = state.next_id;
-            state.running.insert(task.id, name.into());
+            state.running.insert(task.id, name);
         }
-        let future = make(self.shared.stop.clone());
         tokio::spawn(async move {
-            let outcome = future.await;
+            let outcome = work.await;
             task.ended(outcome);
         });
     }
