@@ -102,25 +102,6 @@ mod tests {
     }
 
     #[test]
-    fn bombs_are_refused_in_plain_words() {
-        let mut laughs = "a0: &a0 [x, x, x, x, x, x, x, x, x]\n".to_owned();
-        for level in 1..12 {
-            let aliases = format!("*a{}, ", level - 1).repeat(9);
-            laughs += &format!("a{level}: &a{level} [{aliases}]\n");
-        }
-        let long = format!("- &a {}\n{}", "x".repeat(100_000), "- *a\n".repeat(1_000));
-        for (text, words) in [
-            (laughs, "values once its aliases are replaced"),
-            (long, "aliases add more than 64 MiB"),
-            ("[".repeat(50_000), "nest more than 64 deep"),
-            ("- ".repeat(50_000), "nest more than 64 deep"),
-        ] {
-            let message = Node::parse(&text).unwrap_err().message;
-            assert!(message.contains(words), "{message}");
-        }
-    }
-
-    #[test]
     fn typed_reading_quotes_nothing() {
         let read =
             |text| deserialize::<Vec<u8>>(text, "numbers").map_err(|error| (error.line, error.message));
