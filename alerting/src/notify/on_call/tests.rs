@@ -337,10 +337,39 @@ fn check(case: &Case, location: &str) -> Result<(), TestCaseError> {
     Ok(())
 }
 
-/// Checks ALR-9. `PROPTEST_CASES` is the number of cases for each zone, and is 1 by default.
-#[test]
-fn in_every_zone_exactly_one_person_or_the_fallback_is_on_call_for_ten_years() {
+/// `PROPTEST_CASES` is the number of cases, and is 1 by default.
+fn check_zone(location: &str) {
     let cases_of_zone = std::env::var("PROPTEST_CASES").map_or(1, |text| text.parse().unwrap());
+    let mut runner = TestRunner::new(ProptestConfig::with_cases(cases_of_zone));
+    if let Err(error) = runner.run(&cases(), |case| check(&case, location)) {
+        panic!("{location}: {error}");
+    }
+}
+
+/// Checks ALR-9, in zones whose clocks change never, by an hour, by half an hour, by two hours, at midnight, four times a
+/// year, and backwards in summer.
+#[test]
+fn in_each_kind_of_zone_exactly_one_person_or_the_fallback_is_on_call_for_ten_years() {
+    for location in [
+        "UTC",
+        "Asia/Kathmandu",
+        "Europe/Berlin",
+        "America/New_York",
+        "Pacific/Chatham",
+        "Australia/Lord_Howe",
+        "Antarctica/Troll",
+        "America/Santiago",
+        "Africa/Casablanca",
+        "Europe/Dublin",
+    ] {
+        check_zone(location);
+    }
+}
+
+/// Checks ALR-9.
+#[test]
+#[ignore = "long: make test-long"]
+fn in_every_zone_exactly_one_person_or_the_fallback_is_on_call_for_ten_years() {
     let zones = jiff::tz::db().available().map(|name| name.as_str().to_owned());
     // A system's database may list each zone again for other time scales.
     let zones = Vec::from_iter(zones.filter(|name| {
@@ -348,9 +377,6 @@ fn in_every_zone_exactly_one_person_or_the_fallback_is_on_call_for_ten_years() {
     }));
     assert!(zones.len() > 400);
     for location in zones {
-        let mut runner = TestRunner::new(ProptestConfig::with_cases(cases_of_zone));
-        if let Err(error) = runner.run(&cases(), |case| check(&case, &location)) {
-            panic!("{location}: {error}");
-        }
+        check_zone(&location);
     }
 }
