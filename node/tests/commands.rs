@@ -2,16 +2,18 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
 
 use clap::error::ErrorKind;
+use parking_lot::Mutex;
 use quorate_node::command_line;
 
 use crate::support::{Cluster, now_ms, say};
 
 /// The directories with the sources of the program.
 const PRODUCT: &[&str] = &[
-    "alerting", "cli", "client", "ingest", "lib", "node", "query", "raft-log", "records", "ring", "search",
-    "series", "storage",
+    "alerting", "cli", "client", "ingest", "lib", "model", "node", "query", "raft-log", "records", "ring",
+    "storage",
 ];
 
 /// The commands about certificates, removal, healing and upgrades that messages advise, each with a file of tests and the
@@ -59,7 +61,7 @@ const ADVISED: &[(&str, &str, &str)] = &[
     ),
 ];
 
-/// The flags of other programs that messages and installed files name.
+/// The flags of other programs and of LogQL that messages and installed files name.
 const FOREIGN_FLAGS: &[&str] = &[
     "bin",
     "boot",
@@ -68,6 +70,7 @@ const FOREIGN_FLAGS: &[&str] = &[
     "directory",
     "filename",
     "home-dir",
+    "keep-empty",
     "merge",
     "no-create-home",
     "no-tail",
@@ -75,6 +78,7 @@ const FOREIGN_FLAGS: &[&str] = &[
     "output",
     "output-fields",
     "shell",
+    "strict",
     "system",
     "tail",
     "user-group",
@@ -380,7 +384,9 @@ fn calls(line: &str) -> Vec<Vec<String>> {
 
 /// Why the command line doesn't take these words.
 fn complaint(words: &[String]) -> Option<clap::Error> {
-    let error = command_line::command().try_get_matches_from(words).err();
+    // Building the parser takes far longer than a line does.
+    static PARSER: LazyLock<Mutex<clap::Command>> = LazyLock::new(|| Mutex::new(command_line::command()));
+    let error = PARSER.lock().try_get_matches_from_mut(words).err();
     error.filter(|error| error.kind() != ErrorKind::DisplayHelp)
 }
 
