@@ -88,7 +88,10 @@ pub(super) fn rot(data: &Path, what: Rot, seed: u64) -> Result<String> {
         },
         Rot::Sst => {
             let all = files(&database(data), |name| name.ends_with(".sst"))?;
-            ensure!(!all.is_empty(), "{} has no SST file yet", data.display());
+            // A new node has no table until its first flush.
+            if all.is_empty() {
+                return rot(data, Rot::Wal(Wal::Journal), seed);
+            }
             let chosen = random.random_range(0..all.len());
             all.into_iter().nth(chosen).context("no such file")?
         }
@@ -206,6 +209,13 @@ mod tests {
         assert_eq!((kinds, record.len()), ([2, 4], BLOCK + 2 * HEADER));
         // Too little room for a header stays empty.
         assert_eq!(framed((BLOCK - 3) as u64, 1)[..3], [0; 3]);
+    }
+
+    #[test]
+    fn a_node_without_a_table_gets_its_rot_in_the_log() {
+        let data = database_with(&[("000010.log", &[0; 400])]);
+        let detail = rot(data.path(), Rot::Sst, 1).unwrap();
+        assert!(detail.starts_with("000010.log: bits flipped"), "{detail}");
     }
 
     #[test]
