@@ -6,8 +6,8 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use super::archive;
-use super::features::{KEY, STORE, kill, post, read, run};
-use crate::support::nodes::Nodes;
+use super::features::{kill, post, read, run};
+use super::store::Store;
 use crate::support::{Cluster, assert_contains, exposed_metric, get, now_ms, wait_until};
 use crate::{logs, traces};
 
@@ -31,19 +31,6 @@ receivers:
 - {name: team}
 - {name: db, on_call: {fallback: team, layers: [{people: [ann], start: 2020-01-01 00:00, shift: 1w}]}}
 ";
-
-/// Starts a node whose store is in `store`.
-fn start(program: Command, dir: &Path, store: &Path) -> Cluster {
-    let url = store.join(STORE).display().to_string();
-    let key_file = store.join("key").display().to_string();
-    std::fs::create_dir_all(&url).unwrap();
-    std::fs::write(&key_file, KEY).unwrap();
-    let with_store = [
-        ("QUORATE_STORE_URL", url.as_str()),
-        ("QUORATE_STORE_KEY_FILE", key_file.as_str()),
-    ];
-    Cluster::start_by(program, dir, 1, &[&SETTINGS[..], &with_store].concat())
-}
 
 /// What a node answers about the time up to `end_s`.
 fn answers(address: &str, end_s: i64) -> Value {
@@ -75,16 +62,16 @@ fn old_samples(now_s: i64) -> String {
 /// Has a released program write the files of its folder. The last lines are only in the log: the node is killed.
 pub(crate) fn record(program: &dyn Fn() -> Command, release: &Path) {
     let dir = tempfile::tempdir().unwrap();
-    let store = tempfile::tempdir().unwrap();
+    let store = Store::new();
     let began_ms = now_ms();
     let push = |cluster: &Cluster, age_h: i64, numbers| {
         let body = logs::body(began_ms - age_h * HOUR_S * 1_000, numbers);
         post(cluster.http(0), "/loki/api/v1/push", &body);
     };
 
-    let cluster = start(program(), dir.path(), store.path());
+    let cluster = store.start_node(program(), dir.path(), &SETTINGS);
     let address = cluster.http(0);
-    let samples = store.path().join("samples.txt");
+    let samples = store.directory().join("samples.txt");
     std::fs::write(&samples, old_samples(began_ms / 1_000)).unwrap();
     run(
         program(),
@@ -113,7 +100,7 @@ pub(crate) fn record(program: &dyn Fn() -> Command, release: &Path) {
     push(&cluster, 2, 40..60);
     cluster.stop();
 
-    let cluster = start(program(), dir.path(), store.path());
+    let cluster = store.start_node(program(), dir.path(), &SETTINGS);
     run(program(), &cluster, "backup create");
     let end_s = now_ms() / 1_000 + 600;
     let backup = answers(cluster.http(0), end_s);
@@ -122,7 +109,7 @@ pub(crate) fn record(program: &dyn Fn() -> Command, release: &Path) {
     kill(cluster);
     std::fs::write(release.join(ANSWERS), format!("{expected:#}\n")).unwrap();
     archive::pack(dir.path(), &release.join(NODE));
-    archive::pack(store.path(), &release.join(BUCKET));
+    archive::pack(store.directory(), &release.join(BUCKET));
 }
 
 /// The releases before format level 7 had none of this.
@@ -140,28 +127,14 @@ pub(crate) fn check(release: &Path) {
     assert_eq!(count(&expected["node"]["samples"][0]), HOURS as usize);
 
     let dir = tempfile::tempdir().unwrap();
-    let store = tempfile::tempdir().unwrap();
     archive::unpack(&release.join(NODE), dir.path());
-    archive::unpack(&release.join(BUCKET), store.path());
-    std::fs::write(store.path().join("key"), KEY).unwrap();
-    check_backup(store.path(), end_s, &expected["backup"]);
+    let store = Store::unpack(&release.join(BUCKET));
+    assert_eq!(answers(store.restore().http(1), end_s), expected["backup"]);
     for when in ["as released", "after a stop by this version"] {
-        let cluster = start(crate::support::quorate(), dir.path(), store.path());
+        let cluster = store.start_node(crate::support::quorate(), dir.path(), &SETTINGS);
         let found = answers(cluster.http(0), end_s);
         assert_eq!(found, expected["node"], "{}, {when}", release.display());
         assert_contains!(get(cluster.http(0), "/api/v1/on_call", &[]).1, "ann");
         cluster.stop();
     }
-}
-
-fn check_backup(store: &Path, end_s: i64, expected: &Value) {
-    let url = store.join(STORE).display().to_string();
-    let flags = [
-        format!("--restore-from={url}"),
-        format!("--store-url={url}"),
-        format!("--store-key-file={}", store.join("key").display()),
-        "--backup-interval=0s".to_owned(),
-    ];
-    let restored = Nodes::new(&flags).bootstrapped(1, 1);
-    assert_eq!(&answers(restored.http(1), end_s), expected);
 }

@@ -6,6 +6,7 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use super::archive;
+use super::store::Store;
 use crate::support::commands::{output, said};
 use crate::support::nodes::Nodes;
 use crate::support::{Cluster, JSON, assert_contains, get, now_ms, wait_for, wait_until};
@@ -14,9 +15,6 @@ use crate::{dashboards, traces};
 const ARCHIVE: &str = "features.tar.gz";
 const BACKUP: &str = "backup.tar.gz";
 const ANSWERS: &str = "features.json";
-pub(super) const KEY: &str = "only for tests: 0123456789abcdefghij\n";
-/// Where the store lies in its directory, so that [`archive::pack`] takes it.
-pub(super) const STORE: &str = "backup/data";
 /// Nothing expires before the test is forgotten.
 const LASTING: [(&str, &str); 4] = [
     ("QUORATE_ENABLE_ADMIN_API", "true"),
@@ -99,11 +97,9 @@ fn without_report(mut dashboard: Value) -> Value {
 
 /// Has a released program write the files of its folder. The last spans are only in the log: the node is killed.
 pub(crate) fn record(program: &dyn Fn() -> Command, release: &Path) {
-    let [dir, store] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let path = |name: &str| store.path().join(name).display().to_string();
-    let (url, key_file, dashboard) = (path(STORE), path("key"), path("hosts.json"));
-    std::fs::create_dir_all(&url).unwrap();
-    std::fs::write(&key_file, KEY).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let store = Store::new();
+    let dashboard = store.directory().join("hosts.json").display().to_string();
     std::fs::write(&dashboard, dashboards::FILE).unwrap();
 
     let cluster = Cluster::start_by(program(), dir.path(), 1, &LASTING);
@@ -126,11 +122,7 @@ pub(crate) fn record(program: &dyn Fn() -> Command, release: &Path) {
     run(program(), &cluster, "traces delete 2 --yes");
     cluster.stop();
 
-    let with_store = [
-        ("QUORATE_STORE_URL", url.as_str()),
-        ("QUORATE_STORE_KEY_FILE", &key_file),
-    ];
-    let cluster = Cluster::start_by(program(), dir.path(), 1, &[&LASTING[..], &with_store].concat());
+    let cluster = store.start_node(program(), dir.path(), &LASTING);
     post(cluster.http(0), "/v1/traces", &traces::body(21..26, 10));
     run(program(), &cluster, "backup create");
     let time = (now_ms() / 1_000 + 600).to_string();
@@ -140,7 +132,7 @@ pub(crate) fn record(program: &dyn Fn() -> Command, release: &Path) {
     kill(cluster);
     std::fs::write(release.join(ANSWERS), format!("{expected:#}\n")).unwrap();
     archive::pack(dir.path(), &release.join(ARCHIVE));
-    archive::pack(store.path(), &release.join(BACKUP));
+    archive::pack(store.directory(), &release.join(BACKUP));
 }
 
 /// The releases before format level 6 had none of these features.
@@ -155,7 +147,7 @@ pub(crate) fn check(release: &Path, is_below_level_7: bool) {
         expected[source]["dashboard"] = without_report(expected[source]["dashboard"].take());
     }
     let time = expected["time"].as_str().unwrap();
-    let [dir, store] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
     archive::unpack(&release.join(ARCHIVE), dir.path());
     for when in ["as released", "after a stop by this version"] {
         let cluster = Cluster::start(dir.path(), 1);
@@ -171,27 +163,19 @@ pub(crate) fn check(release: &Path, is_below_level_7: bool) {
         cluster.stop();
     }
 
-    archive::unpack(&release.join(BACKUP), store.path());
-    std::fs::write(store.path().join("key"), KEY).unwrap();
-    let flags = [
-        ("restore-from", STORE),
-        ("store-url", STORE),
-        ("store-key-file", "key"),
-    ];
-    let flags = flags.map(|(flag, name)| format!("--{flag}={}", store.path().join(name).display()));
-    let [_, url, key] = flags.clone();
-    let restored = Nodes::new(&[&flags[..], &["--backup-interval=0s".into()]].concat()).bootstrapped(1, 1);
+    let store = Store::unpack(&release.join(BACKUP));
+    let restored = store.restore();
     assert_eq!(
         answers(restored.http(1), time),
         expected["backup"],
         "{}",
         release.display()
     );
-    restore_tenant(store.path(), time, &expected["backup"]);
+    restore_tenant(&store, time, &expected["backup"]);
 
     restored.run("cluster resume");
     restored.run("backup create --take-over");
-    let in_store = format!("{} {key}", url.trim_start_matches("--store-url="));
+    let in_store = format!("{} --store-key-file {}", store.url(), store.key_file());
     let listed = restored.run(&format!("backup list {in_store}"));
     assert_contains!(listed, "It is held until");
     restored.run(&format!("backup verify --read {in_store}"));
@@ -218,10 +202,12 @@ fn check_before_finalization(cluster: &Cluster) {
 }
 
 /// Restores the tenant of a released backup into a cluster that runs.
-fn restore_tenant(store: &Path, time: &str, expected: &Value) {
-    let (nodes, store) = (Nodes::bootstrap(1), store.display());
+fn restore_tenant(store: &Store, time: &str, expected: &Value) {
+    let nodes = Nodes::bootstrap(1);
     let restore = format!(
-        "backup restore {store}/{STORE} --store-key-file {store}/key --kind receivers,dashboards,spans"
+        "backup restore {} --store-key-file {} --kind receivers,dashboards,spans",
+        store.url(),
+        store.key_file()
     );
     // The spans are older than this, unless the release was recorded within the last minute.
     nodes.run("cluster limits set span_retention=1m --for default");

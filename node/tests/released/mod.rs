@@ -21,6 +21,7 @@ mod features;
 mod http_api;
 mod metrics;
 mod samples;
+mod store;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

@@ -9,7 +9,7 @@ use crate::support::commands::{output, refusal, succeeded};
 use crate::support::load::Load;
 use crate::support::{assert_contains, wait_for, wait_until};
 
-/// The commit of the last release.
+/// The commit of 0.6.0. An upgrade from its chart crosses a format level, so it has to be finalized.
 const RELEASE: &str = "83491e24";
 
 impl Installed {
