@@ -88,28 +88,12 @@ sim: ## Simulate clusters under faults, seed by seed: make sim ARGS="--seed 482"
 	@$(BUILD) --bin sim
 	@exec "$(dir $(QUORATE))sim" $(ARGS)
 
-# The tests of the rules group, which have its simulation, with planted bugs.
-.PHONY: ruler-mutant
-ruler-mutant:
-	@program=$$($(CARGO) test $(LOCKED) --package quorate-ruler --package quorate-features --tests --no-run \
-		--config .cargo/mutants.toml --features quorate-ruler/mutants --message-format json-render-diagnostics | \
-		sed -n 's/.*"executable":"\([^"]*quorate_ruler-[^"]*\)".*/\1/p') && \
-		ln -f "$$program" "$(dir $(QUORATE))ruler-mutant"
-
 .PHONY: mutants
 mutants: ## Run every planted bug, and print which checker caught it: make mutants ARGS="--repeat 3"
 	@scripts/setup.sh test
-	@$(MAKE) --no-print-directory quorate-mutant ruler-mutant
+	@$(MAKE) --no-print-directory quorate-mutant
 	@$(BUILD) --bin mutants
 	@exec "$(dir $(QUORATE))mutants" $(ARGS)
-
-# The runner of tests: nextest if it is installed, or else Cargo. Cargo knows nothing of .config/nextest.toml, and would
-# start as many clusters at once as there are cores.
-ifneq ($(shell PATH="$(PATH)" command -v cargo-nextest),)
-RUN_TESTS := $(CARGO) nextest run $(LOCKED) --workspace --tests
-else
-RUN_TESTS := env RUST_TEST_THREADS=$${RUST_TEST_THREADS:-2} $(CARGO) test $(LOCKED) --workspace --tests
-endif
 
 # What tests need is installed, so none may skip itself.
 test test-long test-conda test-senders test-grafana test-sign-in test-kubelet: export QUORATE_TEST_REQUIRE := 1
@@ -120,9 +104,9 @@ test test-long test-conda test-senders test-grafana test-sign-in test-kubelet: e
 test: export QUORATE_SIM_SECONDS ?= 20
 test: ## Run the quick tests: all unit tests, the simulation, the web UI, and a cluster test of each capability
 	@scripts/setup.sh test
-	@$(PHASE) build $(RUN_TESTS) --no-run
+	@$(PHASE) build scripts/run-tests.sh --no-run
 	@$(PHASE) "test-ui $(BESIDE)" $(MAKE) --no-print-directory --jobs=2 --output-sync=target test-ui $(BESIDE)
-	@$(PHASE) tests $(RUN_TESTS)
+	@$(PHASE) tests scripts/run-tests.sh
 
 .PHONY: test-ui
 test-ui: ## Run the tests of the web UI, against the binary of `make build`

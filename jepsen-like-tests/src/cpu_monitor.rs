@@ -11,13 +11,12 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use rustix::thread::{CpuSet, sched_getaffinity};
 
+use crate::ProcStat;
 use crate::history::{Action, CpuSample, Recorder, Stage};
 use crate::report::say;
 
 /// The shortest bound of a checker spans five samples.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// `PF_KTHREAD` in the flags of `/proc/PID/stat`.
-const KERNEL_THREAD: u64 = 0x0020_0000;
 
 /// Adds a [`CpuSample`] to a history every second, until it is dropped.
 #[derive(Debug)]
@@ -57,7 +56,7 @@ struct Counters {
     time_us: u64,
     machine: Machine,
     own_pid: u32,
-    processes: BTreeMap<u32, Process>,
+    processes: BTreeMap<u32, ProcStat>,
     /// For each descendant of this process, how long each of its threads has waited for a processor.
     waited_ns: BTreeMap<u32, BTreeMap<u32, u64>>,
 }
@@ -67,7 +66,7 @@ impl Counters {
         let allowed = sched_getaffinity(None).context("can't read the affinity")?;
         let stat = read_to_string("/proc/stat").context("can't read /proc/stat")?;
         let machine = Machine::parse(&stat, |cpu| cpu < CpuSet::MAX_CPU && allowed.is_set(cpu));
-        let processes = read_each("/proc", "stat", Process::parse);
+        let processes = read_each("/proc", "stat", ProcStat::parse);
         let own_pid = std::process::id();
         let run_delay_ns = |schedstat: &str| schedstat.split(' ').nth(1)?.parse().ok();
         let threads = |pid| {
@@ -157,27 +156,6 @@ impl Machine {
     }
 }
 
-/// From `/proc/PID/stat`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Process {
-    parent: u32,
-    is_kernel: bool,
-    ticks: u64,
-}
-
-impl Process {
-    fn parse(stat: &str) -> Option<Process> {
-        // The name is in parentheses and may contain anything. The state follows it, as field 3 of proc_pid_stat(5).
-        let fields = Vec::from_iter(stat.rsplit_once(") ")?.1.split(' '));
-        let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
-        Some(Process {
-            parent: u32::try_from(field(4)?).ok()?,
-            is_kernel: field(9)? & KERNEL_THREAD != 0,
-            ticks: field(14)? + field(15)?,
-        })
-    }
-}
-
 /// Parses a file of each process or thread in `directory`. Those that exit meanwhile are left out.
 fn read_each<T>(directory: &str, file: &str, parse: impl Fn(&str) -> Option<T>) -> BTreeMap<u32, T> {
     let entries = read_dir(directory).into_iter().flatten().flatten();
@@ -188,7 +166,7 @@ fn read_each<T>(directory: &str, file: &str, parse: impl Fn(&str) -> Option<T>) 
     parsed.collect()
 }
 
-fn descendants(processes: &BTreeMap<u32, Process>, root: u32) -> BTreeSet<u32> {
+fn descendants(processes: &BTreeMap<u32, ProcStat>, root: u32) -> BTreeSet<u32> {
     let mut found = BTreeSet::new();
     let mut parents = vec![root];
     while let Some(parent) = parents.pop() {
@@ -216,10 +194,11 @@ mod tests {
 
     /// Each process has used `ticks`, and the node's threads have waited as long as `waited_ns` says.
     fn counters(ticks: u64, waited_ns: &[(u32, u64)]) -> Counters {
-        let process = |pid| Process {
+        let process = |pid| ProcStat {
             parent: if pid == NODE { OWN } else { 1 },
             is_kernel: pid == KERNEL,
             ticks,
+            ..ProcStat::default()
         };
         Counters {
             time_us: 5,
@@ -275,17 +254,6 @@ mod tests {
         };
         assert_eq!(Machine::parse(stat, |cpu| cpu == 0), Some(expected));
         assert_eq!(Machine::parse(stat, |_| false), None);
-    }
-
-    #[test]
-    fn a_name_with_parentheses_shifts_no_field() {
-        let stat = "7 (a) b) S 2 0 0 0 -1 2129984 0 0 0 0 30 4 500 600 20 0 1";
-        let expected = Process {
-            parent: 2,
-            is_kernel: true,
-            ticks: 34,
-        };
-        assert_eq!(Process::parse(stat), Some(expected));
     }
 
     #[test]

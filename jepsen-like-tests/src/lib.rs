@@ -33,11 +33,12 @@ pub mod run;
 pub mod server;
 pub mod spans;
 pub mod store;
+pub mod test_programs;
 pub mod testbed;
 pub mod turn;
 pub mod upgrade;
 pub mod values;
 pub mod workload;
 
-pub use quorate_test_support::{ports, process, wait};
+pub use quorate_test_support::{ProcStat, ports, process, wait};
 pub use workload::probes;

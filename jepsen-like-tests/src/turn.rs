@@ -1,6 +1,7 @@
 //! Runs one cluster at a time. Clusters of concurrent tests would starve each other of CPU, and cause elections.
 
 use std::fs::File;
+use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
 
@@ -8,10 +9,16 @@ use anyhow::{Context as _, Result};
 #[derive(Debug)]
 pub struct Turn(#[expect(dead_code, reason = "its lock is released when it is dropped")] File);
 
+/// The variable that names another file for the lock. The long tier gives each step its own, because it decides itself
+/// which steps run side by side.
+pub const LOCK_VARIABLE: &str = "QUORATE_TEST_LOCK";
+
 /// Waits until no other test of this build has a cluster, in this process or in another.
 pub fn take() -> Result<Turn> {
-    let own = std::env::current_exe()?;
-    let path = own.with_file_name("quorate-tests.lock");
+    let path = match std::env::var_os(LOCK_VARIABLE) {
+        Some(path) => PathBuf::from(path),
+        None => std::env::current_exe()?.with_file_name("quorate-tests.lock"),
+    };
     let file = File::create(&path).with_context(|| path.display().to_string())?;
     file.lock()?;
     Ok(Turn(file))

@@ -6,10 +6,12 @@
 
 mod dev_cluster;
 pub mod ports;
+mod proc_stat;
 pub mod process;
 pub mod s3;
 mod server;
 pub mod wait;
 
 pub use dev_cluster::{DevCluster, DevNode};
+pub use proc_stat::ProcStat;
 pub use server::Server;

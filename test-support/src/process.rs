@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::wait;
+use crate::{ProcStat, wait};
 
 /// Bytes of a log shown when something fails.
 const LOG_TAIL_BYTES: usize = 8_192;
@@ -218,12 +218,7 @@ pub(crate) fn await_deaths(pids: &[u32]) -> Result<()> {
 
 /// Whether the process exists and is no zombie.
 pub fn is_alive(pid: u32) -> bool {
-    let Ok(stat) = std::fs::read_to_string(format!("/proc/{pid}/stat")) else {
-        return false;
-    };
-    // The state follows the name, which is in parentheses and may contain anything.
-    let state = stat.rsplit_once(") ").and_then(|(_, rest)| rest.chars().next());
-    !matches!(state, Some('Z' | 'X') | None)
+    ProcStat::of(pid).is_some_and(|stat| !stat.has_ended())
 }
 
 /// Processes with `text` on their command line, this one left out.

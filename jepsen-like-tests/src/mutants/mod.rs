@@ -22,7 +22,7 @@ use anyhow::{Context as _, Result};
 pub use operated::{OPERATED, Operated, operate};
 pub use simulated::{Simulated, all_simulated, find_simulated, simulate};
 pub use table::{MUTANTS, Mutant, SCENARIOS, Scenario, find};
-pub use tested::{build_tests, run_test};
+pub use tested::{MutantTests, run_test};
 pub use tested_table::{TESTED, Tested};
 pub use verdict::Findings;
 

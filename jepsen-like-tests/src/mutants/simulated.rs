@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result};
 use serde_json::Value;
 use tokio::process::Command;
 
-use super::{Findings, LIMIT, Trial};
+use super::{Findings, LIMIT, MutantTests, Trial};
 
 /// A planted bug that the simulation can see. It runs until the first broken rule.
 #[derive(Debug, Clone, Copy)]
@@ -18,6 +18,14 @@ pub struct Simulated {
     pub name: &'static str,
     /// The rules that may be broken first. Which one is depends on what happens first.
     pub expected: &'static [&'static str],
+}
+
+impl Simulated {
+    /// The source file of the tests that simulate it, unless `sim-mutant` does.
+    pub fn test_file(&self) -> Option<&'static str> {
+        let is_of_ruler = RULER_BUGS.iter().any(|bug| bug.name == self.name);
+        is_of_ruler.then_some("node/alerts/ruler/src/lib.rs")
+    }
 }
 
 const fn bug(name: &'static str, expected: &'static [&'static str]) -> Simulated {
@@ -196,9 +204,9 @@ pub fn find_simulated(name: &str) -> Option<&'static Simulated> {
 const SEEDS: u64 = 200;
 
 /// Runs seeds from the first on until a rule is broken. `program` is `sim-mutant`.
-pub async fn simulate(bug: &Simulated, program: &Path) -> Result<Trial> {
-    if RULER_BUGS.iter().any(|watched| watched.name == bug.name) {
-        return simulate_ruler(bug).await;
+pub async fn simulate(bug: &Simulated, program: &Path, tests: &MutantTests) -> Result<Trial> {
+    if let Some(file) = bug.test_file() {
+        return simulate_ruler(bug, tests.command(file)?).await;
     }
     let began = Instant::now();
     let is_among = |bugs: &[Simulated]| bugs.iter().any(|other| other.name == bug.name);
@@ -227,8 +235,8 @@ pub async fn simulate(bug: &Simulated, program: &Path) -> Result<Trial> {
     })
 }
 
-/// `ruler-mutant` is the test program of `node/alerts/ruler`, with planted bugs.
-async fn simulate_ruler(bug: &Simulated) -> Result<Trial> {
+/// The simulation of the rules group is among the ruler's tests.
+async fn simulate_ruler(bug: &Simulated, mut ruler_tests: Command) -> Result<Trial> {
     let began = Instant::now();
     let test = match bug.name {
         "acknowledged_before_commit" | "escalation_wait_forgotten" => "alerts_are_escalated_until",
@@ -236,11 +244,9 @@ async fn simulate_ruler(bug: &Simulated) -> Result<Trial> {
         "fragment_forgotten" => "the_receiver_of_a_fragment_is_notified",
         _ => "everybody_is_notified_once",
     };
-    let output = Command::new(super::program("ruler-mutant")?)
+    let output = ruler_tests
         .arg(test)
         .envs([("QUORATE_MUTANT", bug.name), ("QUORATE_TEST_ROUNDS", "1000000")])
-        .stdin(Stdio::null())
-        .kill_on_drop(true)
         .output();
     let output = tokio::time::timeout(LIMIT, output)
         .await

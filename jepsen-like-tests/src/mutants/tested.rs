@@ -5,31 +5,105 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Instant;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use tokio::process::Command;
 
-use super::{Findings, TESTED, Tested, Trial};
+use super::{Findings, Tested, Trial};
+use crate::test_programs::{self, TestProgram, checkout};
 
-const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+/// With these arguments, the tests share the libraries that were built for `quorate-mutant`.
+const WITH_BUGS: [&str; 4] = [
+    "--config=.cargo/mutants.toml",
+    "--features=quorate-fault/mutants",
+    "--package=quorate-fault",
+    "--package=quorate-features",
+];
 
-/// Builds the test with planted bugs. It has to pass while its bug is off; then it runs with the bug, and is itself the
-/// checker. `node` is `quorate-mutant`.
-pub async fn run_test(&(name, file, test): &Tested, node: &Path) -> Result<Trial> {
-    let mut cargo = cargo_test(file);
-    cargo
-        .args(["--", "--include-ignored", test])
+/// The test programs in which planted bugs can be switched on.
+#[derive(Debug)]
+pub struct MutantTests(Vec<TestProgram>);
+
+impl MutantTests {
+    /// Builds the programs that contain these source files.
+    pub fn build<'a>(files: impl IntoIterator<Item = &'a str>) -> Result<MutantTests> {
+        let mut needs_node_tests = false;
+        let mut for_unit_tests = BTreeSet::new();
+        let mut for_integration_tests = BTreeSet::new();
+        for file in files {
+            if file.starts_with("node/tests/") {
+                needs_node_tests = true;
+            } else if file.contains("/src/") {
+                for_unit_tests.insert(package_argument(file)?);
+            } else {
+                for_integration_tests.insert(package_argument(file)?);
+            }
+        }
+        let mut programs = build_with_bugs("--lib", &for_unit_tests)?;
+        programs.extend(build_with_bugs("--test=main", &for_integration_tests)?);
+        if needs_node_tests {
+            // Cargo builds `quorate` with these tests, and it must have no planted bugs. They start `quorate-mutant`.
+            programs.extend(test_programs::build(&["--package=quorate-node", "--test=main"])?);
+        }
+        Ok(MutantTests(programs))
+    }
+
+    /// The command that runs the tests of the program that contains `file`.
+    pub(super) fn command(&self, file: &str) -> Result<Command> {
+        let path = checkout().join(file);
+        let program = self.0.iter().find(|program| program.contains(&path));
+        let program = program.with_context(|| format!("no test program that was built contains {file}"))?;
+        let mut command = Command::new(&program.executable);
+        command
+            .current_dir(&program.package)
+            .stdin(Stdio::null())
+            .kill_on_drop(true);
+        Ok(command)
+    }
+}
+
+fn build_with_bugs(target: &str, package_arguments: &BTreeSet<String>) -> Result<Vec<TestProgram>> {
+    if package_arguments.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut arguments = vec![target];
+    arguments.extend(WITH_BUGS);
+    arguments.extend(package_arguments.iter().map(String::as_str));
+    test_programs::build(&arguments)
+}
+
+/// The argument with which Cargo selects the package that contains `file`.
+fn package_argument(file: &str) -> Result<String> {
+    let path = checkout().join(file);
+    let manifest = path
+        .ancestors()
+        .find_map(|directory| std::fs::read_to_string(directory.join("Cargo.toml")).ok())
+        .with_context(|| format!("{file} is in no package"))?;
+    let name = manifest
+        .lines()
+        .find_map(|line| line.strip_prefix("name = "))
+        .with_context(|| format!("the package of {file} has no name"))?;
+    Ok(format!("--package={}", name.trim_matches('"')))
+}
+
+/// Runs the test of a bug. It has to pass while its bug is off; then it runs with the bug, and is itself the checker.
+/// `node` is `quorate-mutant`.
+pub async fn run_test(&(name, file, test): &Tested, tests: &MutantTests, node: &Path) -> Result<Trial> {
+    let mut command = tests.command(file)?;
+    command
+        .args(["--include-ignored", test])
         .env("QUORATE_BIN", node)
         .env("QUORATE_TEST_REQUIRE", "1");
-    let clean = cargo.env_remove("QUORATE_MUTANT").output().await?;
-    let [printed, errors] = [&clean.stdout, &clean.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    let clean = command.env_remove("QUORATE_MUTANT").output().await?;
+    let printed = String::from_utf8_lossy(&clean.stdout);
+    let errors = String::from_utf8_lossy(&clean.stderr);
     ensure!(
         clean.status.success() && printed.contains(" 1 passed"),
         "{test} doesn't pass without the bug: {errors}{printed}"
     );
     // A property test that catches the bug would write its seed into the checkout.
-    cargo.env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1");
+    command.env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1");
     let began = Instant::now();
-    let planted = cargo.env("QUORATE_MUTANT", name).output().await?;
+    let planted = command.env("QUORATE_MUTANT", name).output().await?;
     let detail = String::from_utf8_lossy(&planted.stdout).into_owned();
     let mut findings = Findings::default();
     if detail.contains("test result: FAILED") {
@@ -42,51 +116,13 @@ pub async fn run_test(&(name, file, test): &Tested, node: &Path) -> Result<Trial
     })
 }
 
-/// Builds all tests that [`run_test`] runs, so that it compiles nothing.
-pub async fn build_tests() -> Result<()> {
-    let mut built = BTreeSet::new();
-    for (_, file, _) in TESTED {
-        if built.insert(arguments_for(file)) {
-            let status = cargo_test(file).arg("--no-run").status().await?;
-            ensure!(status.success(), "the build of {file} ended with {status}");
-        }
-    }
-    Ok(())
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-/// The call of Cargo for the tests in a file.
-fn cargo_test(file: &str) -> Command {
-    let mut cargo = Command::new(Path::new(ROOT).join("scripts/cargo.sh"));
-    if !file.starts_with("node/tests/") {
-        // These tests need little CPU, and the crates with planted bugs are built again for them.
-        cargo.env("QUORATE_OPTIMISE", "0");
+    #[test]
+    fn a_file_belongs_to_the_innermost_package() {
+        let argument = package_argument("node/cluster/testbed/tests/moves.rs").unwrap();
+        assert_eq!(argument, "--package=quorate-testbed");
     }
-    cargo
-        .args(["test", "--locked", "--workspace"])
-        .args(arguments_for(file))
-        .current_dir(ROOT)
-        .stdin(Stdio::null())
-        .kill_on_drop(true);
-    cargo
-}
-
-/// Cargo's arguments that build the test in a file with planted bugs. They select nearly the whole workspace, because a
-/// single package would give its dependencies other features, and all of them would be built again for each package.
-fn arguments_for(file: &str) -> Vec<&'static str> {
-    if file.starts_with("node/tests/") {
-        // These build `quorate`, which must have no planted bugs. They start `quorate-mutant` instead.
-        return vec!["--test=main"];
-    }
-    let mut arguments = vec![
-        "--features=quorate-fault/mutants",
-        "--exclude=quorate-bench",
-        "--exclude=quorate-jepsen-like-tests",
-        "--exclude=quorate-sim",
-    ];
-    if file.contains("/src/") {
-        arguments.push("--lib")
-    } else {
-        arguments.extend(["--exclude=quorate-node", "--test=main"])
-    }
-    arguments
 }

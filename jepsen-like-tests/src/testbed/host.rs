@@ -14,6 +14,7 @@ use rustix::process::{Pid, Resource, Rlimit, Signal, prlimit};
 use super::cgroup::CpuGroup;
 use super::disk::Disk;
 use super::shim::Control;
+use crate::ProcStat;
 use crate::{process, wait};
 
 /// How long the kernel may take to stop or end a process.
@@ -189,13 +190,14 @@ impl State {
         let pid = self.pid;
         wait::until(format_args!("node {id} to stand still"), KERNEL, || {
             for thread in std::fs::read_dir(format!("/proc/{pid}/task"))?.flatten() {
-                let Ok(stat) = std::fs::read_to_string(thread.path().join("stat")) else {
-                    continue; // it has ended
+                let text = std::fs::read_to_string(thread.path().join("stat")).unwrap_or_default();
+                let Some(stat) = ProcStat::parse(&text) else {
+                    continue; // It has ended.
                 };
-                let status = stat.rsplit_once(") ").and_then(|(_, rest)| rest.chars().next());
                 ensure!(
-                    matches!(status, Some('T' | 'Z' | 'X')),
-                    "a thread is in state {status:?}"
+                    stat.state == 'T' || stat.has_ended(),
+                    "a thread is in state {}",
+                    stat.state
                 );
             }
             Ok(())

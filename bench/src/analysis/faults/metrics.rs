@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::Result;
+use std::io::{ErrorKind, Result};
 use std::os::unix::fs::FileExt as _;
 use std::time::Duration;
 
+use quorate_test_support::ProcStat;
 use rustix::fs::Dir;
 
 use super::sync::Shared;
@@ -56,23 +57,16 @@ impl Metrics {
     fn measure_process(&self) -> Result<()> {
         let mut stat = [0; 1_024];
         let length = self.stat.read_at(&mut stat, 0)?;
-        let stat = String::from_utf8_lossy(&stat[..length]);
-        // The fields are numbered as in proc(5), where the third follows the name's closing parenthesis.
-        let fields: Vec<&str> = stat.rsplit(") ").next().unwrap_or_default().split(' ').collect();
-        let field = |number: usize| {
-            fields
-                .get(number - 3)
-                .and_then(|text| text.parse().ok())
-                .unwrap_or(f64::NAN)
-        };
+        let stat =
+            ProcStat::parse(&String::from_utf8_lossy(&stat[..length])).ok_or(ErrorKind::InvalidData)?;
         self.set(
             "process_cpu_seconds_total",
-            (field(14) + field(15)) / rustix::param::clock_ticks_per_second() as f64,
+            stat.ticks as f64 / rustix::param::clock_ticks_per_second() as f64,
         );
-        self.set("process_threads", field(20));
+        self.set("process_threads", stat.threads as f64);
         self.set(
             "process_resident_memory_bytes",
-            field(24) * rustix::param::page_size() as f64,
+            stat.resident_pages as f64 * rustix::param::page_size() as f64,
         );
         let mut descriptors = self.descriptors.lock();
         descriptors.rewind();

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use quorate_jepsen_like_tests::mutants::{
-    self, MUTANTS, Mutant, OPERATED, Operated, SCENARIOS, Simulated, TESTED, Tested, Trial,
+    self, MUTANTS, Mutant, MutantTests, OPERATED, Operated, SCENARIOS, Simulated, TESTED, Tested, Trial,
 };
 
 const USAGE: &str = "mutants [--only NAME]... [--repeat N] [--clean N] [--seed N] [--build] [--list]
@@ -29,13 +29,25 @@ struct Arguments {
     only_builds: bool,
 }
 
+impl Arguments {
+    /// The source files of the tests that are going to run.
+    fn test_files(&self) -> Vec<&'static str> {
+        if self.clean > 0 {
+            return Vec::new();
+        }
+        let simulating = self.simulated.iter().filter_map(|bug| bug.test_file());
+        let catching = self.tested.iter().map(|(_, file, _)| *file);
+        simulating.chain(catching).collect()
+    }
+}
+
 #[tokio::main]
 async fn main() -> Result<ExitCode> {
     let Some(arguments) = arguments()? else {
         return Ok(ExitCode::SUCCESS);
     };
+    let tests = MutantTests::build(arguments.test_files())?;
     if arguments.only_builds {
-        mutants::build_tests().await?;
         return Ok(ExitCode::SUCCESS);
     }
     if let Some(missing) = quorate_jepsen_like_tests::testbed::Testbed::missing()
@@ -47,10 +59,10 @@ async fn main() -> Result<ExitCode> {
     let wrong = match arguments.clean {
         0 => {
             let simulation = mutants::program(mutants::SIMULATION)?;
-            simulate(&arguments.simulated, &simulation).await
+            simulate(&arguments.simulated, &simulation, &tests).await
                 + run_mutants(&arguments, &program).await
                 + run_operated(&arguments, &program).await
-                + run_tests(&arguments.tested, &program).await
+                + run_tests(&arguments.tested, &tests, &program).await
         }
         _ => run_clean(&arguments, &program).await,
     };
@@ -143,10 +155,10 @@ fn arguments() -> Result<Option<Arguments>> {
 }
 
 /// Runs bugs in the simulation; returns how many runs were wrong.
-async fn simulate(bugs: &[&Simulated], program: &Path) -> u64 {
+async fn simulate(bugs: &[&Simulated], program: &Path, tests: &MutantTests) -> u64 {
     let mut wrong = 0;
     for bug in bugs {
-        let trial = mutants::simulate(bug, program).await;
+        let trial = mutants::simulate(bug, program, tests).await;
         let missed = why_missed(&trial, bug.expected);
         wrong += u64::from(missed.is_some());
         print(
@@ -177,10 +189,10 @@ async fn run_operated(arguments: &Arguments, program: &Path) -> u64 {
 }
 
 /// Runs bugs through their tests; returns how many runs were wrong.
-async fn run_tests(bugs: &[&Tested], program: &Path) -> u64 {
+async fn run_tests(bugs: &[&Tested], tests: &MutantTests, program: &Path) -> u64 {
     two_at_once(bugs, async |bug| {
         let (name, _, test) = bug;
-        let trial = mutants::run_test(bug, program).await;
+        let trial = mutants::run_test(bug, tests, program).await;
         let missed = why_missed_at_all(&trial, &[test]);
         print(name, "test", &trial, ("caught", "MISSED"), missed.as_deref());
         u64::from(missed.is_some())

@@ -1,4 +1,4 @@
-//! `make test-long`: builds what the long tier needs, runs its steps in turn, and prints one table. The results are kept
+//! `make test-long`: builds what the long tier needs, runs its steps, and prints one table. The results are kept
 //! by commit, so the next call continues where this one was stopped.
 
 mod journal;
@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::Parser;
@@ -27,7 +28,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use journal::Journal;
 use key::Inputs;
 use runner::Runner;
-use step::{Build, Selection};
+use step::{Build, Selection, Step};
 use table::Table;
 use tier::Tier;
 
@@ -69,7 +70,6 @@ fn run(args: Args) -> Result<bool> {
         target_dir: std::path::absolute(&args.target_dir)?,
         release: args.release,
         from: args.from,
-        has_nextest: is_installed("cargo-nextest"),
         has_micromamba: is_installed("micromamba"),
     };
     if let Some(from) = &tier.from {
@@ -114,17 +114,22 @@ fn run_tier(tier: &Tier, selection: &Selection, runner: &mut Runner<'_>, table: 
     let all = tier.steps(&listing::tests()?)?;
     let steps = selection.among(&all)?;
     table.unselected = all.len() - steps.len();
-    let mut run_steps = || {
-        for build in [Build::Programs, Build::Mutants, Build::MutantTests] {
-            if steps.iter().any(|step| runner.needs(step, build)) {
-                runner.build(build, &tier.build(build))?;
-            }
-        }
-        runner.run(&steps)
-    };
-    let ran = run_steps();
+    let built = build_for(&steps, tier, runner);
+    let began = Instant::now();
+    let ran = built.and_then(|()| runner.run(&steps));
+    table.took = began.elapsed();
     table.steps = runner.rows(&steps);
     ran
+}
+
+/// Makes the further builds that the steps need.
+fn build_for(steps: &[Step], tier: &Tier, runner: &mut Runner<'_>) -> Result<()> {
+    for build in [Build::Programs, Build::Mutants, Build::MutantTests] {
+        if steps.iter().any(|step| runner.needs(step, build)) {
+            runner.build(build, &tier.build(build))?;
+        }
+    }
+    Ok(())
 }
 
 /// A flag that SIGINT and SIGTERM set, for as long as `runtime` exists.

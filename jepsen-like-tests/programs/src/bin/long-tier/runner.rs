@@ -1,6 +1,8 @@
 //! Runs the builds and the steps that are due, and records each attempt.
 
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc;
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
@@ -10,6 +12,9 @@ use crate::journal::{Attempt, Journal, Outcome};
 use crate::session;
 use crate::step::{Build, Step};
 use crate::table::{Row, Status};
+
+/// The number of steps that run at once. Most steps wait for half of their time, and the tier is set for two cores.
+const LANES: usize = 2;
 
 /// One call of the long tier.
 pub(crate) struct Runner<'a> {
@@ -48,7 +53,9 @@ impl<'a> Runner<'a> {
     /// Runs `step`, which makes `build`.
     pub(crate) fn build(&mut self, build: Build, step: &Step) -> Result<()> {
         if !self.is_stopped() {
-            let row = self.attempt("build", step)?;
+            let log = self.announce("build", step);
+            let attempt = attempt(step, log, self.stop)?;
+            let row = self.record(step, attempt)?;
             self.builds.push(Built { build, row });
         }
         Ok(())
@@ -61,23 +68,59 @@ impl<'a> Runner<'a> {
     }
 
     /// Runs each step that hasn't passed yet, once. A failure doesn't keep the later steps from running.
+    ///
+    /// Whenever a lane is free, it takes the first waiting step that may run beside the others.
     pub(crate) fn run(&mut self, steps: &[Step]) -> Result<()> {
-        let due: Vec<&Step> = steps.iter().filter(|step| self.is_due(step)).collect();
-        for (number, step) in (1..).zip(&due) {
-            if self.is_stopped() {
-                break;
+        let mut waiting = self.runnable(steps);
+        let count = waiting.len();
+        let mut running: Vec<&Step> = Vec::new();
+        let (sender, ended) = mpsc::channel();
+        let stop = self.stop;
+        std::thread::scope(|scope| {
+            loop {
+                while let Some(step) = self.take_next(&mut waiting, &running) {
+                    let log = self.announce(&format!("{}/{count}", count - waiting.len()), step);
+                    let sender = sender.clone();
+                    scope.spawn(move || sender.send((step, attempt(step, log, stop))).is_ok());
+                    running.push(step);
+                }
+                if running.is_empty() {
+                    return Ok(());
+                }
+                let (step, attempt) = ended.recv()?;
+                running.retain(|other| other.name != step.name);
+                if let Err(error) = attempt.and_then(|attempt| self.record(step, attempt)) {
+                    // The scope waits for the other lanes, so their steps have to end.
+                    stop.store(true, Ordering::Relaxed);
+                    return Err(error);
+                }
             }
-            let position = format!("{number}/{}", due.len());
+        })
+    }
+
+    /// The steps that are due, without those whose builds have failed.
+    fn runnable<'s>(&self, steps: &'s [Step]) -> Vec<&'s Step> {
+        let mut runnable = Vec::new();
+        for step in steps.iter().filter(|step| self.is_due(step)) {
             if step.needs.iter().all(|build| self.has_built(*build)) {
-                self.attempt(&position, step)?;
-            } else {
+                runnable.push(step);
+            } else if !self.is_stopped() {
                 say(format_args!(
-                    "[{position}] {} can't run, because a build has failed",
+                    "{} can't run, because a build has failed",
                     step.name
                 ));
             }
         }
-        Ok(())
+        runnable
+    }
+
+    fn take_next<'s>(&self, waiting: &mut Vec<&'s Step>, running: &[&Step]) -> Option<&'s Step> {
+        if self.is_stopped() || running.len() == LANES {
+            return None;
+        }
+        let fits = |step: &&Step| running.iter().all(|other| step.kind.may_run_beside(other.kind));
+        let position = waiting.iter().position(fits)?;
+        Some(waiting.remove(position))
     }
 
     pub(crate) fn build_rows(&self) -> Vec<Row> {
@@ -100,28 +143,23 @@ impl<'a> Runner<'a> {
         self.stop.load(Ordering::Relaxed)
     }
 
-    /// Runs a step and records the attempt. The row that it returns shows this attempt alone.
-    fn attempt(&mut self, position: &str, step: &Step) -> Result<Row> {
+    /// Says that a step begins, and returns the path of its log.
+    fn announce(&self, position: &str, step: &Step) -> PathBuf {
         let log = self.journal.next_log(step);
         say(format_args!("[{position}] {} > {}", step.name, log.display()));
-        let began = Instant::now();
-        let mut outcome = session::execute(step, &log, self.stop)?;
-        let took = began.elapsed();
+        log
+    }
+
+    /// Records an attempt. The row that it returns shows this attempt alone.
+    fn record(&mut self, step: &Step, mut attempt: Attempt) -> Result<Row> {
         let is_unchanged = (self.is_unchanged)();
         // The step may have compiled the change. A failure is kept even so: it may have written a regression file.
-        if outcome == Outcome::Passed && !matches!(is_unchanged, Ok(true)) {
-            outcome = Outcome::Stopped;
+        if attempt.outcome == Outcome::Passed && !matches!(is_unchanged, Ok(true)) {
+            attempt.outcome = Outcome::Stopped;
         }
-        let attempt = Attempt {
-            step: step.name.clone(),
-            command: step.command.clone(),
-            outcome,
-            took,
-            log,
-        };
         let row = Row::new(step, &[&attempt]);
         self.journal.record(attempt)?;
-        say(format_args!("[{position}] {}", row.line(0)));
+        say(format_args!("{}", row.line(0)));
         ensure!(
             is_unchanged?,
             "the checkout or QUORATE_BIN changed during {}; see `git status`, and undo the change to continue",
@@ -129,4 +167,17 @@ impl<'a> Runner<'a> {
         );
         Ok(row)
     }
+}
+
+/// Runs a step to its end.
+fn attempt(step: &Step, log: PathBuf, stop: &AtomicBool) -> Result<Attempt> {
+    let began = Instant::now();
+    let outcome = session::execute(step, &log, stop)?;
+    Ok(Attempt {
+        step: step.name.clone(),
+        command: step.command.clone(),
+        outcome,
+        took: began.elapsed(),
+        log,
+    })
 }

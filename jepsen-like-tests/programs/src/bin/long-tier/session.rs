@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use quorate_jepsen_like_tests::process::{self, Process};
-use quorate_jepsen_like_tests::wait;
+use quorate_jepsen_like_tests::{ProcStat, turn, wait};
 use rustix::process::Signal;
 
 use crate::journal::Outcome;
@@ -30,6 +30,7 @@ pub(crate) fn execute(step: &Step, log: &Path, stop: &AtomicBool) -> Result<Outc
     command.args(&step.command);
     // Python would write its caches into the checkout, which changes the key of the results.
     command.env("PYTHONDONTWRITEBYTECODE", "1");
+    command.env(turn::LOCK_VARIABLE, log.with_extension("lock"));
     let mut leader = Process::spawn_with_output(&step.name, command, output.try_clone()?, log)?;
     let outcome = await_outcome(&mut leader, step.limit, stop);
     let remaining = members(leader.pid())?;
@@ -91,14 +92,7 @@ fn members(session: u32) -> Result<Vec<u32>> {
     Ok(entries
         .flatten()
         .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
-        .filter(|pid| *pid == session || session_of(*pid) == Some(session))
+        .filter(|pid| *pid == session || ProcStat::of(*pid).is_some_and(|stat| stat.session == session))
         .filter(|pid| process::is_alive(*pid))
         .collect())
-}
-
-fn session_of(pid: u32) -> Option<u32> {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    // The name in parentheses is followed by the state, the parent, the group and the session.
-    let (_, fields) = stat.rsplit_once(") ")?;
-    fields.split(' ').nth(3)?.parse().ok()
 }

@@ -13,13 +13,45 @@ pub(crate) enum Build {
     Tests,
     /// The programs of this package.
     Programs,
-    /// The node and the simulations with planted bugs.
+    /// The node and the simulation with planted bugs.
     Mutants,
     /// The tests that have to catch planted bugs.
     MutantTests,
 }
 
-/// A command that passes or fails as a whole. A stop loses at most one of these.
+/// What a step does to the machine, which decides the steps that may run beside it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    /// It has bounds of a few seconds, or holds Cargo's lock. It runs alone.
+    Exclusive,
+    /// It mounts and unmounts the disks of testbeds.
+    Testbed,
+    /// It creates mount namespaces. Their copies of a testbed's mounts would keep its disks from losing power.
+    Namespaces,
+    /// It installs packages, which two steps can't do at once. It may create mount namespaces too.
+    Installing,
+    /// It keeps all cores busy, so nothing is gained by running two of them.
+    Computing,
+    /// It does none of these.
+    Plain,
+}
+
+impl Kind {
+    pub(crate) fn may_run_beside(self, other: Kind) -> bool {
+        !self.excludes(other) && !other.excludes(self)
+    }
+
+    fn excludes(self, other: Kind) -> bool {
+        match self {
+            Kind::Exclusive => true,
+            Kind::Testbed => matches!(other, Kind::Namespaces | Kind::Installing),
+            Kind::Installing | Kind::Computing => other == self,
+            Kind::Namespaces | Kind::Plain => false,
+        }
+    }
+}
+
+/// A command that passes or fails as a whole. A stop loses only those that are running.
 #[derive(Debug, Clone)]
 pub(crate) struct Step {
     /// Its parts are separated by slashes, as in `mix/power`.
@@ -28,6 +60,7 @@ pub(crate) struct Step {
     pub(crate) command: Vec<String>,
     /// The step fails if it takes longer.
     pub(crate) limit: Duration,
+    pub(crate) kind: Kind,
     pub(crate) needs: &'static [Build],
     /// Why this machine can't run the step.
     pub(crate) skip_reason: Option<&'static str>,
@@ -39,9 +72,14 @@ impl Step {
             name: name.into(),
             command,
             limit,
+            kind: Kind::Exclusive,
             needs: &[],
             skip_reason: None,
         }
+    }
+
+    pub(crate) fn of_kind(self, kind: Kind) -> Step {
+        Step { kind, ..self }
     }
 
     pub(crate) fn needing(self, needs: &'static [Build]) -> Step {

@@ -92,6 +92,8 @@ pub(crate) struct Table {
     pub(crate) steps: Vec<Row>,
     /// The number of the tier's steps that the selection leaves out.
     pub(crate) unselected: usize,
+    /// The time from the first step of this call to the last.
+    pub(crate) took: Duration,
     /// What ended the call early.
     pub(crate) error: Option<String>,
 }
@@ -143,9 +145,9 @@ impl fmt::Display for Table {
         }
         writeln!(
             f,
-            "\nTotal: {} for the steps, and {} for the builds of this call.",
-            clock(total(&self.steps)),
-            clock(total(&self.builds))
+            "\nThis call took {} for its builds and {} for its steps, which run two at a time where they can.",
+            clock(total(&self.builds)),
+            clock(self.took)
         )?;
         for line in self.conclusions() {
             writeln!(f, "{line}")?;

@@ -15,7 +15,7 @@ use crate::journal::Journal;
 use crate::key::Inputs;
 use crate::listing::{self, Test};
 use crate::runner::Runner;
-use crate::step::{Build, Selection, Step, command};
+use crate::step::{Build, Kind, Selection, Step, command};
 use crate::table::{Status, Table};
 use crate::tier::Tier;
 
@@ -74,6 +74,25 @@ fn a_failure_shows_its_log_and_later_steps_run() {
     assert_shows(&table, &format!("exit status: 3, see {}", log.display()));
     assert!(read(dir.path(), "a-b.1.log").ends_with("\none\ntwo\nthree\n"));
     assert!(table.to_string().ends_with("\n1 passed, 1 failed, 0 skipped"));
+}
+
+#[test]
+fn a_free_lane_takes_the_first_step_that_may_run_beside_the_other() {
+    let dir = tempdir().unwrap();
+    let of_kind = |kind, name, text| script(name, dir.path(), text).of_kind(kind);
+    // The first step can only end if the last one runs beside it. The others fail unless it has ended.
+    let steps = [
+        of_kind(
+            Kind::Testbed,
+            "testbed",
+            "until test -e plain; do sleep 0.01; done; touch testbed",
+        ),
+        of_kind(Kind::Exclusive, "exclusive", "test -e testbed"),
+        of_kind(Kind::Namespaces, "namespaces", "test -e testbed"),
+        of_kind(Kind::Plain, "plain", "touch plain"),
+    ];
+    let table = call(dir.path(), &steps);
+    assert_eq!(statuses(&table), [Status::Passed; 4], "{table}");
 }
 
 #[test]
@@ -361,7 +380,6 @@ fn steps_of(ignored: &[(&str, &str)]) -> Vec<Step> {
         target_dir: PathBuf::from("target"),
         release: "release".to_owned(),
         from: None,
-        has_nextest: true,
         has_micromamba: false,
     };
     tier.steps(&tests).unwrap()

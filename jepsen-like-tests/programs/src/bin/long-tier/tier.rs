@@ -12,8 +12,10 @@ use quorate_jepsen_like_tests::nemesis::mixes::{
 };
 use quorate_jepsen_like_tests::operator;
 
-use crate::listing::{ALL_TESTS, CARGO, Test};
-use crate::step::{Build, Step, command};
+use crate::listing::Test;
+use crate::step::{Build, Kind, Step, command};
+
+const RUN_TESTS: &str = "scripts/run-tests.sh";
 
 /// The limits only end what hangs, so they are several times what a step should take.
 const LIMIT: Duration = Duration::from_mins(30);
@@ -24,6 +26,8 @@ const BUILD_LIMIT: Duration = Duration::from_hours(4);
 
 /// The package whose tests run one at a time.
 const FAULT_TESTS: &str = "jepsen-like-tests";
+/// The modules of that package that have bounds of a few seconds.
+const EXCLUSIVE_MODULES: [&str; 2] = ["availability", "testbed_wire"];
 /// Tests of other packages run side by side, which takes a step with several times as many tests as nextest has slots.
 const TESTS_PER_STEP: usize = 16;
 /// A test whose function begins like this is ignored for another reason than its length.
@@ -66,24 +70,29 @@ const MIX_TESTS: [MixTest; 5] = [
 struct Target {
     step: &'static str,
     target: &'static str,
+    kind: Kind,
 }
 
 const TARGETS: [Target; 4] = [
     Target {
         step: "senders",
         target: "test-senders",
+        kind: Kind::Installing,
     },
     Target {
         step: "grafana",
         target: "test-grafana",
+        kind: Kind::Installing,
     },
     Target {
         step: "sign-in",
         target: "test-sign-in",
+        kind: Kind::Installing,
     },
     Target {
         step: "rustdoc",
         target: "rustdoc",
+        kind: Kind::Exclusive,
     },
 ];
 
@@ -93,6 +102,7 @@ struct Bugs {
     names: Vec<&'static str>,
     /// The number of bugs in a step, which should take a few minutes.
     per_step: usize,
+    kind: Kind,
 }
 
 /// What the steps depend on, besides the code.
@@ -103,7 +113,6 @@ pub(crate) struct Tier {
     pub(crate) release: String,
     /// Its program, if it needn't be built.
     pub(crate) from: Option<PathBuf>,
-    pub(crate) has_nextest: bool,
     pub(crate) has_micromamba: bool,
 }
 
@@ -113,27 +122,31 @@ impl Tier {
         let step = |name, command| Step::new(format!("build/{name}"), command, BUILD_LIMIT);
         match build {
             Build::Release => step("release", command(["scripts/released.sh", &self.release])),
-            Build::Tests => step("tests", self.test_runner(["--no-run"])),
+            Build::Tests => step("tests", command([RUN_TESTS, "--no-run"])),
             Build::Programs => {
                 let programs = ["--bin=quorate", "--bin=jepsen", "--bin=mutants", "--bin=upgrade"];
-                let words = [CARGO, "build", "--locked", "--workspace"]
+                let words = ["scripts/cargo.sh", "build", "--locked", "--workspace"]
                     .into_iter()
                     .chain(programs);
                 step("programs", command(words))
             }
-            Build::Mutants => step("mutants", make(["quorate-mutant", "ruler-mutant"], "")),
+            Build::Mutants => step("mutants", make(["quorate-mutant"], "")),
             Build::MutantTests => step("mutant-tests", command([&self.program("mutants"), "--build"])),
         }
     }
 
-    /// All steps, in the order in which they run. Each long test among `tests` is in one of them.
+    /// All steps, in the order in which lanes take them. Each long test among `tests` is in one of them.
     pub(crate) fn steps(&self, tests: &[Test]) -> Result<Vec<Step>> {
         let mut long: Vec<&Test> = tests.iter().filter(|test| is_long(test)).collect();
         let mut steps = self.mixes(&mut long);
         steps.push(self.upgrade());
         let simulation = tests.iter().find(|test| test.name == SIMULATION_TEST);
         let simulation = simulation.with_context(|| format!("there is no test {SIMULATION_TEST}"))?;
-        steps.push(self.tests("simulation".to_owned(), &[simulation]));
+        steps.push(tests_step(
+            "simulation".to_owned(),
+            Kind::Computing,
+            &[simulation],
+        ));
 
         // `make test-senders` runs these tests, with the programs that they need.
         long.retain(|test| !test.name.contains("log_senders::"));
@@ -143,22 +156,24 @@ impl Tier {
             .collect();
         let recoveries = take(&mut long, RECOVERIES_TEST).map(|test| Step {
             limit: LONG_LIMIT,
-            ..self.tests("tests/node/recoveries".to_owned(), &[test])
+            ..tests_step("tests/node/recoveries".to_owned(), Kind::Computing, &[test])
         });
         for of_package in long.chunk_by(|one, other| one.package == other.package) {
-            steps.extend(self.tests_of_package(of_package));
+            steps.extend(steps_of_package(of_package));
         }
         steps.extend(recoveries);
         steps.extend(self.planted_bugs());
         steps.extend(kubelet);
-        steps.extend(TARGETS.map(|Target { step, target }| Step::new(step, make([target], ""), LONG_LIMIT)));
+        for Target { step, target, kind } in TARGETS {
+            steps.push(Step::new(step, make([target], ""), LONG_LIMIT).of_kind(kind));
+        }
         Ok(steps)
     }
 
     pub(crate) fn upgrade(&self) -> Step {
         let release = format!("RELEASE={}", self.release);
         let from = format!("FROM={}", self.from.clone().unwrap_or_default().display());
-        let step = Step::new("upgrade", make(["upgrade", &release, &from], ""), LIMIT);
+        let step = Step::new("upgrade", make(["upgrade", &release, &from], ""), LIMIT).of_kind(Kind::Plain);
         match self.from {
             Some(_) => step.needing(&[Build::Programs]),
             None => step.needing(&[Build::Release, Build::Programs]),
@@ -167,19 +182,22 @@ impl Tier {
 
     /// A step for each mix. The tests that stand for mixes are taken out of `long`.
     fn mixes(&self, long: &mut Vec<&Test>) -> Vec<Step> {
-        let mut step = |name: &str, has_crash_points| {
+        let mut step = |name: &str, kind, has_crash_points| {
             let twin = MIX_TESTS.iter().find(|twin| twin.mix == name);
             match twin.and_then(|twin| take(long, twin.test)) {
-                Some(test) => self.tests(format!("mix/{name}"), &[test]),
-                None => self.jepsen(name, has_crash_points),
+                Some(test) => tests_step(format!("mix/{name}"), kind, &[test]),
+                None => self.jepsen(name, has_crash_points).of_kind(kind),
             }
         };
-        let mut steps: Vec<Step> = ROTATION
+        let mut steps = Vec::new();
+        for mix in ROTATION
             .into_iter()
             .chain([ARCHIVE, CRASH_POINTS, POWER_CUTS, CHAOS])
-            .map(|Mix { name, kinds, .. }| step(name, kinds.contains(&FaultKind::CrashPoint)))
-            .collect();
-        steps.push(step(operator::NAME, false));
+        {
+            let has_crash_points = mix.kinds.contains(&FaultKind::CrashPoint);
+            steps.push(step(mix.name, kind_of_mix(&mix), has_crash_points));
+        }
+        steps.push(step(operator::NAME, Kind::Testbed, false));
         steps
     }
 
@@ -198,51 +216,11 @@ impl Tier {
         step.needing(&[Build::Programs, Build::Mutants])
     }
 
-    fn tests_of_package(&self, tests: &[&Test]) -> Vec<Step> {
-        let package = &tests[0].package;
-        if package == FAULT_TESTS {
-            return tests
-                .chunk_by(|one, other| module(one) == module(other))
-                .map(|tests| self.tests(format!("tests/faults/{}", module(tests[0])), tests))
-                .collect();
-        }
-        // With slashes, `tests/node` would also select the packages below the directory `node`.
-        let package = package.replace('/', "-");
-        (1..)
-            .zip(tests.chunks(TESTS_PER_STEP))
-            .map(|(number, tests)| self.tests(format!("tests/{package}/{number}"), tests))
-            .collect()
-    }
-
-    fn tests(&self, name: String, tests: &[&Test]) -> Step {
-        let options = ["--no-fail-fast", "--", "--include-ignored", "--exact"];
-        let names = tests.iter().map(|test| test.name.as_str());
-        let step = Step::new(name, self.test_runner(options.into_iter().chain(names)), LIMIT);
-        // Some fault tests start the node with planted bugs.
-        if tests.iter().any(|test| test.package == FAULT_TESTS) {
-            step.needing(&[Build::Mutants])
-        } else {
-            step
-        }
-    }
-
-    fn test_runner<'a>(&self, arguments: impl IntoIterator<Item = &'a str>) -> Vec<String> {
-        let mut words = if self.has_nextest {
-            command([CARGO, "nextest", "run"])
-        } else {
-            // Cargo knows nothing of nextest's slots, and would start as many clusters at once as there are cores.
-            let threads = std::env::var("RUST_TEST_THREADS").unwrap_or_else(|_| "2".to_owned());
-            command(["env", &format!("RUST_TEST_THREADS={threads}"), CARGO, "test"])
-        };
-        words.extend(command(ALL_TESTS.into_iter().chain(arguments)));
-        words
-    }
-
     fn kubelet(&self, test: &Test) -> Step {
         let name = format!("kubelet/{}", function(test));
         Step {
             skip_reason: (!self.has_micromamba).then_some("micromamba is not installed"),
-            ..Step::new(name, make(["test-kubelet"], &test.name), LONG_LIMIT)
+            ..Step::new(name, make(["test-kubelet"], &test.name), LONG_LIMIT).of_kind(Kind::Installing)
         }
     }
 
@@ -252,21 +230,25 @@ impl Tier {
                 place: "nodes",
                 names: MUTANTS.iter().map(|mutant| mutant.name).collect(),
                 per_step: 8,
+                kind: Kind::Testbed,
             },
             Bugs {
                 place: "operator",
                 names: OPERATED.iter().map(|(name, ..)| *name).collect(),
                 per_step: 8,
+                kind: Kind::Testbed,
             },
             Bugs {
                 place: "simulation",
                 names: mutants::all_simulated().map(|bug| bug.name).collect(),
                 per_step: 16,
+                kind: Kind::Computing,
             },
             Bugs {
                 place: "tests",
                 names: TESTED.iter().map(|(name, ..)| *name).collect(),
                 per_step: 24,
+                kind: Kind::Plain,
             },
         ];
         let mut steps = Vec::new();
@@ -275,7 +257,10 @@ impl Tier {
             // `--only` tries a bug in all its places, so a bug is named only in the first.
             bugs.names.retain(|name| seen.insert(*name));
             for (number, names) in (1..).zip(bugs.names.chunks(bugs.per_step)) {
-                steps.push(self.mutants(format!("bugs/{}/{number}", bugs.place), names));
+                steps.push(
+                    self.mutants(format!("bugs/{}/{number}", bugs.place), names)
+                        .of_kind(bugs.kind),
+                );
             }
         }
         steps
@@ -284,16 +269,63 @@ impl Tier {
     fn mutants(&self, name: String, bugs: &[&str]) -> Step {
         let mut words = vec![self.program("mutants")];
         words.extend(command(bugs.iter().flat_map(|bug| ["--only", *bug])));
-        let step = Step::new(name, words, LIMIT);
-        if TESTED.iter().any(|(name, ..)| bugs.contains(name)) {
-            step.needing(&[Build::Programs, Build::Mutants, Build::MutantTests])
-        } else {
-            step.needing(&[Build::Programs, Build::Mutants])
-        }
+        Step::new(name, words, LIMIT).needing(&[Build::Programs, Build::Mutants, Build::MutantTests])
     }
 
     fn program(&self, name: &str) -> String {
         self.target_dir.join("debug").join(name).display().to_string()
+    }
+}
+
+/// The checkers of availability and of the archive's store have bounds of a few seconds.
+fn kind_of_mix(mix: &Mix) -> Kind {
+    if mix.lasting_every.is_some() || mix.archive {
+        Kind::Exclusive
+    } else {
+        Kind::Testbed
+    }
+}
+
+fn steps_of_package(tests: &[&Test]) -> Vec<Step> {
+    let package = tests[0].package.as_str();
+    if package == FAULT_TESTS {
+        let modules = tests.chunk_by(|one, other| module(one) == module(other));
+        return modules.map(step_of_fault_tests).collect();
+    }
+    let kind = match package {
+        "node" => Kind::Namespaces,
+        "jepsen-like-tests/sim" => Kind::Computing,
+        _ => Kind::Plain,
+    };
+    // With slashes, `tests/node` would also select the packages below the directory `node`.
+    let package = package.replace('/', "-");
+    (1..)
+        .zip(tests.chunks(TESTS_PER_STEP))
+        .map(|(number, tests)| tests_step(format!("tests/{package}/{number}"), kind, tests))
+        .collect()
+}
+
+fn step_of_fault_tests(tests: &[&Test]) -> Step {
+    let module = module(tests[0]);
+    let kind = if EXCLUSIVE_MODULES.contains(&module) {
+        Kind::Exclusive
+    } else {
+        Kind::Testbed
+    };
+    tests_step(format!("tests/faults/{module}"), kind, tests)
+}
+
+fn tests_step(name: String, kind: Kind, tests: &[&Test]) -> Step {
+    // Each of the two lanes gets half of nextest's slots.
+    let mut words = command(["env", "NEXTEST_TEST_THREADS=2", RUN_TESTS]);
+    words.extend(command(["--no-fail-fast", "--", "--include-ignored", "--exact"]));
+    words.extend(tests.iter().map(|test| test.name.clone()));
+    let step = Step::new(name, words, LIMIT).of_kind(kind);
+    // Some fault tests start the node with planted bugs.
+    if tests.iter().any(|test| test.package == FAULT_TESTS) {
+        step.needing(&[Build::Mutants])
+    } else {
+        step
     }
 }
 

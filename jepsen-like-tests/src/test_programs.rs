@@ -1,0 +1,97 @@
+//! Has Cargo build test programs, and learns where they are. Calling them directly saves Cargo's checks for each test.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use anyhow::{Context as _, Result, ensure};
+use serde::Deserialize;
+
+/// A program that contains the unit tests or the integration tests of a package.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TestProgram {
+    /// The file to run.
+    pub executable: PathBuf,
+    /// The directory of its package. Tests expect to run there.
+    pub package: PathBuf,
+    /// Its `lib.rs` or `main.rs`.
+    pub root_file: PathBuf,
+}
+
+impl TestProgram {
+    /// Whether a source file belongs to this program. The path has to be absolute.
+    pub fn contains(&self, file: &Path) -> bool {
+        self.root_file
+            .parent()
+            .is_some_and(|sources| file.starts_with(sources))
+    }
+}
+
+/// A line of Cargo's JSON output. Only those about artifacts have these fields.
+#[derive(Debug, Deserialize)]
+struct Message {
+    manifest_path: Option<PathBuf>,
+    executable: Option<PathBuf>,
+    profile: Option<Profile>,
+    target: Option<Target>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Profile {
+    test: bool,
+}
+
+#[derive(Debug, Deserialize)]
+struct Target {
+    src_path: PathBuf,
+}
+
+impl Message {
+    fn into_test_program(self) -> Option<TestProgram> {
+        if !self.profile?.test {
+            return None;
+        }
+        Some(TestProgram {
+            executable: self.executable?,
+            package: self.manifest_path?.parent()?.to_owned(),
+            root_file: self.target?.src_path,
+        })
+    }
+}
+
+/// The root of the checkout that this program was built from.
+pub fn checkout() -> &'static Path {
+    let package = Path::new(env!("CARGO_MANIFEST_DIR"));
+    package.parent().unwrap_or(package)
+}
+
+/// Builds the test programs that these arguments of `cargo test` select.
+pub fn build(arguments: &[&str]) -> Result<Vec<TestProgram>> {
+    let mut cargo = Command::new(checkout().join("scripts/cargo.sh"));
+    cargo
+        .args(["test", "--locked", "--no-run"])
+        .arg("--message-format=json-render-diagnostics")
+        .args(arguments)
+        .current_dir(checkout())
+        .stdin(Stdio::null());
+    let mut programs = Vec::new();
+    for line in output(&mut cargo)?.lines() {
+        let message: Message =
+            serde_json::from_str(line).with_context(|| format!("Cargo printed {line:?}"))?;
+        programs.extend(message.into_test_program());
+    }
+    Ok(programs)
+}
+
+/// What a command prints. It has to succeed.
+pub fn output(command: &mut Command) -> Result<String> {
+    let output = command
+        .output()
+        .with_context(|| format!("can't run {command:?}"))?;
+    ensure!(
+        output.status.success(),
+        "{command:?} ended with {}: {}",
+        output.status,
+        String::from_utf8_lossy(&output.stderr).trim()
+    );
+    Ok(String::from_utf8(output.stdout)?)
+}
