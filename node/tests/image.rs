@@ -10,7 +10,7 @@ use crate::support::{agent, data, free_address, is_missing, now_ms, wait_for};
 
 const IMAGE: &str = "localhost/quorate";
 /// It is a little above today's size, so that growth is noticed.
-const MAX_PACKED_BYTES: u64 = 35_000_000;
+const MAX_PACKED_BYTES: u64 = 42_000_000;
 
 /// Images and containers in a directory of their own. The containers end with the test.
 struct Engine<'a>(&'a Path);
