@@ -115,8 +115,10 @@ fn run_tier(tier: &Tier, selection: &Selection, runner: &mut Runner<'_>, table: 
     let steps = selection.among(&all)?;
     table.unselected = all.len() - steps.len();
     let built = build_for(&steps, tier, runner);
+    let mut by_kind = steps.clone();
+    by_kind.sort_by_key(|step| step.kind);
     let began = Instant::now();
-    let ran = built.and_then(|()| runner.run(&steps));
+    let ran = built.and_then(|()| runner.run(&by_kind));
     table.took = began.elapsed();
     table.steps = runner.rows(&steps);
     ran

@@ -20,20 +20,24 @@ pub(crate) enum Build {
 }
 
 /// What a step does to the machine, which decides the steps that may run beside it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+///
+/// Steps begin in this order. The first kinds run one at a time, and would leave a lane empty if they came last.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
-    /// It has bounds of a few seconds, or holds Cargo's lock. It runs alone.
-    Exclusive,
-    /// It mounts and unmounts the disks of testbeds.
-    Testbed,
-    /// It creates mount namespaces. Their copies of a testbed's mounts would keep its disks from losing power.
-    Namespaces,
     /// It installs packages, which two steps can't do at once. It may create mount namespaces too.
     Installing,
     /// It keeps all cores busy, so nothing is gained by running two of them.
     Computing,
-    /// It does none of these.
+    /// It creates mount namespaces. Their copies of a testbed's mounts would keep its disks from losing power.
+    Namespaces,
+    /// It needs about one core, and nothing else.
     Plain,
+    /// It has a testbed, and checkers with bounds of a few seconds.
+    Timed,
+    /// It mounts and unmounts the disks of testbeds.
+    Testbed,
+    /// It measures milliseconds, or holds Cargo's lock. It runs alone.
+    Exclusive,
 }
 
 impl Kind {
@@ -44,6 +48,7 @@ impl Kind {
     fn excludes(self, other: Kind) -> bool {
         match self {
             Kind::Exclusive => true,
+            Kind::Timed => matches!(other, Kind::Namespaces | Kind::Installing | Kind::Computing),
             Kind::Testbed => matches!(other, Kind::Namespaces | Kind::Installing),
             Kind::Installing | Kind::Computing => other == self,
             Kind::Namespaces | Kind::Plain => false,

@@ -26,8 +26,6 @@ const BUILD_LIMIT: Duration = Duration::from_hours(4);
 
 /// The package whose tests run one at a time.
 const FAULT_TESTS: &str = "jepsen-like-tests";
-/// The modules of that package that have bounds of a few seconds.
-const EXCLUSIVE_MODULES: [&str; 2] = ["availability", "testbed_wire"];
 /// Tests of other packages run side by side, which takes a step with several times as many tests as nextest has slots.
 const TESTS_PER_STEP: usize = 16;
 /// A test whose function begins like this is ignored for another reason than its length.
@@ -135,7 +133,7 @@ impl Tier {
         }
     }
 
-    /// All steps, in the order in which lanes take them. Each long test among `tests` is in one of them.
+    /// All steps, in the order of the table. Each long test among `tests` is in one of them.
     pub(crate) fn steps(&self, tests: &[Test]) -> Result<Vec<Step>> {
         let mut long: Vec<&Test> = tests.iter().filter(|test| is_long(test)).collect();
         let mut steps = self.mixes(&mut long);
@@ -280,7 +278,7 @@ impl Tier {
 /// The checkers of availability and of the archive's store have bounds of a few seconds.
 fn kind_of_mix(mix: &Mix) -> Kind {
     if mix.lasting_every.is_some() || mix.archive {
-        Kind::Exclusive
+        Kind::Timed
     } else {
         Kind::Testbed
     }
@@ -307,10 +305,10 @@ fn steps_of_package(tests: &[&Test]) -> Vec<Step> {
 
 fn step_of_fault_tests(tests: &[&Test]) -> Step {
     let module = module(tests[0]);
-    let kind = if EXCLUSIVE_MODULES.contains(&module) {
-        Kind::Exclusive
-    } else {
-        Kind::Testbed
+    let kind = match module {
+        "availability" => Kind::Timed,
+        "testbed_wire" => Kind::Exclusive,
+        _ => Kind::Testbed,
     };
     tests_step(format!("tests/faults/{module}"), kind, tests)
 }
