@@ -113,7 +113,7 @@ impl clap::Args for ServerArgs {
                 _ if path == "restore_at" => arg.visible_alias("at"),
                 _ => arg,
             };
-            command = command.clone().arg(arg);
+            command = std::mem::take(&mut command).arg(arg);
         });
         command
     }
