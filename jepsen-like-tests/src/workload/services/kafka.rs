@@ -92,6 +92,10 @@ fn packages() -> Result<PathBuf> {
         requirements.display(),
         String::from_utf8_lossy(&output.stderr)
     );
-    std::fs::rename(unfinished.path(), &directory)?;
+    let renamed = std::fs::rename(unfinished.path(), &directory);
+    // Another run may have installed the same packages meanwhile.
+    if !directory.exists() {
+        renamed.with_context(|| format!("can't create {}", directory.display()))?;
+    }
     Ok(directory)
 }
