@@ -5,7 +5,7 @@ set -euo pipefail
 
 # These figures belong together. Measure them on one machine, as docs/internals/adr/0002-one-optimised-profile.md says.
 # The CPU time of a first `make build`.
-readonly BUILD_CPU_S=2500
+readonly BUILD_CPU_S=2440
 # The longest chain of crates that wait for each other, which more cores don't shorten.
 readonly CHAIN_S=300
 # The CPU time of `probe_ms`.
