@@ -36,7 +36,7 @@ pub use error::StorageError;
 pub use exemplars::MAX_EXEMPLAR_LABELS_BYTES;
 pub use index::activity::ACTIVITY_SPAN_MS;
 pub use limits::Limits;
-pub use limits::clock::{MAX_CLOCK_LAG_MS, RETENTION_GRACE_MS};
+pub use limits::clock::RETENTION_GRACE_MS;
 pub use limits::quota::{HeldQuota, Quota};
 pub use limits::retention::TenantRetentions;
 pub use quorate_shard_format::counts::ExemplarAndMetadataCounts;

@@ -31,7 +31,7 @@ pub use matcher::{MatchOp, Matcher, MatcherError, Values};
 pub use metadata::{COUNTER_SUFFIXES, Metadata, MetricType};
 pub use needs::Needs;
 pub use regex::{GoRegex, GoRegexError};
-pub use time_text::{DAY_MS, HOUR_MS, show_duration_ms, show_time_ms};
+pub use time_text::{DAY_MS, HOUR_MS, MAX_CLOCK_LAG_MS, show_duration_ms, show_time_ms};
 
 /// The bits of the stale marker, a particular NaN that ends a series.
 pub const STALE_NAN_BITS: u64 = 0x7ff0_0000_0000_0002;

@@ -8,6 +8,7 @@ use quorate_api::Readiness;
 use quorate_fault::mutant;
 use quorate_raft_log::{GroupId, LogKey};
 use quorate_replica::RaftLog;
+use tokio::time::Instant;
 
 use crate::groups::host::GroupHost;
 use crate::groups::replicas::Replicas;
@@ -18,6 +19,8 @@ const SUBJECT: &str = "replicas";
 const POLL: Duration = Duration::from_millis(50);
 /// A replica has caught up if it applies within this time what its leader has committed.
 const MAX_LAG: Duration = Duration::from_secs(5);
+/// Leaders compare their clocks and set their logs' time back within this time.
+const SET_BACK_TIMEOUT: Duration = Duration::from_secs(5);
 /// A reason names at most this number of groups.
 const NAMED_GROUPS: usize = 8;
 
@@ -49,6 +52,7 @@ pub fn await_replicas(
             catch_up(&host, &meta, vec![LogKey { group, replica }], &readiness).await;
             catch_up(&host, &meta, replicas_of(&meta, own).await, &readiness).await;
         }
+        await_corrected_time(&host.replicas, &readiness).await;
         readiness.done(SUBJECT);
     }
 }
@@ -88,6 +92,20 @@ async fn catch_up(host: &GroupHost, meta: &MetaReplica, mut replicas: Vec<LogKey
             .map(|(lack, groups)| reason(*lack, groups, &host.replicas))
             .collect();
         readiness.wait_for(SUBJECT, reasons.join("; "));
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+/// Waits until no replica hides data because the clocks were ahead (CLK-3). If a log stays ahead, this node's clock is the
+/// wrong one, which is no reason to be unready.
+async fn await_corrected_time(replicas: &Replicas, readiness: &Readiness) {
+    let deadline = Instant::now() + SET_BACK_TIMEOUT;
+    let is_ahead = || replicas.all().iter().any(|replica| replica.is_ahead_of_clock());
+    while is_ahead() && Instant::now() < deadline {
+        readiness.wait_for(
+            SUBJECT,
+            "the time of the shards to follow a clock that was set back",
+        );
         tokio::time::sleep(POLL).await;
     }
 }

@@ -173,7 +173,8 @@ impl Gate {
         *self.second_cluster.get_or_init(Mutex::default).lock() = why;
     }
 
-    fn read_clock(&self) -> Reading {
+    /// Reads the clock without the checks of [`Gate::stamp`].
+    pub(crate) fn read_clock(&self) -> Reading {
         Reading {
             wall_ms: self.clock.now_ms(),
             at: Instant::now(),

@@ -13,8 +13,8 @@ use quorate_archive::Archivable;
 use quorate_raft_log::{LogKey, run_blocking};
 use quorate_replica::{RaftLog, ShardMachine, ShardReplica, Shards, Unflushed, flush_replica};
 use quorate_storage::{
-    Limits, MAX_CLOCK_LAG_MS, Shard, StorageError, Store, encode_limits_entry, encode_retentions_entry,
-    encode_time_entry, encode_write_entry,
+    Limits, Shard, StorageError, Store, encode_limits_entry, encode_retentions_entry, encode_time_entry,
+    encode_write_entry,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -126,6 +126,11 @@ impl ReplicaState for OpenShard {
         self.replica.storage().limits().is_some()
     }
 
+    fn is_ahead_of_clock(&self) -> bool {
+        let now_ms = self.kind.gate.read_clock().wall_ms;
+        self.replica.storage().is_set_back_by(now_ms)
+    }
+
     fn usage(&self) -> Usage {
         let stats = self.replica.storage().stats();
         let series = stats.series + stats.ended_series + stats.indexed_series;
@@ -199,7 +204,7 @@ impl OpenShard {
 fn missing_time(shard: &Shard, view: &View, now_ms: i64) -> Option<Bytes> {
     if let Some(removal_ms) = shard.removal_ms()
         && (view.removal_clock(now_ms).removal_ms().saturating_sub(removal_ms) >= MAX_IDLE_MS
-            || shard.now_ms().saturating_sub(now_ms) > MAX_CLOCK_LAG_MS)
+            || shard.is_set_back_by(now_ms))
     {
         return Some(time_entry(view, now_ms));
     }

@@ -127,7 +127,7 @@ pub(crate) fn write(nodes: &Nodes, node: u64, job: &str, samples: i64) {
 }
 
 /// The value of a query with one series, or 0 if it has none.
-fn value(nodes: &Nodes, node: u64, query: &str) -> f64 {
+pub(crate) fn value(nodes: &Nodes, node: u64, query: &str) -> f64 {
     let found = data(
         nodes.http(node),
         "/api/v1/query",

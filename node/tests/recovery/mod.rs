@@ -4,6 +4,7 @@
 //! and on real processes. `QUORATE_TEST_SEED` plays only that sequence.
 
 mod certificates;
+mod clock;
 mod model;
 mod operator;
 mod processes;

@@ -25,7 +25,6 @@ pub(super) struct Processes {
     replication_factor: u32,
     /// How many CAs there have been.
     cas: u32,
-    has_clock_been_ahead: bool,
 }
 
 fn series_in(text: &str) -> Series {
@@ -42,7 +41,6 @@ impl Processes {
             count: sequence.nodes,
             replication_factor: sequence.replication_factor,
             cas: 0,
-            has_clock_been_ahead: false,
         };
         fs::create_dir(site.path("store")).unwrap();
         let store = json!({"url": site.path("store"), "encrypt": false});
@@ -80,27 +78,6 @@ impl Processes {
     fn at(&self, node: u64, line: &str) -> Outcome {
         self.nodes
             .try_run(&format!("{line} --endpoint={}", self.nodes.grpc(node)))
-    }
-
-    /// Returns whether the write was acknowledged.
-    fn write_metric(&self, node: u64, metric: &str, series: Series) -> bool {
-        let lines: String = (0..Series::BITS)
-            .filter(|number| series >> number & 1 == 1)
-            .map(|number| format!("{metric}{{instance=\"series_{number}\"}} 1\n"))
-            .collect();
-        fs::write(self.path("samples"), lines).unwrap();
-        let line = format!("write --timeout=2s --endpoint={}", self.nodes.grpc(node));
-        let mut write = self.nodes.command(&line);
-        write.stdin(fs::File::open(self.path("samples")).unwrap());
-        write.output().unwrap().status.success()
-    }
-
-    /// A shard whose log is ahead hides its samples as expired, until an entry with the right time sets it back. Its
-    /// leader proposes one up to a second after the node is ready. A write to every shard does the same at once.
-    fn correct_time_of_shards(&self, node: u64) {
-        wait_until("a write with the right time", || {
-            self.write_metric(node, "right_time", Series::MAX)
-        });
     }
 
     fn becomes_ready(&mut self, node: u64) -> bool {
@@ -213,7 +190,15 @@ impl Site for Processes {
     }
 
     fn write(&mut self, node: u64, series: Series) -> bool {
-        self.write_metric(node, "kept", series)
+        let numbers = (0..Series::BITS).filter(|number| series >> number & 1 == 1);
+        let lines = Vec::from_iter(numbers.map(|number| format!("kept{{instance=\"series_{number}\"}} 1\n")));
+        fs::write(self.path("samples"), lines.concat()).unwrap();
+        let mut write = (self.nodes).command(&format!(
+            "write --timeout=2s --endpoint={}",
+            self.nodes.grpc(node)
+        ));
+        let write = write.stdin(fs::File::open(self.path("samples")).unwrap());
+        write.output().unwrap().status.success()
     }
 
     fn query(&mut self, node: u64) -> Option<Series> {
@@ -270,7 +255,6 @@ impl Site for Processes {
     }
 
     fn set_clock(&mut self, error_years: i64) {
-        self.has_clock_been_ahead |= error_years > 0;
         self.nodes.set_clock(error_years * 365);
     }
 
@@ -296,13 +280,11 @@ impl Site for Processes {
         );
         let others = Vec::from_iter((1..=self.count).filter(|other| *other != node));
         wait_for("the start of a node", || self.nodes.readiness(node));
-        // A directory that was never filled has nothing to recover.
+        let has_recovered = self.try_recover(node, &others, " --yes --no-backup");
+        let is_ready = self.becomes_ready(node);
         let mut series = 0;
-        // Neither has that of a sole survivor, which is ready.
-        if self.try_recover(node, &others, " --yes --no-backup") || self.becomes_ready(node) {
-            if self.has_clock_been_ahead {
-                self.correct_time_of_shards(node);
-            }
+        // A directory that was never filled has nothing to recover. Neither has that of a sole survivor, which is ready.
+        if has_recovered || is_ready {
             series = wait_for("the series of a disk", || self.query(node));
         }
         self.stop(node);

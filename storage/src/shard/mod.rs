@@ -368,6 +368,12 @@ impl Shard {
         self.state.read().clock.removal_ms
     }
 
+    /// Whether an entry of this time would set the log's time back. Until then, the shard hides what has expired by
+    /// the log's time.
+    pub fn is_set_back_by(&self, now_ms: i64) -> bool {
+        self.state.read().clock.is_set_back_by(now_ms)
+    }
+
     /// Tenant and labels of a series.
     pub fn labels_of(&self, id: u64) -> Option<(String, Labels)> {
         let state = self.state.read();

@@ -154,6 +154,12 @@ pub trait ReplicaState: Any + Send + Sync {
         true
     }
 
+    /// Whether the log's time is so far ahead of this node's clock that the replica may hide data as expired. If that
+    /// clock is right, [`reconcile`](Self::reconcile) sets the time back.
+    fn is_ahead_of_clock(&self) -> bool {
+        false
+    }
+
     /// What the planner has to know of a replica that can be large.
     fn usage(&self) -> Usage {
         Usage::default()

@@ -209,6 +209,11 @@ impl Replica {
     pub fn is_initialized(&self) -> bool {
         self.state.is_initialized()
     }
+
+    /// See [`ReplicaState::is_ahead_of_clock`].
+    pub(crate) fn is_ahead_of_clock(&self) -> bool {
+        self.state.is_ahead_of_clock()
+    }
 }
 
 /// See [`Replica::catch_up`].

@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
-use quorate_storage::MAX_CLOCK_LAG_MS;
+use quorate_series::MAX_CLOCK_LAG_MS;
 
 use super::clock::RemovalClock;
 use crate::framed;

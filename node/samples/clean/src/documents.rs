@@ -4,14 +4,13 @@ use std::sync::Arc;
 
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
+use quorate_series::MAX_CLOCK_LAG_MS;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::backend::{Backend, Key, Put};
 
 const VERSION: u8 = 1;
-/// The clocks of two nodes that take writes differ by less.
-const MAX_CLOCK_LAG_MS: i64 = 5 * 60_000;
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct File {

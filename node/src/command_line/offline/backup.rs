@@ -15,7 +15,7 @@ use quorate_replica::{ShardMachine, Unflushed};
 use quorate_runtime::{Clock as _, SystemClock};
 use quorate_series::{Labels, SampleColumns};
 use quorate_sorting::Order as _;
-use quorate_storage::{MAX_CLOCK_LAG_MS, SelectLimits, Shard, Store, StoreOptions, encode_time_entry};
+use quorate_storage::{SelectLimits, Shard, Store, StoreOptions, encode_time_entry};
 use tempfile::TempDir;
 use tokio::sync::mpsc::Sender;
 use tokio_util::sync::CancellationToken;
@@ -85,8 +85,9 @@ pub(super) fn scratch_dir(path: &Path) -> anyhow::Result<ScratchDir> {
 /// A backup that was made while the clock was ahead hides the samples that had expired by that clock.
 fn correct_time(shard: &Shard) -> anyhow::Result<()> {
     let now_ms = SystemClock.now_ms();
-    let is_ahead = shard.removal_ms().is_some() && shard.now_ms().saturating_sub(now_ms) > MAX_CLOCK_LAG_MS;
-    if let Some(mut position) = shard.applied().filter(|_| is_ahead) {
+    if shard.is_set_back_by(now_ms)
+        && let Some(mut position) = shard.applied()
+    {
         position.index += 1;
         shard.apply(position, &encode_time_entry(now_ms, i64::MIN))?;
     }

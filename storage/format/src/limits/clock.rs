@@ -1,14 +1,12 @@
 //! The log's time, and the retention watermark that follows from it.
 
 use quorate_fault::mutant;
+use quorate_series::MAX_CLOCK_LAG_MS;
 
 use crate::limits::Limits;
 
 /// For how long a shorter retention only hides samples, so that a mistake can be corrected. From format level 6 on.
 pub const RETENTION_GRACE_MS: i64 = 3_600_000;
-/// An entry that is further behind the log's time sets it back. The clocks of two leaders differ by less. From format
-/// level 7 on.
-pub const MAX_CLOCK_LAG_MS: i64 = 5 * 60_000;
 /// If the log's time is further ahead of the removal time, it may be wrong.
 const MAX_NORMAL_DELAY_MS: i64 = 3_600_000;
 /// The longest hold of a watermark, which is that after a restore.
