@@ -573,3 +573,13 @@ fn flags_reach_their_keys() {
     assert_eq!(args.config.as_deref(), Some(std::path::Path::new("x.yaml")));
     ServerArgs::augment_args(clap::Command::new("server")).debug_assert();
 }
+
+/// Every command builds the parser at its start.
+#[test]
+fn building_the_parser_costs_the_same_for_each_flag() {
+    let before = quorate_allocations::allocations();
+    let command = <ServerArgs as clap::Args>::augment_args(clap::Command::new("server"));
+    let allocations = quorate_allocations::allocations() - before;
+    let per_flag = allocations / command.get_arguments().count();
+    assert!(per_flag < 50, "{per_flag} allocations for each flag");
+}
