@@ -6,8 +6,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use quorate_test_support::Server;
 use quorate_test_support::process::Process;
+use quorate_test_support::{Server, command};
 
 use crate::load::post;
 use crate::measure::cpu_seconds;
@@ -97,13 +97,7 @@ impl<'a> Node<'a> {
     }
 
     pub(crate) fn run(&self, line: &str) -> Result<Vec<u8>> {
-        let output = self.command(line).output()?;
-        ensure!(
-            output.status.success(),
-            "{line}: {}",
-            String::from_utf8_lossy(&output.stderr)
-        );
-        Ok(output.stdout)
+        command::output(&mut self.command(line))
     }
 
     /// The flags with which another node joins this one.

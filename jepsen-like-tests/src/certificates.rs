@@ -4,10 +4,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use quorate_client::{ClientBuilder, TlsConfig};
 use tonic::transport::{self, ClientTlsConfig, Identity};
 use ureq::tls::{Certificate, ClientCert, PemItem, PrivateKey, parse_pem};
+
+use crate::command;
 
 /// Runs `quorate cert` with these words and `--out`. The certificates outlast clocks that jump a year ahead.
 pub fn make(program: &Path, words: &[&str], out: &Path) -> Result<()> {
@@ -16,12 +18,7 @@ pub fn make(program: &Path, words: &[&str], out: &Path) -> Result<()> {
         .args(words)
         .args(["--days", "3650", "--out"])
         .arg(out);
-    let made = make.output().with_context(|| format!("{make:?}"))?;
-    ensure!(
-        made.status.success(),
-        "{make:?}: {}",
-        String::from_utf8_lossy(&made.stderr)
-    );
+    command::output(&mut make)?;
     Ok(())
 }
 

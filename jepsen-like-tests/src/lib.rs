@@ -40,5 +40,5 @@ pub mod upgrade;
 pub mod values;
 pub mod workload;
 
-pub use quorate_test_support::{ProcStat, ports, process, wait};
+pub use quorate_test_support::{ProcStat, command, ports, process, wait};
 pub use workload::probes;

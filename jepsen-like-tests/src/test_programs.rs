@@ -1,10 +1,12 @@
 //! Has Cargo build test programs, and learns where they are. Calling them directly saves Cargo's checks for each test.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use serde::Deserialize;
+
+use crate::command;
 
 /// A program that contains the unit tests or the integration tests of a package.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -71,27 +73,13 @@ pub fn build(arguments: &[&str]) -> Result<Vec<TestProgram>> {
         .args(["test", "--locked", "--no-run"])
         .arg("--message-format=json-render-diagnostics")
         .args(arguments)
-        .current_dir(checkout())
-        .stdin(Stdio::null());
+        .current_dir(checkout());
+    let messages = String::from_utf8(command::output(&mut cargo)?)?;
     let mut programs = Vec::new();
-    for line in output(&mut cargo)?.lines() {
+    for line in messages.lines() {
         let message: Message =
             serde_json::from_str(line).with_context(|| format!("Cargo printed {line:?}"))?;
         programs.extend(message.into_test_program());
     }
     Ok(programs)
-}
-
-/// What a command prints. It has to succeed.
-pub fn output(command: &mut Command) -> Result<String> {
-    let output = command
-        .output()
-        .with_context(|| format!("can't run {command:?}"))?;
-    ensure!(
-        output.status.success(),
-        "{command:?} ended with {}: {}",
-        output.status,
-        String::from_utf8_lossy(&output.stderr).trim()
-    );
-    Ok(String::from_utf8(output.stdout)?)
 }

@@ -14,6 +14,7 @@ use quorate_jepsen_like_tests::http::Http;
 use quorate_jepsen_like_tests::process::{self, Process};
 use quorate_jepsen_like_tests::report::say;
 use quorate_jepsen_like_tests::server::{Server, start_all};
+use quorate_jepsen_like_tests::test_programs::checkout;
 use quorate_jepsen_like_tests::{ports, turn, wait};
 use serde_json::Value;
 
@@ -130,9 +131,7 @@ impl Traffic {
 }
 
 fn example(file: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../examples/traces")
-        .join(file)
+    checkout().join("examples/traces").join(file)
 }
 
 fn log_of(directory: &Path, service: &str) -> PathBuf {

@@ -4,7 +4,9 @@
 //! choose its flags and the moment of its start. Both run as a [`process::Process`] on reserved [`ports`], so tests can
 //! run in parallel and leave nothing behind.
 
+pub mod command;
 mod dev_cluster;
+pub mod packages;
 pub mod ports;
 mod proc_stat;
 pub mod process;

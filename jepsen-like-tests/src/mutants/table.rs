@@ -333,11 +333,11 @@ impl Scenario {
 mod tests {
     use super::super::{OPERATED, TESTED, find_simulated};
     use super::*;
+    use crate::test_programs::checkout;
 
     #[test]
     fn every_planted_bug_is_run() {
-        let root = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
-        let read = |path: &str| std::fs::read_to_string(format!("{root}/{path}")).unwrap();
+        let read = |path: &str| std::fs::read_to_string(checkout().join(path)).unwrap();
         let mut planted = 0;
         let source = read("lib/fault/src/switched.rs");
         let (_, list) = source.split_once("const MUTANTS: &[&str] = &[").unwrap();

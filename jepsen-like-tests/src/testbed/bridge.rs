@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
+use super::Peer;
 use super::interfaces::{ip_inside, outer_end, set_up_inner_end};
 use super::names::{Names, in_hex};
-use super::{Peer, command};
-use crate::wait;
+use crate::{command, wait};
 
 const CARRIER_WITHIN: Duration = Duration::from_secs(10);
 

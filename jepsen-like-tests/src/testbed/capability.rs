@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::OnceLock;
 
-use super::command;
+use crate::command;
 
 /// Tools, and the Debian packages they are in.
 const TOOLS: [(&str, &str); 10] = [

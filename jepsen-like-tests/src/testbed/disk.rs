@@ -11,8 +11,8 @@ use rustix::fs::{FallocateFlags, OFlags, fallocate, statvfs};
 use rustix::io::Errno;
 use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 
-use super::{Medium, command};
-use crate::wait;
+use super::Medium;
+use crate::{command, wait};
 
 /// Without `noauto_da_alloc`, ext4 forgives programs that rename a file without having synced it.
 const OPTIONS: &CStr = c"noauto_da_alloc";

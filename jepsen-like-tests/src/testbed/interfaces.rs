@@ -2,8 +2,8 @@
 
 use anyhow::Result;
 
-use super::command;
 use super::names::Names;
+use crate::command;
 
 /// Sets up the inner end of a node's link, called `eth0`. Neighbours are fixed, so that a cut is silent: with ARP,
 /// the kernel would notice it and tell the node.

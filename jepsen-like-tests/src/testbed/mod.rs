@@ -8,7 +8,6 @@
 mod bridge;
 mod capability;
 mod cgroup;
-mod command;
 pub(crate) mod damage;
 mod disk;
 mod faults;

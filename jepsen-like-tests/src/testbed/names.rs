@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
 
-use super::command;
+use crate::command;
 
 /// Numbers of testbeds: 14 bits, each with a /24 of its own in 10.192.0.0/10.
 const NUMBERS: std::ops::Range<u16> = 0..0x4000;

@@ -4,8 +4,9 @@ use std::fmt::Write as _;
 
 use anyhow::{Context as _, Result};
 
+use super::Peer;
 use super::names::Names;
-use super::{Peer, command};
+use crate::command;
 
 /// The table of packet filters in a node's namespace.
 const TABLE: &str = "inet resets";

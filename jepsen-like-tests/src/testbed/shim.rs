@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, ensure};
 use rustix::time::{ClockId, clock_gettime};
 
-use super::{Clock, DiskFault, Faked, command};
+use super::{Clock, DiskFault, Faked};
+use crate::command;
 
 const SOURCE: &str = include_str!("../../shim/faults.c");
 /// The file takes a page, of which most is unused.

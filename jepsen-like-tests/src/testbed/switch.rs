@@ -17,7 +17,8 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use super::interfaces::{outer_end, set_up_inner_end};
 use super::names::{Names, in_hex};
-use super::{Disturbance, Peer, Switched, command, tap};
+use super::{Disturbance, Peer, Switched, tap};
+use crate::command;
 
 /// How soon the thread notices that it should end.
 const LOOK: Duration = Duration::from_millis(50);

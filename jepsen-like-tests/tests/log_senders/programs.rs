@@ -7,6 +7,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 use quorate_jepsen_like_tests::ports;
 use quorate_jepsen_like_tests::process::Process;
+use quorate_jepsen_like_tests::test_programs::checkout;
 
 use self::Program::{FluentBit, Fluentd, Node, NodeBehindNginx, Python, Rebuilt, Rsyslog, SyslogNg};
 use self::Promise::{Acknowledged, AtLeastOnce, Once, SinceRestart};
@@ -119,9 +120,7 @@ fn path_in(variable: &str) -> Result<PathBuf> {
 }
 
 fn example(file: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../examples/logs")
-        .join(file)
+    checkout().join("examples/logs").join(file)
 }
 
 /// The text of a recipe with other addresses and directories.

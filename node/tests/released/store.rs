@@ -25,9 +25,8 @@ impl Store {
 
     /// Unpacks one that was recorded.
     pub(super) fn unpack(file: &Path) -> Store {
-        let store = Store(tempfile::tempdir().unwrap());
+        let store = Store::new();
         archive::unpack(file, store.directory());
-        std::fs::write(store.key_file(), KEY).unwrap();
         store
     }
 

@@ -15,7 +15,7 @@ use anyhow::Context as _;
 use quorate_proto::v1::query_client::QueryClient;
 use quorate_proto::v1::{Histogram, Label, ReadRequest, Sample, TimeSeries};
 use quorate_test_support::process::{self, Process};
-use quorate_test_support::{DevCluster, DevNode, ports, wait};
+use quorate_test_support::{DevCluster, DevNode, command, ports, wait};
 
 /// How long a test waits for a condition.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
@@ -63,9 +63,11 @@ pub(crate) fn say(line: impl std::fmt::Display) {
 
 /// Says that a test did not run for want of a program. With `QUORATE_TEST_REQUIRE=1` that is a failure instead.
 pub(crate) fn is_missing(test: &str, programs: &[&str]) -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let found = |name: &str| std::env::split_paths(&path).any(|dir| dir.join(name).is_file());
-    let missing: Vec<&str> = programs.iter().copied().filter(|name| !found(name)).collect();
+    let missing: Vec<&str> = programs
+        .iter()
+        .copied()
+        .filter(|name| !command::exists(name))
+        .collect();
     if missing.is_empty() {
         return false;
     }

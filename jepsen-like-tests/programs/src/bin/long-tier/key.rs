@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
+use quorate_jepsen_like_tests::command;
 
 /// What the results depend on.
 #[derive(Debug)]
@@ -59,18 +60,6 @@ impl Inputs {
 
     /// What git prints in the checkout.
     pub(crate) fn git(&self, arguments: &[&str]) -> Result<Vec<u8>> {
-        let output = Command::new("git")
-            .args(arguments)
-            .current_dir(&self.checkout)
-            .output()
-            .context("can't run git")?;
-        ensure!(
-            output.status.success(),
-            "`git {}` ended with {}: {}",
-            arguments.join(" "),
-            output.status,
-            String::from_utf8_lossy(&output.stderr).trim()
-        );
-        Ok(output.stdout)
+        command::output(Command::new("git").args(arguments).current_dir(&self.checkout))
     }
 }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Context as _, Result};
-use quorate_jepsen_like_tests::test_programs::{self, checkout, output};
+use quorate_jepsen_like_tests::command;
+use quorate_jepsen_like_tests::test_programs::{self, checkout};
 
 /// A test of the workspace.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,7 +43,7 @@ pub(crate) fn tests_of(program: &Path, package: &str) -> Result<Vec<Test>> {
 }
 
 fn names(program: &Path, which: &str) -> Result<BTreeSet<String>> {
-    let listed = output(Command::new(program).args(["--list", "--format=terse", which]))?;
+    let listed = command::run(program, &["--list", "--format=terse", which])?;
     let names = listed.lines().filter_map(|line| line.strip_suffix(": test"));
     Ok(names.map(str::to_owned).collect())
 }
