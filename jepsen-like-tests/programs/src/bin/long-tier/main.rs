@@ -21,6 +21,7 @@ use std::time::Instant;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::Parser;
+use quorate_jepsen_like_tests::command;
 use quorate_jepsen_like_tests::report::say;
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
@@ -70,7 +71,7 @@ fn run(args: Args) -> Result<bool> {
         target_dir: std::path::absolute(&args.target_dir)?,
         release: args.release,
         from: args.from,
-        has_micromamba: is_installed("micromamba"),
+        has_micromamba: command::exists("micromamba"),
     };
     if let Some(from) = &tier.from {
         ensure!(from.is_file(), "FROM names {}, which is no file", from.display());
@@ -101,11 +102,6 @@ fn run(args: Args) -> Result<bool> {
 
 /// Builds, and runs the steps. Once the steps are known, `table` gets their rows, also after an error.
 fn run_tier(tier: &Tier, selection: &Selection, runner: &mut Runner<'_>, table: &mut Table) -> Result<()> {
-    let upgrade = tier.upgrade();
-    // After the build of another commit, all our crates are compiled again. So that build comes first.
-    if selection.contains(&upgrade.name) && runner.needs(&upgrade, Build::Release) {
-        runner.build(Build::Release, &tier.build(Build::Release))?;
-    }
     runner.build(Build::Tests, &tier.build(Build::Tests))?;
     ensure!(
         runner.has_built(Build::Tests),
@@ -115,10 +111,8 @@ fn run_tier(tier: &Tier, selection: &Selection, runner: &mut Runner<'_>, table: 
     let steps = selection.among(&all)?;
     table.unselected = all.len() - steps.len();
     let built = build_for(&steps, tier, runner);
-    let mut by_kind = steps.clone();
-    by_kind.sort_by_key(|step| step.kind);
     let began = Instant::now();
-    let ran = built.and_then(|()| runner.run(&by_kind));
+    let ran = built.and_then(|()| runner.run(&steps));
     table.took = began.elapsed();
     table.steps = runner.rows(&steps);
     ran
@@ -126,7 +120,12 @@ fn run_tier(tier: &Tier, selection: &Selection, runner: &mut Runner<'_>, table: 
 
 /// Makes the further builds that the steps need.
 fn build_for(steps: &[Step], tier: &Tier, runner: &mut Runner<'_>) -> Result<()> {
-    for build in [Build::Programs, Build::Mutants, Build::MutantTests] {
+    for build in [
+        Build::Programs,
+        Build::Mutants,
+        Build::MutantTests,
+        Build::Release,
+    ] {
         if steps.iter().any(|step| runner.needs(step, build)) {
             runner.build(build, &tier.build(build))?;
         }
@@ -157,9 +156,4 @@ fn lock(directory: &Path) -> Result<File> {
     file.try_lock()
         .with_context(|| format!("can't lock {}; does the long tier run already?", path.display()))?;
     Ok(file)
-}
-
-fn is_installed(program: &str) -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&path).any(|directory| directory.join(program).is_file())
 }

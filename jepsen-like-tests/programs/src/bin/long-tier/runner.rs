@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
 use std::time::Instant;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use quorate_jepsen_like_tests::report::say;
 
 use crate::journal::{Attempt, Journal, Outcome};
@@ -69,9 +69,11 @@ impl<'a> Runner<'a> {
 
     /// Runs each step that hasn't passed yet, once. A failure doesn't keep the later steps from running.
     ///
-    /// Whenever a lane is free, it takes the first waiting step that may run beside the others.
+    /// The steps wait in the order of their kinds. Whenever a lane is free, it takes the first one that may run
+    /// beside the others.
     pub(crate) fn run(&mut self, steps: &[Step]) -> Result<()> {
         let mut waiting = self.runnable(steps);
+        waiting.sort_by_key(|step| step.kind);
         let count = waiting.len();
         let mut running: Vec<&Step> = Vec::new();
         let (sender, ended) = mpsc::channel();
@@ -172,7 +174,9 @@ impl<'a> Runner<'a> {
 /// Runs a step to its end.
 fn attempt(step: &Step, log: PathBuf, stop: &AtomicBool) -> Result<Attempt> {
     let began = Instant::now();
-    let outcome = session::execute(step, &log, stop)?;
+    // A lane whose thread ended without a result would keep the runner waiting for ever.
+    let executed = std::panic::catch_unwind(|| session::execute(step, &log, stop));
+    let outcome = executed.unwrap_or_else(|_| bail!("the runner panicked in {}", step.name))?;
     Ok(Attempt {
         step: step.name.clone(),
         command: step.command.clone(),

@@ -89,10 +89,13 @@ fn end(session: u32) -> Result<()> {
 /// The running processes of a session. Its leader counts even before it has called `setsid`.
 fn members(session: u32) -> Result<Vec<u32>> {
     let entries = std::fs::read_dir("/proc").context("can't list processes")?;
+    let is_member = |pid: &u32| {
+        ProcStat::of(*pid)
+            .is_some_and(|stat| !stat.has_ended() && (*pid == session || stat.session == session))
+    };
     Ok(entries
         .flatten()
         .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
-        .filter(|pid| *pid == session || ProcStat::of(*pid).is_some_and(|stat| stat.session == session))
-        .filter(|pid| process::is_alive(*pid))
+        .filter(is_member)
         .collect())
 }

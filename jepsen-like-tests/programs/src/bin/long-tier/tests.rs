@@ -80,19 +80,33 @@ fn a_failure_shows_its_log_and_later_steps_run() {
 fn a_free_lane_takes_the_first_step_that_may_run_beside_the_other() {
     let dir = tempdir().unwrap();
     let of_kind = |kind, name, text| script(name, dir.path(), text).of_kind(kind);
-    // The first step can only end if the last one runs beside it. The others fail unless it has ended.
+    // The first step can only end if the third one runs beside it. The others fail unless it has ended.
     let steps = [
         of_kind(
-            Kind::Testbed,
-            "testbed",
-            "until test -e plain; do sleep 0.01; done; touch testbed",
+            Kind::Computing,
+            "first",
+            "until test -e testbed; do sleep 0.01; done; touch first",
         ),
-        of_kind(Kind::Exclusive, "exclusive", "test -e testbed"),
-        of_kind(Kind::Namespaces, "namespaces", "test -e testbed"),
-        of_kind(Kind::Plain, "plain", "touch plain"),
+        of_kind(Kind::Computing, "second", "test -e first"),
+        of_kind(Kind::Testbed, "testbed", "touch testbed"),
+        of_kind(Kind::Exclusive, "exclusive", "test -e first"),
     ];
     let table = call(dir.path(), &steps);
     assert_eq!(statuses(&table), [Status::Passed; 4], "{table}");
+}
+
+#[test]
+fn steps_begin_in_the_order_of_their_kinds() {
+    let dir = tempdir().unwrap();
+    // None of these kinds may run beside another one.
+    let steps = [
+        (Kind::Exclusive, "c"),
+        (Kind::Testbed, "b"),
+        (Kind::Namespaces, "a"),
+    ]
+    .map(|(kind, name)| script(name, dir.path(), &format!("printf {name} >>runs")).of_kind(kind));
+    assert!(call(dir.path(), &steps).is_good());
+    assert_eq!(read(dir.path(), "runs"), "abc");
 }
 
 #[test]

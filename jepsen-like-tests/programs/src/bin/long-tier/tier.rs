@@ -168,7 +168,7 @@ impl Tier {
         Ok(steps)
     }
 
-    pub(crate) fn upgrade(&self) -> Step {
+    fn upgrade(&self) -> Step {
         let release = format!("RELEASE={}", self.release);
         let from = format!("FROM={}", self.from.clone().unwrap_or_default().display());
         let step = Step::new("upgrade", make(["upgrade", &release, &from], ""), LIMIT).of_kind(Kind::Plain);
