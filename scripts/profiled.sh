@@ -27,9 +27,10 @@ rocksdb="$(scripts/cargo.sh build --locked --workspace --bin bench \
 # The usual build optimises some crates little, to be done sooner. Both programs need the same settings, because the
 # names of their functions depend on them.
 settings="$out/settings.toml"
+mkdir -p "$out"
 {
     echo '[profile.dev.package]'
-    sed -n 's/^\([a-z0-9_-]*\)\.opt-level = 0$/\1.opt-level = "s"/p' Cargo.toml
+    sed -n '/^quorate-node\./d; s/^\([a-z0-9_-]*\)\.opt-level = 0$/\1.opt-level = "s"/p' Cargo.toml
     echo 'clap_builder = { opt-level = "s", debug-assertions = false }'
     printf '%s.opt-level = 2\n' librocksdb-sys aws-lc-sys
     # Link-time optimisation runs at the level of the program's own crate.

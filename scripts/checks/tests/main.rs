@@ -11,6 +11,7 @@ mod first_build;
 mod licences;
 mod modules;
 mod planted_bugs;
+mod profiled;
 mod repository;
 mod shared_target;
 mod sizes;
