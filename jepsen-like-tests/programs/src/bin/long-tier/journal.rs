@@ -78,10 +78,14 @@ impl Journal {
 
     /// The log of a step's next attempt. Each attempt has its own, so that a pass doesn't overwrite a failure.
     pub(crate) fn next_log(&self, step: &Step) -> PathBuf {
-        let earlier = self.attempts.iter().filter(|attempt| attempt.step == step.name);
-        let number = earlier.count() + 1;
-        self.directory
-            .join(format!("{}.{number}.log", step.name.replace('/', "-")))
+        let name = step.name.replace('/', "-");
+        let log = |number: u32| self.directory.join(format!("{name}.{number}.log"));
+        // An attempt that a crash ended has a log, but isn't in the journal.
+        let mut number = 1;
+        while log(number).exists() {
+            number += 1;
+        }
+        log(number)
     }
 
     fn save(&self) -> Result<()> {

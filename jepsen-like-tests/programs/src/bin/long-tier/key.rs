@@ -51,8 +51,7 @@ impl Inputs {
             .map(|name| self.checkout.join(OsStr::from_bytes(name)));
         // Git also lists nested repositories and links to directories, which count only by their names.
         for path in paths.filter(|path| path.is_file()).chain(self.binary.clone()) {
-            let content = std::fs::read(&path).with_context(|| format!("can't read {}", path.display()))?;
-            content.hash(&mut hasher);
+            hash_of_file(&path)?.hash(&mut hasher);
         }
         self.settings.hash(&mut hasher);
         Ok(format!("{}-{:016x}", commit.trim(), hasher.finish()))
@@ -62,4 +61,11 @@ impl Inputs {
     pub(crate) fn git(&self, arguments: &[&str]) -> Result<Vec<u8>> {
         command::output(Command::new("git").args(arguments).current_dir(&self.checkout))
     }
+}
+
+pub(crate) fn hash_of_file(path: &Path) -> Result<u64> {
+    let content = std::fs::read(path).with_context(|| format!("can't read {}", path.display()))?;
+    let mut hasher = DefaultHasher::new();
+    content.hash(&mut hasher);
+    Ok(hasher.finish())
 }

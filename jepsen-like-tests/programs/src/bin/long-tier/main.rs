@@ -13,6 +13,7 @@ mod tests;
 mod tier;
 
 use std::fs::File;
+use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -133,11 +134,16 @@ fn build_for(steps: &[Step], tier: &Tier, runner: &mut Runner<'_>) -> Result<()>
     Ok(())
 }
 
-/// A flag that SIGINT and SIGTERM set, for as long as `runtime` exists.
+/// A flag that SIGINT, SIGTERM and the end of the terminal set, for as long as `runtime` exists.
 fn stop_on_signals(runtime: &Runtime) -> Result<Arc<AtomicBool>> {
     let _entered = runtime.enter();
     let stop = Arc::new(AtomicBool::new(false));
-    for kind in [SignalKind::interrupt(), SignalKind::terminate()] {
+    let mut kinds = vec![SignalKind::interrupt(), SignalKind::terminate()];
+    // A handler would override `nohup`, which takes both outputs away from the terminal.
+    if std::io::stdout().is_terminal() || std::io::stderr().is_terminal() {
+        kinds.push(SignalKind::hangup());
+    }
+    for kind in kinds {
         let mut signals = signal(kind)?;
         let stop = Arc::clone(&stop);
         runtime.spawn(async move {

@@ -118,7 +118,11 @@ impl Table {
             lines.push(format!("Steps that passed only after a failure: {flaky}."));
         }
         let left = count(&self.steps, Status::Left);
-        if left > 0 {
+        if left > 0 && count(&self.builds, Status::Failed) > 0 {
+            lines.push(format!(
+                "Steps left: {left}. Those that need a failed build can't run."
+            ));
+        } else if left > 0 {
             lines.push(format!("Steps left: {left}. The same command continues."));
         }
         if self.unselected > 0 {
@@ -145,7 +149,7 @@ impl fmt::Display for Table {
         }
         writeln!(
             f,
-            "\nThis call took {} for its builds and {} for its steps, which run two at a time where they can.",
+            "\nThis call took {} for its builds and {} for its steps, some of which ran side by side.",
             clock(total(&self.builds)),
             clock(self.took)
         )?;

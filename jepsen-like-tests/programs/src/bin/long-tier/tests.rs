@@ -1,4 +1,6 @@
 //! Tests of the runner with small real commands, and of the steps that the tier makes of a list of tests.
+//!
+//! A step without a kind runs alone, so such steps run in the order in which they are given.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -159,6 +161,42 @@ fn a_pass_does_not_count_for_another_command() {
 }
 
 #[test]
+fn a_pass_of_the_upgrade_does_not_count_for_another_file_at_the_same_path() {
+    let dir = tempdir().unwrap();
+    let from = dir.path().join("quorate");
+    let command_for = |content: &str| {
+        std::fs::write(&from, content).unwrap();
+        let steps = steps_from(Some(from.clone()), &[]);
+        let upgrade = steps.into_iter().find(|step| step.name == "upgrade");
+        upgrade.unwrap().command
+    };
+    assert_eq!(command_for("one"), command_for("one"));
+    assert_ne!(command_for("one"), command_for("other"));
+}
+
+#[test]
+fn the_log_of_a_call_that_crashed_is_kept() {
+    let dir = tempdir().unwrap();
+    std::fs::write(dir.path().join("a.1.log"), "before the crash").unwrap();
+    assert_shows(&call(dir.path(), &[step("a", "false")]), "a.2.log");
+    assert_eq!(read(dir.path(), "a.1.log"), "before the crash");
+}
+
+#[test]
+fn an_error_in_one_lane_stops_the_other() {
+    let dir = tempdir().unwrap();
+    let steps = [script("slow", dir.path(), "sleep 1000"), step("quick", "true")];
+    let steps = steps.map(|step| step.of_kind(Kind::Plain));
+    let stop = AtomicBool::new(false);
+    let is_unchanged = || Ok(false);
+    let mut runner = Runner::new(Journal::open(dir.path()).unwrap(), &stop, &is_unchanged);
+    let error = runner.run(&steps).unwrap_err();
+    assert!(error.to_string().contains("changed during quick"), "{error}");
+    assert!(stop.load(Ordering::Relaxed));
+    assert!(read(dir.path(), "slow.1.log").contains("ended the remaining processes"));
+}
+
+#[test]
 fn a_damaged_journal_is_an_error() {
     let dir = tempdir().unwrap();
     std::fs::write(dir.path().join("results.json"), "[{").unwrap();
@@ -254,6 +292,7 @@ fn a_failed_build_leaves_the_steps_that_need_it() {
     let table = table_of(&runner, &steps);
     assert_eq!(statuses(&table), [Status::Left, Status::Passed]);
     assert_shows(&table, "1 passed, 1 failed, 0 skipped");
+    assert_shows(&table, "need a failed build");
     assert!(runner.needs(&steps[0], Build::Mutants));
     assert!(!runner.needs(&steps[1], Build::Programs));
 }
@@ -379,6 +418,11 @@ fn a_test_program_lists_its_tests() {
 
 /// The tier's steps if the workspace has the simulation and these ignored tests.
 fn steps_of(ignored: &[(&str, &str)]) -> Vec<Step> {
+    steps_from(None, ignored)
+}
+
+/// As [`steps_of`], with the program that the upgrade starts from.
+fn steps_from(from: Option<PathBuf>, ignored: &[(&str, &str)]) -> Vec<Step> {
     let mut tests = vec![Test {
         package: "jepsen-like-tests/sim".to_owned(),
         name: "seeds::no_seed_breaks_a_rule".to_owned(),
@@ -393,7 +437,7 @@ fn steps_of(ignored: &[(&str, &str)]) -> Vec<Step> {
     let tier = Tier {
         target_dir: PathBuf::from("target"),
         release: "release".to_owned(),
-        from: None,
+        from,
         has_micromamba: false,
     };
     tier.steps(&tests).unwrap()

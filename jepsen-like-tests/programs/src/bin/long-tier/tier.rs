@@ -12,6 +12,7 @@ use quorate_jepsen_like_tests::nemesis::mixes::{
 };
 use quorate_jepsen_like_tests::operator;
 
+use crate::key::hash_of_file;
 use crate::listing::Test;
 use crate::step::{Build, Kind, Step, command};
 
@@ -137,7 +138,7 @@ impl Tier {
     pub(crate) fn steps(&self, tests: &[Test]) -> Result<Vec<Step>> {
         let mut long: Vec<&Test> = tests.iter().filter(|test| is_long(test)).collect();
         let mut steps = self.mixes(&mut long);
-        steps.push(self.upgrade());
+        steps.push(self.upgrade()?);
         let simulation = tests.iter().find(|test| test.name == SIMULATION_TEST);
         let simulation = simulation.with_context(|| format!("there is no test {SIMULATION_TEST}"))?;
         steps.push(tests_step(
@@ -168,14 +169,18 @@ impl Tier {
         Ok(steps)
     }
 
-    fn upgrade(&self) -> Step {
-        let release = format!("RELEASE={}", self.release);
-        let from = format!("FROM={}", self.from.clone().unwrap_or_default().display());
-        let step = Step::new("upgrade", make(["upgrade", &release, &from], ""), LIMIT).of_kind(Kind::Plain);
-        match self.from {
-            Some(_) => step.needing(&[Build::Programs]),
-            None => step.needing(&[Build::Release, Build::Programs]),
-        }
+    fn upgrade(&self) -> Result<Step> {
+        let step = |first: &str, second: &str| {
+            Step::new("upgrade", make(["upgrade", first, second], ""), LIMIT).of_kind(Kind::Plain)
+        };
+        let Some(from) = &self.from else {
+            let release = format!("RELEASE={}", self.release);
+            return Ok(step(&release, "FROM=").needing(&[Build::Release, Build::Programs]));
+        };
+        // The Makefile ignores the hash. It is in the command so that a pass counts for no other file at this path.
+        let hash = format!("FROM_HASH={:016x}", hash_of_file(from)?);
+        let from = format!("FROM={}", from.display());
+        Ok(step(&from, &hash).needing(&[Build::Programs]))
     }
 
     /// A step for each mix. The tests that stand for mixes are taken out of `long`.
