@@ -48,6 +48,8 @@ jobs:
       - uses: taiki-e/install-action@v2
         with:
           tool: cargo-nextest,cargo-deny
+      - name: Install the linters, which the image lacks
+        run: rustup component add rustfmt clippy
       - name: Fetch the crates of all platforms, whose licences are checked
         run: cargo fetch --locked
       - name: Quick tier
