@@ -49,7 +49,7 @@ build: ## Build the quorate binary and print where it is
 	@echo "$(QUORATE)"
 
 .PHONY: profiled
-profiled: ## Build a binary that needs less CPU, and print where it is; takes over an hour on two cores
+profiled: ## Build a binary that needs less CPU, and print where it is; compiles Quorate twice more
 	@scripts/setup.sh test
 	@scripts/profiled.sh
 

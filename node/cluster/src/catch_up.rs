@@ -36,8 +36,8 @@ enum Lack {
 }
 
 /// Makes the node unready at once. The future makes it ready when each of its voters has had its vote and the
-/// leader's entries, and its meta replica those entries in any role. From then on,
-/// [`Availability`](crate::groups::Availability) decides.
+/// leader's entries, and its meta replica those entries in any role. It also waits for shards whose time is ahead.
+/// From then on, [`Availability`](crate::groups::Availability) decides.
 pub fn await_replicas(
     host: GroupHost,
     meta: MetaReplica,
@@ -102,10 +102,7 @@ async fn await_corrected_time(replicas: &Replicas, readiness: &Readiness) {
     let deadline = Instant::now() + SET_BACK_TIMEOUT;
     let is_ahead = || replicas.all().iter().any(|replica| replica.is_ahead_of_clock());
     while is_ahead() && Instant::now() < deadline {
-        readiness.wait_for(
-            SUBJECT,
-            "the time of the shards to follow a clock that was set back",
-        );
+        readiness.wait_for(SUBJECT, "the shards to adopt the corrected time");
         tokio::time::sleep(POLL).await;
     }
 }

@@ -190,14 +190,14 @@ impl Site for Processes {
     }
 
     fn write(&mut self, node: u64, series: Series) -> bool {
-        let numbers = (0..Series::BITS).filter(|number| series >> number & 1 == 1);
-        let lines = Vec::from_iter(numbers.map(|number| format!("kept{{instance=\"series_{number}\"}} 1\n")));
-        fs::write(self.path("samples"), lines.concat()).unwrap();
-        let mut write = (self.nodes).command(&format!(
-            "write --timeout=2s --endpoint={}",
-            self.nodes.grpc(node)
-        ));
-        let write = write.stdin(fs::File::open(self.path("samples")).unwrap());
+        let lines: String = (0..Series::BITS)
+            .filter(|number| series >> number & 1 == 1)
+            .map(|number| format!("kept{{instance=\"series_{number}\"}} 1\n"))
+            .collect();
+        fs::write(self.path("samples"), lines).unwrap();
+        let line = format!("write --timeout=2s --endpoint={}", self.nodes.grpc(node));
+        let mut write = self.nodes.command(&line);
+        write.stdin(fs::File::open(self.path("samples")).unwrap());
         write.output().unwrap().status.success()
     }
 

@@ -3,6 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use quorate_test_support::command;
+
 /// RocksDB writes the machine's name into every file of a table. Here it gets another one, for this process alone.
 pub(crate) fn without_host_name(program: &str) -> Command {
     let mut command = Command::new("unshare");
@@ -20,8 +22,8 @@ pub(crate) fn pack(dir: &Path, to: &Path) -> u64 {
         .filter(|data| data.is_dir())
         .collect();
     nodes.sort();
-    let status = Command::new("tar")
-        .args(["--create", "--gzip", "--sparse", "--sort=name", "--numeric-owner"])
+    let mut tar = Command::new("tar");
+    tar.args(["--create", "--gzip", "--sparse", "--sort=name", "--numeric-owner"])
         .args([
             "--owner=0",
             "--group=0",
@@ -33,10 +35,8 @@ pub(crate) fn pack(dir: &Path, to: &Path) -> u64 {
         .arg(to)
         .arg("--directory")
         .arg(dir)
-        .args(nodes.iter().map(|node| node.strip_prefix(dir).unwrap()))
-        .status()
-        .unwrap();
-    assert!(status.success(), "tar: {status}");
+        .args(nodes.iter().map(|node| node.strip_prefix(dir).unwrap()));
+    command::output(&mut tar).unwrap();
     std::fs::metadata(to).unwrap().len()
 }
 
@@ -45,6 +45,5 @@ pub(crate) fn unpack(from: &Path, dir: &Path) {
     let mut tar = Command::new("tar");
     tar.args(["--extract", "--gzip", "--no-same-owner", "--file"])
         .arg(from);
-    let status = tar.arg("--directory").arg(dir).status().unwrap();
-    assert!(status.success(), "tar: {status}");
+    command::output(tar.arg("--directory").arg(dir)).unwrap();
 }
