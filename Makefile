@@ -6,6 +6,8 @@ SHELL := /bin/bash
 
 # Outside the checkout, so that all clones on a machine share one build of RocksDB.
 export CARGO_TARGET_DIR ?= $(HOME)/.cache/quorate/target
+# Only bash expands the tilde in `make CARGO_TARGET_DIR=~/big`. Cargo would make a folder of that name.
+override CARGO_TARGET_DIR := $(patsubst ~/%,$(HOME)/%,$(CARGO_TARGET_DIR))
 export PATH := $(PATH):$(HOME)/.cargo/bin
 
 # More arguments for `quorate dev` or the benchmarks: make run ARGS="--nodes 5"
@@ -26,7 +28,8 @@ LOCKED := --locked
 # Builds the programs that follow it as `--bin NAME`. With the features of the whole workspace, they all share one build.
 BUILD := $(CARGO) build $(LOCKED) --workspace
 PHASE := scripts/phase.sh
-QUORATE := $(CARGO_TARGET_DIR)/debug/quorate
+PROGRAMS := $(CARGO_TARGET_DIR)/debug
+QUORATE := $(PROGRAMS)/quorate
 PROFILED_BINARY := $(CARGO_TARGET_DIR)/profiled/quorate-profiled
 SHIPPED := $(if $(PROFILED),$(PROFILED_BINARY),$(QUORATE))
 
@@ -86,14 +89,14 @@ quorate-mutant:
 sim: ## Simulate clusters under faults, seed by seed: make sim ARGS="--seed 482"
 	@scripts/setup.sh build
 	@$(BUILD) --bin sim
-	@exec "$(dir $(QUORATE))sim" $(ARGS)
+	@exec "$(PROGRAMS)/sim" $(ARGS)
 
 .PHONY: mutants
 mutants: ## Run every planted bug, and print which checker caught it: make mutants ARGS="--repeat 3"
 	@scripts/setup.sh test
 	@$(MAKE) --no-print-directory quorate-mutant
 	@$(BUILD) --bin mutants
-	@exec "$(dir $(QUORATE))mutants" $(ARGS)
+	@exec "$(PROGRAMS)/mutants" $(ARGS)
 
 # What tests need is installed, so none may skip itself.
 test test-long test-conda test-senders test-grafana test-sign-in test-kubelet: export QUORATE_TEST_REQUIRE := 1
@@ -134,7 +137,7 @@ test-long: ## Run the long tier, or continue it on this commit (as root): make t
 	@scripts/setup.sh test
 	@scripts/setup.sh image
 	@$(BUILD) --bin long-tier
-	@exec "$(dir $(QUORATE))long-tier" --release "$(RELEASE)" $(if $(FROM),--from "$(FROM)") $(ARGS)
+	@exec "$(PROGRAMS)/long-tier" --release "$(RELEASE)" $(if $(FROM),--from "$(FROM)") $(ARGS)
 
 # These tests are not part of `make test`, which has to work without micromamba. They are ignored, and their names begin
 # with conda_.
@@ -225,13 +228,13 @@ jepsen: ## Run real clusters under faults for 90 minutes: make jepsen ARGS="--mi
 	@scripts/setup.sh test
 	@$(BUILD) --bin quorate --bin jepsen
 	@$(if $(findstring archive,$(ARGS))$(findstring crash-points,$(ARGS)),$(MAKE) --no-print-directory quorate-mutant)
-	@exec "$(dir $(QUORATE))jepsen" --out "$(CARGO_TARGET_DIR)/jepsen-runs" $(ARGS)
+	@exec "$(PROGRAMS)/jepsen" --out "$(CARGO_TARGET_DIR)/jepsen-runs" $(ARGS)
 
 .PHONY: availability
 availability: ## Measure service while links are cut or slow (as root): make availability ARGS="cuts --three 5 --five 0"
 	@scripts/setup.sh test
 	@$(BUILD) --bin quorate --bin availability
-	@exec "$(dir $(QUORATE))availability" --out "$(CARGO_TARGET_DIR)/availability-runs" $(ARGS)
+	@exec "$(PROGRAMS)/availability" --out "$(CARGO_TARGET_DIR)/availability-runs" $(ARGS)
 
 .PHONY: fuzz
 fuzz: ## Fuzz each target for 60 seconds, or some for longer: make fuzz ARGS="3600 influx rule-file"
@@ -242,7 +245,7 @@ fuzz: ## Fuzz each target for 60 seconds, or some for longer: make fuzz ARGS="36
 define benchmark
 @scripts/setup.sh $(2)
 @$(BUILD) --bin quorate --bin bench
-@exec "$(dir $(QUORATE))bench" $(1) $(ARGS)
+@exec "$(PROGRAMS)/bench" $(1) $(ARGS)
 endef
 
 .PHONY: bench
@@ -329,7 +332,7 @@ differential-logs: ## Compare the results of 3,000 random LogQL queries with tho
 peers: ## Count what Quorate, Prometheus and VictoriaMetrics lose to power cuts and SIGKILL (as root)
 	@scripts/setup.sh bench
 	@$(BUILD) --bin quorate --bin peers
-	@exec "$(dir $(QUORATE))peers" $(ARGS)
+	@exec "$(PROGRAMS)/peers" $(ARGS)
 
 # The release to upgrade from: a commit that node/tests/released has a folder of, or any other.
 RELEASE ?= 312a73d2
@@ -341,14 +344,14 @@ upgrade: ## Upgrade three nodes under load, one by one: make upgrade RELEASE=5cb
 	@scripts/setup.sh test
 	@from="$(FROM)"; from="$${from:-$$(scripts/released.sh "$(RELEASE)")}"; \
 		$(BUILD) --bin quorate --bin upgrade; \
-		exec "$(dir $(QUORATE))upgrade" --from "$$from" $(ARGS)
+		exec "$(PROGRAMS)/upgrade" --from "$$from" $(ARGS)
 
 .PHONY: membership
 membership: ## Add, drain, remove and kill nodes of an upgraded cluster under load: make membership ARGS="kills --minutes 30"
 	@scripts/setup.sh test
 	@from="$(FROM)"; from="$${from:-$$(scripts/released.sh "$(RELEASE)")}"; \
 		$(BUILD) --bin quorate --bin membership; \
-		exec "$(dir $(QUORATE))membership" --from "$$from" $(or $(ARGS),load)
+		exec "$(PROGRAMS)/membership" --from "$$from" $(or $(ARGS),load)
 
 .PHONY: setup
 setup: ## Install what building, testing and benchmarking need
@@ -358,6 +361,7 @@ setup: ## Install what building, testing and benchmarking need
 clean-dev: ## Delete the data of `make run`
 	@rm -rf -- "$${XDG_DATA_HOME:-$(HOME)/.local/share}/quorate/dev"
 
+# scripts/cargo.sh would first write to a disk that may be full.
 .PHONY: clean
 clean: ## Delete everything built, RocksDB too, for all checkouts
-	@$(CARGO) clean
+	@cargo clean

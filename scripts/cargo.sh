@@ -5,7 +5,9 @@ set -euo pipefail
 
 here=$(realpath "$(dirname "${BASH_SOURCE[0]}")")
 export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$HOME/.cache/quorate/target}"
-export CARGO_BUILD_JOBS="${CARGO_BUILD_JOBS:-$("$here/machine.sh" jobs)}"
+jobs=$("$here/machine.sh" jobs)
+# The variable would override `jobs` in the user's configuration of Cargo, so it is set only where memory is short.
+((jobs == $("$here/machine.sh" cores))) || export CARGO_BUILD_JOBS="${CARGO_BUILD_JOBS:-$jobs}"
 # Cargo doesn't watch these two variables, so a plain `cargo` can go on with what is built here.
 PATH="$here/compilers:$PATH"
 export RUSTC_WRAPPER="${RUSTC_WRAPPER:-rustc-wrapper}"
@@ -30,15 +32,34 @@ remove_other_build() {
 }
 
 owner=$CARGO_TARGET_DIR/checkout
-if [[ "$(cat "$owner" 2>/dev/null)" != "$checkout" ]]; then
-    [[ ! -d $CARGO_TARGET_DIR/debug ]] || remove_other_build
-    mkdir -p "$CARGO_TARGET_DIR"
-    printf '%s\n' "$checkout" >"$owner"
-fi
+# A checkout that replaces another one at the same path can have older files, so its inode and its birth count too.
+identity=$(stat --format '%n %i %W' -- "$checkout")
+
+is_owner() {
+    [[ "$(cat "$owner")" == "$identity" ]]
+}
+
+# Commands of the owner share a lock on that file. Another checkout needs the lock for itself to become the owner.
+mkdir -p "$CARGO_TARGET_DIR"
+exec {lock}>>"$owner"
+while flock --shared "$lock" && ! is_owner; do
+    if ! flock --exclusive --nonblock "$lock"; then
+        echo "Waiting for another command that builds in $CARGO_TARGET_DIR. Set CARGO_TARGET_DIR to build beside it." >&2
+        flock --exclusive "$lock"
+    fi
+    is_owner || [[ ! -d $CARGO_TARGET_DIR/debug ]] || remove_other_build
+    printf '%s\n' "$identity" >"$owner"
+done
+
+# Ends this script with Cargo's status. Cargo doesn't inherit the lock, because a server that it starts would keep it.
+end_with_cargo() {
+    cargo "$@" {lock}>&-
+    exit
+}
 
 case "${QUORATE_OPTIMISE:-1}" in
     0) ;;
-    1) exec cargo "$@" ;;
+    1) end_with_cargo "$@" ;;
     *)
         echo "OPTIMISE is $QUORATE_OPTIMISE, but must be 0 or 1." >&2
         exit 2
@@ -50,5 +71,5 @@ config="$CARGO_TARGET_DIR/unoptimised.toml"
 own_packages | sed -n 's/^quorate-.*/profile.dev.package.& = { opt-level = 0, codegen-units = 256, incremental = true }/p' >"$config.$$"
 mv "$config.$$" "$config"
 # Cargo doesn't pass its own options on to nextest.
-[[ "$1" != nextest ]] || exec cargo "$1" "$2" --config "$config" "${@:3}"
-exec cargo --config "$config" "$@"
+[[ "$1" != nextest ]] || end_with_cargo "$1" "$2" --config "$config" "${@:3}"
+end_with_cargo --config "$config" "$@"

@@ -22,13 +22,19 @@ refuse() {
     exit 1
 }
 
+check_folder() {
+    [[ -w $target ]] || refuse "The build can't write to $target. Set CARGO_TARGET_DIR to a new folder."
+    [[ -e $target/checkout || -e $target/CACHEDIR.TAG || -d $target/debug || -z "$(ls -A -- "$target")" ]] ||
+        refuse "$target has other files, which \`make clean\` would delete. Set CARGO_TARGET_DIR to a new folder."
+}
+
 check_disk() {
-    local free_mib used_mib
+    local free_mib used_mib=0
     free_mib=$(df --output=avail --block-size=1M -- "$target" | tail -n 1 | tr -d " ")
     # A build that was stopped has written some of its files.
-    used_mib=$(du --summarize --block-size=1M -- "$target" | cut -f1)
+    [[ ! -d $target/debug ]] || used_mib=$(du --summarize --block-size=1M -- "$target/debug" | cut -f1)
     ((free_mib + used_mib >= DISK_MIB)) ||
-        refuse "The build needs $DISK_MIB MiB of disk in $target, and $free_mib MiB are free. Free some, or set CARGO_TARGET_DIR to a folder on another disk."
+        refuse "The build needs $DISK_MIB MiB of disk in $target, and $free_mib MiB are free. Free some, or set CARGO_TARGET_DIR to a new folder on another disk."
 }
 
 check_memory() {
@@ -36,7 +42,7 @@ check_memory() {
     available_mib=$("$here/machine.sh" memory)
     needed_mib=$("$here/machine.sh" needed)
     ((available_mib >= needed_mib)) ||
-        refuse "The build needs $needed_mib MiB of memory, and $available_mib MiB are available. Stop other programs, or build on a larger machine and copy the binary."
+        refuse "The build needs $needed_mib MiB of memory, and $available_mib MiB are available. Stop other programs, raise the container's limit, or build on a larger machine and copy the binary."
 }
 
 # Prints the CPU time that the compiler takes for a small program.
@@ -52,15 +58,19 @@ probe_ms() {
 
 mkdir -p "$target"
 if [[ "${CHECK_MACHINE:-1}" != 0 ]]; then
+    check_folder
     check_disk
     check_memory
 fi
 
-cores=$(nproc)
+cores=$("$here/machine.sh" cores)
 jobs=$("$here/machine.sh" jobs)
 why="$jobs of $cores cores"
 ((jobs == cores)) || why+=", because the memory holds no more compilers"
 if [[ "${CARGO_BUILD_JOBS:-}" =~ ^[1-9][0-9]*$ ]]; then
+    held=$(($("$here/machine.sh" memory) / $("$here/machine.sh" needed)))
+    ((CARGO_BUILD_JOBS <= held)) ||
+        echo "CARGO_BUILD_JOBS is $CARGO_BUILD_JOBS, but the memory suffices for $held. Lower it if a compiler is killed." >&2
     jobs=$((CARGO_BUILD_JOBS < cores ? CARGO_BUILD_JOBS : cores))
     why="$jobs of $cores cores"
 fi

@@ -2,6 +2,7 @@
 # Prints what this machine has for a build:
 #
 #   scripts/machine.sh memory    the available memory in MiB, within the limits of this process's cgroups
+#   scripts/machine.sh cores     the cores, within the CPU quotas of those cgroups
 #   scripts/machine.sh jobs      how many compilers may run at once: one for each core, as far as the memory holds them
 #   scripts/machine.sh needed    the memory in MiB that one compiler needs
 set -euo pipefail
@@ -12,35 +13,56 @@ readonly JOB_MIB=2200
 proc=${QUORATE_PROC:-/proc}
 cgroups=${QUORATE_CGROUPS:-/sys/fs/cgroup}
 
-# Prints the limits in bytes of this process's cgroup and of those above it, in both versions of cgroups.
-cgroup_limits() {
-    local controllers path file
+# Prints the folders of this process's cgroup and of those above it, for one controller in both versions of cgroups.
+cgroup_folders() {
+    local controllers path root
     while IFS=: read -r _ controllers path; do
         case ",$controllers," in
-            ,,) file=$cgroups%s/memory.max ;;
-            *,memory,*) file=$cgroups/memory%s/memory.limit_in_bytes ;;
+            ,,) root=$cgroups ;;
+            *,"$1",*) root=$cgroups/$1 ;;
             *) continue ;;
         esac
         while true; do
-            grep -sx '[0-9]*' "${file/\%s/$path}" || true
+            echo "$root$path"
             [[ -n $path ]] || break
             path=${path%/*}
         done
     done <"$proc/self/cgroup"
 }
 
+# Prints the contents of the files that exist, on one line.
+values_of() {
+    { cat -- "$@" 2>/dev/null || true; } | paste --serial --delimiters ' '
+}
+
 memory_mib() {
-    local mib limit
+    local mib folder limit
     mib=$(awk '$1 == "MemAvailable:" { print int($2 / 1024) }' "$proc/meminfo")
-    for limit in $(cgroup_limits); do
+    while read -r folder; do
+        limit=$(values_of "$folder"/memory.{max,limit_in_bytes})
+        [[ $limit =~ ^[0-9]+$ ]] || continue
         mib=$((limit >> 20 < mib ? limit >> 20 : mib))
-    done
+    done < <(cgroup_folders memory)
     echo "$mib"
+}
+
+cores() {
+    local cores folder quota period allowed
+    # nproc would report these variables in place of the cores.
+    unset OMP_NUM_THREADS OMP_THREAD_LIMIT
+    cores=$(nproc)
+    while read -r folder; do
+        read -r quota period <<<"$(values_of "$folder"/cpu.{max,cfs_quota_us,cfs_period_us})"
+        [[ $quota =~ ^[0-9]+$ ]] || continue
+        allowed=$((quota < period ? 1 : quota / period))
+        cores=$((allowed < cores ? allowed : cores))
+    done < <(cgroup_folders cpu)
+    echo "$cores"
 }
 
 jobs() {
     local cores fitting
-    cores=$(nproc)
+    cores=$(cores)
     fitting=$(($(memory_mib) / JOB_MIB))
     fitting=$((fitting < 1 ? 1 : fitting))
     echo $((fitting < cores ? fitting : cores))
@@ -48,10 +70,11 @@ jobs() {
 
 case "${1:-}" in
     memory) memory_mib ;;
+    cores) cores ;;
     jobs) jobs ;;
     needed) echo "$JOB_MIB" ;;
     *)
-        echo "usage: scripts/machine.sh memory|jobs|needed" >&2
+        echo "usage: scripts/machine.sh memory|cores|jobs|needed" >&2
         exit 2
         ;;
 esac

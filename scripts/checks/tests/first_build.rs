@@ -117,3 +117,52 @@ fn a_machine_that_is_too_small_is_refused_unless_the_user_insists() {
         assert!(insisted.unwrap().status.success());
     }
 }
+
+#[test]
+fn the_cpu_quota_of_a_cgroup_counts_in_both_versions() {
+    let machine = Machine::new(16, 64, 100);
+    machine.write("cgroups/user/session/cpu.max", "max 100000\n");
+    machine.write("cgroups/user/cpu.max", "300000 100000\n");
+    assert_eq!(machine.jobs(), 3);
+
+    machine.write("proc/self/cgroup", "2:cpu,cpuacct:/\n");
+    machine.write("cgroups/cpu/cpu.cfs_period_us", "100000\n");
+    for (quota, jobs) in [("-1\n", 16), ("50000\n", 1)] {
+        machine.write("cgroups/cpu/cpu.cfs_quota_us", quota);
+        assert_eq!(machine.jobs(), jobs);
+    }
+}
+
+#[test]
+fn a_target_directory_with_other_files_is_refused() {
+    let machine = Machine::new(2, 64, 100);
+    machine.write("target/thesis.txt", "");
+    let output = machine.first_build();
+    assert!(!output.status.success());
+    assert!(said(&output).contains("has other files"), "{output:?}");
+}
+
+#[test]
+fn more_jobs_than_the_memory_holds_get_a_warning() {
+    let machine = Machine::new(2, 3, 100);
+    let mut script = machine.script("first-build.sh");
+    let output = script.env("CARGO_BUILD_JOBS", "16").output().unwrap();
+    assert!(output.status.success());
+    assert!(said(&output).contains("the memory suffices for 1."), "{output:?}");
+}
+
+#[test]
+fn make_takes_a_target_directory_with_a_tilde_and_a_space() {
+    let output = Command::new("make")
+        .args(["--dry-run", "sim", "CARGO_TARGET_DIR=~/big disk"])
+        .current_dir(root())
+        .env("HOME", "/home/ada")
+        .env_remove("MAKEFLAGS")
+        .output()
+        .unwrap();
+    let commands = String::from_utf8(output.stdout).unwrap();
+    assert!(
+        commands.contains(r#""/home/ada/big disk/debug/sim""#),
+        "{commands}"
+    );
+}

@@ -1,33 +1,39 @@
 //! Checkouts share a target directory, and each runs its own code all the same.
 
 use std::fs::File;
+use std::io::{BufRead as _, BufReader, Read};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::{Duration, SystemTime};
 
 use crate::repository::root;
 
-/// Runs `scripts/cargo.sh` in a folder, and returns what it prints.
-fn cargo_in(folder: &Path, target: &Path, arguments: &[&str]) -> String {
-    let output = Command::new(root().join("scripts/cargo.sh"))
+/// A call of `scripts/cargo.sh` in a folder.
+fn script(folder: &Path, target: &Path, arguments: &[&str]) -> Command {
+    let mut command = Command::new(root().join("scripts/cargo.sh"));
+    command
         .args(arguments)
         .current_dir(folder)
         .env("CARGO_TARGET_DIR", target)
-        .env_remove("QUORATE_OPTIMISE")
-        .output()
-        .unwrap();
+        .env_remove("QUORATE_OPTIMISE");
+    command
+}
+
+/// Runs that call, and returns what it prints.
+fn cargo_in(folder: &Path, target: &Path, arguments: &[&str]) -> String {
+    let output = script(folder, target, arguments).output().unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{errors}");
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }
 
-/// Makes a checkout whose program prints `name`.
+/// Makes a checkout whose program prints `name`, and ends when its input does.
 fn checkout(parent: &Path, name: &str) -> PathBuf {
     let folder = parent.join(name);
     let manifest = "[package]\nname = \"same\"\nversion = \"1.0.0\"\nedition = \"2024\"\n[workspace]\n";
     std::fs::create_dir_all(folder.join("src")).unwrap();
     std::fs::write(folder.join("Cargo.toml"), manifest).unwrap();
-    let program = format!("fn main() {{ println!(\"{name}\"); }}");
+    let program = format!("fn main() {{ println!(\"{name}\"); std::io::stdin().lines().count(); }}");
     std::fs::write(folder.join("src/main.rs"), program).unwrap();
     folder
 }
@@ -67,4 +73,42 @@ fn a_call_from_another_folder_changes_no_file_and_keeps_the_build() {
     assert_eq!(modified(&letter), long_ago);
     assert_eq!(modified(&one.join("src/main.rs")), written);
     assert_eq!(modified(&target.join("debug/same")), built);
+}
+
+fn first_line(output: impl Read) -> String {
+    BufReader::new(output).lines().next().unwrap().unwrap()
+}
+
+#[test]
+fn a_checkout_waits_for_the_commands_of_another_one_but_not_for_its_own() {
+    let directory = tempfile::tempdir().unwrap();
+    let target = directory.path().join("target");
+    let one = checkout(directory.path(), "one");
+    let other = checkout(directory.path(), "other");
+    let start = |folder: &Path, input: Stdio| {
+        let mut command = script(folder, &target, RUN);
+        command.stdin(input).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command.spawn().unwrap()
+    };
+    let mut running = start(&one, Stdio::piped());
+    assert_eq!(first_line(running.stdout.as_mut().unwrap()), "one");
+    let mut waiting = start(&other, Stdio::null());
+    assert!(first_line(waiting.stderr.as_mut().unwrap()).starts_with("Waiting for another command"));
+    assert_eq!(cargo_in(&one, &target, RUN), "one");
+
+    // Waiting for a child closes its input.
+    assert!(running.wait().unwrap().success());
+    assert_eq!(waiting.wait_with_output().unwrap().stdout, b"other\n");
+}
+
+#[test]
+fn a_checkout_with_older_files_at_the_same_path_runs_its_own_code() {
+    let directory = tempfile::tempdir().unwrap();
+    let target = directory.path().join("target");
+    let one = checkout(directory.path(), "one");
+    let other = checkout(directory.path(), "other");
+    assert_eq!(cargo_in(&one, &target, RUN), "one");
+    std::fs::remove_dir_all(&one).unwrap();
+    std::fs::rename(other, &one).unwrap();
+    assert_eq!(cargo_in(&one, &target, RUN), "other");
 }
