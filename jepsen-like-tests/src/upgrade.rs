@@ -70,9 +70,9 @@ pub async fn run(options: &Options, directory: &Path) -> Result<()> {
     let elections = Elections::watch(&nodes)?;
     let agents = Agents::start(&nodes, &recorder);
     tokio::time::sleep(options.pause).await;
-    let mut stops = BTreeMap::new();
+    let mut restarts = BTreeMap::new();
     for (server, process) in servers.iter().zip(&mut processes) {
-        stops.insert(server.id, replace(server, process, &options.to).await?);
+        restarts.insert(server.id, replace(server, process, &options.to).await?);
         tokio::time::sleep(options.pause).await;
     }
     finalize(&nodes).await?;
@@ -80,7 +80,7 @@ pub async fn run(options: &Options, directory: &Path) -> Result<()> {
     let seen = tokio::task::spawn_blocking(|| agents.stop()).await??;
     tokio::try_join!(workload.stop(), retention.stop())?;
     let changes = elections.stop().await?;
-    let calm = calm(began..Instant::now(), &changes, &stops);
+    let calm = calm(began..Instant::now(), &changes, &restarts);
 
     for process in &mut processes {
         process.check_running()?;
@@ -89,7 +89,7 @@ pub async fn run(options: &Options, directory: &Path) -> Result<()> {
     recorder.finish()?;
     say(format_args!("{verdict}"));
     verdict.into_result()?;
-    check_service(&seen, &changes, &stops)?;
+    check_service(&seen, &changes, &restarts)?;
     say(format_args!(
         "leaders changed {} times; for {:.0} s no 5xx was allowed",
         changes.len(),
@@ -124,7 +124,7 @@ pub(crate) async fn finalize(nodes: &[Node]) -> Result<()> {
     Ok(())
 }
 
-/// Returns the time in which the old program was stopping.
+/// Returns the time from the signal to the old program until the new one was ready.
 async fn replace(server: &Server, process: &mut Process, program: &Path) -> Result<Range<Instant>> {
     let before = server.client()?.status().await?.version;
     process.check_running()?;
@@ -149,23 +149,24 @@ async fn replace(server: &Server, process: &mut Process, program: &Path) -> Resu
     *process = server.start_by(program)?;
     await_ready(&server.http, READY)
         .with_context(|| format!("node {}: {}", server.id, process.log_tail()))?;
+    let restart = began..Instant::now();
     let after = server.client()?.status().await?.version;
     say(format_args!(
         "node {}: {before} stopped in {:.1} s ({status}), {after} was ready {:.1} s later",
         server.id,
         stopped.as_secs_f64(),
-        (began.elapsed() - stopped).as_secs_f64()
+        (restart.end - began - stopped).as_secs_f64()
     ));
-    Ok(began..began + stopped)
+    Ok(restart)
 }
 
-/// Rejects 4xx responses, which make senders drop samples, and 5xx responses while the leaders stayed the same. A node that
-/// stops refuses requests at once, but hands its leaderships over only after it has answered those that are running.
-fn check_service(seen: &[Seen], changes: &[Instant], stops: &BTreeMap<u64, Range<Instant>>) -> Result<()> {
+/// Rejects 4xx responses, which make senders drop samples, and 5xx responses while the leaders stayed the same. A node
+/// refuses requests from its signal until it is ready again, and no leader changes meanwhile if it leads no group.
+fn check_service(seen: &[Seen], changes: &[Instant], restarts: &BTreeMap<u64, Range<Instant>>) -> Result<()> {
     let is_expected = |refusal: &&Refusal| {
         let is_near = |at: &Instant| refusal.at.max(*at) - refusal.at.min(*at) <= ELECTION;
-        let stop = stops.get(&refusal.node);
-        changes.iter().any(is_near) || stop.is_some_and(|stop| stop.contains(&refusal.at))
+        let restart = restarts.get(&refusal.node);
+        changes.iter().any(is_near) || restart.is_some_and(|restart| restart.contains(&refusal.at))
     };
     for sender in seen {
         ensure!(
@@ -178,7 +179,7 @@ fn check_service(seen: &[Seen], changes: &[Instant], stops: &BTreeMap<u64, Range
         let (passing, others): (Vec<_>, Vec<_>) = sender.refused.iter().partition(is_expected);
         say(format_args!(
             "node {}: {} batches taken, the slowest after {:.1} s; {} queries served; {} responses with 5xx while it \
-             stopped or leaders changed, {} at other times",
+             restarted or leaders changed, {} at other times",
             sender.node,
             sender.acknowledged,
             sender.longest.as_secs_f64(),
@@ -195,16 +196,20 @@ fn check_service(seen: &[Seen], changes: &[Instant], stops: &BTreeMap<u64, Range
     Ok(())
 }
 
-/// How long no change of leaders was near and no node was stopping. Nodes stop one after the other.
-fn calm(run: Range<Instant>, changes: &[Instant], stops: &BTreeMap<u64, Range<Instant>>) -> Duration {
+/// How long no change of leaders was near and no node was restarting. Nodes restart one after the other.
+fn calm(run: Range<Instant>, changes: &[Instant], restarts: &BTreeMap<u64, Range<Instant>>) -> Duration {
     let from = std::iter::once(&run.start).chain(changes);
     let gaps = from.zip(changes.iter().chain([&run.end]));
     let calm_between = |(from, to): (&Instant, &Instant)| {
         let length = to.duration_since(*from).saturating_sub(2 * ELECTION);
         let (start, end) = (*from + ELECTION, *from + ELECTION + length);
-        let overlap =
-            |stop: &Range<Instant>| stop.end.min(end).saturating_duration_since(stop.start.max(start));
-        length.saturating_sub(stops.values().map(overlap).sum())
+        let overlap = |restart: &Range<Instant>| {
+            restart
+                .end
+                .min(end)
+                .saturating_duration_since(restart.start.max(start))
+        };
+        length.saturating_sub(restarts.values().map(overlap).sum())
     };
     gaps.map(calm_between).sum()
 }
@@ -254,10 +259,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_node_that_stops_may_refuse_long_before_a_change() {
+    fn only_the_node_that_restarts_may_refuse_long_before_a_change() {
         let began = Instant::now();
         let at = |seconds: u64| began + Duration::from_secs(seconds);
-        let stops = BTreeMap::from([(1, at(10)..at(20))]);
+        let restarts = BTreeMap::from([(1, at(10)..at(20))]);
         for (node, seconds, passes) in [
             (1, 10, true),
             (1, 9, false),
@@ -278,7 +283,7 @@ mod tests {
                 refused: vec![refusal],
                 longest: Duration::ZERO,
             };
-            let result = check_service(&[seen], &[at(19)], &stops);
+            let result = check_service(&[seen], &[at(19)], &restarts);
             assert_eq!(result.is_ok(), passes, "node {node} after {seconds} s");
         }
     }
@@ -294,11 +299,11 @@ mod tests {
     }
 
     #[test]
-    fn time_in_which_a_node_stops_is_not_calm() {
+    fn time_in_which_a_node_restarts_is_not_calm() {
         let began = Instant::now();
         let at = |seconds: u64| began + Duration::from_secs(seconds);
         // The change alone leaves the seconds 5 to 25 and 35 to 55.
-        let stops = BTreeMap::from([(1, at(22)..at(31)), (2, at(40)..at(42))]);
-        assert_eq!(calm(began..at(60), &[at(30)], &stops), Duration::from_secs(35));
+        let restarts = BTreeMap::from([(1, at(22)..at(31)), (2, at(40)..at(42))]);
+        assert_eq!(calm(began..at(60), &[at(30)], &restarts), Duration::from_secs(35));
     }
 }
