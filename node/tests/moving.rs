@@ -116,7 +116,7 @@ fn the_past_is_filled_in_and_what_is_refused_fails_the_import() {
 }
 
 /// Sixty days, as blocks in `data`: a target that stays, and pods that are replaced daily. Each day has samples for two
-/// hours only, since the Prometheus that gets them writes a block for every two hours.
+/// hours only, which keeps the export short.
 fn make_history(desk: &Desk, target: &str, until: i64, data: &Path) {
     let mut text = String::new();
     for step in 0..60 * 24 {
@@ -177,7 +177,10 @@ fn sixty_days_move_in_while_prometheus_writes_and_out_to_another() {
     wait_for("later samples", || {
         instant_value(ours, oldest_newest).filter(|time| *time > end as f64)
     });
-    let new = Prometheus::start(&desk.dir.path().join("new"), "", &[RECEIVER, KEEPS_ALL]);
+    // Prometheus can lose the first sample of a series that begins while it compacts its head, so this one never does.
+    // The test of lost answers has the usual blocks, with which it refuses samples that are an hour behind.
+    let flags = [RECEIVER, KEEPS_ALL, "--storage.tsdb.min-block-duration=100d"];
+    let new = Prometheus::start(&desk.dir.path().join("new"), "", &flags);
     desk.ends_with(
         0,
         &format!(
