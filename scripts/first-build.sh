@@ -5,11 +5,11 @@ set -euo pipefail
 
 # These figures belong together. Measure them on one machine, as docs/internals/adr/0002-one-optimised-profile.md says.
 # The CPU time of a first `make build`.
-readonly BUILD_CPU_S=2440
+readonly BUILD_CPU_S=2900
 # The longest chain of crates that wait for each other, which more cores don't shorten.
-readonly CHAIN_S=300
+readonly CHAIN_S=290
 # The CPU time of `probe_ms`.
-readonly PROBE_MS=1000
+readonly PROBE_MS=1200
 # What the build and the sources of its dependencies take on disk.
 readonly DISK_MIB=3000
 
