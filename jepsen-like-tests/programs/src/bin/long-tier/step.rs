@@ -36,7 +36,7 @@ pub(crate) enum Kind {
     Timed,
     /// It mounts and unmounts the disks of testbeds.
     Testbed,
-    /// It measures milliseconds, or holds Cargo's lock. It runs alone.
+    /// It measures milliseconds, needs all cores, or holds Cargo's lock. It runs alone.
     Exclusive,
 }
 

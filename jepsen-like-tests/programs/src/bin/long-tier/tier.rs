@@ -280,9 +280,12 @@ impl Tier {
     }
 }
 
-/// The checkers of availability and of the archive's store have bounds of a few seconds.
 fn kind_of_mix(mix: &Mix) -> Kind {
-    if mix.lasting_every.is_some() || mix.archive {
+    if mix.name == CRASH_POINTS.name {
+        // Its nodes are only partly optimised, and can't keep up with the load beside a second cluster.
+        Kind::Exclusive
+    } else if mix.lasting_every.is_some() || mix.archive {
+        // The checkers of availability and of the archive's store have bounds of a few seconds.
         Kind::Timed
     } else {
         Kind::Testbed
