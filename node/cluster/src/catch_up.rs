@@ -101,7 +101,13 @@ async fn catch_up(host: &GroupHost, meta: &MetaReplica, mut replicas: Vec<LogKey
 async fn await_corrected_time(replicas: &Replicas, readiness: &Readiness) {
     let deadline = Instant::now() + SET_BACK_TIMEOUT;
     let is_ahead = || replicas.all().iter().any(|replica| replica.is_ahead_of_clock());
-    while is_ahead() && Instant::now() < deadline {
+    while is_ahead() {
+        if Instant::now() >= deadline {
+            tracing::warn!(
+                "the time of a shard is still ahead of this node's clock; compare the clock with those of the other nodes"
+            );
+            return;
+        }
         readiness.wait_for(SUBJECT, "the shards to adopt the corrected time");
         tokio::time::sleep(POLL).await;
     }
