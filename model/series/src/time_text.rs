@@ -6,8 +6,8 @@ use jiff::{SignedDuration, Timestamp};
 pub const HOUR_MS: i64 = 3_600_000;
 /// A day of 24 hours in milliseconds.
 pub const DAY_MS: i64 = 24 * HOUR_MS;
-/// The clocks of two nodes that take writes differ by less. So a stored time that is further ahead shows that the clocks
-/// were set back. Replicas apply entries by this value from format level 7 on.
+/// The most by which the clocks of two nodes that take writes can differ. A stored time that is further ahead than this
+/// shows that the clocks were set back. The value is part of format level 7, because replicas apply entries by it.
 pub const MAX_CLOCK_LAG_MS: i64 = 5 * 60_000;
 
 /// A time in milliseconds since the Unix epoch as a date, as RFC 3339 has it: `2026-11-21T12:00:00.5Z`. Beyond the year

@@ -80,7 +80,6 @@ pub use peers::{
     Peers, Purpose, RelayRoute, Release, STREAM_WINDOW_BYTES, Suspects, response_within,
 };
 pub use pending_join::PendingJoin;
-pub use quorate_series::MAX_CLOCK_LAG_MS;
 pub use removal::{REMOVAL_HOLD_MS, RemovalClock};
 pub use removal_task::store_removal_clock;
 pub use replacement::{check_replacement, groups_at_stake};

@@ -6,11 +6,12 @@ use std::time::{Duration, Instant};
 
 use quorate_api::ApiError;
 use quorate_cluster::groups::{Replica, flush_blocking};
-use quorate_cluster::{MAX_CLOCK_LAG_MS, level};
+use quorate_cluster::level;
 use quorate_raft_log::{GroupId, Lane, ReplicaId, run_in_lane};
 use quorate_records::{Command, Store};
 use quorate_replica::purge_after_flush;
 use quorate_runtime::{at_low_priority, next_tick};
+use quorate_series::MAX_CLOCK_LAG_MS;
 use tokio_util::sync::CancellationToken;
 
 use crate::erasure::{self, NodeLogs};

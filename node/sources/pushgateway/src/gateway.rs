@@ -8,13 +8,14 @@ use futures_util::future::BoxFuture;
 use quorate_api::{
     ApiError, Caller, GroupPush, GroupingKey, PushedGroup, PushgatewayApi, WriteApi, WriteReport, hold,
 };
+use quorate_cluster::DocumentStore;
 use quorate_cluster::meta::{Document, DocumentChange, DocumentKind, DocumentOutcome};
-use quorate_cluster::{DocumentStore, MAX_CLOCK_LAG_MS};
 use quorate_context::Context;
 use quorate_fault::mutant;
 use quorate_ingest::Batch;
 use quorate_proto::ErrorCode;
 use quorate_runtime::{Clock, off_worker};
+use quorate_series::MAX_CLOCK_LAG_MS;
 use tokio::sync::Mutex;
 
 use crate::exposition::Exposition;

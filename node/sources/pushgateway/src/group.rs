@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_api::{ApiError, GroupingKey};
+use quorate_cluster::framed;
 use quorate_cluster::meta::DocumentBody;
-use quorate_cluster::{MAX_CLOCK_LAG_MS, framed};
 use quorate_ingest::{Batch, DecodeError, DecodeLimits, MAX_REQUEST_BYTES, METRIC_NAME_LABEL};
 use quorate_proto::ErrorCode;
-use quorate_series::STALE_NAN_BITS;
+use quorate_series::{MAX_CLOCK_LAG_MS, STALE_NAN_BITS};
 use serde::{Deserialize, Serialize};
 
 use crate::histogram::Histogram;

@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 
 use quorate_alerting::notify::{Context, Notifications};
 use quorate_api::ApiError;
-use quorate_cluster::MAX_CLOCK_LAG_MS;
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use quorate_ruler_api::{AlertLabeling, RuleAlerts, RulerResponse};
 use quorate_runtime::off_worker;
+use quorate_series::MAX_CLOCK_LAG_MS;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinError;
 

@@ -21,13 +21,14 @@ use futures_util::stream::FuturesUnordered;
 use quorate_api::limits::MAX_SPAN_OPERATIONS;
 use quorate_api::{ApiError, Caller};
 use quorate_cluster::groups::Replica;
-use quorate_cluster::{MAX_CLOCK_LAG_MS, level};
+use quorate_cluster::level;
 use quorate_fault::{crash_point, mutant};
 use quorate_proto::ErrorCode;
 use quorate_raft_log::{GroupId, Lane, run_in_lane};
 use quorate_record_groups::{stopping, store_of};
 use quorate_records::{Checkpoint, Store};
 use quorate_runtime::{off_worker, tick_time, until_multiple};
+use quorate_series::MAX_CLOCK_LAG_MS;
 use tokio::sync::Mutex;
 
 use self::active::Active;
