@@ -51,6 +51,7 @@ pub use resends::check_resends;
 pub use results::{SeenSamples, check_results};
 pub use retention::check_retention;
 pub use sessions::check_sessions;
+pub(crate) use starvation::describe_starvation;
 pub use stored::{check_found, check_samples, check_seen};
 pub use terms::check_terms;
 pub use verdict::Verdict;

@@ -43,10 +43,7 @@ impl Starvation {
             let Some(percent) = self.percent(&window_us) else {
                 return Some(Violation::Unavailable { rule, detail });
             };
-            let detail = format!(
-                "{detail}; the nodes lost {percent} % of that time to work outside the run, and {STARVED_PERCENT} % \
-                 count as starved"
-            );
+            let detail = format!("{detail}; {}", describe(percent));
             if percent < STARVED_PERCENT {
                 return Some(Violation::Unavailable { rule, detail });
             }
@@ -66,6 +63,18 @@ impl Starvation {
         let total_us = within_us.reduce(|sum_us, part_us| sum_us + part_us)?;
         Some((100.0 * total_us as f64 / length_us(window_us) as f64).round() as u64)
     }
+}
+
+/// Says how starved the nodes were during a whole history, if that was measured.
+pub(crate) fn describe_starvation(history: &[Operation]) -> Option<String> {
+    let end_us = history.last()?.time_us;
+    Starvation::of(history).percent(&(0..end_us)).map(describe)
+}
+
+fn describe(percent: u64) -> String {
+    format!(
+        "the nodes lost {percent} % of that time to work outside the run, and {STARVED_PERCENT} % count as starved"
+    )
 }
 
 /// The time that the nodes have lost to other work. It is at most what that work took of each processor, so nodes that
@@ -90,6 +99,7 @@ fn length_us(span_us: &Range<u64>) -> u64 {
 mod tests {
     use super::*;
     use crate::checker::testing::{BESIDE_COMPILER, SPINNING};
+    use crate::history::Stage;
 
     const SECOND_US: u64 = 1_000_000;
 
@@ -122,6 +132,19 @@ mod tests {
             ..paused
         };
         assert_eq!(percent(running), Some(30));
+    }
+
+    #[test]
+    fn a_whole_history_is_described_if_it_has_samples() {
+        let measured = Operation {
+            index: 0,
+            time_us: SECOND_US,
+            stage: Stage::Info,
+            action: Action::Cpu(BESIDE_COMPILER),
+        };
+        let text = describe_starvation(&[measured]).unwrap();
+        assert!(text.starts_with("the nodes lost 50 % "), "{text}");
+        assert_eq!(describe_starvation(&[]), None);
     }
 
     #[test]

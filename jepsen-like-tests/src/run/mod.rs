@@ -23,6 +23,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, anyhow};
 use tokio::runtime::Runtime;
 
+use crate::checker::describe_starvation;
 use crate::cluster::Node;
 use crate::cpu_monitor::CpuMonitor;
 use crate::history::{Action, Recorder, Signal, Stage};
@@ -122,13 +123,22 @@ pub fn run(options: &RunOptions) -> Result<RunResult> {
         keep_texts(&testbed, &options.out_dir)?;
     }
     testbed.stop()?;
-    let result = checked?;
+    let result = checked.map_err(|error| with_starvation(error, &recorder))?;
     let path = options.out_dir.join("result.json");
     serde_json::to_writer_pretty(File::create(path)?, &result)?;
     let page = options.out_dir.join("report.html");
     report_html::write(&page, &result.summary(options), &recorder.operations())?;
     result.ensure_not_void(options.mix.kinds)?;
     Ok(result)
+}
+
+/// No checker sees a run that ends early, so its error says whether the machine was too busy.
+fn with_starvation(error: anyhow::Error, recorder: &Recorder) -> anyhow::Error {
+    let Some(starvation) = describe_starvation(&recorder.operations()) else {
+        return error;
+    };
+    let seconds = Duration::from_micros(recorder.now_us()).as_secs();
+    error.context(format!("the run ended after {seconds} s ({starvation})"))
 }
 
 fn testbed_options(options: &RunOptions) -> TestbedOptions {

@@ -281,12 +281,12 @@ impl Tier {
 }
 
 fn kind_of_mix(mix: &Mix) -> Kind {
-    if mix.name == CRASH_POINTS.name {
-        // Its nodes are only partly optimised, and can't keep up with the load beside a second cluster.
-        Kind::Exclusive
-    } else if mix.lasting_every.is_some() || mix.archive {
+    if mix.lasting_every.is_some() || mix.archive {
         // The checkers of availability and of the archive's store have bounds of a few seconds.
         Kind::Timed
+    } else if mix.kinds.contains(&FaultKind::CrashPoint) {
+        // Nodes with crash points are only partly optimised, and get the full load here.
+        Kind::Exclusive
     } else {
         Kind::Testbed
     }
