@@ -5,9 +5,9 @@ set -euo pipefail
 
 here=$(realpath "$(dirname "${BASH_SOURCE[0]}")")
 export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$HOME/.cache/quorate/target}"
-jobs=$("$here/machine.sh" jobs)
+held=$("$here/machine.sh" compilers)
 # The variable would override `jobs` in the user's configuration of Cargo, so it is set only where memory is short.
-((jobs == $("$here/machine.sh" cores))) || export CARGO_BUILD_JOBS="${CARGO_BUILD_JOBS:-$jobs}"
+((held >= $("$here/machine.sh" cores))) || export CARGO_BUILD_JOBS="${CARGO_BUILD_JOBS:-$held}"
 # Cargo doesn't watch these two variables, so a plain `cargo` can go on with what is built here.
 PATH="$here/compilers:$PATH"
 export RUSTC_WRAPPER="${RUSTC_WRAPPER:-rustc-wrapper}"
@@ -31,6 +31,7 @@ remove_other_build() {
     [[ ! -d $CARGO_TARGET_DIR/$host ]] || cargo clean --quiet --target "$host" "${packages[@]/#/--package=}"
 }
 
+"$here/claim-target.sh"
 owner=$CARGO_TARGET_DIR/checkout
 # A checkout that replaces another one at the same path can have older files, so its inode and its birth count too.
 identity=$(stat --format '%n %i %W' -- "$checkout")
@@ -40,7 +41,6 @@ is_owner() {
 }
 
 # Commands of the owner share a lock on that file. Another checkout needs the lock for itself to become the owner.
-mkdir -p "$CARGO_TARGET_DIR"
 exec {lock}>>"$owner"
 while flock --shared "$lock" && ! is_owner; do
     if ! flock --exclusive --nonblock "$lock"; then
@@ -52,8 +52,9 @@ while flock --shared "$lock" && ! is_owner; do
 done
 
 # Ends this script with Cargo's status. Cargo doesn't inherit the lock, because a server that it starts would keep it.
+# If this script is killed, the lock is gone, so Cargo has to end too.
 end_with_cargo() {
-    cargo "$@" {lock}>&-
+    setpriv --pdeathsig TERM cargo "$@" {lock}>&-
     exit
 }
 

@@ -8,7 +8,7 @@ set -euo pipefail
 readonly BUILD_CPU_S=2900
 # The longest chain of crates that wait for each other, which more cores don't shorten.
 readonly CHAIN_S=290
-# The CPU time of `probe_ms`.
+# The usual CPU time of `probe_ms`. It varies by a fifth from call to call, and so does the estimate.
 readonly PROBE_MS=1200
 # What the build and the sources of its dependencies take on disk.
 readonly DISK_MIB=3000
@@ -20,12 +20,6 @@ target=${CARGO_TARGET_DIR:?}
 refuse() {
     echo "$1 To try it anyway, add CHECK_MACHINE=0 to the make command." >&2
     exit 1
-}
-
-check_folder() {
-    [[ -w $target ]] || refuse "The build can't write to $target. Set CARGO_TARGET_DIR to a new folder."
-    [[ -e $target/checkout || -e $target/CACHEDIR.TAG || -d $target/debug || -z "$(ls -A -- "$target")" ]] ||
-        refuse "$target has other files, which \`make clean\` would delete. Set CARGO_TARGET_DIR to a new folder."
 }
 
 check_disk() {
@@ -56,24 +50,24 @@ probe_ms() {
     echo $((10#${seconds//[^0-9]/}))
 }
 
-mkdir -p "$target"
+"$here/claim-target.sh"
 if [[ "${CHECK_MACHINE:-1}" != 0 ]]; then
-    check_folder
     check_disk
     check_memory
 fi
 
 cores=$("$here/machine.sh" cores)
-jobs=$("$here/machine.sh" jobs)
-why="$jobs of $cores cores"
-((jobs == cores)) || why+=", because the memory holds no more compilers"
+held=$("$here/machine.sh" compilers)
+jobs=$held
+why=''
 if [[ "${CARGO_BUILD_JOBS:-}" =~ ^[1-9][0-9]*$ ]]; then
-    held=$(($("$here/machine.sh" memory) / $("$here/machine.sh" needed)))
-    ((CARGO_BUILD_JOBS <= held)) ||
-        echo "CARGO_BUILD_JOBS is $CARGO_BUILD_JOBS, but the memory suffices for $held. Lower it if a compiler is killed." >&2
-    jobs=$((CARGO_BUILD_JOBS < cores ? CARGO_BUILD_JOBS : cores))
-    why="$jobs of $cores cores"
+    jobs=$CARGO_BUILD_JOBS
+    ((jobs <= held)) ||
+        echo "CARGO_BUILD_JOBS is $jobs, but the memory suffices for $held. Lower it if a compiler is killed." >&2
+elif ((held < cores)); then
+    why=", because the memory holds no more compilers"
 fi
+jobs=$((jobs < cores ? jobs : cores))
 reference_s=$((BUILD_CPU_S / jobs > CHAIN_S ? BUILD_CPU_S / jobs : CHAIN_S))
 minutes=$((reference_s * $(probe_ms) / PROBE_MS / 60 + 1))
-echo "The first build takes about $minutes minutes on this machine, with $why. Later builds compile only what has changed." >&2
+echo "The first build takes about $minutes minutes on this machine, with $jobs of $cores cores$why. Later builds compile only what has changed." >&2

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Prints what this machine has for a build:
 #
-#   scripts/machine.sh memory    the available memory in MiB, within the limits of this process's cgroups
-#   scripts/machine.sh cores     the cores, within the CPU quotas of those cgroups
-#   scripts/machine.sh jobs      how many compilers may run at once: one for each core, as far as the memory holds them
-#   scripts/machine.sh needed    the memory in MiB that one compiler needs
+#   scripts/machine.sh memory       the available memory in MiB, within the limits of this process's cgroups
+#   scripts/machine.sh cores        the cores, within the CPU quotas of those cgroups
+#   scripts/machine.sh compilers    how many compilers that memory holds, but at least one
+#   scripts/machine.sh needed       the memory in MiB that one compiler needs
 set -euo pipefail
 
 # The memory of the largest compiler process of a build, with a margin.
@@ -60,21 +60,19 @@ cores() {
     echo "$cores"
 }
 
-jobs() {
-    local cores fitting
-    cores=$(cores)
-    fitting=$(($(memory_mib) / JOB_MIB))
-    fitting=$((fitting < 1 ? 1 : fitting))
-    echo $((fitting < cores ? fitting : cores))
+compilers() {
+    local held
+    held=$(($(memory_mib) / JOB_MIB))
+    echo $((held < 1 ? 1 : held))
 }
 
 case "${1:-}" in
     memory) memory_mib ;;
     cores) cores ;;
-    jobs) jobs ;;
+    compilers) compilers ;;
     needed) echo "$JOB_MIB" ;;
     *)
-        echo "usage: scripts/machine.sh memory|cores|jobs|needed" >&2
+        echo "usage: scripts/machine.sh memory|cores|compilers|needed" >&2
         exit 2
         ;;
 esac

@@ -27,7 +27,7 @@ rocksdb="$(scripts/cargo.sh build --locked --workspace --bin bench \
 # The usual build optimises some crates little, to be done sooner. Both programs need the same settings, because the
 # names of their functions depend on them.
 settings="$out/settings.toml"
-mkdir -p "$out"
+CARGO_TARGET_DIR="$out" scripts/claim-target.sh
 {
     echo '[profile.dev.package]'
     sed -n '/^quorate-node\./d; s/^\([a-z0-9_-]*\)\.opt-level = 0$/\1.opt-level = "s"/p' Cargo.toml

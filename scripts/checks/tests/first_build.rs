@@ -51,8 +51,8 @@ impl Machine {
         command
     }
 
-    fn jobs(&self) -> u32 {
-        let output = self.script("machine.sh").arg("jobs").output().unwrap();
+    fn count(&self, what: &str) -> u32 {
+        let output = self.script("machine.sh").arg(what).output().unwrap();
         String::from_utf8(output.stdout).unwrap().trim().parse().unwrap()
     }
 
@@ -66,22 +66,21 @@ fn said(output: &Output) -> String {
 }
 
 #[test]
-fn cores_and_memory_limit_the_jobs() {
-    assert_eq!(Machine::new(2, 64, 100).jobs(), 2);
-    assert_eq!(Machine::new(64, 7, 100).jobs(), 3);
-    assert_eq!(Machine::new(64, 1, 100).jobs(), 1);
+fn the_memory_limits_the_compilers() {
+    assert_eq!(Machine::new(64, 7, 100).count("compilers"), 3);
+    assert_eq!(Machine::new(64, 1, 100).count("compilers"), 1);
 }
 
 #[test]
 fn the_limit_of_a_cgroup_counts_in_both_versions() {
     let machine = Machine::new(64, 64, 100);
     machine.write("cgroups/user/memory.max", &format!("{}\n", 7 * GIB));
-    assert_eq!(machine.jobs(), 3);
+    assert_eq!(machine.count("compilers"), 3);
 
     machine.write("proc/self/cgroup", "5:pids:/\n4:memory:/docker/one\n0::/\n");
     // A container sees its own cgroup at the root.
     machine.write("cgroups/memory/memory.limit_in_bytes", &format!("{}\n", 5 * GIB));
-    assert_eq!(machine.jobs(), 2);
+    assert_eq!(machine.count("compilers"), 2);
 }
 
 #[test]
@@ -123,13 +122,13 @@ fn the_cpu_quota_of_a_cgroup_counts_in_both_versions() {
     let machine = Machine::new(16, 64, 100);
     machine.write("cgroups/user/session/cpu.max", "max 100000\n");
     machine.write("cgroups/user/cpu.max", "300000 100000\n");
-    assert_eq!(machine.jobs(), 3);
+    assert_eq!(machine.count("cores"), 3);
 
     machine.write("proc/self/cgroup", "2:cpu,cpuacct:/\n");
     machine.write("cgroups/cpu/cpu.cfs_period_us", "100000\n");
-    for (quota, jobs) in [("-1\n", 16), ("50000\n", 1)] {
+    for (quota, cores) in [("-1\n", 16), ("50000\n", 1)] {
         machine.write("cgroups/cpu/cpu.cfs_quota_us", quota);
-        assert_eq!(machine.jobs(), jobs);
+        assert_eq!(machine.count("cores"), cores);
     }
 }
 
@@ -137,9 +136,22 @@ fn the_cpu_quota_of_a_cgroup_counts_in_both_versions() {
 fn a_target_directory_with_other_files_is_refused() {
     let machine = Machine::new(2, 64, 100);
     machine.write("target/thesis.txt", "");
-    let output = machine.first_build();
-    assert!(!output.status.success());
-    assert!(said(&output).contains("has other files"), "{output:?}");
+    let target = machine.0.path().join("target");
+    let mut clean = Command::new("make");
+    clean
+        .arg("clean")
+        .env("CARGO_TARGET_DIR", &target)
+        .env_remove("MAKEFLAGS");
+    for mut command in [
+        machine.script("first-build.sh"),
+        machine.script("cargo.sh"),
+        clean,
+    ] {
+        let output = command.current_dir(root()).output().unwrap();
+        assert!(!output.status.success());
+        assert!(said(&output).contains("has other files"), "{output:?}");
+        assert_eq!(target.read_dir().unwrap().count(), 1);
+    }
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::mpsc;
 use std::time::{Duration, SystemTime};
 
 use crate::repository::root;
@@ -111,4 +112,27 @@ fn a_checkout_with_older_files_at_the_same_path_runs_its_own_code() {
     std::fs::remove_dir_all(&one).unwrap();
     std::fs::rename(other, &one).unwrap();
     assert_eq!(cargo_in(&one, &target, RUN), "other");
+}
+
+#[test]
+fn cargo_ends_with_the_script_that_holds_its_lock() {
+    let directory = tempfile::tempdir().unwrap();
+    let one = checkout(directory.path(), "one");
+    let mut command = script(&one, &directory.path().join("target"), RUN);
+    let mut running = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    // The program would end by itself if its input were closed.
+    let _input = running.stdin.take();
+    let mut output = running.stdout.take().unwrap();
+    assert_eq!(first_line(&mut output), "one");
+
+    running.kill().unwrap();
+    running.wait().unwrap();
+
+    let (sender, ended) = mpsc::channel();
+    std::thread::spawn(move || sender.send(std::io::read_to_string(output).unwrap()));
+    assert_eq!(ended.recv_timeout(Duration::from_secs(60)), Ok(String::new()));
 }
