@@ -1,6 +1,16 @@
-import { fileURLToPath } from 'node:url';
-import { runnerImport } from 'vite';
+// Imports the sources through Vite, because Node.js 20 doesn't run TypeScript.
 
-/** Returns a function that imports the modules of a folder in `src`, because Node.js 20 doesn't run TypeScript. */
-export const loaderOf = (folder) => async (name) =>
-  (await runnerImport(fileURLToPath(new URL(`../src/${folder}/${name}.ts`, import.meta.url)))).module;
+import { fileURLToPath } from 'node:url';
+import { createRunnableDevEnvironment, resolveConfig } from 'vite';
+
+// One environment serves all imports of a test file, so that each module is translated once.
+const config = await resolveConfig({ configFile: false, envDir: false }, 'serve');
+const environment = createRunnableDevEnvironment('ssr', config, {
+  hot: false,
+  runnerOptions: { hmr: false },
+});
+await environment.init();
+
+/** Returns a function that imports the modules of a folder in `src`. */
+export const loaderOf = (folder) => (name) =>
+  environment.runner.import(fileURLToPath(new URL(`../src/${folder}/${name}.ts`, import.meta.url)));
