@@ -32,11 +32,9 @@ pub(crate) enum Kind {
     Namespaces,
     /// It needs about one core, and nothing else.
     Plain,
-    /// It has a testbed, and checkers with bounds of a few seconds.
-    Timed,
     /// It mounts and unmounts the disks of testbeds.
     Testbed,
-    /// It measures milliseconds, needs all cores, or holds Cargo's lock. It runs alone.
+    /// It has bounds of a few seconds or less, needs all cores, or holds Cargo's lock. It runs alone.
     Exclusive,
 }
 
@@ -48,7 +46,6 @@ impl Kind {
     fn excludes(self, other: Kind) -> bool {
         match self {
             Kind::Exclusive => true,
-            Kind::Timed => matches!(other, Kind::Namespaces | Kind::Installing | Kind::Computing),
             Kind::Testbed => matches!(other, Kind::Namespaces | Kind::Installing),
             Kind::Installing | Kind::Computing => other == self,
             Kind::Namespaces | Kind::Plain => false,

@@ -499,3 +499,12 @@ fn each_mix_and_each_planted_bug_is_in_one_step() {
         assert_eq!(steps_with(&steps, bug).len(), 1, "{bug}");
     }
 }
+
+#[test]
+fn steps_that_starvation_would_make_void_run_alone() {
+    let steps = steps_of(&[("jepsen-like-tests", "availability::cuts")]);
+    for name in ["mix/availability", "mix/archive", "tests/faults/availability"] {
+        let step = steps.iter().find(|step| step.name == name).unwrap();
+        assert_eq!(step.kind, Kind::Exclusive, "{name}");
+    }
+}

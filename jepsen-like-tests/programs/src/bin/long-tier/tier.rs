@@ -281,11 +281,11 @@ impl Tier {
 }
 
 fn kind_of_mix(mix: &Mix) -> Kind {
-    if mix.lasting_every.is_some() || mix.archive {
-        // The checkers of availability and of the archive's store have bounds of a few seconds.
-        Kind::Timed
-    } else if mix.kinds.contains(&FaultKind::CrashPoint) {
-        // Nodes with crash points are only partly optimised, and get the full load here.
+    // A second step counts as starvation, so a missed bound would make the run void instead of showing a stall.
+    let has_time_bounds = mix.lasting_every.is_some() || mix.archive;
+    // Nodes with crash points are only partly optimised.
+    let needs_all_cores = mix.kinds.contains(&FaultKind::CrashPoint);
+    if has_time_bounds || needs_all_cores {
         Kind::Exclusive
     } else {
         Kind::Testbed
@@ -314,8 +314,7 @@ fn steps_of_package(tests: &[&Test]) -> Vec<Step> {
 fn step_of_fault_tests(tests: &[&Test]) -> Step {
     let module = module(tests[0]);
     let kind = match module {
-        "availability" => Kind::Timed,
-        "testbed_wire" => Kind::Exclusive,
+        "availability" | "testbed_wire" => Kind::Exclusive,
         _ => Kind::Testbed,
     };
     tests_step(format!("tests/faults/{module}"), kind, tests)
