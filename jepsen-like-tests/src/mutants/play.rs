@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use quorate_client::{QueryOptions, RangeWindow, Series, StatusResponse};
+use quorate_client::{GroupStatus, QueryOptions, RangeWindow, Series};
 
 use super::stage::{READY, SETTLE, Stage, between};
 use super::table::Scenario;
@@ -36,6 +36,8 @@ pub(super) struct Extra {
     pub(super) max_series: Option<u64>,
     /// Responses that lacked a sample acknowledged before.
     pub(super) outdated: u64,
+    /// Whether a node returned to a term before one in which it had voted.
+    pub(super) is_vote_lost: bool,
 }
 
 pub(super) async fn play(stage: &Stage) -> Result<Extra> {
@@ -49,7 +51,7 @@ pub(super) async fn play(stage: &Stage) -> Result<Extra> {
         Scenario::DeafLeader => deaf_leader(stage).await?,
         Scenario::ReadsInTurn => reads_in_turn(stage).await?,
         Scenario::ForgottenLease => forgotten_lease(stage).await?,
-        Scenario::ForgottenVote => forgotten_vote(stage).await?,
+        Scenario::ForgottenVote => extra.is_vote_lost = forgotten_vote(stage).await?,
         Scenario::WipedDisk => wiped_disk(stage).await?,
         Scenario::CrashInInstall => crash_in_install(stage).await?,
         Scenario::CrashInFlush => crash_in_flush(stage).await?,
@@ -156,9 +158,7 @@ async fn flushed_to(stage: &Stage, index: u64) -> Result<u64> {
         async || {
             let mut min = u64::MAX;
             for id in stage.testbed.ids() {
-                let status = stage.status_of(id).await?;
-                let shard = status.groups.iter().find(|group| group.group == 1);
-                min = min.min(shard.context("no shard 1")?.flushed_index);
+                min = min.min(first_shard_at(stage, id).await?.flushed_index);
             }
             ensure!(min >= index, "one is at {min}");
             Ok(min)
@@ -194,16 +194,17 @@ async fn reads_in_turn(stage: &Stage) -> Result<()> {
     Ok(())
 }
 
-/// Waits until one of `asked` names a leader of shard 1 other than `than`.
+/// What a node says of shard 1.
+async fn first_shard_at(stage: &Stage, node: u64) -> Result<GroupStatus> {
+    let mut groups = stage.status_of(node).await?.groups.into_iter();
+    groups.find(|group| group.group == 1).context("no shard 1")
+}
+
+/// Waits until one of `nodes` names a leader of shard 1 other than `than`.
 async fn led_by_another(stage: &Stage, nodes: &[u64], than: u64) -> Result<()> {
     wait::until_async(format_args!("another leader than {than}"), READY, async || {
         for id in nodes {
-            let status = stage.status_of(*id).await?;
-            let shard = status
-                .groups
-                .iter()
-                .find(|group| group.group == 1)
-                .context("no shard 1")?;
+            let shard = first_shard_at(stage, *id).await?;
             let leader = shard.leader_node.context("there is no leader")?;
             if leader != than {
                 return Ok(());
@@ -305,8 +306,9 @@ async fn look(stage: &Stage, node: u64) {
 }
 
 /// The disk of a follower hangs while it helps to elect another leader; then its power goes, and all it has
-/// left is the old leader.
-async fn forgotten_vote(stage: &Stage) -> Result<()> {
+/// left is the old leader. Returns whether it has lost its vote. Whether writes are lost too depends on who leads after
+/// the links have healed.
+async fn forgotten_vote(stage: &Stage) -> Result<bool> {
     let leader = stage.leader_of(1).await?;
     let others = stage.others(leader);
     let (voter, candidate) = (others[0], others[1]);
@@ -317,13 +319,17 @@ async fn forgotten_vote(stage: &Stage) -> Result<()> {
         led_by_another(stage, &[candidate], leader).await
     })
     .await;
+    let elected = first_shard_at(stage, candidate).await?;
     stage.testbed.cut(&between(candidate, voter))?;
     stage.testbed.power_cut(&[voter])?;
     stage.testbed.disk_fault(voter, DiskFault::None)?;
     stage.testbed.heal(&between(leader, voter))?;
     stage.testbed.start_node(voter)?;
     // The candidate cannot store anything, so somebody else can.
-    stage.acknowledged(60).await
+    stage.acknowledged(60).await?;
+    let restarted = first_shard_at(stage, voter).await?;
+    let has_voted = elected.leader_node.is_some_and(|node| node != leader);
+    Ok(has_voted && restarted.term < elected.term)
 }
 
 /// The log is purged, so a node that lost its disk gets a snapshot.
@@ -427,21 +433,10 @@ async fn far_clock(stage: &Stage) -> Result<()> {
     )?;
     stage.testbed.start_node(VICTIM)?;
     let leader = stage.leader_of(1).await?;
-    let applied = |status: &StatusResponse| {
-        status
-            .groups
-            .iter()
-            .find(|group| group.group == 1)
-            .map(|group| group.applied_index)
-    };
-    let wanted = applied(&stage.status_of(leader).await?);
+    let wanted = first_shard_at(stage, leader).await?.applied_index;
     wait::until_async("the node to catch up", READY, async || {
-        let status = stage.status_of(VICTIM).await?;
-        ensure!(
-            applied(&status) >= wanted,
-            "it is at {:?} of {wanted:?}",
-            applied(&status)
-        );
+        let applied = first_shard_at(stage, VICTIM).await?.applied_index;
+        ensure!(applied >= wanted, "it is at {applied} of {wanted}");
         Ok(())
     })
     .await

@@ -122,7 +122,7 @@ pub const MUTANTS: [Mutant; 43] = [
     // ACK-1, RFT-3: the log writer reports entries as synced that are only written.
     mutant("ack_before_fsync", Scenario::PowerCuts, "lost"),
     // RFT-2: a vote is given before it is synced.
-    mutant("vote_not_fsynced", Scenario::ForgottenVote, "lost"),
+    mutant("vote_not_fsynced", Scenario::ForgottenVote, "vote_lost"),
     // RDS-1: a leader answers reads without asking a majority whether it still leads.
     mutant(
         "read_without_read_index",

@@ -68,15 +68,10 @@ pub(super) async fn check(stage: &Stage, played: Result<Extra>) -> Result<(Findi
     heal(stage)?;
     let settled = match &played {
         Err(error) => Err(anyhow::anyhow!("the scenario came to no end: {error:#}")),
-        Ok(_) => match tokio::time::timeout(SETTLE, stage.settled()).await {
-            Ok(settled) => settled,
-            Err(_) => Err(anyhow::anyhow!("the cluster did not settle within {SETTLE:?}")),
-        },
+        Ok(_) => await_service(stage).await,
     };
-    match &settled {
-        Err(error) => trouble.push(format!("{error:#}")),
-        Ok(()) if stage.is_loaded().await => stage.acknowledged(20).await?,
-        Ok(()) => {}
+    if let Err(error) = &settled {
+        trouble.push(format!("{error:#}"));
     }
     stage.quiet().await?;
     let dead: Vec<u64> = stage
@@ -107,6 +102,7 @@ pub(super) async fn check(stage: &Stage, played: Result<Extra>) -> Result<(Findi
     }
     if let Ok(extra) = &played {
         findings.add("outdated", extra.outdated);
+        findings.add("vote_lost", extra.is_vote_lost.into());
     }
     let (history, extra) = (Arc::new(history), Arc::new(played.unwrap_or_default()));
     let mut looks = JoinSet::new();
@@ -135,6 +131,17 @@ pub(super) async fn check(stage: &Stage, played: Result<Extra>) -> Result<(Findi
         trouble.join("; ")
     );
     Ok((findings, detail))
+}
+
+/// Waits until the healed cluster has leaders, and acknowledges the load again.
+async fn await_service(stage: &Stage) -> Result<()> {
+    let settled = tokio::time::timeout(SETTLE, stage.settled()).await;
+    settled.with_context(|| format!("the cluster did not settle within {SETTLE:?}"))??;
+    if stage.is_loaded().await {
+        let acknowledged = tokio::time::timeout(SETTLE, stage.acknowledged(20)).await;
+        acknowledged.with_context(|| format!("writes did not resume within {SETTLE:?}"))??;
+    }
+    Ok(())
 }
 
 fn heal(stage: &Stage) -> Result<()> {
