@@ -27,7 +27,7 @@ use quorate_runtime::off_worker;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::group::RULES_TABLE;
+use crate::group::{LEASE, RULES_TABLE};
 use crate::languages::without_languages;
 use crate::message::{Call, Message, is_read};
 use crate::plan::may_call;
@@ -40,6 +40,9 @@ pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) const FRESH_WITHIN: Duration = Duration::from_millis(500);
 /// For how long a node tries to report to the leader what it has done.
 const REPORT_WITHIN: Duration = Duration::from_secs(120);
+/// The longest wait of a new leader for the previous ones. It outlasts every lease, and a report that hangs at a failed
+/// leader for [`RESPONSE_TIMEOUT`].
+const LONGEST_HANDOVER: Duration = LEASE.saturating_add(Duration::from_secs(2));
 /// The pause before a node that is still sending is asked again.
 const RETRY: Duration = Duration::from_millis(100);
 /// Every release begins its error with these words if it doesn't know a request.
@@ -309,23 +312,32 @@ impl Ruler {
             .await
     }
 
-    /// Waits until no other node can be sending: each says so, its process is gone, or its lease has ended. Once this
-    /// node's lead is confirmed, none of them begins an attempt.
+    /// Waits until no other node is sending a notification or reporting its delivery. Once this node's lead is
+    /// confirmed, none of them begins an attempt.
     pub(crate) async fn others_are_quiet(&self, lease_end: impl Fn(u64) -> Instant) {
-        for node in self.client.network().holders() {
-            let _ = tokio::time::timeout_at(lease_end(node), self.node_is_quiet(node)).await;
+        let waiting = async {
+            for node in self.client.network().holders() {
+                while !self.node_is_quiet(node, lease_end(node)).await {
+                    tokio::time::sleep(RETRY).await;
+                }
+            }
+        };
+        if tokio::time::timeout(LONGEST_HANDOVER, waiting).await.is_err() {
+            tracing::warn!("a previous leader hasn't reported its deliveries; they may be sent again");
         }
     }
 
-    async fn node_is_quiet(&self, node: u64) {
-        while self
-            .client
-            .call_node(node, &Message::IsQuiet, Instant::now() + FRESH_WITHIN)
-            .await
-            .is_err()
-            && !self.client.network().is_gone(node).await
-        {
-            tokio::time::sleep(RETRY).await;
+    /// Asks a node whether it is quiet. One that doesn't respond is quiet if its process is gone or its lease has ended.
+    async fn node_is_quiet(&self, node: u64, lease_end: Instant) -> bool {
+        let deadline = Instant::now() + FRESH_WITHIN;
+        match self.client.call_node(node, &Message::IsQuiet, deadline).await {
+            Ok(_) => true,
+            // The lease ends the node's attempts, but it may have found no leader yet to report them to.
+            Err(failure) if failure.error.code == ErrorCode::Overloaded => false,
+            Err(_) => {
+                let is_gone = tokio::time::timeout_at(lease_end, self.client.network().is_gone(node));
+                is_gone.await == Ok(true) || Instant::now() >= lease_end
+            }
         }
     }
 

@@ -15,11 +15,13 @@ mod schedule;
 mod world;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use quorate_alerting::notify::show_time;
 use quorate_alerting::rules::{Reading, RuleGroup, read_rule_group};
 use world::{Delivery, Setting, Storage, Trouble, World};
 
+use crate::api::RESPONSE_TIMEOUT;
 use crate::group::LEASE;
 use crate::rows::Formats;
 
@@ -121,6 +123,39 @@ fn a_second_change_of_leader_does_not_prolong_the_wait_for_one_that_is_cut_off()
             .find(|delivery| delivery.began_ms > replaced_ms);
         let waited_ms = held.unwrap().began_ms - replaced_ms;
         assert!((10_000..10_500).contains(&waited_ms), "{waited_ms} ms");
+    });
+}
+
+#[test]
+fn a_delivery_that_found_no_leader_within_the_lease_is_not_repeated() {
+    let setting = Setting {
+        respond_after_ms: 3_000,
+        ..Setting::USUAL
+    };
+    // The seed chooses the last leader. The election moves through the pause between two tries of the report.
+    for seed in 0..8 {
+        let world = World::with(seed, setting, async |world| {
+            world.set_up("default", world::CONFIG, world::RULES).await;
+            world.until_sending().await;
+            world.transfer_lead();
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            let election = RESPONSE_TIMEOUT + Duration::from_millis(800 + 100 * seed);
+            world.stay_without_leader(election).await;
+            tokio::time::sleep(2 * LEASE).await;
+        });
+        assert!(!world.deliveries().is_empty());
+        check_deliveries(&world, seed);
+    }
+}
+
+#[test]
+fn a_node_that_never_becomes_quiet_holds_a_new_leader_back_only_for_a_while() {
+    World::with(1, Setting::USUAL, async |world| {
+        let unreported = ("default".into(), "id".to_owned());
+        world.any_ruler(1).sending.lock().insert(unreported);
+        let began = tokio::time::Instant::now();
+        world.any_ruler(0).others_are_quiet(|_| began).await;
+        assert_eq!(began.elapsed().as_secs(), 12);
     });
 }
 

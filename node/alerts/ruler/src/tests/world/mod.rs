@@ -380,13 +380,19 @@ impl World {
         (0..NODES).for_each(|node| state.learn(node));
     }
 
-    /// Cuts the leader off for good, a second after it has decided on a notification.
-    pub(super) async fn cut_off_sending_leader(&self) {
+    /// Waits until a second after the leader has decided on a notification, and returns the leader.
+    pub(super) async fn until_sending(&self) -> usize {
         let leader = self.state.lock().leader.unwrap();
         while self.any_ruler(leader).sending.lock().is_empty() {
             sleep(Duration::from_millis(10)).await;
         }
         sleep(Duration::from_secs(1)).await;
+        leader
+    }
+
+    /// Cuts the leader off for good, while it sends a notification.
+    pub(super) async fn cut_off_sending_leader(&self) {
+        let leader = self.until_sending().await;
         self.state.lock().nodes[leader]
             .health
             .send_replace(Health::CutOff);
