@@ -60,7 +60,7 @@ fn run_faults(mix: Mix, seconds: u64) -> Result<Option<RunResult>> {
     let _turn = turn::take()?;
     let seed = seed(name);
     let out_dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{seed}"));
-    let (binary, environment) = if mix.kinds.contains(&FaultKind::CrashPoint) {
+    let (binary, environment) = if mix.has_crash_points() {
         let file = out_dir.join("crash-at").display().to_string();
         (
             mutants::program(mutants::NODE)?,

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use quorate_client::{GroupStatus, QueryOptions, RangeWindow, Series};
+use quorate_client::{QueryOptions, RangeWindow, Series};
 
 use super::stage::{READY, SETTLE, Stage, between};
 use super::table::Scenario;
@@ -158,7 +158,7 @@ async fn flushed_to(stage: &Stage, index: u64) -> Result<u64> {
         async || {
             let mut min = u64::MAX;
             for id in stage.testbed.ids() {
-                min = min.min(first_shard_at(stage, id).await?.flushed_index);
+                min = min.min(stage.shard_at(1, id).await?.flushed_index);
             }
             ensure!(min >= index, "one is at {min}");
             Ok(min)
@@ -194,17 +194,11 @@ async fn reads_in_turn(stage: &Stage) -> Result<()> {
     Ok(())
 }
 
-/// What a node says of shard 1.
-async fn first_shard_at(stage: &Stage, node: u64) -> Result<GroupStatus> {
-    let mut groups = stage.status_of(node).await?.groups.into_iter();
-    groups.find(|group| group.group == 1).context("no shard 1")
-}
-
 /// Waits until one of `nodes` names a leader of shard 1 other than `than`.
 async fn led_by_another(stage: &Stage, nodes: &[u64], than: u64) -> Result<()> {
     wait::until_async(format_args!("another leader than {than}"), READY, async || {
         for id in nodes {
-            let shard = first_shard_at(stage, *id).await?;
+            let shard = stage.shard_at(1, *id).await?;
             let leader = shard.leader_node.context("there is no leader")?;
             if leader != than {
                 return Ok(());
@@ -319,7 +313,7 @@ async fn forgotten_vote(stage: &Stage) -> Result<bool> {
         led_by_another(stage, &[candidate], leader).await
     })
     .await;
-    let elected = first_shard_at(stage, candidate).await?;
+    let elected = stage.shard_at(1, candidate).await?;
     stage.testbed.cut(&between(candidate, voter))?;
     stage.testbed.power_cut(&[voter])?;
     stage.testbed.disk_fault(voter, DiskFault::None)?;
@@ -327,7 +321,7 @@ async fn forgotten_vote(stage: &Stage) -> Result<bool> {
     stage.testbed.start_node(voter)?;
     // The candidate cannot store anything, so somebody else can.
     stage.acknowledged(60).await?;
-    let restarted = first_shard_at(stage, voter).await?;
+    let restarted = stage.shard_at(1, voter).await?;
     let has_voted = elected.leader_node.is_some_and(|node| node != leader);
     Ok(has_voted && restarted.term < elected.term)
 }
@@ -433,9 +427,9 @@ async fn far_clock(stage: &Stage) -> Result<()> {
     )?;
     stage.testbed.start_node(VICTIM)?;
     let leader = stage.leader_of(1).await?;
-    let wanted = first_shard_at(stage, leader).await?.applied_index;
+    let wanted = stage.shard_at(1, leader).await?.applied_index;
     wait::until_async("the node to catch up", READY, async || {
-        let applied = first_shard_at(stage, VICTIM).await?.applied_index;
+        let applied = stage.shard_at(1, VICTIM).await?.applied_index;
         ensure!(applied >= wanted, "it is at {applied} of {wanted}");
         Ok(())
     })

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use quorate_client::StatusResponse;
+use quorate_client::{GroupStatus, StatusResponse};
 use tokio::sync::Mutex;
 
 use super::Scenario;
@@ -120,16 +120,19 @@ impl Stage {
         Ok(client.status().await?)
     }
 
+    /// What a node says of a shard.
+    pub(super) async fn shard_at(&self, shard: u32, node: u64) -> Result<GroupStatus> {
+        let status = self.status_of(node).await?;
+        let group = status.groups.into_iter().find(|group| group.group == shard);
+        group.with_context(|| format!("node {node} has no shard {shard}"))
+    }
+
     /// The node that leads a shard, by its own status. The view of other nodes may be stale.
     pub(super) async fn leader_of(&self, shard: u32) -> Result<u64> {
-        let leader_at = |status: StatusResponse| {
-            let group = status.groups.into_iter().find(|group| group.group == shard);
-            group.and_then(|group| group.leader_node)
-        };
         wait::until_async(format_args!("a leader of shard {shard}"), READY, async || {
             for id in self.testbed.ids() {
-                let status = self.status_of(id).await;
-                if status.ok().and_then(leader_at) == Some(id) {
+                let status = self.shard_at(shard, id).await;
+                if status.is_ok_and(|status| status.leader_node == Some(id)) {
                     return Ok(id);
                 }
             }

@@ -29,6 +29,13 @@ pub struct Mix {
     pub lasting_every: Option<u64>,
 }
 
+impl Mix {
+    /// Whether the nodes need the binary that has crash points.
+    pub fn has_crash_points(&self) -> bool {
+        self.kinds.contains(&FaultKind::CrashPoint)
+    }
+}
+
 /// One fault at a time, all of one kind, for undisturbed measurements.
 const ALONE: usize = 1;
 const OVERLAP: usize = 3;

@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Parser, ValueEnum};
-use quorate_jepsen_like_tests::history::FaultKind;
 use quorate_jepsen_like_tests::nemesis::mixes::{self, Mix, ROTATION};
 use quorate_jepsen_like_tests::operator::{self, Scenario, ScenarioOptions};
 use quorate_jepsen_like_tests::run::{CRASH_FILE, RunOptions, Totals, run};
@@ -150,7 +149,7 @@ fn run_faults(args: &Args) -> Result<bool> {
             continue;
         };
         let out_dir = out_dir(mix.name)?;
-        let crashes = mix.kinds.contains(&FaultKind::CrashPoint);
+        let crashes = mix.has_crash_points();
         let options = RunOptions {
             seed: seed.wrapping_add(number),
             duration: one.saturating_sub(AFTERMATH).max(MIN_FAULTS),

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use quorate_jepsen_like_tests::history::FaultKind;
 use quorate_jepsen_like_tests::mutants::{self, MUTANTS, OPERATED, TESTED};
 use quorate_jepsen_like_tests::nemesis::mixes::{
     ARCHIVE, AVAILABILITY, CHAOS, CRASH_POINTS, MONTHS, Mix, POWER_CUTS, ROTATION,
@@ -197,8 +196,7 @@ impl Tier {
             .into_iter()
             .chain([ARCHIVE, CRASH_POINTS, POWER_CUTS, CHAOS])
         {
-            let has_crash_points = mix.kinds.contains(&FaultKind::CrashPoint);
-            steps.push(step(mix.name, kind_of_mix(&mix), has_crash_points));
+            steps.push(step(mix.name, kind_of_mix(&mix), mix.has_crash_points()));
         }
         steps.push(step(operator::NAME, Kind::Testbed, false));
         steps
@@ -284,7 +282,7 @@ fn kind_of_mix(mix: &Mix) -> Kind {
     // A second step counts as starvation, so a missed bound would make the run void instead of showing a stall.
     let has_time_bounds = mix.lasting_every.is_some() || mix.archive;
     // Nodes with crash points are only partly optimised.
-    let needs_all_cores = mix.kinds.contains(&FaultKind::CrashPoint);
+    let needs_all_cores = mix.has_crash_points();
     if has_time_bounds || needs_all_cores {
         Kind::Exclusive
     } else {
