@@ -37,13 +37,6 @@ SHIPPED := $(if $(PROFILED),$(PROFILED_BINARY),$(QUORATE))
 help: ## List the targets
 	@sed -n 's/^\([a-z%-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 20
 
-# These targets change the target directory before scripts/cargo.sh has checked it.
-test-conda test-kubelet test-senders test-sign-in upgrade membership fuzz clean: claim-target
-
-.PHONY: claim-target
-claim-target:
-	@scripts/claim-target.sh
-
 .PHONY: run
 run: ## Build, then start a cluster of three nodes on this machine; Ctrl-C stops it
 	@scripts/setup.sh build
@@ -371,4 +364,5 @@ clean-dev: ## Delete the data of `make run`
 # scripts/cargo.sh would first write to a disk that may be full.
 .PHONY: clean
 clean: ## Delete everything built, RocksDB too, for all checkouts
+	@scripts/claim-target.sh
 	@cargo clean

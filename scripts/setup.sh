@@ -132,8 +132,11 @@ install_packages() {
 }
 
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+# The Makefile's targets call this script before they write to the target directory.
+[[ -z "${CARGO_TARGET_DIR:-}" ]] || scripts/claim-target.sh
 check_rust
 want make make
+want setpriv util-linux
 want cc gcc
 want c++ g++
 have_libclang || {

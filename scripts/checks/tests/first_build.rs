@@ -72,6 +72,12 @@ fn the_memory_limits_the_compilers() {
 }
 
 #[test]
+fn the_cores_limit_the_jobs_where_memory_is_plentiful() {
+    let output = Machine::new(2, 64, 100).first_build();
+    assert!(said(&output).contains("with 2 of 2 cores."), "{output:?}");
+}
+
+#[test]
 fn the_limit_of_a_cgroup_counts_in_both_versions() {
     let machine = Machine::new(64, 64, 100);
     machine.write("cgroups/user/memory.max", &format!("{}\n", 7 * GIB));
@@ -145,6 +151,7 @@ fn a_target_directory_with_other_files_is_refused() {
     for mut command in [
         machine.script("first-build.sh"),
         machine.script("cargo.sh"),
+        machine.script("setup.sh"),
         clean,
     ] {
         let output = command.current_dir(root()).output().unwrap();
