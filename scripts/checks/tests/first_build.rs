@@ -143,6 +143,8 @@ fn a_target_directory_with_other_files_is_refused() {
     let machine = Machine::new(2, 64, 100);
     machine.write("target/thesis.txt", "");
     let target = machine.0.path().join("target");
+    let mut setup = machine.script("setup.sh");
+    setup.arg("build");
     let mut clean = Command::new("make");
     clean
         .arg("clean")
@@ -151,7 +153,7 @@ fn a_target_directory_with_other_files_is_refused() {
     for mut command in [
         machine.script("first-build.sh"),
         machine.script("cargo.sh"),
-        machine.script("setup.sh"),
+        setup,
         clean,
     ] {
         let output = command.current_dir(root()).output().unwrap();
