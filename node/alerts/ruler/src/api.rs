@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use quorate_alerting::notify::{FragmentProblems, level_7_feature};
 use quorate_alerting::rules::RuleGroup;
 use quorate_api::ApiError;
@@ -25,7 +25,7 @@ use quorate_ruler_api::{
 };
 use quorate_runtime::off_worker;
 use tokio::sync::oneshot;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use crate::group::{LEASE, RULES_TABLE};
 use crate::languages::without_languages;
@@ -40,9 +40,6 @@ pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) const FRESH_WITHIN: Duration = Duration::from_millis(500);
 /// For how long a node tries to report to the leader what it has done.
 const REPORT_WITHIN: Duration = Duration::from_secs(120);
-/// The longest wait of a new leader for the previous ones. It outlasts every lease, and a report that hangs at a failed
-/// leader for [`RESPONSE_TIMEOUT`].
-const LONGEST_HANDOVER: Duration = LEASE.saturating_add(Duration::from_secs(2));
 /// The pause before a node that is still sending is asked again.
 const RETRY: Duration = Duration::from_millis(100);
 /// Every release begins its error with these words if it doesn't know a request.
@@ -293,7 +290,8 @@ impl Ruler {
     /// Reports to the current leader what this node has done while it led.
     pub(crate) async fn report(&self, message: Message) {
         let deadline = Instant::now() + REPORT_WITHIN;
-        while let Err(error) = self.call(message.clone()).await {
+        // A try that hangs at a failed leader has to end while the next leader still waits for this node.
+        while let Err(error) = self.call_within(&message, LEASE / 2).await {
             if Instant::now() >= deadline {
                 return tracing::warn!(%error, "no leader was found to take a report; its work may be done again");
             }
@@ -303,41 +301,41 @@ impl Ruler {
 
     /// Has a request handled on this node or on another one.
     pub(crate) async fn call(&self, message: Message) -> Result<RulerResponse, ApiError> {
-        let mut deadline = Instant::now() + RESPONSE_TIMEOUT;
+        let mut timeout = RESPONSE_TIMEOUT;
         if let Some(RulerRequest::Test { .. }) = message.as_read() {
-            deadline += reads::TEST_TIMEOUT;
+            timeout += reads::TEST_TIMEOUT;
         }
-        self.client
-            .call(&message, deadline, || self.serve(&message))
-            .await
+        self.call_within(&message, timeout).await
     }
 
-    /// Waits until no other node is sending a notification or reporting its delivery. Once this node's lead is
-    /// confirmed, none of them begins an attempt.
+    async fn call_within(&self, message: &Message, timeout: Duration) -> Result<RulerResponse, ApiError> {
+        let deadline = Instant::now() + timeout;
+        self.client.call(message, deadline, || self.serve(message)).await
+    }
+
+    /// Waits, for at most [`LEASE`], until no other node is sending a notification or reporting its delivery. Once this
+    /// node's lead is confirmed, none of them begins an attempt.
     pub(crate) async fn others_are_quiet(&self, lease_end: impl Fn(u64) -> Instant) {
-        let waiting = async {
-            for node in self.client.network().holders() {
-                while !self.node_is_quiet(node, lease_end(node)).await {
-                    tokio::time::sleep(RETRY).await;
-                }
-            }
-        };
-        if tokio::time::timeout(LONGEST_HANDOVER, waiting).await.is_err() {
-            tracing::warn!("a previous leader hasn't reported its deliveries; they may be sent again");
-        }
+        let nodes = self.client.network().holders().into_iter();
+        join_all(nodes.map(|node| self.node_is_quiet(node, lease_end(node)))).await;
     }
 
-    /// Asks a node whether it is quiet. One that doesn't respond is quiet if its process is gone or its lease has ended.
-    async fn node_is_quiet(&self, node: u64, lease_end: Instant) -> bool {
-        let deadline = Instant::now() + FRESH_WITHIN;
-        match self.client.call_node(node, &Message::IsQuiet, deadline).await {
-            Ok(_) => true,
-            // The lease ends the node's attempts, but it may have found no leader yet to report them to.
-            Err(failure) if failure.error.code == ErrorCode::Overloaded => false,
-            Err(_) => {
-                let is_gone = tokio::time::timeout_at(lease_end, self.client.network().is_gone(node));
-                is_gone.await == Ok(true) || Instant::now() >= lease_end
+    /// Waits until a node says that it is quiet, its process is gone, or its lease has ended without a response.
+    async fn node_is_quiet(&self, node: u64, lease_end: Instant) {
+        let began = Instant::now();
+        // The lease ends a node's attempts, but not their reports, so the node is asked even if its lease is over.
+        let mut deadline = lease_end.max(began + FRESH_WITHIN);
+        while Instant::now() < deadline {
+            let respond_by = deadline.min(Instant::now() + FRESH_WITHIN);
+            let Err(failure) = self.client.call_node(node, &Message::IsQuiet, respond_by).await else {
+                return;
+            };
+            if failure.error.code == ErrorCode::Overloaded {
+                deadline = began + LEASE;
+            } else if timeout_at(deadline, self.client.network().is_gone(node)).await == Ok(true) {
+                return;
             }
+            tokio::time::sleep(RETRY).await;
         }
     }
 

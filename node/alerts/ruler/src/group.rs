@@ -8,8 +8,8 @@ use quorate_cluster::meta::RULES_GROUP;
 use quorate_cluster::table::{TableKind, TableSpec};
 use quorate_cluster::{Db, level};
 
-/// An attempt to notify may go on for this long after the leadership was last confirmed. A new leader waits as long for
-/// an old one that doesn't respond.
+/// An attempt to notify may go on for this long after the leadership was last confirmed. A new leader waits at most as long for
+/// the old one.
 pub(crate) const LEASE: Duration = Duration::from_secs(10);
 
 /// The table that holds rules, alerts and notifications.

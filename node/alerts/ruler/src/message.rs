@@ -23,7 +23,8 @@ pub(crate) enum Message {
         /// `None` if the notification was delivered.
         failure: Option<(IntentState, String)>,
     },
-    /// Sent by a new leader. It succeeds if this node is not sending any notification.
+    /// Sent by a new leader. It succeeds if this node is not sending any notification, and otherwise fails with
+    /// `Overloaded`. Leaders of other releases rely on that code.
     IsQuiet,
     /// From format level 6 on: the sender was the leader while these groups were evaluated, and is still alive.
     Survived { tenant: String, groups: Vec<GroupName> },

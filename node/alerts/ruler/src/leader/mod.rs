@@ -55,7 +55,7 @@ struct Leadership {
     committer: Committer,
     /// Groups that may have crashed a process are evaluated one at a time, so that the innocent ones are cleared.
     suspects: Arc<Semaphore>,
-    /// Becomes true once the previous leader can't be sending any more.
+    /// Becomes true once the previous leader can't be sending any more, and has had time to report its deliveries.
     handed_over: watch::Sender<bool>,
 }
 

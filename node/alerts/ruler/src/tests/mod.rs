@@ -21,7 +21,6 @@ use quorate_alerting::notify::show_time;
 use quorate_alerting::rules::{Reading, RuleGroup, read_rule_group};
 use world::{Delivery, Setting, Storage, Trouble, World};
 
-use crate::api::RESPONSE_TIMEOUT;
 use crate::group::LEASE;
 use crate::rows::Formats;
 
@@ -132,14 +131,14 @@ fn a_delivery_that_found_no_leader_within_the_lease_is_not_repeated() {
         respond_after_ms: 3_000,
         ..Setting::USUAL
     };
-    // The seed chooses the last leader. The election moves through the pause between two tries of the report.
+    // Each seed ends the election at another point between two tries of the report.
     for seed in 0..8 {
         let world = World::with(seed, setting, async |world| {
             world.set_up("default", world::CONFIG, world::RULES).await;
             world.until_sending().await;
             world.transfer_lead();
             tokio::time::sleep(Duration::from_secs(1)).await;
-            let election = RESPONSE_TIMEOUT + Duration::from_millis(800 + 100 * seed);
+            let election = LEASE + Duration::from_millis(1_000 + 100 * seed);
             world.stay_without_leader(election).await;
             tokio::time::sleep(2 * LEASE).await;
         });
@@ -149,13 +148,33 @@ fn a_delivery_that_found_no_leader_within_the_lease_is_not_repeated() {
 }
 
 #[test]
-fn a_node_that_never_becomes_quiet_holds_a_new_leader_back_only_for_a_while() {
+fn a_delivery_whose_report_hangs_at_a_frozen_leader_is_not_repeated() {
+    let setting = Setting {
+        respond_after_ms: 3_000,
+        ..Setting::USUAL
+    };
+    let world = World::with(1, setting, async |world| {
+        world.set_up("default", world::CONFIG, world::RULES).await;
+        world.until_sending().await;
+        world.transfer_lead();
+        while world.deliveries().is_empty() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        world.pause_leader_at_next_call().await;
+        world.transfer_lead();
+        tokio::time::sleep(2 * LEASE).await;
+    });
+    check_deliveries(&world, 1);
+}
+
+#[test]
+fn a_node_that_never_becomes_quiet_holds_a_new_leader_back_for_one_lease() {
     World::with(1, Setting::USUAL, async |world| {
         let unreported = ("default".into(), "id".to_owned());
         world.any_ruler(1).sending.lock().insert(unreported);
         let began = tokio::time::Instant::now();
         world.any_ruler(0).others_are_quiet(|_| began).await;
-        assert_eq!(began.elapsed().as_secs(), 12);
+        assert_eq!(began.elapsed().as_secs(), LEASE.as_secs());
     });
 }
 

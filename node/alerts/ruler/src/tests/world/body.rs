@@ -177,8 +177,12 @@ impl GroupNetwork for Body {
             self.step().await;
             let called = {
                 let state = self.world.state.lock();
-                let node = &state.nodes[usize::try_from(node).unwrap()];
+                let index = usize::try_from(node).unwrap();
+                let node = &state.nodes[index];
                 let is_well = *node.health.borrow() == Health::Well;
+                if state.paused_by_call == Some(index) {
+                    node.health.send_replace(Health::Paused);
+                }
                 node.running.clone().filter(|_| is_well)
             };
             let Some((ruler, _)) = called.filter(|_| !self.is_cut_off()) else {

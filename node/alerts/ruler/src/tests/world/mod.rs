@@ -147,6 +147,8 @@ struct State {
     steps_left: u32,
     /// No leader fails any more.
     is_calm: bool,
+    /// The node that is paused when a call has reached it.
+    paused_by_call: Option<usize>,
     next_long_election_ms: i64,
     ended_at_ms: i64,
     failures: Vec<(usize, i64)>,
@@ -289,6 +291,7 @@ impl World {
                     dice: StdRng::seed_from_u64(seed),
                     steps_left: u32::MAX,
                     is_calm: false,
+                    paused_by_call: None,
                     next_long_election_ms: BEGIN_MS + PERIOD_MS - DOWN_MS + 20_000,
                     ended_at_ms: 0,
                     failures: Vec::new(),
@@ -396,6 +399,16 @@ impl World {
         self.state.lock().nodes[leader]
             .health
             .send_replace(Health::CutOff);
+    }
+
+    /// Pauses the leader for good, when the next call of another node has reached it.
+    pub(super) async fn pause_leader_at_next_call(&self) {
+        let mut health = {
+            let mut state = self.state.lock();
+            state.paused_by_call = state.leader;
+            state.nodes[state.leader.unwrap()].health.subscribe()
+        };
+        drop(health.wait_for(|health| *health == Health::Paused).await);
     }
 
     /// No node leads for the given time.
