@@ -157,9 +157,8 @@ fn a_delivery_whose_report_hangs_at_a_frozen_leader_is_not_repeated() {
         world.set_up("default", world::CONFIG, world::RULES).await;
         world.until_sending().await;
         world.transfer_lead();
-        while world.deliveries().is_empty() {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
+        let is_delivered = || !world.deliveries().is_empty();
+        world::until("a delivery", Duration::from_millis(1), is_delivered).await;
         world.pause_leader_at_next_call().await;
         world.transfer_lead();
         tokio::time::sleep(2 * LEASE).await;

@@ -218,6 +218,15 @@ pub(super) fn options() -> RulerOptions {
     }
 }
 
+/// Waits for a condition, for at most an hour of virtual time.
+pub(super) async fn until(what: &str, interval: Duration, condition: impl Fn() -> bool) {
+    let deadline = Instant::now() + Duration::from_hours(1);
+    while !condition() {
+        assert!(Instant::now() < deadline, "waited an hour for {what}");
+        sleep(interval).await;
+    }
+}
+
 fn error(code: ErrorCode) -> ApiError {
     ApiError::new(code, "the simulation says so")
 }
@@ -386,9 +395,8 @@ impl World {
     /// Waits until a second after the leader has decided on a notification, and returns the leader.
     pub(super) async fn until_sending(&self) -> usize {
         let leader = self.state.lock().leader.unwrap();
-        while self.any_ruler(leader).sending.lock().is_empty() {
-            sleep(Duration::from_millis(10)).await;
-        }
+        let is_sending = || !self.any_ruler(leader).sending.lock().is_empty();
+        until("an attempt", Duration::from_millis(10), is_sending).await;
         sleep(Duration::from_secs(1)).await;
         leader
     }
@@ -403,12 +411,10 @@ impl World {
 
     /// Pauses the leader for good, when the next call of another node has reached it.
     pub(super) async fn pause_leader_at_next_call(&self) {
-        let mut health = {
-            let mut state = self.state.lock();
-            state.paused_by_call = state.leader;
-            state.nodes[state.leader.unwrap()].health.subscribe()
-        };
-        drop(health.wait_for(|health| *health == Health::Paused).await);
+        let leader = self.state.lock().leader.unwrap();
+        self.state.lock().paused_by_call = Some(leader);
+        let is_paused = || *self.state.lock().nodes[leader].health.borrow() == Health::Paused;
+        until("a call to the leader", Duration::from_millis(1), is_paused).await;
     }
 
     /// No node leads for the given time.
@@ -456,14 +462,7 @@ impl World {
             let is_well = |node: &Node| node.running.is_some() && *node.health.borrow() == Health::Well;
             state.leader.is_some() && state.nodes.iter().all(is_well)
         };
-        let deadline_ms = self.now_ms() + quorate_series::HOUR_MS;
-        while !is_well() {
-            assert!(
-                self.now_ms() < deadline_ms,
-                "the nodes haven't recovered within an hour"
-            );
-            sleep(Duration::from_millis(100)).await;
-        }
+        until("the nodes to recover", Duration::from_millis(100), is_well).await;
     }
 
     /// Whether a node failed then.
