@@ -5,9 +5,22 @@ use std::time::Duration;
 use quorate_lanes::Lane;
 use thiserror::Error;
 
+use crate::position::ReplicaId;
+
+/// How an initial voter starts its group. It has no effect on a replica that has an entry or a state.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Bootstrap {
+    /// The initial voters. Each of them must get the same set.
+    pub voters: Vec<ReplicaId>,
+    /// How long this replica leaves the first election to the others.
+    pub delay: Duration,
+}
+
 /// Settings of one group. Every replica of a group must use the same times.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupConfig {
+    /// Set for the initial voters. Without it, a new replica waits for a leader that adds it.
+    pub bootstrap: Option<Bootstrap>,
     /// The lane in which its entries are written, sent and applied. Default: the high one.
     pub lane: Lane,
     /// How often a leader sends heartbeats after one got no response within this time. While all do, it waits up to four
@@ -57,6 +70,7 @@ pub struct GroupConfig {
 impl Default for GroupConfig {
     fn default() -> Self {
         Self {
+            bootstrap: None,
             lane: Lane::High,
             heartbeat_interval_ms: 100,
             election_timeout_min_ms: 300,
@@ -163,6 +177,18 @@ const MAX_INFLIGHT_BYTES: usize = 1 << 30;
 const MAX_REST_INTERVALS: u64 = 4;
 
 impl GroupConfig {
+    /// These settings for one of the initial `voters`, which stands for election at once.
+    pub fn with_initial_voters(&self, voters: &[ReplicaId]) -> GroupConfig {
+        let bootstrap = Bootstrap {
+            voters: voters.to_vec(),
+            delay: Duration::ZERO,
+        };
+        GroupConfig {
+            bootstrap: Some(bootstrap),
+            ..self.clone()
+        }
+    }
+
     /// Checks the relations between the settings.
     pub fn validate(&self) -> Result<(), ConfigError> {
         let positive = [

@@ -1,4 +1,4 @@
-//! Gives a group voters without asking it: for a restore from a backup, and after a lost majority.
+//! Gives a group voters without asking it: for a new group, for a restore from a backup, and after a lost majority.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -14,6 +14,16 @@ fn of_voters(voters: &[ReplicaId]) -> Result<Membership, MembershipError> {
     let nodes: BTreeMap<ReplicaId, ()> = voters.iter().map(|voter| (*voter, ())).collect();
     let voters: BTreeSet<ReplicaId> = voters.iter().copied().collect();
     Membership::new(vec![voters], nodes).map_err(|error| MembershipError::Invalid(error.to_string()))
+}
+
+/// An entry that makes `voters` the members of a group.
+pub(crate) fn voters_record(position: LogPosition, voters: &[ReplicaId]) -> io::Result<Record> {
+    let voters = of_voters(voters).map_err(io::Error::other)?;
+    Ok(Record {
+        position,
+        kind: EntryKind::Membership,
+        payload: membership::encode(None, &voters),
+    })
 }
 
 /// The position and the membership for a *seed*: a state that is installed in the initial members of a group before they are
@@ -32,16 +42,13 @@ pub(crate) fn only_voter(
     let last = stored.last.max(stored.purged);
     let last = last.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("{log} has no log")))?;
     let term = stored.vote.map_or(0, |vote| vote.term).max(last.term) + 1;
-    let voters = of_voters(&[log.replica]).map_err(io::Error::other)?;
-    let payloads = std::iter::once((EntryKind::Membership, membership::encode(None, &voters)))
-        .chain(commands.into_iter().map(|command| (EntryKind::Command, command)));
-    let records = payloads
-        .zip(last.index + 1..)
-        .map(|((kind, payload), index)| Record {
-            position: LogPosition::new(term, index),
-            kind,
-            payload,
-        });
+    let voters = voters_record(LogPosition::new(term, last.index + 1), &[log.replica])?;
+    let commands = (last.index + 2..).zip(commands).map(|(index, payload)| Record {
+        position: LogPosition::new(term, index),
+        kind: EntryKind::Command,
+        payload,
+    });
+    let records = std::iter::once(voters).chain(commands);
     let vote = StoredVote {
         term,
         voted_for: log.replica,

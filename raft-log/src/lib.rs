@@ -34,7 +34,7 @@ extern crate self as quorate_raft_log;
 mod test_machine;
 
 pub use bucket::TokenBucket;
-pub use config::{ConfigError, GroupConfig, LogOptions, MAX_ROUND_TRIP, WriterMode};
+pub use config::{Bootstrap, ConfigError, GroupConfig, LogOptions, MAX_ROUND_TRIP, WriterMode};
 pub use force::seed_of;
 pub use group::{
     Committed, Group, GroupMembership, GroupStatus, LastVote, Leadership, MaxLag, MemberProgress,

@@ -124,8 +124,8 @@ impl<R: AsyncRuntime> RaftLog<R> {
         })
     }
 
-    /// Opens a replica and starts taking part in its group. A new replica waits for
-    /// [`Group::initialize`], or for a leader that adds it.
+    /// Opens a replica and starts taking part in its group. A new replica needs
+    /// [`GroupConfig::bootstrap`], or a leader that adds it.
     pub async fn open_group(
         &self,
         group: GroupId,

@@ -291,6 +291,11 @@ pub const TESTED: &[Tested] = &[
         "callers_that_give_up_take_no_round_from_the_others",
     ),
     (
+        "only_candidate_knows_voters",
+        "raft-log/tests/it/bootstrap.rs",
+        "a_new_group_outlives_its_first_candidate",
+    ),
+    (
         "match_searched_over_network",
         "raft-log/tests/it/matching.rs",
         "a_new_leader_sends_no_entries_that_its_followers_have",

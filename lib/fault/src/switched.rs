@@ -127,6 +127,7 @@ pub const MUTANTS: &[&str] = &[
     "outage_blamed_on_replica",
     "override_forgotten",
     "fragment_forgotten",
+    "only_candidate_knows_voters",
     "oversized_change_retried",
     "pair_overlap_unchecked",
     "pair_standby_not_held",

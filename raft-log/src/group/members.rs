@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
-use openraft::errors::{ClientWriteError, InitializeError, RaftError};
+use openraft::errors::{ClientWriteError, RaftError};
 use openraft::raft::{ClientWriteResponse, Precondition};
 use openraft::{AsyncRuntime, ChangeMembers, Instant};
 use thiserror::Error;
@@ -99,17 +99,6 @@ impl Drop for HandOver<'_> {
 }
 
 impl<R: AsyncRuntime> Group<R> {
-    /// Makes `voters` the first members of the group. Every one of them may call it, any number of
-    /// times, with the same set; once the group has a log it does nothing.
-    pub async fn initialize(&self, voters: &[ReplicaId]) -> Result<(), MembershipChangeError> {
-        let members: BTreeSet<ReplicaId> = voters.iter().copied().collect();
-        match self.inner.raft.initialize(members).await {
-            Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
-            Err(RaftError::APIError(error)) => Err(MembershipChangeError::Refused(error.to_string())),
-            Err(RaftError::Fatal(fatal)) => Err(MembershipChangeError::Stopped(fatal.to_string())),
-        }
-    }
-
     /// Whether this replica is a voter of a committed membership that isn't joint. Until then, the replica that it
     /// replaces still counts for the majority.
     pub fn has_vote(&self) -> bool {

@@ -1,5 +1,6 @@
 //! One group, as this node takes part in it.
 
+mod bootstrap;
 mod changes;
 mod check_quorum;
 mod departure;
@@ -168,11 +169,17 @@ impl<R: AsyncRuntime> Group<R> {
         config: GroupConfig,
     ) -> Result<Self, OpenError> {
         config.validate()?;
-        let (recovered, state) = recover(&parts, log, machine.clone()).await?;
+        let (mut recovered, state) = recover(&parts, log, machine.clone()).await?;
 
         // No leader's lease can depend on a new replica. Any other replica waits one lease before it votes.
         let guard = !recovered.is_empty() && !mutant!("no_vote_guard");
-        let raft_config = config.openraft(format!("group {}", log.group), !guard)?;
+        let is_empty = recovered.last.is_none() && state.applied().borrow().is_none();
+        let bootstrap = config.bootstrap.as_ref().filter(|_| is_empty);
+        if let Some(bootstrap) = bootstrap {
+            let stored = bootstrap::store_voters(&parts.writer, log, &mut recovered, bootstrap).await;
+            stored.map_err(|cause| OpenError::Io { log, cause })?;
+        }
+        let raft_config = config.openraft(format!("group {}", log.group), !guard && bootstrap.is_none())?;
         let view = Arc::new(LogView::new(log, parts.device, parts.tail_bytes, recovered));
         let store = LogStore::<R>::new(view.clone(), parts.writer, config.lane, config.max_append_bytes);
         let contact = Arc::new(Contact::new());
@@ -210,12 +217,9 @@ impl<R: AsyncRuntime> Group<R> {
 
         let votes_from = guard.then(|| opened_at + config.election_timeout_max());
         if let Some(votes_from) = votes_from {
-            // The guard holds for its own candidacy too: its own vote would break the same lease.
-            let raft = raft.clone();
-            drop(R::spawn(async move {
-                R::sleep_until(votes_from).await;
-                raft.runtime_config().elect(true);
-            }));
+            drop(R::spawn(allow_elections_from(raft.clone(), votes_from)));
+        } else if let Some(bootstrap) = bootstrap {
+            drop(R::spawn(bootstrap::first_election(raft.clone(), bootstrap.delay)));
         }
         let contradictions = Contradictions::new(view.clone(), state.applied(), parts.on_contradiction);
         let server = Server {
@@ -293,6 +297,15 @@ impl<R: AsyncRuntime> Group<R> {
         self.inner.peers.absent.set(Vec::new());
         self.inner.activity.note_change();
     }
+}
+
+/// Starts the election timer of a restarted replica once it may vote. Its vote for itself would break a lease too.
+async fn allow_elections_from<R: AsyncRuntime>(
+    raft: Raft<TypeConfig<R>, Machine<R>>,
+    votes_from: R::Instant,
+) {
+    R::sleep_until(votes_from).await;
+    raft.runtime_config().elect(true);
 }
 
 /// Empties the log if its entry at `durable`, the state machine's position, has another term. This happens when a

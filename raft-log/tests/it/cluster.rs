@@ -333,16 +333,12 @@ async fn the_status_shows_a_membership_as_soon_as_it_changed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn initializing_again_changes_nothing() {
+async fn bootstrapping_again_changes_nothing() {
     let (mut cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;
     cluster.commit("one").await;
-    for node in cluster.ids() {
-        cluster.group(node).initialize(&[101, 102, 103]).await.unwrap();
-    }
     let other = cluster.others(leader)[0];
     cluster.power_cut(other, 0).await;
-    cluster.start(other).await;
-    cluster.group(other).initialize(&[101, 102, 103]).await.unwrap();
+    cluster.bootstrap(other, &[101, 102, 103], Duration::ZERO).await;
     assert_eq!(cluster.converge(&[1, 2, 3]).await, ["one"]);
     cluster.shutdown().await;
 }

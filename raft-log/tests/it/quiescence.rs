@@ -59,12 +59,14 @@ fn many_idle_groups_send_one_message_for_each_pair_of_nodes_and_beat() {
                 let (log, replica) = (cluster.log(node), cluster.replica(node));
                 cluster.hub.home(group, replica, node);
                 let machine = TestMachine::open(MachineDisk::default());
-                let opened = log.open_group(group, replica, machine, cluster.config.clone());
+                let opened = log.open_group(
+                    group,
+                    replica,
+                    machine,
+                    cluster.config.with_initial_voters(&[101, 102, 103]),
+                );
                 replicas.push((node, opened.await.unwrap()));
             }
-        }
-        for (_, replica) in &replicas {
-            replica.initialize(&[101, 102, 103]).await.unwrap();
         }
         rest().await;
         rest().await;
@@ -116,9 +118,13 @@ fn a_write_to_the_only_voter_waits_for_no_heartbeat_on_a_node_with_peers() {
         let (log, replica) = (cluster.log(leader), cluster.replica(leader));
         cluster.hub.home(GROUP + 1, replica, leader);
         let machine = TestMachine::open(MachineDisk::default());
-        let opened = log.open_group(GROUP + 1, replica, machine, cluster.config.clone());
+        let opened = log.open_group(
+            GROUP + 1,
+            replica,
+            machine,
+            cluster.config.with_initial_voters(&[replica]),
+        );
         let alone = opened.await.unwrap();
-        alone.initialize(&[replica]).await.unwrap();
         for _ in 0..3 {
             rest().await;
             let began = Moment::now();
@@ -362,14 +368,14 @@ fn a_group_whose_majority_is_down_has_no_quorum_beside_one_that_has() {
             let (log, replica) = (cluster.log(node), cluster.replica(node));
             cluster.hub.home(GROUP + 1, replica, node);
             let machine = TestMachine::open(MachineDisk::default());
-            let opened = log.open_group(GROUP + 1, replica, machine, cluster.config.clone());
+            let mut config = cluster.config.clone();
+            if node == nodes[0] {
+                config = config.with_initial_voters(&nodes.map(|node| cluster.replica(node)));
+            }
+            let opened = log.open_group(GROUP + 1, replica, machine, config);
             replicas.push(opened.await.unwrap());
         }
         let small = replicas.swap_remove(0);
-        small
-            .initialize(&nodes.map(|node| cluster.replica(node)))
-            .await
-            .unwrap();
         rest().await;
         assert_eq!(small.status().role, Role::Leader);
 

@@ -163,12 +163,12 @@ pub async fn open(
             gate: gate.clone(),
         },
     );
-    let config = world.plan.group_config();
-    let group = log.open_group(GROUP, replica, machine, config).await?;
+    let mut config = world.plan.group_config();
     if is_initial_member {
         let voters: Vec<ReplicaId> = (1..=world.plan.nodes).map(|n| 100 + n).collect();
-        group.initialize(&voters).await?;
+        config = config.with_initial_voters(&voters);
     }
+    let group = log.open_group(GROUP, replica, machine, config).await?;
     let running = Running {
         life,
         log,

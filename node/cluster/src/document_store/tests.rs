@@ -27,9 +27,9 @@ impl Node {
         let db = Db::open_cf_descriptors(&options, dir.path(), [column_family()]).unwrap();
         let machine = MetaMachine::open(Arc::new(db), 1, watch::Sender::default()).unwrap();
         let log = Arc::<TestNetwork>::default().open_log(1, &MemDisk::new());
-        let group = log.open_group(META_GROUP, 1, Arc::new(machine.clone()), Default::default());
+        let config = quorate_raft_log::GroupConfig::default().with_initial_voters(&[1]);
+        let group = log.open_group(META_GROUP, 1, Arc::new(machine.clone()), config);
         let group = group.await.unwrap();
-        group.initialize(&[1]).await.unwrap();
         let elected = group.wait_for("a leader", TIMEOUT, |status| status.leader.is_some());
         elected.await.unwrap();
         let cluster = Box::new(test_cluster());

@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use quorate_fault::crash_point;
-use quorate_raft_log::{GroupConfig, GroupId, Leadership, LogKey, OpenError, run_blocking};
+use quorate_raft_log::{Bootstrap, GroupConfig, GroupId, Leadership, LogKey, OpenError, run_blocking};
 use quorate_replica::RaftLog;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -53,8 +53,12 @@ pub struct GroupHost {
 
 impl GroupHost {
     /// Opens a replica, which takes part in its group from then on.
-    pub(crate) async fn open(&self, key: LogKey) -> Result<Arc<Replica>, OpenReplicaError> {
-        let opened = self.load_and_join(key).await;
+    pub(crate) async fn open(
+        &self,
+        key: LogKey,
+        bootstrap: Option<Bootstrap>,
+    ) -> Result<Arc<Replica>, OpenReplicaError> {
+        let opened = self.load_and_join(key, bootstrap).await;
         let damage = match &opened {
             Err(OpenReplicaError::DamagedState(damage)) => Some(format!("{UNOPENED}{damage}")),
             _ => None,
@@ -63,7 +67,11 @@ impl GroupHost {
         opened
     }
 
-    async fn load_and_join(&self, key: LogKey) -> Result<Arc<Replica>, OpenReplicaError> {
+    async fn load_and_join(
+        &self,
+        key: LogKey,
+        bootstrap: Option<Bootstrap>,
+    ) -> Result<Arc<Replica>, OpenReplicaError> {
         let kind = self.replicas.kind(key.group).cloned();
         let kind = kind.ok_or(OpenReplicaError::UnknownKind(key.group))?;
         let spec = kind.spec().clone();
@@ -76,6 +84,7 @@ impl GroupHost {
             }
         })?;
         let mut config = self.config.clone();
+        config.bootstrap = bootstrap;
         config.lane = spec.lane;
         if !spec.has_spares {
             config.spare_lag_ms = 0;

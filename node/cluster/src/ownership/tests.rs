@@ -44,10 +44,13 @@ impl Node {
         self.view.set(Arc::new(View::new(cluster).unwrap()));
     }
 
-    async fn open(&self, group: GroupId, replica: u64) -> Group {
-        let opened = self
-            .log
-            .open_group(group, replica, Arc::new(NoState), Default::default());
+    /// Opens a replica. Only the first of `voters` starts the group.
+    async fn open(&self, group: GroupId, replica: u64, voters: &[u64]) -> Group {
+        let mut config = quorate_raft_log::GroupConfig::default();
+        if replica == voters[0] {
+            config = config.with_initial_voters(voters);
+        }
+        let opened = self.log.open_group(group, replica, Arc::new(NoState), config);
         opened.await.unwrap()
     }
 
@@ -67,9 +70,8 @@ async fn form(network: &Arc<TestNetwork>, count: u64) -> Vec<Node> {
     let mut groups = Vec::new();
     for (node, id) in nodes.iter().zip(&ids) {
         node.set_view(&test_cluster());
-        groups.push(node.open(SHARD, *id).await);
+        groups.push(node.open(SHARD, *id, &ids).await);
     }
-    groups[0].initialize(&ids).await.unwrap();
     // A leader needs only a majority, so a test could cut it off before the last replica has any entry.
     for group in &groups {
         group.wait_applied(1, TIMEOUT).await.unwrap();
@@ -129,14 +131,14 @@ async fn a_node_owns_nothing_while_its_disk_hangs() {
 async fn keys_come_with_the_view_and_go_with_their_replica() {
     let node = Node::start(&Arc::default(), 1);
     let mut changes = node.ownership.subscribe();
-    node.open(SHARD, 1).await.initialize(&[1]).await.unwrap();
+    node.open(SHARD, 1, &[1]).await;
     within("the election", changes.changed()).await.unwrap();
     assert!(!node.ownership.owns(KEY));
     node.set_view(&test_cluster());
     within("the view", changes.changed()).await.unwrap();
     assert!(node.ownership.owns(KEY) && !node.ownership.owns(WorkKey::Singleton));
 
-    node.open(META_GROUP, 1).await.initialize(&[1]).await.unwrap();
+    node.open(META_GROUP, 1, &[1]).await;
     within("the meta group", node.ownership.acquired(WorkKey::Singleton)).await;
     node.log.close_group(SHARD, 1).await;
     node.released().await;

@@ -180,7 +180,7 @@ impl Departures {
                 let closed = self.host.close(replica).await;
                 self.replicas.insert(replica, Stage::Closed(closed));
             } else if opens {
-                match self.host.open(replica).await {
+                match self.host.open(replica, None).await {
                     Ok(_) => self.opened(replica),
                     // A crash may have left its log without its rows. Then it had left its group, whose leader will say so.
                     Err(error) => {

@@ -9,8 +9,7 @@ use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use quorate_api::Readiness;
 use quorate_api::settings::TRANSFER_RATE;
-use quorate_raft_log::{LogKey, ReplicaId};
-use quorate_replica::Group;
+use quorate_raft_log::{Bootstrap, LogKey, ReplicaId};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -25,7 +24,7 @@ use crate::view::View;
 const RETRY: Duration = Duration::from_secs(5);
 /// How often the leader is asked whether a replica has left, and its erasure is continued.
 const DEPARTURE_TICK: Duration = Duration::from_secs(1);
-/// How long the preferred leader of a new group has for bootstrapping it before the others do as well.
+/// How long the preferred leader of a new group has for starting its first election, before the others do.
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// What the supervisor works with.
@@ -144,15 +143,14 @@ impl Supervisor {
         let mut failures = Vec::new();
         // Each replica applies its log again, which takes one core.
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        let opening =
-            stream::iter(missing).map(|replica| async move { (replica, context.host.open(replica).await) });
+        let opening = stream::iter(missing).map(|replica| async move {
+            let bootstrap = context.bootstrap_of(view, replica);
+            (replica, context.host.open(replica, bootstrap).await)
+        });
         let mut opening = opening.buffer_unordered(cores);
         while let Some((replica, opened)) = opening.next().await {
             match opened {
-                Ok(open) => {
-                    context.initialize(view, open.group().clone());
-                    self.departures.opened(replica);
-                }
+                Ok(_) => self.departures.opened(replica),
                 Err(e) => {
                     let group = replica.group;
                     tracing::error!(group, replica = replica.replica, error = %e, "can't open a replica");
@@ -173,16 +171,11 @@ impl Supervisor {
 }
 
 impl SupervisorContext {
-    /// Bootstraps a group if this replica is one of its initial voters.
-    fn initialize(&self, view: &View, group: Group) {
-        let Some(info) = view.groups.get(&group.group()) else {
-            return;
-        };
-        let voters: Vec<ReplicaId> = info.founders.iter().map(|r| r.replica).collect();
-        let first = info.preferred_leader == self.peers.own();
-        if voters.contains(&group.replica()) {
-            tokio::spawn(initialize(group, voters, first));
-        }
+    /// How a replica starts its group, if it is one of the initial voters.
+    fn bootstrap_of(&self, view: &View, key: LogKey) -> Option<Bootstrap> {
+        let info = view.groups.get(&key.group)?;
+        let voters = info.founders.iter().map(|founder| founder.replica).collect();
+        bootstrap(key.replica, voters, info.preferred_leader == self.peers.own())
     }
 }
 
@@ -195,18 +188,14 @@ fn is_current(cluster: &Cluster, own: u64, meta_replica: ReplicaId) -> bool {
     held.is_some_and(|(replica, _)| replica == meta_replica)
 }
 
-/// Bootstraps a group whose log is empty. Every initial voter may do so with the same voters; the
-/// preferred leader goes first so that it wins the first election.
-async fn initialize(group: Group, voters: Vec<ReplicaId>, first: bool) {
-    let mut status = group.watch();
-    if !first {
-        let led = status.wait_for(|s| s.leader.is_some());
-        // The call below does nothing if the group has a log by then.
-        let _ = tokio::time::timeout(BOOTSTRAP_TIMEOUT, led).await;
-    }
-    if let Err(e) = group.initialize(&voters).await {
-        tracing::warn!(group = group.group(), error = %e, "initializing a group failed; another initial voter may have been faster");
-    }
+/// Returns `None` unless `replica` is among the initial `voters`. The preferred leader stands first, so that it wins.
+fn bootstrap(replica: ReplicaId, voters: Vec<ReplicaId>, is_preferred: bool) -> Option<Bootstrap> {
+    let delay = if is_preferred {
+        Duration::ZERO
+    } else {
+        BOOTSTRAP_TIMEOUT
+    };
+    voters.contains(&replica).then_some(Bootstrap { voters, delay })
 }
 
 /// Opens this node's replica of the meta group and, as an initial voter, bootstraps it. `founders` are nodes with their replicas.
@@ -218,16 +207,14 @@ pub fn open_meta<'a>(
 ) -> BoxFuture<'a, Result<MetaReplica, OpenReplicaError>> {
     Box::pin(async move {
         let group = META_GROUP;
-        let open = host.open(LogKey { group, replica }).await?;
+        let voters: Vec<ReplicaId> = founders.iter().map(|(_, replica)| *replica).collect();
+        let is_restored = voters.iter().any(|voter| *voter >= FIRST_RESTORED_REPLICA);
+        let is_preferred = founders.iter().all(|(node, _)| own <= *node);
+        let bootstrap = bootstrap(replica, voters, is_preferred).filter(|_| !is_restored);
+        let open = host.open(LogKey { group, replica }, bootstrap).await?;
         let machine = open.state::<MetaMachine>().cloned();
         let machine = machine.ok_or(OpenReplicaError::UnknownKind(group))?;
         let group = open.group().clone();
-        let voters: Vec<ReplicaId> = founders.iter().map(|(_, replica)| *replica).collect();
-        let founded = voters.iter().all(|r| *r < FIRST_RESTORED_REPLICA);
-        if founded && voters.contains(&replica) {
-            let first = founders.iter().all(|(node, _)| own <= *node);
-            tokio::spawn(initialize(group.clone(), voters, first));
-        }
         Ok(MetaReplica {
             replica,
             group,

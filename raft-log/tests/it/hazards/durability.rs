@@ -1,6 +1,7 @@
 //! What is written before what is said, and what may be forgotten.
 
 use std::sync::atomic::Ordering::SeqCst;
+use std::time::Duration;
 
 use futures_util::FutureExt;
 use quorate_raft_log::{
@@ -49,14 +50,13 @@ async fn nothing_is_acknowledged_before_its_sync_returned() {
 }
 
 /// RFT-2
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_vote_counts_only_when_it_is_durable() {
     let mut cluster = Cluster::<Rt>::new(1, THREAD);
-    cluster.start(1).await;
+    // The runtime has one thread, so the election can't begin before the syncs are held.
+    cluster.bootstrap(1, &[101], Duration::ZERO).await;
     let disk = cluster.disk(1);
     disk.hold_syncs();
-    let group = cluster.group(1);
-    let initialize = tokio::spawn(async move { group.initialize(&[101]).await });
     await_held_sync(&disk).await;
     assert_ne!(
         cluster.group(1).status().role,
@@ -64,7 +64,6 @@ async fn a_vote_counts_only_when_it_is_durable() {
         "elected itself by a vote that may be lost"
     );
     disk.release_syncs();
-    initialize.await.unwrap().unwrap();
     cluster
         .group(1)
         .wait_for("leads", LIMIT, |s| s.role == Role::Leader)

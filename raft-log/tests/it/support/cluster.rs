@@ -7,8 +7,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use quorate_raft_log::{
-    AsyncRuntime, Group, GroupConfig, GroupStatus, Hooks, LogOptions, MemDisk, OpenError, RaftLog, ReplicaId,
-    Role, WriterMode,
+    AsyncRuntime, Bootstrap, Group, GroupConfig, GroupStatus, Hooks, LogOptions, MemDisk, OpenError, RaftLog,
+    ReplicaId, Role, WriterMode,
 };
 
 use super::machine::{MachineDisk, TestMachine};
@@ -96,10 +96,7 @@ impl<R: AsyncRuntime> Cluster<R> {
     pub async fn form(&mut self) -> Node {
         let voters: Vec<_> = self.nodes.values().map(|n| n.replica).collect();
         for node in self.ids() {
-            self.start(node).await;
-        }
-        for node in self.ids() {
-            self.group(node).initialize(&voters).await.unwrap();
+            self.bootstrap(node, &voters, Duration::ZERO).await;
         }
         // Before its first commit, a leader refuses to change the members.
         let group = self.group(self.leader().await);
@@ -119,7 +116,19 @@ impl<R: AsyncRuntime> Cluster<R> {
         self.try_start(node).await.unwrap();
     }
 
+    /// Starts a node as one of the initial `voters`.
+    pub async fn bootstrap(&mut self, node: Node, voters: &[ReplicaId], delay: Duration) {
+        let voters = voters.to_vec();
+        let mut config = self.config.clone();
+        config.bootstrap = Some(Bootstrap { voters, delay });
+        self.start_with(node, config).await.unwrap();
+    }
+
     pub async fn try_start(&mut self, node: Node) -> Result<(), OpenError> {
+        self.start_with(node, self.config.clone()).await
+    }
+
+    async fn start_with(&mut self, node: Node, config: GroupConfig) -> Result<(), OpenError> {
         let (fatals, group_fatals) = (self.fatals.clone(), self.group_fatals.clone());
         let contradicted = self.contradicted.clone();
         let hooks = Hooks {
@@ -139,7 +148,7 @@ impl<R: AsyncRuntime> Cluster<R> {
         let machine = TestMachine::open(state.machine_disk.clone());
         self.hub.attach(node, &log);
         let group = log
-            .open_group(GROUP, state.replica, machine.clone(), self.config.clone())
+            .open_group(GROUP, state.replica, machine.clone(), config)
             .await?;
         state.running = Some(Running { log, group, machine });
         Ok(())

@@ -1,0 +1,46 @@
+//! How the initial voters start a new group (RFT-19).
+//!
+//! openraft's `initialize` isn't used, because it refuses a replica that has voted. If the first candidate failed before
+//! it had sent an entry, its voters would never learn the membership, and none of them could stand for election.
+
+use std::io;
+use std::time::Duration;
+
+use openraft::{AsyncRuntime, Raft};
+use quorate_fault::mutant;
+
+use crate::config::Bootstrap;
+use crate::force::voters_record;
+use crate::log::{DeviceOp, LogWriter, RecoveredLog};
+use crate::machine::Machine;
+use crate::position::{LogKey, LogPosition};
+use crate::type_config::TypeConfig;
+
+/// Stores the first entry of an empty log, which names the voters. It is the same entry on each of them.
+pub(super) async fn store_voters(
+    writer: &LogWriter,
+    log: LogKey,
+    recovered: &mut RecoveredLog,
+    bootstrap: &Bootstrap,
+) -> io::Result<()> {
+    if mutant!("only_candidate_knows_voters") && !bootstrap.delay.is_zero() {
+        return Ok(());
+    }
+    let position = LogPosition::new(0, 0);
+    let record = voters_record(position, &bootstrap.voters)?;
+    writer.durable(DeviceOp::Append(log, vec![record])).await?;
+    recovered.first = Some(position.index);
+    recovered.last = Some(position);
+    Ok(())
+}
+
+/// Starts the group's first election after `delay`, unless another voter has. The election timer runs from then on.
+pub(super) async fn first_election<R: AsyncRuntime>(raft: Raft<TypeConfig<R>, Machine<R>>, delay: Duration) {
+    let wait = raft.wait(Some(delay));
+    let begun = wait.metrics(|metrics| metrics.current_term > 0, "the first election");
+    if begun.await.is_err() {
+        // The call fails only if the replica has stopped, which its status reports.
+        let _ = raft.trigger().elect(false).await;
+    }
+    raft.runtime_config().elect(true);
+}
