@@ -343,8 +343,8 @@ fn a_group_is_quiescent_while_a_member_is_down_and_sends_it_the_log_when_it_is_b
             assert_eq!(cluster.hub.recorded(HEARTBEAT).len(), heartbeats);
 
             cluster.start(down).await;
-            // A snapshot is taken anew after a pause of up to a second.
-            let limit = if is_purged { 7 } else { 3 } * BEAT;
+            // A node heartbeat finds the member. The newest entry, or a new snapshot, follows a backoff of up to a second.
+            let limit = if is_purged { 7 } else { 5 } * BEAT;
             cluster.group(down).wait_applied(last.index, limit).await.unwrap();
             assert_eq!(
                 cluster.machine(down).applied().commands,
