@@ -12,7 +12,7 @@ use crate::position::ReplicaId;
 pub struct Bootstrap {
     /// The initial voters. Each of them must get the same set.
     pub voters: Vec<ReplicaId>,
-    /// How long this replica leaves the first election to the others.
+    /// How long this replica leaves the first election to the others. After a restart, it waits one lease instead.
     pub delay: Duration,
 }
 

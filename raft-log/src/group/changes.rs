@@ -17,7 +17,7 @@ use crate::type_config::{log_id, position};
 /// The newest membership in a replica's log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct GroupMembership {
-    /// The entry that holds it; `None` before the group is initialized.
+    /// The entry that holds it; `None` before the replica has any.
     pub entry: Option<LogPosition>,
     /// Whether that entry is committed.
     pub is_committed: bool,

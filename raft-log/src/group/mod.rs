@@ -173,8 +173,8 @@ impl<R: AsyncRuntime> Group<R> {
 
         // No leader's lease can depend on a new replica. Any other replica waits one lease before it votes.
         let guard = !recovered.is_empty() && !mutant!("no_vote_guard");
-        let is_empty = recovered.last.is_none() && state.applied().borrow().is_none();
-        let bootstrap = config.bootstrap.as_ref().filter(|_| is_empty);
+        let lacks_voters = recovered.last.is_none() && state.applied().borrow().is_none();
+        let bootstrap = config.bootstrap.as_ref().filter(|_| lacks_voters);
         if let Some(bootstrap) = bootstrap {
             let stored = bootstrap::store_voters(&parts.writer, log, &mut recovered, bootstrap).await;
             stored.map_err(|cause| OpenError::Io { log, cause })?;

@@ -35,7 +35,7 @@ pub fn is_scrubbed(group: GroupId) -> bool {
 /// Replica ids below this are given out at the bootstrap, by the position of the node.
 pub const FIRST_ALLOTTED_REPLICA: ReplicaId = 1_000;
 
-/// A cluster that is restored from a backup numbers its first meta replicas from here on. None of them initializes the
+/// A cluster that is restored from a backup numbers its first meta replicas from here on. None of them bootstraps the
 /// group: the one with this id begins with the restored state, and sends it to the others.
 pub const FIRST_RESTORED_REPLICA: ReplicaId = 501;
 
@@ -122,7 +122,7 @@ pub struct GroupInfo {
     pub replicas: Vec<ReplicaInfo>,
     /// The node that should lead while it can.
     pub preferred_leader: u64,
-    /// The replicas that the group was bootstrapped with: only they may initialize it.
+    /// The replicas that the group was bootstrapped with: only they may start it.
     pub founders: Vec<ReplicaInfo>,
     /// The replicas that don't vote. Stored behind the rest of the meta state, as earlier releases lack them.
     #[serde(skip)]

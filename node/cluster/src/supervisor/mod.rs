@@ -1,4 +1,4 @@
-//! Opens the replicas that the meta state gives to this node, initializes new groups, and removes replicas that leave.
+//! Opens the replicas that the meta state gives to this node, bootstraps new groups, and removes replicas that leave.
 
 mod departures;
 

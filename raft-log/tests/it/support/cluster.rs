@@ -85,14 +85,14 @@ impl<R: AsyncRuntime> Cluster<R> {
         }
     }
 
-    /// A started and initialized cluster, and its leader's node.
+    /// A bootstrapped cluster, and its leader's node.
     pub async fn formed(nodes: u64, writer: WriterMode) -> (Self, Node) {
         let mut cluster = Self::new(nodes, writer);
         let leader = cluster.form().await;
         (cluster, leader)
     }
 
-    /// Starts and initializes all nodes; returns the leader.
+    /// Bootstraps all nodes; returns the leader.
     pub async fn form(&mut self) -> Node {
         let voters: Vec<_> = self.nodes.values().map(|n| n.replica).collect();
         for node in self.ids() {
