@@ -87,7 +87,8 @@ pub(super) struct Assessment<'a> {
     stuck: BTreeMap<GroupId, Option<Held<'a>>>,
 }
 
-/// The replica with the newest log, and whether the survivors are a majority of the voters in that log.
+/// The replica with the newest log, and whether the survivors are a majority of the voters in that log. It is `None`
+/// if the survivors can't elect a leader and have received nothing.
 fn newest(surveys: &[Survey], group: GroupId) -> Option<(Held<'_>, bool)> {
     let held = surveys.iter().flat_map(|of| {
         of.replicas.iter().map(|survey| Held {
@@ -103,7 +104,10 @@ fn newest(surveys: &[Survey], group: GroupId) -> Option<(Held<'_>, bool)> {
         .max_by_key(|held| (held.survey.last, !held.survey.is_damaged))?;
     let survives = |voter: &&ReplicaId| held.iter().any(|held| held.survey.replica == **voter);
     let is_majority = |voters: &Vec<ReplicaId>| voters.iter().filter(survives).count() * 2 > voters.len();
-    Some((best, best.survey.voters.iter().all(is_majority)))
+    let has_majority = best.survey.voters.iter().all(is_majority);
+    // An initial voter writes the entry at index 0 by itself.
+    let has_received = best.survey.last.is_some_and(|last| last.index > 0);
+    (has_majority || has_received).then_some((best, has_majority))
 }
 
 impl<'a> Assessment<'a> {

@@ -117,6 +117,16 @@ fn of_equal_logs_an_intact_replica_is_chosen() {
 }
 
 #[test]
+fn a_minority_that_has_only_the_initial_voters_counts_as_lost() {
+    let mut surveys = [1, 2].map(|node| survey(node, (1, 10)));
+    for shard in surveys.iter_mut().flat_map(|survey| &mut survey.replicas[1..]) {
+        shard.last = Some(LogPosition::new(0, 0));
+    }
+    let assessment = Assessment::new(&[3, 4, 5].into(), &surveys).unwrap();
+    assert_eq!(assessment.lost_groups(), [2, 3]);
+}
+
+#[test]
 fn a_meta_group_with_a_majority_keeps_its_replicas() {
     let surveys = [1, 2, 5].map(|node| survey(node, (1, 10)));
     let (plan, recovery) = plan(&[3, 4], &surveys).unwrap();
