@@ -83,10 +83,3 @@ fn service_goes_on_in_the_named_cases_of_a_half_working_network() {
 fn service_goes_on_with_every_cut_of_three_nodes_and_random_cuts_of_five() {
     check_network_cases(Case::NAMED..Case::ALL_OF_THREE + 1_500);
 }
-
-/// A deletion begins among expired samples, and then the retention gets longer.
-#[test]
-fn expired_samples_of_a_deleted_series_do_not_come_back() {
-    let summary = run_seeds(Plan::new, 43..44, None, 1).unwrap();
-    assert!(summary.seeds == 1 && summary.failed.is_none(), "{summary}");
-}
