@@ -57,6 +57,23 @@ fn the_voter_without_a_delay_wins_although_it_starts_last() {
 }
 
 #[test]
+fn a_voter_whose_delay_ends_while_it_syncs_its_vote_keeps_the_leader() {
+    const SYNC: Duration = Duration::from_millis(200);
+    SimRuntime::with_seed(1).block_on(async {
+        let mut cluster = Cluster::<Rt>::new(3, WriterMode::Task);
+        start_followers(&mut cluster).await;
+        cluster.disk(2).set_sync_delay(SYNC);
+        Rt::sleep(DELAY - SYNC / 2).await;
+        cluster.bootstrap(1, &VOTERS, Duration::ZERO).await;
+        cluster.commit_among(&[1, 3], "one").await;
+        cluster.commit("two").await;
+        cluster.converge(&[1, 2, 3]).await;
+        assert_eq!(cluster.group(2).status().term, 1);
+        cluster.shutdown().await;
+    });
+}
+
+#[test]
 fn a_majority_starts_the_group_also_if_it_restarts_before_the_first_election() {
     for restarted in [&[][..], &[2], &[2, 3]] {
         SimRuntime::with_seed(1).block_on(async {
