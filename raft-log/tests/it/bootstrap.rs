@@ -33,6 +33,8 @@ fn a_new_group_outlives_its_first_candidate() {
         cluster.bootstrap(1, &VOTERS, Duration::ZERO).await;
         cluster.leader_among(&[1]).await;
         cluster.power_cut(1, 0).await;
+        // The stalled entries would still arrive otherwise, and tell the others who the voters are.
+        cluster.hub.isolate(1);
         cluster.hub.stall_bulk(false);
         cluster.hub.lose(&[]);
 
