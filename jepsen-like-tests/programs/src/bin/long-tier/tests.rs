@@ -503,7 +503,12 @@ fn each_mix_and_each_planted_bug_is_in_one_step() {
 #[test]
 fn steps_that_starvation_would_make_void_run_alone() {
     let steps = steps_of(&[("jepsen-like-tests", "availability::cuts")]);
-    for name in ["mix/availability", "mix/archive", "tests/faults/availability"] {
+    for name in [
+        "mix/availability",
+        "mix/archive",
+        "mix/damage",
+        "tests/faults/availability",
+    ] {
         let step = steps.iter().find(|step| step.name == name).unwrap();
         assert_eq!(step.kind, Kind::Exclusive, "{name}");
     }

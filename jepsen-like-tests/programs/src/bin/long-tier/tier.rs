@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use quorate_jepsen_like_tests::mutants::{self, MUTANTS, OPERATED, TESTED};
 use quorate_jepsen_like_tests::nemesis::mixes::{
-    ARCHIVE, AVAILABILITY, CHAOS, CRASH_POINTS, MONTHS, Mix, POWER_CUTS, ROTATION,
+    ARCHIVE, AVAILABILITY, CHAOS, CRASH_POINTS, MONTHS, POWER_CUTS, ROTATION,
 };
 use quorate_jepsen_like_tests::operator;
 
@@ -196,7 +196,8 @@ impl Tier {
             .into_iter()
             .chain([ARCHIVE, CRASH_POINTS, POWER_CUTS, CHAOS])
         {
-            steps.push(step(mix.name, kind_of_mix(&mix), mix.has_crash_points()));
+            // The load of a mix doesn't yield, so two of them can overload two cores until neither cluster heals.
+            steps.push(step(mix.name, Kind::Exclusive, mix.has_crash_points()));
         }
         steps.push(step(operator::NAME, Kind::Testbed, false));
         steps
@@ -275,18 +276,6 @@ impl Tier {
 
     fn program(&self, name: &str) -> String {
         self.target_dir.join("debug").join(name).display().to_string()
-    }
-}
-
-fn kind_of_mix(mix: &Mix) -> Kind {
-    // A second step counts as starvation, so a missed bound would make the run void instead of showing a stall.
-    let has_time_bounds = mix.lasting_every.is_some() || mix.archive;
-    // Nodes with crash points are only partly optimised.
-    let needs_all_cores = mix.has_crash_points();
-    if has_time_bounds || needs_all_cores {
-        Kind::Exclusive
-    } else {
-        Kind::Testbed
     }
 }
 
