@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { afterEach, before, test } from 'node:test';
 import { refresh, settled } from './browser.mjs';
+import { until } from './cluster.mjs';
 import { panel, store } from './dashboard_fixture.mjs';
 import { startSession } from './session.mjs';
 
@@ -83,7 +84,7 @@ test('charts that are refreshed or replaced leave no canvas and no listener behi
     await devtools.send('Runtime.releaseObjectGroup', { objectGroup });
     return objects.description;
   };
-  const after = async (rounds) => {
+  const listenersAfter = async (rounds) => {
     for (let round = 0; round < rounds; round++) {
       await refresh(page);
       // Another theme needs new axes.
@@ -92,10 +93,12 @@ test('charts that are refreshed or replaced leave no canvas and no listener behi
         await settled(page);
       }
     }
-    const canvases = await countOf('HTMLCanvasElement');
+    // A dropped canvas sometimes outlasts one collection of garbage. A leaked one outlasts all.
+    const shown = `Array(${await page.locator('canvas').count()})`;
+    await until('freeing the replaced canvases', async () => (await countOf('HTMLCanvasElement')) === shown);
     await devtools.send('HeapProfiler.collectGarbage');
-    return { canvases, listeners: (await devtools.send('Memory.getDOMCounters')).jsEventListeners };
+    return (await devtools.send('Memory.getDOMCounters')).jsEventListeners;
   };
-  const first = await after(2);
-  assert.deepEqual(await after(8), first);
+  const first = await listenersAfter(2);
+  assert.equal(await listenersAfter(8), first);
 });
