@@ -14,6 +14,7 @@ mod tier;
 
 use std::fs::File;
 use std::io::IsTerminal as _;
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -42,6 +43,9 @@ struct Args {
     /// Forget the earlier results of the steps, and run them again.
     #[arg(long)]
     afresh: bool,
+    /// The number of steps that run at once. Steps that measure times run alone in any case.
+    #[arg(long, default_value_t = runner::LANES)]
+    lanes: NonZeroUsize,
     /// The commit that the upgrade starts from.
     #[arg(long)]
     release: String,
@@ -90,7 +94,7 @@ fn run(args: Args) -> Result<bool> {
         journal.forget(&selection)?;
     }
     let is_unchanged = || Ok(inputs.key()? == key);
-    let mut runner = Runner::new(journal, &stop, &is_unchanged);
+    let mut runner = Runner::new(journal, &stop, &is_unchanged).with_lanes(args.lanes);
     let mut table = Table::default();
     if let Err(error) = run_tier(&tier, &selection, &mut runner, &mut table) {
         table.error = Some(format!("{error:#}"));

@@ -1,5 +1,6 @@
 //! Runs the builds and the steps that are due, and records each attempt.
 
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
@@ -13,8 +14,8 @@ use crate::session;
 use crate::step::{Build, Step};
 use crate::table::{Row, Status};
 
-/// The number of steps that run at once. Most steps wait for half of their time, and the tier is set for two cores.
-const LANES: usize = 2;
+/// The usual number of steps that run at once. Most steps wait for half of their time, and the tier is set for two cores.
+pub(crate) const LANES: NonZeroUsize = NonZeroUsize::new(2).expect("two is not zero");
 
 /// One call of the long tier.
 pub(crate) struct Runner<'a> {
@@ -23,6 +24,7 @@ pub(crate) struct Runner<'a> {
     /// Whether the key of the journal still describes what is tested.
     is_unchanged: &'a dyn Fn() -> Result<bool>,
     builds: Vec<Built>,
+    lanes: NonZeroUsize,
 }
 
 /// A build of this call. Earlier ones don't count, because another checkout may have replaced their programs.
@@ -42,7 +44,12 @@ impl<'a> Runner<'a> {
             stop,
             is_unchanged,
             builds: Vec::new(),
+            lanes: LANES,
         }
+    }
+
+    pub(crate) fn with_lanes(self, lanes: NonZeroUsize) -> Runner<'a> {
+        Runner { lanes, ..self }
     }
 
     /// Whether `step` is going to run, and needs `build` for that.
@@ -117,7 +124,7 @@ impl<'a> Runner<'a> {
     }
 
     fn take_next<'s>(&self, waiting: &mut Vec<&'s Step>, running: &[&Step]) -> Option<&'s Step> {
-        if self.is_stopped() || running.len() == LANES {
+        if self.is_stopped() || running.len() == self.lanes.get() {
             return None;
         }
         let fits = |step: &&Step| running.iter().all(|other| step.kind.may_run_beside(other.kind));

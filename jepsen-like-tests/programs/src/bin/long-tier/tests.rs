@@ -98,6 +98,22 @@ fn a_free_lane_takes_the_first_step_that_may_run_beside_the_other() {
 }
 
 #[test]
+fn as_many_steps_run_at_once_as_there_are_lanes() {
+    let dir = tempdir().unwrap();
+    // No step can end before all three have begun.
+    let steps = ["a", "b", "c"].map(|name| {
+        let text = format!("touch {name}; until test -e a -a -e b -a -e c; do sleep 0.01; done");
+        script(name, dir.path(), &text).of_kind(Kind::Plain)
+    });
+    let stop = AtomicBool::new(false);
+    let is_unchanged = || Ok(true);
+    let runner = Runner::new(Journal::open(dir.path()).unwrap(), &stop, &is_unchanged);
+    let mut runner = runner.with_lanes(3.try_into().unwrap());
+    runner.run(&steps).unwrap();
+    assert_eq!(statuses(&table_of(&runner, &steps)), [Status::Passed; 3]);
+}
+
+#[test]
 fn steps_begin_in_the_order_of_their_kinds() {
     let dir = tempdir().unwrap();
     // None of these kinds may run beside another one.

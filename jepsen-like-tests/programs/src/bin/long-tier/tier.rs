@@ -308,7 +308,7 @@ fn step_of_fault_tests(tests: &[&Test]) -> Step {
 }
 
 fn tests_step(name: String, kind: Kind, tests: &[&Test]) -> Step {
-    // Each of the two lanes gets half of nextest's slots.
+    // A step gets half of nextest's slots, because other steps run beside it.
     let mut words = command(["env", "NEXTEST_TEST_THREADS=2", RUN_TESTS]);
     words.extend(command(["--no-fail-fast", "--", "--include-ignored", "--exact"]));
     words.extend(tests.iter().map(|test| test.name.clone()));
