@@ -22,6 +22,10 @@ use self::site::Site;
 use self::steps::Sequence;
 use crate::support::say;
 
+/// The number of sequences on real processes, unless `QUORATE_TEST_ROUNDS` sets another. Each takes about 20 s of CPU
+/// time. In this many, the model has each event at least three times.
+const REAL_SEQUENCES: u64 = 40;
+
 /// Plays the seeds below `count`, on this many threads. Returns how often each thing has happened.
 fn play<S: Site>(count: u64, threads: usize, site: fn(&Sequence) -> S) -> Counts {
     let only = std::env::var("QUORATE_TEST_SEED").map(|seed| seed.parse().unwrap());
@@ -78,6 +82,8 @@ fn no_sequence_of_decisions_loses_data() {
 #[test]
 #[ignore = "long: make test-long"]
 fn no_sequence_on_real_processes_loses_data() {
+    let asked = std::env::var("QUORATE_TEST_ROUNDS");
+    let sequences = asked.map_or(REAL_SEQUENCES, |count| count.parse().unwrap());
     // The nodes mostly wait.
-    assert_all_happened(&play(100, 6, Processes::new));
+    assert_all_happened(&play(sequences, 6, Processes::new));
 }
