@@ -170,9 +170,22 @@ fn a_store_that_is_gone_stops_deletions_and_no_writes() {
 fn a_change_that_is_repeated_after_a_timeout_uses_the_backup_of_its_first_attempt() {
     let store = Store::directory();
     let nodes = store.nodes(&["--store-bytes-per-second=1MiB"]).bootstrapped(1, 1);
-    write(&nodes, 1, "api", 20_000);
-    let shorten = "cluster limits set retention=1d --yes --timeout 1s";
-    nodes.assert_refused(shorten, "repeat the command");
-    wait_until("the change", || nodes.try_run(shorten).is_success);
+    // Only the first attempt has a short timeout. A repeat that ended just before its change would cause another backup.
+    let time_out = |job: &str, change: &str| {
+        write(&nodes, 1, job, 20_000);
+        nodes.assert_refused(&format!("{change} --timeout 1s"), "repeat the command");
+    };
+
+    let repeated_afterwards = "cluster limits set retention=2d --yes";
+    time_out("api", repeated_afterwards);
+    wait_until("the backup's end", || {
+        metric(&nodes, 1, "quorate_backup_last_success_timestamp_seconds") > 0.0
+    });
+    nodes.run(repeated_afterwards);
     assert_eq!(store.backups(&nodes).len(), 1);
+
+    let repeated_at_once = "cluster limits set retention=1d --yes";
+    time_out("web", repeated_at_once);
+    nodes.run(repeated_at_once);
+    assert_eq!(store.backups(&nodes).len(), 2);
 }
