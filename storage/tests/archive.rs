@@ -349,6 +349,27 @@ fn apply_finds_the_same_whether_or_not_a_replica_has_flushed_a_listed_day() {
 }
 
 #[test]
+fn a_listed_day_stays_hidden_while_a_flush_drops_its_blocks() {
+    let mut group = five_days(2);
+    group.replicas[1].node.flush();
+    group.back_up();
+    group.delete(0, 0..10);
+    let pending = group.shard(1).begin_flush().unwrap().unwrap();
+    assert_eq!(group.try_read(1, (i64::MIN, i64::MAX)).unwrap(), group.read());
+    // `append` compares the outcomes of both replicas.
+    for series in 0..3 {
+        assert_eq!(group.import(series, 0..10, 1.0).stored, 10);
+        assert_eq!(group.import(series, 20..30, 2.0).stored, 10);
+    }
+    group.replicas[1].node.commit(pending);
+    assert_eq!(group.shard(1).stats().tombstones, 0);
+    assert_eq!(
+        group.shard(0).checksum().unwrap(),
+        group.shard(1).checksum().unwrap()
+    );
+}
+
+#[test]
 fn a_deletion_during_a_rewrite_still_hides_its_samples() {
     let mut group = five_days(1);
     group.back_up();

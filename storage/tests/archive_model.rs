@@ -1,7 +1,9 @@
-//! Replicas with an archive answer like a shard without one, whenever they flush, compact, crash and move.
+//! Replicas with an archive answer like a shard without one, whenever they flush, compact, crash and move. Entries are
+//! also applied in the middle of a flush or a compaction.
 
 use proptest::prelude::*;
 use quorate_archive::Prepared;
+use quorate_storage::{CompactedBlock, PendingFlush};
 
 use crate::archive::{DAY, Group, HOUR, START};
 
@@ -19,6 +21,43 @@ enum Op {
     Compact(usize),
     Crash(usize),
     Move(usize),
+    /// The second replica begins a flush, or commits the flush or the swap that it has begun.
+    HalfFlush,
+    /// The second replica compacts, or begins to swap in what it has compacted.
+    HalfCompact,
+}
+
+/// The background work that the second replica has begun.
+#[derive(Default)]
+struct Unfinished {
+    flush: Option<PendingFlush>,
+    compacted: Option<CompactedBlock>,
+}
+
+impl Unfinished {
+    fn continue_flush(&mut self, group: &Group) {
+        match self.flush.take() {
+            Some(pending) => group.replicas[1].node.commit(pending),
+            None => self.flush = group.shard(1).begin_flush().unwrap(),
+        }
+    }
+
+    fn continue_compaction(&mut self, group: &Group) {
+        let Some(compacted) = self.compacted.take() else {
+            self.compacted = group.replicas[1].node.compact();
+            return;
+        };
+        if let Some(swap) = group.shard(1).begin_swap(compacted).unwrap() {
+            self.flush = Some(swap);
+        }
+    }
+
+    fn finish(&mut self, group: &Group) {
+        self.compacted = None;
+        if self.flush.is_some() {
+            self.continue_flush(group);
+        }
+    }
 }
 
 fn op() -> impl Strategy<Value = Op> {
@@ -35,13 +74,22 @@ fn op() -> impl Strategy<Value = Op> {
         1 => replica.clone().prop_map(Op::Compact),
         1 => replica.clone().prop_map(Op::Crash),
         1 => replica.prop_map(Op::Move),
+        4 => Just(Op::HalfFlush),
+        2 => Just(Op::HalfCompact),
     ]
 }
 
 fn run(ops: &[Op]) {
     let (mut group, mut plain) = (Group::new(2), Group::new(1));
     let mut prepared: Vec<Prepared> = Vec::new();
+    let mut unfinished = Unfinished::default();
     for op in ops {
+        match op {
+            Op::Crash(1) => unfinished = Unfinished::default(),
+            // A flush that is dropped poisons its shard, which then gives no snapshot.
+            Op::Move(1) => unfinished.finish(&group),
+            _ => {}
+        }
         for one in [&mut group, &mut plain] {
             match *op {
                 Op::Import(series, from, hours, value) => {
@@ -62,6 +110,8 @@ fn run(ops: &[Op]) {
             Op::Compact(replica) => drop(group.replicas[replica].node.compact_and_swap()),
             Op::Crash(replica) => group.replicas[replica].crash(),
             Op::Move(replica) => group.replicas[replica].move_to_another_disk(),
+            Op::HalfFlush => unfinished.continue_flush(&group),
+            Op::HalfCompact => unfinished.continue_compaction(&group),
             Op::Import(..) | Op::Delete(..) | Op::Pass(_) => {}
         }
         for window_ms in [(i64::MIN, i64::MAX), (START + 20 * HOUR, START + 50 * HOUR)] {
@@ -86,7 +136,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
     #[test]
-    fn answers_are_those_of_a_shard_without_an_archive(ops in prop::collection::vec(op(), 5..40)) {
+    fn answers_are_those_of_a_shard_without_an_archive(ops in prop::collection::vec(op(), 5..50)) {
         run(&ops);
     }
 }

@@ -556,6 +556,11 @@ pub const TESTED: &[Tested] = &[
         "apply_finds_the_same_whether_or_not_a_replica_has_flushed_a_listed_day",
     ),
     (
+        "tombstone_dropped_before_its_block",
+        "storage/tests/archive.rs",
+        "a_listed_day_stays_hidden_while_a_flush_drops_its_blocks",
+    ),
+    (
         "deletion_lost_during_rewrite",
         "storage/tests/archive.rs",
         "a_deletion_during_a_rewrite_still_hides_its_samples",

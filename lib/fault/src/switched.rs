@@ -219,6 +219,7 @@ pub const MUTANTS: &[&str] = &[
     "tick_waits_for_alerts",
     "timeouts_ignore_round_trip",
     "told_before_commit",
+    "tombstone_dropped_before_its_block",
     "tombstone_dropped_unread",
     "tombstone_forgotten_at_merge",
     "tombstones_left_out",

@@ -227,7 +227,12 @@ impl Shard {
         let kept = state.flushed.blocks().iter().filter(|g| g.max_ms >= watermark_ms);
         let mut blocks: Vec<Block> = kept.copied().collect();
         state.tombstones.drop_hidden(&mut blocks);
-        Arc::make_mut(&mut state.tombstones).prune(&blocks);
+        // Apply and readers use the blocks that were left out until the commit, so the state keeps their tombstones.
+        let mut tombstones = Tombstones::clone(&state.tombstones);
+        tombstones.prune(&blocks);
+        if mutant!("tombstone_dropped_before_its_block") {
+            state.tombstones = Arc::new(tombstones.clone());
+        }
         let now_ms = state.clock.now_ms;
         state.activity.pack(now_ms);
         let previous = state.flushed.meta.as_ref();
@@ -250,7 +255,7 @@ impl Shard {
             tombstones: if mutant!("deletion_not_durable") {
                 Tombstones::default()
             } else {
-                Tombstones::clone(&state.tombstones)
+                tombstones
             },
             vacant: &state.vacant - &moved.ids,
             quotas: state.quotas.clone(),
@@ -461,9 +466,8 @@ impl Shard {
                     ));
                     if pending.frozen.is_some() {
                         self.forget_flushed(&mut state, &pending);
-                    } else if let Some(meta) = &new.meta {
-                        Arc::make_mut(&mut state.tombstones).prune(&meta.blocks);
                     }
+                    Arc::make_mut(&mut state.tombstones).prune(new.blocks());
                     (std::mem::replace(&mut state.flushed, new.clone()), new)
                 };
                 self.or_poison(self.retire(old, &new))?;
