@@ -1,5 +1,6 @@
 //! Runs the builds and the steps that are due, and records each attempt.
 
+use std::cmp::Reverse;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +16,7 @@ use crate::step::{Build, Step};
 use crate::table::{Row, Status};
 
 /// The usual number of steps that run at once. Most steps wait for half of their time, and the tier is set for two cores.
-pub(crate) const LANES: NonZeroUsize = NonZeroUsize::new(2).expect("two is not zero");
+pub(crate) const LANES: NonZeroUsize = NonZeroUsize::new(3).expect("three is not zero");
 
 /// One call of the long tier.
 pub(crate) struct Runner<'a> {
@@ -76,11 +77,11 @@ impl<'a> Runner<'a> {
 
     /// Runs each step that hasn't passed yet, once. A failure doesn't keep the later steps from running.
     ///
-    /// The steps wait in the order of their kinds. Whenever a lane is free, it takes the first one that may run
-    /// beside the others.
+    /// The steps wait in the order of their kinds, and the long ones of a kind first, so that none is left to run alone.
+    /// Whenever a lane is free, it takes the first one that may run beside the others.
     pub(crate) fn run(&mut self, steps: &[Step]) -> Result<()> {
         let mut waiting = self.runnable(steps);
-        waiting.sort_by_key(|step| step.kind);
+        waiting.sort_by_key(|step| (step.kind, Reverse(step.limit)));
         let count = waiting.len();
         let mut running: Vec<&Step> = Vec::new();
         let (sender, ended) = mpsc::channel();

@@ -100,17 +100,17 @@ fn a_free_lane_takes_the_first_step_that_may_run_beside_the_other() {
 #[test]
 fn as_many_steps_run_at_once_as_there_are_lanes() {
     let dir = tempdir().unwrap();
-    // No step can end before all three have begun.
-    let steps = ["a", "b", "c"].map(|name| {
-        let text = format!("touch {name}; until test -e a -a -e b -a -e c; do sleep 0.01; done");
+    // No step can end before all four have begun.
+    let steps = ["a", "b", "c", "d"].map(|name| {
+        let text = format!("touch {name}; until test -e a -a -e b -a -e c -a -e d; do sleep 0.01; done");
         script(name, dir.path(), &text).of_kind(Kind::Plain)
     });
     let stop = AtomicBool::new(false);
     let is_unchanged = || Ok(true);
     let runner = Runner::new(Journal::open(dir.path()).unwrap(), &stop, &is_unchanged);
-    let mut runner = runner.with_lanes(3.try_into().unwrap());
+    let mut runner = runner.with_lanes(4.try_into().unwrap());
     runner.run(&steps).unwrap();
-    assert_eq!(statuses(&table_of(&runner, &steps)), [Status::Passed; 3]);
+    assert_eq!(statuses(&table_of(&runner, &steps)), [Status::Passed; 4]);
 }
 
 #[test]
@@ -125,6 +125,17 @@ fn steps_begin_in_the_order_of_their_kinds() {
     .map(|(kind, name)| script(name, dir.path(), &format!("printf {name} >>runs")).of_kind(kind));
     assert!(call(dir.path(), &steps).is_good());
     assert_eq!(read(dir.path(), "runs"), "abc");
+}
+
+#[test]
+fn the_long_steps_of_a_kind_begin_first() {
+    let dir = tempdir().unwrap();
+    let steps = [("b", LIMIT), ("a", 2 * LIMIT)].map(|(name, limit)| Step {
+        limit,
+        ..script(name, dir.path(), &format!("printf {name} >>runs"))
+    });
+    assert!(call(dir.path(), &steps).is_good());
+    assert_eq!(read(dir.path(), "runs"), "ab");
 }
 
 #[test]

@@ -19,7 +19,7 @@ const RUN_TESTS: &str = "scripts/run-tests.sh";
 
 /// The limits only end what hangs, so they are several times what a step should take.
 const LIMIT: Duration = Duration::from_mins(30);
-/// For steps that download or compile, and for the test to which nextest gives an hour.
+/// For steps that download or compile, and for tests that take ten minutes or more.
 const LONG_LIMIT: Duration = Duration::from_mins(65);
 /// A first build compiles RocksDB.
 const BUILD_LIMIT: Duration = Duration::from_hours(4);
@@ -304,7 +304,11 @@ fn step_of_fault_tests(tests: &[&Test]) -> Step {
         "availability" | "testbed_wire" => Kind::Exclusive,
         _ => Kind::Testbed,
     };
-    tests_step(format!("tests/faults/{module}"), kind, tests)
+    let limit = if module == "operator" { LONG_LIMIT } else { LIMIT };
+    Step {
+        limit,
+        ..tests_step(format!("tests/faults/{module}"), kind, tests)
+    }
 }
 
 fn tests_step(name: String, kind: Kind, tests: &[&Test]) -> Step {
