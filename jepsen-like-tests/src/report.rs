@@ -4,6 +4,7 @@
 use std::fmt::Display;
 use std::io::Write as _;
 
+pub use quorate_test_support::number_from_env;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 
@@ -21,19 +22,6 @@ pub fn skip(test: &str, missing: impl Display) {
     let required = std::env::var("QUORATE_TEST_REQUIRE").is_ok_and(|value| value == "1");
     assert!(!required, "{test} could not run: {missing}");
     say(format_args!("SKIPPED {test}: {missing}"));
-}
-
-/// A number from an environment variable, or `default`.
-///
-/// # Panics
-/// When the variable is set to something else.
-pub fn number_from_env(name: &str, default: u64) -> u64 {
-    match std::env::var(name) {
-        Ok(text) => text
-            .parse()
-            .unwrap_or_else(|_| panic!("{name} must be a whole number, found {text:?}")),
-        Err(_) => default,
-    }
 }
 
 /// The seed of a test's random choices: `QUORATE_TEST_SEED`, or else a new one. It is printed, so that a failure can be

@@ -6,6 +6,7 @@
 
 pub mod command;
 mod dev_cluster;
+mod environment;
 pub mod packages;
 pub mod ports;
 mod proc_stat;
@@ -15,5 +16,6 @@ mod server;
 pub mod wait;
 
 pub use dev_cluster::{DevCluster, DevNode};
+pub use environment::number_from_env;
 pub use proc_stat::ProcStat;
 pub use server::Server;

@@ -6,20 +6,12 @@ use std::time::Duration;
 use quorate_sim::network_case::Case;
 use quorate_sim::plan::Plan;
 use quorate_sim::seeds::run_seeds;
-
-fn number(name: &str, default: u64) -> u64 {
-    match std::env::var(name) {
-        Ok(text) => text
-            .parse()
-            .unwrap_or_else(|_| panic!("{name}={text:?} is no number")),
-        Err(_) => default,
-    }
-}
+use quorate_test_support::number_from_env;
 
 #[test]
 fn no_seed_breaks_a_rule() {
-    let limit = Duration::from_secs(number("QUORATE_SIM_SECONDS", 20));
-    let from = number("QUORATE_SIM_FROM", 0);
+    let limit = Duration::from_secs(number_from_env("QUORATE_SIM_SECONDS", 20));
+    let from = number_from_env("QUORATE_SIM_FROM", 0);
     let summary = run_seeds(Plan::new, from..u64::MAX, Some(limit), 2).unwrap();
     println!("{summary}");
     // Shown without --nocapture too: CI reports how many seeds it ran.

@@ -11,6 +11,7 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use quorate_access::Authority;
 use quorate_client::{Client, Series, TlsConfig};
 use quorate_mocks::{MockServer, Response};
+use quorate_test_support::number_from_env;
 use serde_json::{Value, json};
 
 use crate::support::commands::output;
@@ -183,8 +184,7 @@ fn a_prometheus_loses_nothing_while_its_credentials_change() {
     for login in LOGINS {
         agent.complains(login, "expired");
     }
-    let expired_s =
-        std::env::var("QUORATE_TEST_EXPIRED_SECONDS").map_or(1, |seconds| seconds.parse().unwrap());
+    let expired_s = number_from_env("QUORATE_TEST_EXPIRED_SECONDS", 1);
     let expired_ms = now_ms();
     std::thread::sleep(Duration::from_secs(expired_s));
     for login in LOGINS {

@@ -15,6 +15,8 @@ mod steps;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use quorate_test_support::number_from_env;
+
 use self::model::Model;
 use self::operator::{Counts, Operator};
 use self::processes::Processes;
@@ -82,8 +84,7 @@ fn no_sequence_of_decisions_loses_data() {
 #[test]
 #[ignore = "long: make test-long"]
 fn no_sequence_on_real_processes_loses_data() {
-    let asked = std::env::var("QUORATE_TEST_ROUNDS");
-    let sequences = asked.map_or(REAL_SEQUENCES, |count| count.parse().unwrap());
-    // The nodes mostly wait.
+    let sequences = number_from_env("QUORATE_TEST_ROUNDS", REAL_SEQUENCES);
+    // Several sequences at once keep the cores busy while some wait for an election.
     assert_all_happened(&play(sequences, 6, Processes::new));
 }

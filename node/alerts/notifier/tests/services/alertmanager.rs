@@ -9,6 +9,7 @@ use std::time::{Duration, Instant, SystemTime};
 use aws_lc_rs::digest::{SHA256, digest};
 use http::Method;
 use quorate_alerting::notify::{NotifyConfig, Reason, TemplateFile, Verdict};
+use quorate_test_support::number_from_env;
 use serde_json::Value as Json;
 
 use super::differences::{DIFFERENCES, Pair};
@@ -35,10 +36,6 @@ fn now_ms() -> i64 {
         .unwrap()
 }
 
-fn number(name: &str, default: u64) -> u64 {
-    std::env::var(name).map_or(default, |value| value.parse().unwrap())
-}
-
 #[tokio::test]
 async fn requests_equal_those_of_alertmanager() {
     if !is_installed(PROGRAM, PROGRAM, &["--version"]) {
@@ -58,8 +55,10 @@ async fn requests_equal_those_of_alertmanager() {
         address,
     };
 
-    let count = number("QUORATE_ALERTMANAGER_GROUPS", 200).try_into().unwrap();
-    let mut groups = groups::random(number("QUORATE_ALERTMANAGER_SEED", 1), count);
+    let count = number_from_env("QUORATE_ALERTMANAGER_GROUPS", 200)
+        .try_into()
+        .unwrap();
+    let mut groups = groups::random(number_from_env("QUORATE_ALERTMANAGER_SEED", 1), count);
     let mut tally = Tally::default();
     both.compare(&mut groups, Reason::First, &mut tally).await;
     groups.retain(|group| group.ends);

@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use quorate_alerting::notify::show_time;
 use quorate_alerting::rules::{Reading, RuleGroup, read_rule_group};
+use quorate_test_support::number_from_env;
 use world::{Delivery, Setting, Storage, Trouble, World};
 
 use crate::group::LEASE;
@@ -41,9 +42,7 @@ pub(crate) fn group(text: &str) -> RuleGroup {
 
 /// How many worlds a test runs, with 50 failures each.
 fn rounds() -> u64 {
-    let asked = std::env::var("QUORATE_TEST_ROUNDS").ok();
-    let failures = asked.and_then(|text| text.parse().ok()).unwrap_or(FAILURES);
-    failures.div_ceil(50)
+    number_from_env("QUORATE_TEST_ROUNDS", FAILURES).div_ceil(50)
 }
 
 fn worlds(trouble: Trouble) -> impl Iterator<Item = (u64, World)> {
