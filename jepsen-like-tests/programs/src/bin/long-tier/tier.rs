@@ -169,8 +169,9 @@ impl Tier {
     }
 
     fn upgrade(&self) -> Result<Step> {
+        // Between the restarts, no request may fail or time out, which a busy machine can't promise.
         let step = |first: &str, second: &str| {
-            Step::new("upgrade", make(["upgrade", first, second], ""), LIMIT).of_kind(Kind::Plain)
+            Step::new("upgrade", make(["upgrade", first, second], ""), LIMIT).of_kind(Kind::Exclusive)
         };
         let Some(from) = &self.from else {
             let release = format!("RELEASE={}", self.release);
