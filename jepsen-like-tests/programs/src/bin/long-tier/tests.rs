@@ -529,12 +529,16 @@ fn each_mix_and_each_planted_bug_is_in_one_step() {
 
 #[test]
 fn steps_that_starvation_would_make_void_run_alone() {
-    let steps = steps_of(&[("jepsen-like-tests", "availability::cuts")]);
+    let tests = ["availability::cuts", "membership::kills", "takeover::kills"];
+    let steps = steps_of(&tests.map(|test| ("jepsen-like-tests", test)));
     for name in [
         "mix/availability",
         "mix/archive",
         "mix/damage",
         "tests/faults/availability",
+        "tests/faults/membership",
+        "tests/faults/takeover",
+        "upgrade",
     ] {
         let step = steps.iter().find(|step| step.name == name).unwrap();
         assert_eq!(step.kind, Kind::Exclusive, "{name}");

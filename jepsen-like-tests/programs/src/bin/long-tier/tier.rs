@@ -303,6 +303,8 @@ fn step_of_fault_tests(tests: &[&Test]) -> Step {
     let module = module(tests[0]);
     let kind = match module {
         "availability" | "testbed_wire" => Kind::Exclusive,
+        // A scrape has to be stored within its slot, although its shard changes its leader.
+        "membership" | "takeover" => Kind::Exclusive,
         _ => Kind::Testbed,
     };
     let limit = if module == "operator" { LONG_LIMIT } else { LIMIT };
