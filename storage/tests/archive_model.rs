@@ -3,9 +3,10 @@
 
 use proptest::prelude::*;
 use quorate_archive::Prepared;
-use quorate_storage::{CompactedBlock, PendingFlush};
+use quorate_storage::CompactedBlock;
 
 use crate::archive::{DAY, Group, HOUR, START};
+use crate::support::Node;
 
 #[derive(Clone, Debug)]
 enum Op {
@@ -27,36 +28,14 @@ enum Op {
     HalfCompact,
 }
 
-/// The background work that the second replica has begun.
-#[derive(Default)]
-struct Unfinished {
-    flush: Option<PendingFlush>,
-    compacted: Option<CompactedBlock>,
-}
-
-impl Unfinished {
-    fn continue_flush(&mut self, group: &Group) {
-        match self.flush.take() {
-            Some(pending) => group.replicas[1].node.commit(pending),
-            None => self.flush = group.shard(1).begin_flush().unwrap(),
-        }
-    }
-
-    fn continue_compaction(&mut self, group: &Group) {
-        let Some(compacted) = self.compacted.take() else {
-            self.compacted = group.replicas[1].node.compact();
-            return;
-        };
-        if let Some(swap) = group.shard(1).begin_swap(compacted).unwrap() {
-            self.flush = Some(swap);
-        }
-    }
-
-    fn finish(&mut self, group: &Group) {
-        self.compacted = None;
-        if self.flush.is_some() {
-            self.continue_flush(group);
-        }
+/// Compacts, or begins to swap in what was compacted.
+fn continue_compaction(node: &mut Node, compacted: &mut Option<CompactedBlock>) {
+    let Some(block) = compacted.take() else {
+        *compacted = node.compact();
+        return;
+    };
+    if let Some(swap) = node.shard.begin_swap(block).unwrap() {
+        node.pending = Some(swap);
     }
 }
 
@@ -82,13 +61,10 @@ fn op() -> impl Strategy<Value = Op> {
 fn run(ops: &[Op]) {
     let (mut group, mut plain) = (Group::new(2), Group::new(1));
     let mut prepared: Vec<Prepared> = Vec::new();
-    let mut unfinished = Unfinished::default();
+    let mut compacted = None;
     for op in ops {
-        match op {
-            Op::Crash(1) => unfinished = Unfinished::default(),
-            // A flush that is dropped poisons its shard, which then gives no snapshot.
-            Op::Move(1) => unfinished.finish(&group),
-            _ => {}
+        if matches!(op, Op::Crash(1) | Op::Move(1)) {
+            compacted = None;
         }
         for one in [&mut group, &mut plain] {
             match *op {
@@ -110,8 +86,8 @@ fn run(ops: &[Op]) {
             Op::Compact(replica) => drop(group.replicas[replica].node.compact_and_swap()),
             Op::Crash(replica) => group.replicas[replica].crash(),
             Op::Move(replica) => group.replicas[replica].move_to_another_disk(),
-            Op::HalfFlush => unfinished.continue_flush(&group),
-            Op::HalfCompact => unfinished.continue_compaction(&group),
+            Op::HalfFlush => group.replicas[1].node.continue_flush(),
+            Op::HalfCompact => continue_compaction(&mut group.replicas[1].node, &mut compacted),
             Op::Import(..) | Op::Delete(..) | Op::Pass(_) => {}
         }
         for window_ms in [(i64::MIN, i64::MAX), (START + 20 * HOUR, START + 50 * HOUR)] {

@@ -241,6 +241,7 @@ fn a_dropped_replica_leaves_nothing_and_the_others_stay() {
     let node = disk.open();
     fill(&node, 30, true);
     let other = Node {
+        pending: None,
         db: node.db.clone(),
         store: node.store.clone(),
         shard: node.store.open_shard(1, 6).unwrap(),

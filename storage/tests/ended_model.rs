@@ -8,8 +8,8 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use quorate_series::{Histogram, Labels, MatchOp, Matcher, Needs, SampleColumns};
 use quorate_storage::{
-    ACTIVITY_SPAN_MS, Deletion, Limits, PartBuilder, PartOutcome, PendingFlush, RETENTION_GRACE_MS,
-    RejectReason, SelectLimits, Shard, encode_deletion_entry, encode_limits_entry, encode_retentions_entry,
+    ACTIVITY_SPAN_MS, Deletion, Limits, PartBuilder, PartOutcome, RETENTION_GRACE_MS, RejectReason,
+    SelectLimits, Shard, encode_deletion_entry, encode_limits_entry, encode_retentions_entry,
     encode_write_entry, inspect,
 };
 
@@ -100,7 +100,6 @@ type Samples = BTreeMap<i64, u8>;
 struct World {
     plain: Replica,
     busy: Replica,
-    pending: Option<PendingFlush>,
     now_ms: i64,
     of_all: Retention,
     own: Retention,
@@ -121,7 +120,6 @@ impl World {
         let mut world = Self {
             plain: Replica::new(),
             busy: Replica::new(),
-            pending: None,
             now_ms: BASE_MS,
             of_all: Retention {
                 ms: 30 * STEP_MS,
@@ -223,12 +221,6 @@ impl World {
         }
     }
 
-    fn commit(&mut self) {
-        if let Some(pending) = self.pending.take() {
-            self.busy.node.commit(pending);
-        }
-    }
-
     fn step(&mut self, op: Op) {
         match op {
             Op::Write(write) => self.write(&write),
@@ -250,23 +242,14 @@ impl World {
                 let own = steps.map(|steps| (TENANTS[0].to_owned(), (steps * STEP_MS) as u64));
                 self.append(encode_retentions_entry(self.now_ms, &own.into_iter().collect()));
             }
-            Op::FlushStep if self.pending.is_none() => {
-                self.pending = self.busy.node.shard.begin_flush().unwrap()
-            }
-            Op::FlushStep => self.commit(),
+            Op::FlushStep => self.busy.node.continue_flush(),
             Op::Flush => {
-                self.commit();
+                self.busy.node.commit_pending();
                 self.busy.node.flush();
             }
             Op::Compact => _ = self.busy.node.compact_and_swap(),
-            Op::Crash => {
-                self.pending = None;
-                self.busy.crash();
-            }
-            Op::Move => {
-                self.commit();
-                self.busy.move_to_another_disk();
-            }
+            Op::Crash => self.busy.crash(),
+            Op::Move => self.busy.move_to_another_disk(),
         }
     }
 

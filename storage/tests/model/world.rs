@@ -36,7 +36,6 @@ pub fn apply(shard: &Shard, index: u64, logged: &Logged) -> ApplyOutcome {
 pub struct World {
     disk: Disk,
     pub node: Node,
-    pending: Option<quorate_storage::PendingFlush>,
     merged: Option<quorate_storage::CompactedBlock>,
     pub log: Vec<(Logged, ApplyOutcome)>,
     writes: Vec<Write>,
@@ -52,7 +51,6 @@ impl World {
         Self {
             disk,
             node,
-            pending: None,
             merged: None,
             log: Vec::new(),
             writes: Vec::new(),
@@ -115,7 +113,7 @@ impl World {
     }
 
     fn crash(&mut self, durable: bool) {
-        if let Some(pending) = self.pending.take() {
+        if let Some(pending) = self.node.pending.take() {
             if durable {
                 self.node.write_rows(&pending);
             }
@@ -146,9 +144,7 @@ impl World {
         if self.node.shard.durable().position.is_none() {
             return;
         }
-        if let Some(pending) = self.pending.take() {
-            self.node.commit(pending);
-        }
+        self.node.commit_pending();
         self.merged = None;
         let disk = Disk::new();
         let node = disk.open();
@@ -218,16 +214,17 @@ impl World {
             }
             Op::Begin => {
                 let begun = self.node.shard.begin_flush().unwrap();
-                assert!(begun.is_none() || self.pending.is_none(), "two flushes at once");
-                self.pending = self.pending.take().or(begun);
+                assert!(
+                    begun.is_none() || self.node.pending.is_none(),
+                    "two flushes at once"
+                );
+                self.node.pending = self.node.pending.take().or(begun);
             }
             Op::Commit => {
-                if let Some(pending) = self.pending.take() {
-                    self.node.commit(pending);
-                }
+                self.node.commit_pending();
             }
             Op::Flush => {
-                if self.pending.is_none() {
+                if self.node.pending.is_none() {
                     self.node.flush();
                 }
             }
@@ -240,8 +237,11 @@ impl World {
             Op::Swap => {
                 if let Some(merged) = self.merged.take() {
                     let begun = self.node.shard.begin_swap(merged).unwrap();
-                    assert!(begun.is_none() || self.pending.is_none(), "two changes at once");
-                    self.pending = self.pending.take().or(begun);
+                    assert!(
+                        begun.is_none() || self.node.pending.is_none(),
+                        "two changes at once"
+                    );
+                    self.node.pending = self.node.pending.take().or(begun);
                 }
             }
             Op::Crash(durable) => self.crash(durable),

@@ -58,7 +58,12 @@ impl Disk {
         )
         .unwrap();
         let shard = store.open_shard(1, 5).unwrap();
-        Node { db, store, shard }
+        Node {
+            pending: None,
+            db,
+            store,
+            shard,
+        }
     }
 
     /// What a crash of the process would leave right now, while the database is open.
@@ -85,6 +90,8 @@ impl Disk {
 }
 
 pub struct Node {
+    /// The flush or the swap that has begun and is not committed yet. A crash loses it with the node.
+    pub pending: Option<PendingFlush>,
     pub db: Arc<rocksdb::DBWithThreadMode<rocksdb::MultiThreaded>>,
     pub store: Arc<Store>,
     pub shard: Arc<Shard>,
@@ -117,6 +124,21 @@ impl Node {
     pub fn commit(&self, pending: PendingFlush) {
         self.write_rows(&pending);
         self.shard.commit_flush(pending).unwrap();
+    }
+
+    /// Commits the pending flush or swap, if there is one.
+    pub fn commit_pending(&mut self) {
+        if let Some(pending) = self.pending.take() {
+            self.commit(pending);
+        }
+    }
+
+    /// Takes the next of the two steps of a flush: it begins one, or commits what is pending.
+    pub fn continue_flush(&mut self) {
+        match self.pending.take() {
+            Some(pending) => self.commit(pending),
+            None => self.pending = self.shard.begin_flush().unwrap(),
+        }
     }
 
     pub fn flush(&self) {
@@ -191,6 +213,8 @@ impl Replica {
 
     /// Goes on on an empty disk that takes a snapshot in, once there is something to take.
     pub fn move_to_another_disk(&mut self) {
+        // A flush that is dropped poisons its shard, which then gives no snapshot.
+        self.node.commit_pending();
         if self.node.shard.durable().position.is_none() {
             return;
         }
