@@ -152,7 +152,7 @@ fn difference(
 
 #[test]
 fn random_queries_come_to_the_same_in_parts() {
-    let queries = std::env::var("QUORATE_TEST_QUERIES").map_or(QUERIES, |text| text.parse().unwrap());
+    let queries = quorate_test_support::number_from_env("QUORATE_TEST_QUERIES", QUERIES);
     let (mut answered, mut differences) = (0, Vec::new());
     for seed in 0..queries.div_ceil(QUERIES_PER_SEED) {
         let (mut one, mut places) = (Memory::default(), Places::new(PLACES));

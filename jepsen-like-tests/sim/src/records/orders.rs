@@ -90,9 +90,18 @@ impl RecordOrder {
         let tenant = random.permille(600).then(|| *random.pick(&TENANTS));
         let watermark = match random.below(10) {
             0 => return Self::SetBack,
-            1 => store
-                .and_then(|store| store.watermark_for_bytes(8 << 10))
-                .map(|index| Self::Watermark(None, index)),
+            1 => store.and_then(|store| match store.relief(8 << 10).commands.pop()? {
+                Command::Watermark {
+                    tenant,
+                    through_index,
+                } => {
+                    let tenant = TENANTS
+                        .into_iter()
+                        .find(|known| Some(*known) == tenant.as_deref());
+                    Some(Self::Watermark(tenant, through_index))
+                }
+                _ => None,
+            }),
             2..5 => store
                 .and_then(|store| store.watermark_for_age(tenant, expired_ms))
                 .map(|index| Self::Watermark(tenant, index)),

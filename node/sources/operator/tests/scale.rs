@@ -63,7 +63,7 @@ fn monitor(monitor: &str, app: usize) -> Value {
 #[test]
 #[ignore = "a measurement; QUORATE_TEST_PODS is the number of pods, 10000 by default"]
 fn manual_a_change_shows_within_five_seconds() {
-    let pods: usize = std::env::var("QUORATE_TEST_PODS").map_or(10_000, |text| text.parse().unwrap());
+    let pods = quorate_test_support::number_from_env("QUORATE_TEST_PODS", 10_000) as usize;
     let (server, replicas) = (ApiServer::start(), pods / MONITORS);
     for app in 0..MONITORS {
         (0..replicas).for_each(|at| server.put(&replica(app, at)));

@@ -77,7 +77,7 @@ impl<'a> Runner<'a> {
 
     /// Runs each step that hasn't passed yet, once. A failure doesn't keep the later steps from running.
     ///
-    /// The steps wait in the order of their kinds, and the long ones of a kind first, so that none is left to run alone.
+    /// The steps wait in the order of their kinds, and the long ones of a kind first, so that no long step begins last.
     /// Whenever a lane is free, it takes the first one that may run beside the others.
     pub(crate) fn run(&mut self, steps: &[Step]) -> Result<()> {
         let mut waiting = self.runnable(steps);
