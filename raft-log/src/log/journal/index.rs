@@ -110,7 +110,7 @@ impl Index {
 
     /// The oldest segments that are worth removing. Their live entries have to be rewritten, so they qualify only if
     /// nearly all their entries are purged, or if they hold much purged data on disk. A segment that was closed early
-    /// still has `segment_bytes` reserved.
+    /// counts with `segment_bytes`, so that small ones don't pile up.
     pub(super) fn spent_segments(&self, segment_bytes: u64) -> Vec<u32> {
         let mut live: BTreeMap<u32, u64> = BTreeMap::new();
         for changes in self.logs.values() {

@@ -34,7 +34,7 @@ use crate::position::LogKey;
 use changes::{Location, Marks};
 pub(super) use index::Index;
 use record::Encoder;
-use segments::{FIRST, LAST, Segments, reserve, set_number, uncache};
+use segments::{FIRST, LAST, Segments, release, reserve, set_number, uncache};
 use sync_marker::SyncMarker;
 pub use sync_marker::check_synced;
 
@@ -159,7 +159,10 @@ impl JournalDevice {
         let is_open = end.length < self.segment_bytes && end.segment > self.close_up_to.load(SeqCst);
         let file = match &end.file {
             Some(file) if is_open || !end.is_synced => file,
-            _ => {
+            closed => {
+                if let Some(closed) = closed {
+                    release(closed);
+                }
                 let file = self.segments.create(end.segment + 1)?;
                 reserve(&file, self.segment_bytes);
                 end.sync_marker.reached(end.segment + 1, 0);

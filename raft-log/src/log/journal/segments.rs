@@ -131,6 +131,12 @@ pub(super) fn reserve_of(free_bytes: u64, file: &File, bytes: u64) {
     let _ = rustix::fs::fallocate(file, rustix::fs::FallocateFlags::KEEP_SIZE, 0, bytes);
 }
 
+/// Gives back what a segment that was closed early has not used of its preallocated space.
+pub(super) fn release(file: &File) {
+    // If this fails, the space comes back with the segment's removal.
+    let _ = file.metadata().and_then(|metadata| file.set_len(metadata.len()));
+}
+
 /// Frees the page cache of a segment, a piece at a time, before it grows by the bytes `added`. Entries are seldom read
 /// again, and pages that were just freed are the cheapest to fill.
 pub(super) fn uncache(file: &File, added: Range<u64>) {

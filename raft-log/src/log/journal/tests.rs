@@ -82,6 +82,21 @@ fn a_segment_that_is_closed_early_goes_with_its_entries() {
     assert_eq!(device.recover(LOG).unwrap().first, Some(10));
 }
 
+#[test]
+fn segments_that_are_closed_early_keep_no_preallocated_space() {
+    let dir = scratch();
+    let (device, _) = open(dir.path(), 1 << 20).unwrap();
+    device.begin();
+    for index in 0..10 {
+        device.close_segment();
+        device.write(&[append(index)], true).unwrap();
+    }
+    let files = fs::read_dir(dir.path().join("journal")).unwrap();
+    let blocks = files.map(|file| std::os::unix::fs::MetadataExt::blocks(&file.unwrap().metadata().unwrap()));
+    let bytes = blocks.sum::<u64>() * 512;
+    assert!((1 << 20..2 << 20).contains(&bytes), "{bytes}");
+}
+
 /// Entries that had moved to the database stayed there after their purge, until the next segment was removed.
 #[test]
 fn removing_closed_segments_also_deletes_what_was_purged_after_it_had_moved() {
