@@ -323,6 +323,21 @@ fn the_balance_does_not_fill_a_small_disk() {
 }
 
 #[test]
+fn the_balance_takes_replicas_only_off_the_full_nodes_of_a_shard() {
+    let mut cluster = equal(3, &[1 << 20; 8], 3);
+    join(&mut cluster, 1.0, "");
+    cluster.nodes[1].free_bytes = Some(0);
+    cluster.nodes[2].free_bytes = Some(0);
+    let mut moves = plan(&cluster).unwrap().moves;
+    moves.retain(|planned| planned.group != 0);
+    assert!(!moves.is_empty());
+    assert!(
+        moves.iter().all(|planned| !planned.remove.contains(&1)),
+        "{moves:?}"
+    );
+}
+
+#[test]
 fn only_a_repair_crowds_a_zone_and_that_is_undone_later() {
     let zones = ["a", "b", "c", "a", "c"];
     let mut cluster = bootstrapped(

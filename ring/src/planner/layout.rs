@@ -24,6 +24,8 @@ pub(super) struct NodeLayout {
     pub leaves: Option<Reason>,
     /// Free bytes after all copies. Space that a move frees doesn't count, because it is free only later.
     pub free_bytes: i128,
+    /// Whether its disk takes nothing more before any planned move.
+    pub is_full: bool,
     /// The bytes of its shards.
     pub bytes: u128,
     /// The sizes of its shards, as they count for the balance.
@@ -104,6 +106,7 @@ impl<'a> Layout<'a> {
                     (_, false) => None,
                 },
                 free_bytes: node.free_bytes.unwrap_or(u64::MAX).into(),
+                is_full: node.free_bytes == Some(0),
                 bytes: 0,
                 usage: Usage::default(),
                 shards: Vec::new(),

@@ -85,7 +85,10 @@ fn may_move(layout: &Layout, shard: usize, from: usize, to: usize, scope: Scope)
         scope == Scope::AllReplicas && placed.reason.is_none() && placed.voters.len() == placed.wanted;
     // A full disk stops writes, so the balance leaves a node room to grow by a quarter.
     let needed = u128::from(placed.input.bytes) + (target.bytes + u128::from(placed.input.bytes)) / 4;
-    (is_planned || is_free)
+    // A shard with a full voter needs its other voters for a majority with room, so the full one has to go first.
+    let is_full = |node: &usize| layout.nodes[*node].is_full;
+    let is_needed = !is_full(&from) && placed.voters.iter().any(is_full);
+    (is_planned || (is_free && !is_needed))
         && !placed.voters.contains(&to)
         && !placed.input.avoided.contains(&target.id)
         && (layout.nodes[from].zone == target.zone || layout.zone_has_room(shard, to))
