@@ -553,7 +553,7 @@ limits:
 flush:
   # The longest time between two flushes of a shard.
   interval: 15m
-  # The size of a shard's log at which the shard is flushed before the interval is over.
+  # The size of a shard's log at which the shard is flushed before the interval is over. It is at most a sixteenth of the disk space above the reserve.
   log_bytes: 256MiB
   # Maximum number of stored bytes that compaction reads per second.
   compaction_rate: 8MiB
@@ -607,7 +607,7 @@ traces:
   # The number of Raft groups that store spans, from 1 to 64. It is used once, by the node that
   # receives the first span of the cluster. Later, `quorate cluster set span_groups=N` adds groups.
   groups: 3
-  # The disk space that spans may take on a node. Beyond it, the oldest spans are deleted before their
+  # The disk space that spans may take on a node. Beyond it, the oldest spans of the largest tenants are deleted before their
   # retention ends. With 0, spans and lines share a quarter of the disk; set it if the nodes have disks of
   # different sizes.
   max_disk_bytes: 0
@@ -625,7 +625,7 @@ logs:
   # The number of Raft groups that store lines, from 1 to 64. It is used once, by the node that
   # receives the first line of the cluster. Later, `quorate cluster set line_groups=N` adds groups.
   groups: 3
-  # The disk space that lines may take on a node. Beyond it, the oldest lines are deleted before their
+  # The disk space that lines may take on a node. Beyond it, the oldest lines of the largest tenants are deleted before their
   # retention ends. With 0, lines and spans share a quarter of the disk.
   max_disk_bytes: 0
   # The most reads of lines that this node runs at once. A tenant gets half of them, and a
@@ -704,9 +704,9 @@ scrape:
 
 # The memory budget of this node.
 memory:
-  # The resident memory above which this node refuses writes with 503, until it uses a tenth less. 0
-  # means half of the machine's memory or of the cgroup's limit. RocksDB's caches and buffers take up
-  # to a quarter of it. The memory of queries is additional: see `read.max_memory_bytes_per_query`.
+  # The resident memory above which this node has no room for writes, until it uses a tenth less. They get 503
+  # if most replicas of a shard have none. 0 means half of the machine's memory or of the cgroup's limit. RocksDB's caches and buffers take up
+  # to a quarter of it, and it limits the rules, alerts, silences and dashboards of all tenants. The memory of queries is additional: see `read.max_memory_bytes_per_query`.
   budget_bytes: 0
 
 # How often this node stores its own metrics as series of the tenant `default`, with the label
@@ -718,7 +718,8 @@ own_metrics_interval: 15s
 # off if your network keeps two nodes apart on purpose. Give all nodes the same value.
 peer_relay: true
 
-# The free disk space below which this node refuses writes. It still answers queries.
+# The free disk space below which this node has no room for writes. They are refused if most replicas of a
+# shard have none. Queries and deletions go on, and compactions use the reserve.
 disk_reserve_bytes: 1GiB
 
 # How long all nodes must have run a new version before they write its formats. Until then you can

@@ -168,6 +168,8 @@ if [[ $need == test || $need == bench ]]; then
     want prometheus-node-exporter prometheus-node-exporter
     # Tests call our Alertmanager API with amtool.
     want amtool prometheus-alertmanager
+    # The runbooks call the admin API with it.
+    want curl curl
     # With them a test installs a client of Prometheus's API.
     want python3 python3
     want pip3 python3-pip

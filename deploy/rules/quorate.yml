@@ -149,10 +149,10 @@ groups:
           severity: critical
         annotations:
           summary: The disk of {{ $labels.instance }} is nearly full
-          description: The node accepts no samples. Add disk space, or shorten the retention.
+          description: The node has no room for writes, and they fail if most replicas have none. Add disk space, or delete data.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDiskReserveReached.md
 
-      # Disks of equal size reach their reserve together. Then nothing is stored and no alert is sent, so this alert
+      # Disks of equal size reach their reserve together. Then all writes are refused, so this alert
       # fires earlier.
       - alert: QuorateDiskReserveNear
         expr: quorate_disk_headroom_bytes < 1024 * 1024 * 1024
@@ -160,7 +160,7 @@ groups:
           severity: critical
         annotations:
           summary: The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left before its reserve
-          description: At the reserve, the node accepts no samples. If most nodes reach it, alerting stops too. Add disk space.
+          description: If most nodes reach their reserve, all writes are refused. Add disk space.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDiskReserveNear.md
 
       - alert: QuorateDiskStalls
@@ -187,9 +187,35 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} is over its memory budget and rejects writes"
+          summary: "{{ $labels.instance }} is over its memory budget, and has no room for writes"
           description: Check memory.budget_bytes, and find the metrics with the most series with `quorate tsdb analyze`.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateMemoryShort.md
+
+      - alert: QuorateMemoryTight
+        expr: |
+          (quorate_memory_tight == 1 unless quorate_memory_shedding == 1)
+            and (quorate_stored_spans > 0 or quorate_stored_lines > 0)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is close to its memory budget, and has no room for spans and log lines"
+          description: They are refused if most replicas have no room. Check memory.budget_bytes.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateMemoryTight.md
+
+      # The alert history is left out, because its oldest events make way.
+      - alert: QuorateTenantMemoryFull
+        expr: |
+          max by (tenant, pool) (quorate_tenant_memory_bytes{pool!="history"} / quorate_tenant_memory_limit_bytes) > 0.9
+          or max by (pool) (quorate_tenant_pool_used_bytes{pool!="history"} / quorate_tenant_pool_bytes) > 0.7
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ with $labels.tenant }}Tenant {{ . }} has used up its{{ else }}The tenants have used up their{{ end }} memory for {{ $labels.pool }}
+          description: Little or nothing can be added. Delete some, or raise memory.budget_bytes.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateTenantMemoryFull.md
 
       - alert: QuorateClockWrong
         expr: abs(quorate_clock_skew_seconds) > 1
@@ -316,11 +342,13 @@ groups:
         expr: |
           label_replace(sum(increase(quorate_line_disk_limit_deletions_total[6h])), "records", "lines", "", "") > 0
             or label_replace(sum(increase(quorate_span_disk_limit_deletions_total[6h])), "records", "spans", "", "") > 0
+            or label_replace(sum(increase(quorate_line_disk_limit_refusals_total[6h])), "records", "lines", "", "") > 0
+            or label_replace(sum(increase(quorate_span_disk_limit_refusals_total[6h])), "records", "spans", "", "") > 0
         labels:
           severity: warning
         annotations:
-          summary: The oldest {{ $labels.records }} are deleted before their retention ends
-          description: Their history is shorter than the limits promise. Give them more disk space, or store fewer.
+          summary: The disk space for {{ $labels.records }} is used up
+          description: The largest tenants lose their oldest ones, or are refused. Give them more disk space, or store fewer.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRecordDiskLimitReached.md
 
       # A compaction is tried again every minute, so a single failure has left the range before `for` ends.

@@ -445,6 +445,42 @@ tests:
               description: Its senders retry and fall behind. Raise the limit with `quorate cluster limits set`.
               runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSampleRateLimited.md
 
+  - name: one node that stores lines is close to its memory budget, and a tenant has used up its silences
+    interval: 1m
+    input_series:
+      - {series: 'quorate_memory_tight{instance="a:7400"}', values: 1x20}
+      - {series: 'quorate_stored_lines{instance="a:7400"}', values: 5x20}
+      - {series: 'quorate_memory_tight{instance="b:7400"}', values: 1x20}
+      - {series: 'quorate_stored_lines{instance="b:7400"}', values: 0x20}
+      - {series: 'quorate_tenant_memory_bytes{tenant="a", pool="silences"}', values: 95x20}
+      - {series: 'quorate_tenant_memory_limit_bytes{tenant="a", pool="silences"}', values: 100x20}
+      - {series: 'quorate_tenant_memory_bytes{tenant="a", pool="history"}', values: 100x20}
+      - {series: 'quorate_tenant_memory_limit_bytes{tenant="a", pool="history"}', values: 100x20}
+      - {series: 'quorate_tenant_pool_used_bytes{pool="rules"}', values: 71x20}
+      - {series: 'quorate_tenant_pool_bytes{pool="rules"}', values: 100x20}
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: QuorateMemoryTight
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "a:7400"}
+            exp_annotations:
+              summary: a:7400 is close to its memory budget, and has no room for spans and log lines
+              description: They are refused if most replicas have no room. Check memory.budget_bytes.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateMemoryTight.md
+      - eval_time: 17m
+        alertname: QuorateTenantMemoryFull
+        exp_alerts:
+          - exp_labels: {severity: warning, tenant: a, pool: silences}
+            exp_annotations:
+              summary: Tenant a has used up its memory for silences
+              description: Little or nothing can be added. Delete some, or raise memory.budget_bytes.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateTenantMemoryFull.md
+          - exp_labels: {severity: warning, pool: rules}
+            exp_annotations:
+              summary: The tenants have used up their memory for rules
+              description: Little or nothing can be added. Delete some, or raise memory.budget_bytes.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateTenantMemoryFull.md
+
   - name: lines and then spans reach their disk limit, compactions fail all the time or once, and lines are truncated
     interval: 1m
     input_series:
@@ -469,16 +505,16 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, records: lines}
             exp_annotations:
-              summary: The oldest lines are deleted before their retention ends
-              description: Their history is shorter than the limits promise. Give them more disk space, or store fewer.
+              summary: The disk space for lines is used up
+              description: The largest tenants lose their oldest ones, or are refused. Give them more disk space, or store fewer.
               runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRecordDiskLimitReached.md
       - eval_time: 390m
         alertname: QuorateRecordDiskLimitReached
         exp_alerts:
           - exp_labels: {severity: warning, records: spans}
             exp_annotations:
-              summary: The oldest spans are deleted before their retention ends
-              description: Their history is shorter than the limits promise. Give them more disk space, or store fewer.
+              summary: The disk space for spans is used up
+              description: The largest tenants lose their oldest ones, or are refused. Give them more disk space, or store fewer.
               runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRecordDiskLimitReached.md
       - eval_time: 18m
         alertname: QuorateRecordCompactionsFail
@@ -681,7 +717,7 @@ tests:
           - exp_labels: {severity: critical, instance: "a:7400"}
             exp_annotations:
               summary: The disk of a:7400 has 512MiB left before its reserve
-              description: At the reserve, the node accepts no samples. If most nodes reach it, alerting stops too. Add disk space.
+              description: If most nodes reach their reserve, all writes are refused. Add disk space.
               runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDiskReserveNear.md
 
   - name: a replica doesn't follow

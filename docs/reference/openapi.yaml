@@ -148,7 +148,7 @@ paths:
         A node is ready while it can write to every shard and read it linearizably.
         Otherwise it returns 503, with a line for each thing that it waits for. With
         `?exclude=quorum`, a node that has caught up once stays ready while shards have no
-        quorum.
+        quorum or no room.
       operationId: get_ready
       responses:
         "200":
@@ -212,7 +212,7 @@ paths:
         A node is ready while it can write to every shard and read it linearizably.
         Otherwise it returns 503, with a line for each thing that it waits for. With
         `?exclude=quorum`, a node that has caught up once stays ready while shards have no
-        quorum.
+        quorum or no room.
       operationId: get_alertmanager_ready
       responses:
         "200":
@@ -17558,7 +17558,7 @@ paths:
         A node is ready while it can write to every shard and read it linearizably.
         Otherwise it returns 503, with a line for each thing that it waits for. With
         `?exclude=quorum`, a node that has caught up once stays ready while shards have no
-        quorum.
+        quorum or no room.
       operationId: get_logs_ready
       responses:
         "200":
@@ -22514,7 +22514,7 @@ paths:
         A node is ready while it can write to every shard and read it linearizably.
         Otherwise it returns 503, with a line for each thing that it waits for. With
         `?exclude=quorum`, a node that has caught up once stays ready while shards have no
-        quorum.
+        quorum or no room.
       operationId: get_ready
       responses:
         "200":
@@ -26221,13 +26221,13 @@ components:
           description: The size of that file system.
           type: integer
         diskReserveBytes:
-          description: Free space below which it refuses writes.
+          description: Free space below which it has no room for writes.
           type: integer
         freeDiskBytes:
           description: Free space where its data is.
           type: integer
         memoryBudgetBytes:
-          description: Resident memory above which it refuses writes.
+          description: Resident memory above which it has no room for writes.
           type: integer
         residentBytes:
           description: Resident memory.
@@ -26643,6 +26643,9 @@ components:
         type: string
       - const: unknown
         description: Something could not be checked.
+        type: string
+      - const: tenant_memory
+        description: Tenants take much of the memory for rules, alerts, silences or dashboards.
         type: string
     ProblemSeverity:
       oneOf:

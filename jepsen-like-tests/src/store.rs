@@ -33,6 +33,8 @@ pub enum Condition {
     Refuses(u16),
     /// It forbids writes of objects whose names contain this text.
     Forbids(&'static str),
+    /// It has no space for any write.
+    Full,
     /// Each request waits for up to this many milliseconds, before or after it takes effect.
     Slow(u64),
     /// One in this many requests takes effect, and gets no response.
@@ -168,6 +170,7 @@ impl Shared {
             Condition::Forbids(text) if request.method() != "PUT" || !request.path().contains(text) => {
                 Condition::Working
             }
+            Condition::Full if request.method() != "PUT" => Condition::Working,
             condition => condition,
         };
         self.disturbed
@@ -181,6 +184,7 @@ impl Shared {
             Condition::HangsUp => Response::hang_up(),
             Condition::Refuses(status) => Response::new(status, "<Error><Code>Refused</Code></Error>"),
             Condition::Forbids(_) => Response::new(403, "<Error><Code>AccessDenied</Code></Error>"),
+            Condition::Full => Response::new(403, "<Error><Code>QuotaExceeded</Code></Error>"),
             Condition::Slow(max_ms) => {
                 let [before, after] = [(); 2].map(|()| self.rng.lock().random_range(0..=max_ms / 2));
                 tokio::time::sleep(Duration::from_millis(before)).await;

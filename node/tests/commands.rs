@@ -154,6 +154,16 @@ const ONLY_PARSED: &[(&str, &str)] = &[
         "quorate rules delete kubernetes:",
         "needs the copy of a PrometheusRule",
     ),
+    (
+        "quorate rules delete generated",
+        "needs those rules; full.rs runs it",
+    ),
+    ("quorate dashboards delete generated", "the same"),
+    ("quorate alerts config delete --tenant team-a", "the same"),
+    (
+        "quorate cluster limits set retention=7d line_retention",
+        "deletes data; the mix `full` runs it",
+    ),
     ("quorate alerts test", "tells a receiver"),
     ("quorate silence delete ID", "needs the id of a silence"),
     (

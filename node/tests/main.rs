@@ -24,6 +24,7 @@ mod elasticsearch;
 mod escalation;
 mod extras;
 mod fairness;
+mod full;
 mod grafana;
 mod grpc;
 mod health;

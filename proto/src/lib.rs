@@ -38,6 +38,8 @@ pub const BACKFILL_HEADER: &str = "quorate-backfill";
 pub const NO_BACKUP_HEADER: &str = "quorate-no-backup";
 /// The beginning of `RuleStatus::last_error` while the rule's group is suspended.
 pub const RULE_SUSPENDED: &str = "suspended: ";
+/// The beginning of a node's reason for not being ready, if that is a shard without room.
+pub const WRITES_ARE_REFUSED: &str = "writes are refused";
 /// The tenant of requests without [`TENANT_HEADER`].
 pub const DEFAULT_TENANT: &str = "default";
 /// Metadata key of the sender's cluster id on node-to-node calls.

@@ -362,9 +362,9 @@ impl<R: AsyncRuntime> RaftLog<R> {
         &self.transfers.bucket
     }
 
-    /// From now on, a large snapshot is received only if it fits into `free_bytes`, which returns `None` while the free
+    /// From now on, a large snapshot is received only if it fits into the `free_bytes` of its group, which returns `None` while the free
     /// space is unknown. Later calls change nothing.
-    pub fn follow_free_space(&self, free_bytes: impl Fn() -> Option<u64> + Send + Sync + 'static) {
+    pub fn follow_free_space(&self, free_bytes: impl Fn(GroupId) -> Option<u64> + Send + Sync + 'static) {
         self.transfers.free_space.get_or_init(|| Box::new(free_bytes));
     }
 

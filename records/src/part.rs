@@ -72,6 +72,18 @@ pub(crate) fn sections<'a>(signal: &Signal, bytes: &'a [u8]) -> Option<([u8; 16]
     Some((reader.array()?, reader.text()?, rest(&mut reader)))
 }
 
+/// The tenant of an encoded part; `None` if it is malformed.
+pub fn tenant_of_part<'a>(signal: &Signal, bytes: &'a [u8]) -> Option<&'a str> {
+    sections(signal, bytes).map(|(_, tenant, _)| tenant)
+}
+
+/// The latest time that the sender has given a record of an encoded part, in nanoseconds; `None` if it is malformed.
+pub fn latest_time_of_part(signal: &'static Signal, bytes: &[u8]) -> Option<u64> {
+    let (_, _, packed) = sections(signal, bytes)?;
+    let table = Table::in_memory(signal, &unpack(packed)?, Some(Arrival::default())).ok()?;
+    Some(Extent::of(&table).ok()?.start_ns.max)
+}
+
 /// The 32 bits by which the head knows whether a part may have a run.
 pub(crate) fn short_key(run_key: u128) -> u32 {
     xxh3_64(&run_key.to_le_bytes()) as u32

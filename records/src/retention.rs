@@ -1,4 +1,4 @@
-//! Finds the watermarks that keep a store within its retention and its disk space.
+//! Finds the watermarks that keep a store within its retention.
 
 use std::sync::Arc;
 
@@ -25,36 +25,22 @@ impl Store {
         hides.then_some(index)
     }
 
-    /// Whether a flush would let compaction drop a block, or erase deleted or archived records.
+    /// Whether a flush would let compaction drop a block or a tenant's part of one, or erase deleted or archived records.
     pub fn awaits_flush(&self) -> bool {
         let view = self.view();
         let (applied, durable) = (&view.masks, &view.manifest.masks);
         let flushed = view.manifest.progress.next_index();
-        applied.deletions.iter().any(|deletion| deletion.index >= flushed)
+        let mut blocks = view.manifest.blocks.iter();
+        let has_newly_expired = blocks.any(|listed| {
+            let mut holdings = listed.block.summary.tenants.iter();
+            (listed.is_expired(applied) && !listed.is_expired(durable))
+                || holdings.any(|(tenant, holding)| {
+                    applied.hides_all(tenant, &holding.extent, 0)
+                        && !durable.hides_all(tenant, &holding.extent, 0)
+                })
+        });
+        has_newly_expired
+            || applied.deletions.iter().any(|deletion| deletion.index >= flushed)
             || !Arc::ptr_eq(&applied.archived, &durable.archived)
-            || view
-                .manifest
-                .blocks
-                .iter()
-                .any(|listed| listed.is_expired(applied) && !listed.is_expired(durable))
-    }
-
-    /// An index that gets the disk bytes under a limit, by expiring the oldest blocks whole. `None` if the watermarks so far
-    /// suffice. The files go when the watermark is flushed and compaction has run.
-    pub fn watermark_for_bytes(&self, max_disk_bytes: u64) -> Option<u64> {
-        let view = self.view();
-        let blocks = view.manifest.blocks.iter();
-        let (expired, live): (Vec<_>, Vec<_>) = blocks.partition(|listed| listed.is_expired(&view.masks));
-        let mut bytes =
-            view.manifest.disk_bytes() - expired.iter().map(|listed| listed.block.bytes()).sum::<u64>();
-        let mut index = None;
-        for listed in live {
-            if bytes <= max_disk_bytes {
-                break;
-            }
-            bytes -= listed.block.bytes();
-            index = Some(listed.block.extent.index.max);
-        }
-        index
     }
 }

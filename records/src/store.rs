@@ -376,7 +376,7 @@ impl Store {
         Scanner::new(self.signal(), view, self.access())
     }
 
-    /// Whether the disk limit has to use [`Command::Evict`](crate::Command::Evict), because a watermark may hide archived records.
+    /// Whether records have ever been moved to the archive.
     pub fn uses_archive(&self) -> bool {
         self.state.lock().masks.archived.is_used()
     }

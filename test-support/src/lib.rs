@@ -11,6 +11,7 @@ pub mod packages;
 pub mod ports;
 mod proc_stat;
 pub mod process;
+pub mod runbook;
 pub mod s3;
 mod server;
 pub mod wait;

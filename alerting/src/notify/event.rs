@@ -20,6 +20,15 @@ pub struct Event {
     pub detail: String,
 }
 
+impl Event {
+    /// About its memory, as a value and as a row.
+    pub(super) fn bytes(&self) -> usize {
+        /// The structures around its texts.
+        const OVERHEAD_BYTES: usize = 384;
+        OVERHEAD_BYTES + 2 * (self.subject.len() + self.receiver.len() + self.detail.len())
+    }
+}
+
 /// Kinds of events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EventKind {

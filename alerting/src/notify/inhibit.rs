@@ -41,6 +41,15 @@ impl InhibitRule {
         rule
     }
 
+    /// The memory of its compiled regular expressions.
+    pub(super) fn regex_bytes(&self) -> usize {
+        self.source
+            .iter()
+            .chain(&self.target)
+            .map(Matcher::regex_bytes)
+            .sum()
+    }
+
     /// The values that a source and a target must share. `side` picks the label of one of them.
     fn key(&self, labels: &Labels, side: fn(&(String, String)) -> &String) -> Vec<u8> {
         let values = self

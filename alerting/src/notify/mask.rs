@@ -192,15 +192,12 @@ pub fn file_key(text: &str) -> Result<Option<String>, Diagnostic> {
             Value::Null | Value::Scalar(_) => None,
         }
     }
+    quorate_yaml::check_aliases(text)?;
     Ok(find(&parse(text)?, true))
 }
 
 pub(super) fn parse(text: &str) -> Result<Node, Diagnostic> {
-    Node::parse(text).map_err(|error| Diagnostic {
-        line: error.line,
-        column: error.column,
-        what: error.message,
-    })
+    Ok(Node::parse(text)?)
 }
 
 #[cfg(test)]

@@ -371,6 +371,12 @@ fn read_group_by(fields: &mut Fields<'_>) -> Option<Option<BTreeSet<String>>> {
 }
 
 impl Route {
+    /// About its memory, with what it inherits and its compiled regular expressions.
+    pub(super) fn memory_bytes(&self) -> usize {
+        let regex_bytes: usize = self.matchers.iter().map(Matcher::regex_bytes).sum();
+        size_of::<Route>() + self.inherited_bytes() + regex_bytes
+    }
+
     fn inherited_bytes(&self) -> usize {
         let names = self.group_by.iter().flatten().chain(self.labels.keys());
         let names: usize = names.map(|name| name.len() + size_of::<(String, Text)>()).sum();

@@ -458,6 +458,7 @@ fn a_text_message_that_may_have_arrived_is_not_repeated() {
 fn alerts_past_the_limit_of_routing_wait_visibly() {
     let mut bench = Bench::new(CONFIG);
     bench.state.limits.max_routed = 2;
+    bench.state.limits.max_per_alert = 2;
     for name in ["A", "B", "C"] {
         bench.put(&[("alertname", name)], false);
     }
@@ -571,6 +572,7 @@ fn an_alert_that_fires_again_after_an_end_in_doubt_is_news() {
 fn near_the_limits_those_that_were_notified_hear_of_the_end() {
     let mut bench = Bench::new(&with_integrations(HOOK));
     bench.state.limits.max_routed = 1;
+    bench.state.limits.max_per_alert = 1;
     bench.put(&[("alertname", "Z")], false);
     assert_eq!(bench.after(1), notified("r", 1, 0));
     bench.put(&[("alertname", "A")], false);
@@ -581,6 +583,41 @@ fn near_the_limits_those_that_were_notified_hear_of_the_end() {
     bench.fail_over();
     bench.put(&[("alertname", "Z")], true);
     assert_eq!(bench.after(3_600), notified("r", 0, 1));
+}
+
+#[test]
+fn a_critical_alert_is_sent_in_a_storm_of_warnings_up_to_its_own_limit() {
+    let mut bench = Bench::new(&with_integrations(HOOK));
+    bench.state.limits.max_routed = 2;
+    bench.state.limits.max_for_critical = 3;
+    for name in ["A", "B", "C"] {
+        bench.put(&[("alertname", name), ("severity", "warning")], false);
+    }
+    assert_eq!(bench.after(1), notified("r", 2, 0));
+    for name in ["Y", "Z"] {
+        bench.put(&[("alertname", name), ("severity", "critical")], false);
+    }
+    assert_eq!(bench.after(60), notified("r", 3, 0));
+}
+
+#[test]
+fn a_new_leader_with_less_room_keeps_routing_the_alerts_that_were_notified() {
+    let mut bench = Bench::new(&with_integrations(HOOK));
+    for name in ["A", "B", "C"] {
+        bench.put(&[("alertname", name)], false);
+    }
+    assert_eq!(bench.after(1), notified("r", 3, 0));
+    bench.put(&[("alertname", "New")], false);
+    let room = [1, 4, 100].map(|share| bench.with(|state, context| state.to_route(share, context)));
+    assert_eq!(room, [3, 4, 4]);
+
+    bench.state.limits.max_routed = room[0];
+    bench.fail_over();
+    assert_eq!(bench.state.routed(), 3);
+    for name in ["New", "A", "B", "C"] {
+        bench.put(&[("alertname", name)], true);
+    }
+    assert_eq!(bench.after(3_600), notified("r", 0, 3));
 }
 
 #[test]
@@ -610,6 +647,7 @@ fn at_the_limit_a_critical_alert_gets_the_next_room_and_is_sent_at_once() {
         ["{url: 'http://127.0.0.1:1'}"; 9].join(", ")
     ));
     bench.state.limits.max_routed = 4;
+    bench.state.limits.max_per_alert = 4;
     bench.put(&[("alertname", "Old"), ("size", "2")], false);
     for name in ["A", "B", "C", "D"] {
         bench.put(&[("alertname", name)], false);
@@ -652,6 +690,7 @@ fn a_critical_alert_does_not_wait_for_the_interval_of_a_resolved_alert() {
              receivers: [{{name: one, {HOOK}}}]"
         ));
         bench.state.limits.max_routed = 1;
+        bench.state.limits.max_per_alert = 1;
         bench.put(old, false);
         bench.after(1);
         for (labels, is_resolved) in steps {
@@ -673,6 +712,7 @@ fn a_critical_alert_that_a_new_configuration_makes_room_for_is_sent_at_once() {
     };
     let mut bench = Bench::new(&config(2));
     bench.state.limits.max_routed = 2;
+    bench.state.limits.max_per_alert = 2;
     bench.put(&[("alertname", "Old")], false);
     assert_eq!(bench.after(1).len(), 2);
     bench.put(&[("alertname", "Z"), ("severity", "critical")], false);

@@ -31,8 +31,8 @@ pub enum RuleError {
     },
     /// The alerts of the tenant would be too large.
     #[error(
-        "the alerts of this tenant would take more than {0} bytes (alerting.max_alerts_bytes); make fewer alerts, or \
-         shorter annotations"
+        "the alerts of this tenant would take more than {0} bytes (alerting.max_alerts_bytes, or the tenant's share of \
+         memory.budget_bytes); make fewer alerts, or shorter annotations"
     )]
     TooLarge(usize),
     /// Its templates take too long.

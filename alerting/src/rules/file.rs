@@ -6,7 +6,7 @@ use quorate_go_template::{Template, TemplateError};
 use quorate_promql::Features;
 use quorate_promql::parse::parse_duration;
 use quorate_sorting::Order as _;
-use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node};
+use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node, check_aliases};
 
 use super::functions::RuleFunctions;
 use super::group::{Rule, RuleGroup, RuleKind};
@@ -66,6 +66,7 @@ pub fn read_rules(text: &str, reading: Reading) -> Result<Vec<RuleGroup>, Vec<Di
 
 /// Reads one group that stands alone, as in the ruler's HTTP API.
 pub fn read_rule_group(text: &str, reading: Reading) -> Result<RuleGroup, Vec<Diagnostic>> {
+    check_aliases(text).map_err(|error| vec![error.into()])?;
     Diagnostics::gather(text, |root, diagnostics| {
         let mut reader = Reader::strict(diagnostics, reading);
         let draft = reader.group(root);
@@ -78,13 +79,8 @@ pub(super) fn gather<T>(
     text: &str,
     read: impl FnOnce(&[Node], &Diagnostics) -> T,
 ) -> Result<T, Vec<Diagnostic>> {
-    let roots = Node::parse_all_within(text, MAX_RULE_BYTES).map_err(|error| {
-        vec![Diagnostic {
-            line: error.line,
-            column: error.column,
-            what: error.message,
-        }]
-    })?;
+    let roots = check_aliases(text).and_then(|()| Node::parse_all_within(text, MAX_RULE_BYTES));
+    let roots = roots.map_err(|error| vec![error.into()])?;
     // The documents are parsed already, so this only collects the diagnostics.
     Diagnostics::gather("", |_, diagnostics| read(&roots, diagnostics))
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_client::{Client, ClientError, ErrorCode, StatusResponse};
+use quorate_proto::WRITES_ARE_REFUSED;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -87,16 +88,27 @@ async fn status(grpc: String, token: Option<&str>) -> Result<StatusResponse, Cli
     builder.connect()?.status().await
 }
 
-/// Whether a node's `/-/ready` succeeds. gRPC responds slightly before HTTP accepts requests.
+/// Whether a node's `/-/ready` succeeds, or fails only for a lack of room, which a running cluster has to free. gRPC responds
+/// slightly before HTTP accepts requests.
 pub(crate) async fn is_ready(http: &str) -> bool {
     let probe = async {
         let mut stream = TcpStream::connect(http).await?;
         stream.write_all(b"GET /-/ready HTTP/1.0\r\n\r\n").await?;
-        let mut status_line = [0; "HTTP/1.x 200".len()];
-        stream.read_exact(&mut status_line).await?;
-        std::io::Result::Ok(status_line.ends_with(b" 200"))
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await?;
+        std::io::Result::Ok(has_started(&response))
     };
     matches!(timeout(REQUEST_TIMEOUT, probe).await, Ok(Ok(true)))
+}
+
+fn has_started(response: &str) -> bool {
+    let Some((head, body)) = response.split_once("\r\n\r\n") else {
+        return false;
+    };
+    // The first line says only that the node isn't ready.
+    let reasons: Vec<&str> = body.lines().skip(1).collect();
+    head.split(' ').nth(1) == Some("200")
+        || matches!(reasons[..], [only] if only.starts_with(WRITES_ARE_REFUSED))
 }
 
 #[cfg(test)]
@@ -115,6 +127,19 @@ mod tests {
             groups: groups.iter().map(group).collect(),
             ..Default::default()
         }
+    }
+
+    #[test]
+    fn a_node_has_started_if_it_is_ready_or_only_lacks_room() {
+        let not_ready = "HTTP/1.0 503 Service Unavailable\r\n\r\nquorate is not ready:\n";
+        let is_full = format!("{not_ready}{WRITES_ARE_REFUSED}, because node 1 is full\n");
+        assert!(has_started("HTTP/1.0 200 OK\r\n\r\nquorate is ready.\n"));
+        assert!(has_started(&is_full));
+        assert!(!has_started(&format!(
+            "{is_full}the meta group to be up to date\n"
+        )));
+        assert!(!has_started(not_ready));
+        assert!(!has_started(""));
     }
 
     #[test]

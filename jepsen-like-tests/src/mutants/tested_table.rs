@@ -6,6 +6,11 @@ pub type Tested = (&'static str, &'static str, &'static str);
 /// Planted bugs that no scenario shows. The test may be any of the workspace; nodes that it starts have the bug too.
 pub const TESTED: &[Tested] = &[
     (
+        "tenants_share_no_total",
+        "node/alerts/ruler/src/pools/tests.rs",
+        "no_order_of_changes_exceeds_the_pool",
+    ),
+    (
         "lagging_quorum_admits",
         "node/cluster/src/groups/read_index.rs",
         "a_voter_that_lags_is_no_second_copy",

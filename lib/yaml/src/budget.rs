@@ -3,15 +3,22 @@
 //! The parser's own defaults refuse good files: many comments in a row, one anchor that is used often, a long list.
 //! What does harm is a small text that aliases multiply, so the limits here grow with the size of the text.
 
+use serde::de::IgnoredAny;
 use serde_saphyr::budget::BudgetBreach;
 use serde_saphyr::{Error, Options};
+
+use crate::error::SyntaxError;
 
 /// Values that any text may have once its aliases are replaced, however short it is.
 const BASE_VALUES: usize = 250_000;
 /// A text may have one more value for this many of its bytes. `- a` and a line break are as many.
 const BYTES_PER_VALUE: usize = 4;
-/// Bytes by which aliases may make the scalars of a text longer.
+/// Bytes by which aliases may make the scalars of a text longer. Texts that earlier releases have stored may need all of it.
 const ALIASED_BYTES: usize = 64 << 20;
+/// The same for any new text of a tenant, however short it is.
+const BASE_NEW_ALIASED_BYTES: usize = 2 << 20;
+/// Aliases may add this many more bytes for each byte of a new text.
+const NEW_ALIASED_BYTES_PER_BYTE: usize = 4;
 /// How deep lists and mappings may nest.
 const MAX_DEPTH: usize = 64;
 
@@ -19,8 +26,46 @@ fn max_values(text: &str) -> usize {
     BASE_VALUES + text.len() / BYTES_PER_VALUE
 }
 
+/// Refuses a new text of a tenant if its aliases add too much. It stops at that limit, so it comes before the text is parsed.
+/// Any other fault of the text is left to that.
+pub fn check_aliases(text: &str) -> Result<(), SyntaxError> {
+    if !text.contains('&') || !text.contains('*') {
+        return Ok(());
+    }
+    let aliased_bytes = ALIASED_BYTES.min(BASE_NEW_ALIASED_BYTES + NEW_ALIASED_BYTES_PER_BYTE * text.len());
+    let mut options = options_within(text, aliased_bytes);
+    options.duplicate_keys = serde_saphyr::DuplicateKeyPolicy::PassThrough;
+    let read = serde_saphyr::from_str_multiple_with_options::<IgnoredAny, Vec<_>>(text, options);
+    match read {
+        Err(error) if adds_too_much(&error) => Err(SyntaxError::of(&error, too_much_added(aliased_bytes))),
+        _ => Ok(()),
+    }
+}
+
+fn adds_too_much(error: &Error) -> bool {
+    match error.without_snippet() {
+        Error::AliasError { error, .. } => adds_too_much(error),
+        Error::Budget { breach, .. } => matches!(
+            breach,
+            BudgetBreach::ScalarBytes { .. } | BudgetBreach::RecordedAnchorBytes { .. }
+        ),
+        _ => false,
+    }
+}
+
+fn too_much_added(aliased_bytes: usize) -> String {
+    format!(
+        "aliases add more than {} MiB of text to the file; use fewer aliases",
+        aliased_bytes >> 20
+    )
+}
+
 /// The parser's options for `text`.
 pub(crate) fn options(text: &str) -> Options {
+    options_within(text, ALIASED_BYTES)
+}
+
+fn options_within(text: &str, aliased_bytes: usize) -> Options {
     let values = max_values(text);
     // A list or a mapping is two events, and so is a document.
     let events = 4 * values;
@@ -35,8 +80,8 @@ pub(crate) fn options(text: &str) -> Options {
             max_documents: values,
             max_events: events,
             max_recorded_anchor_events: events,
-            max_total_scalar_bytes: ALIASED_BYTES + text.len(),
-            max_recorded_anchor_bytes: ALIASED_BYTES + text.len(),
+            max_total_scalar_bytes: aliased_bytes + text.len(),
+            max_recorded_anchor_bytes: aliased_bytes + text.len(),
             max_depth: MAX_DEPTH,
             enforce_alias_anchor_ratio: false,
         },
@@ -54,15 +99,14 @@ pub(crate) fn exceeded(error: &Error, text: &str) -> Option<String> {
             max_values(text)
         )
     };
+    if adds_too_much(error) {
+        return Some(too_much_added(ALIASED_BYTES));
+    }
     match error.without_snippet() {
         Error::AliasError { error, .. } => exceeded(error, text),
         Error::Budget { breach, .. } => match breach {
             BudgetBreach::SequenceUnbalanced => None,
             BudgetBreach::Depth { .. } => Some(too_deep()),
-            BudgetBreach::ScalarBytes { .. } | BudgetBreach::RecordedAnchorBytes { .. } => Some(format!(
-                "aliases add more than {} MiB of text to the file; use fewer aliases",
-                ALIASED_BYTES >> 20
-            )),
             _ => Some(too_many()),
         },
         Error::AliasReplayLimitExceeded { .. } | Error::AliasReplayCounterOverflow { .. } => Some(too_many()),
@@ -92,6 +136,24 @@ mod tests {
             let root = Node::parse(&text).unwrap();
             assert!(matches!(root.value, Value::Mapping(_) | Value::Sequence(_)));
         }
+    }
+
+    #[test]
+    fn aliases_add_only_a_small_multiple_of_a_new_text() {
+        let repeated = |count| {
+            format!(
+                "- &same {{text: {}}}\n{}",
+                "x".repeat(100_000),
+                "- *same\n".repeat(count)
+            )
+        };
+        assert_eq!(check_aliases(&repeated(24)), Ok(()));
+        let error = check_aliases(&repeated(26)).unwrap_err();
+        assert!(error.message.contains("aliases add more than 2 MiB"), "{error:?}");
+        // A stored text is still read.
+        let root = Node::parse(&repeated(100)).unwrap();
+        assert!((10_100_000..10_200_000).contains(&root.memory_bytes()));
+        assert_eq!(check_aliases("a: &x [*y"), Ok(()));
     }
 
     #[test]

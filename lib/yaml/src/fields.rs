@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, HashSet};
 use std::fmt;
 
+use crate::error::SyntaxError;
 use crate::{Key, Node, Value};
 
 /// An error or a warning, with its position in a document.
@@ -56,18 +57,22 @@ impl Diagnostics {
 
     /// Parses `text` and passes it to `read`. Fails with all diagnostics, sorted by position.
     pub fn gather<T>(text: &str, read: impl FnOnce(&Node, &Diagnostics) -> T) -> Result<T, Vec<Diagnostic>> {
-        let root = Node::parse(text).map_err(|error| {
-            vec![Diagnostic {
-                line: error.line,
-                column: error.column,
-                what: error.message,
-            }]
-        })?;
+        let root = Node::parse(text).map_err(|error| vec![error.into()])?;
         let diagnostics = Diagnostics::default();
         let value = read(&root, &diagnostics);
         let mut all = diagnostics.0.into_inner();
         all.sort();
         if all.is_empty() { Ok(value) } else { Err(all) }
+    }
+}
+
+impl From<SyntaxError> for Diagnostic {
+    fn from(error: SyntaxError) -> Diagnostic {
+        Diagnostic {
+            line: error.line,
+            column: error.column,
+            what: error.message,
+        }
     }
 }
 

@@ -10,6 +10,7 @@ mod repair;
 mod typed;
 mod write;
 
+pub use budget::check_aliases;
 pub use error::SyntaxError;
 pub use fields::{Diagnostic, Diagnostics, Fields};
 pub use node::{Key, MAX_FILE_BYTES, Node, Value, line_beyond_defaults};

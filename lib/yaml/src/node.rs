@@ -135,6 +135,20 @@ impl Node {
         }
     }
 
+    /// About the memory of this value, in which each alias is replaced.
+    pub fn memory_bytes(&self) -> usize {
+        let content_bytes = match &self.value {
+            Value::Null => 0,
+            Value::Scalar(text) => text.len(),
+            Value::Sequence(items) => items.iter().map(Node::memory_bytes).sum(),
+            Value::Mapping(entries) => {
+                let bytes_of = |(key, value): &(Key, Node)| key.name.len() + value.memory_bytes();
+                entries.iter().map(bytes_of).sum()
+            }
+        };
+        size_of::<Node>() + content_bytes
+    }
+
     /// A scalar as it was written, without quotes.
     pub fn text(&self) -> Option<&str> {
         self.written.as_deref().or(self.scalar())

@@ -1,10 +1,9 @@
-//! Conditions under which a node must not lead or take writes: a disk that is full or hangs, a clock
-//! that is off, a cluster that it has bootstrapped by mistake.
+//! Conditions under which a node must not lead or take writes: a disk that hangs, a clock
+//! that is off, a lack of [room](crate::room), a cluster that it has bootstrapped by mistake.
 
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -13,47 +12,33 @@ use parking_lot::Mutex;
 use quorate_api::ApiError;
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
-use quorate_raft_log::GroupId;
 use quorate_replica::RaftLog;
 use quorate_runtime::{Clock, next_tick};
 use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
 
 use super::clock_anchor::{ClockAnchor, Comparison, MAX_CLOCK_SKEW_MS, Reading};
 use super::hello::hello;
 use super::identity::Identity;
 use super::incarnations::{Incarnations, StartError};
 use super::peers::Peers;
-use crate::groups::replicas::Replicas;
-use crate::memory::MemoryBudget;
+use crate::room::Room;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A peer that has responded within this time, between two probes, gets Raft's heartbeats.
 const IN_TOUCH: Duration = Duration::from_millis(500);
 /// The shortest time between two probes.
 const MIN_PAUSE: Duration = Duration::from_millis(50);
-/// After the disk fell below its reserve, a node still takes this many bytes of commands until space is free again:
-/// those that were on their way. If they were left out, they would block the entry with which a new leader's term
-/// begins, and then `linearizable` reads.
-const DRAIN_BYTES: u64 = 4 << 20;
 
 /// Why this node takes no writes at the moment, if so.
 pub struct Gate {
     clock: Arc<dyn Clock>,
     anchor: ClockAnchor,
-    disk_low: AtomicBool,
-    /// Free disk space beyond the reserve, in bytes; `None` until it is read.
-    disk_headroom_bytes: Mutex<Option<u64>>,
-    /// Bytes of commands taken since `disk_low` is set.
-    drained: AtomicU64,
+    room: Arc<Room>,
     skew_ms: AtomicI64,
     stopping: AtomicBool,
     /// See [`Gate::second_cluster`].
     second_cluster: OnceLock<Mutex<Option<String>>>,
     log_stalled: OnceLock<watch::Receiver<bool>>,
-    memory: OnceLock<Arc<MemoryBudget>>,
-    /// The groups that take entries below the reserve.
-    reserve_users: OnceLock<Vec<RangeInclusive<GroupId>>>,
 }
 
 impl Gate {
@@ -62,28 +47,22 @@ impl Gate {
         Gate {
             clock,
             anchor: ClockAnchor::default(),
-            disk_low: AtomicBool::new(false),
-            disk_headroom_bytes: Mutex::new(None),
-            drained: AtomicU64::new(0),
+            room: Arc::default(),
             skew_ms: AtomicI64::new(0),
             stopping: AtomicBool::new(false),
             second_cluster: OnceLock::new(),
             log_stalled: OnceLock::new(),
-            memory: OnceLock::new(),
-            reserve_users: OnceLock::new(),
         }
     }
 
-    /// `Err` when a write must not be proposed here.
-    pub fn check(&self) -> Result<(), ApiError> {
-        self.stamp().map(drop)
+    /// Decides for which data there is room.
+    pub fn room(&self) -> &Arc<Room> {
+        &self.room
     }
 
-    /// `Err` when no more samples must be taken here. Unlike [`Gate::check`], memory counts as well: it is no
-    /// reason to lead nothing, because followers hold the same samples.
-    pub fn admit(&self) -> Result<(), ApiError> {
-        self.memory.get().map_or(Ok(()), |memory| memory.check())?;
-        self.check()
+    /// Whether this node should lead groups.
+    pub fn is_fit(&self) -> bool {
+        self.stamp().is_ok() && !self.room.is_exhausted()
     }
 
     /// Counts as one round of [`probe_peers`] in which all clocks agree. It is for tests whose nodes share a clock.
@@ -96,14 +75,9 @@ impl Gate {
         self.anchor.compared(self.read_clock(), all);
     }
 
-    /// From now on [`Gate::admit`] refuses while `memory` does.
-    pub fn follow_memory(&self, memory: Arc<MemoryBudget>) {
-        // Set once: a node has one budget.
-        let _ = self.memory.set(memory);
-    }
-
     /// The time for an entry that is proposed now, in ms since the Unix epoch. It is the reading that was
-    /// checked: another one could have jumped.
+    /// checked: another one could have jumped. A lack of [room](Gate::room) is no reason to refuse it, because deletions and
+    /// expiry need the time too (FUL-1).
     pub fn stamp(&self) -> Result<i64, ApiError> {
         let refuse = |code, what: String| Err(ApiError::new(code, what));
         if self.stopping.load(Ordering::Relaxed) {
@@ -121,11 +95,8 @@ impl Gate {
                 "the disk of this node does not answer; retry elsewhere".into(),
             );
         }
-        if self.disk_low() {
-            return refuse(
-                ErrorCode::DiskReserve,
-                "free disk space is below disk_reserve_bytes; free some or add a node".into(),
-            );
+        if mutant!("full_disk_refuses_stamps") && self.room.disk().is_below_reserve() {
+            return refuse(ErrorCode::DiskReserve, "the disk is full".into());
         }
         let reading = self.read_clock();
         match self.anchor.distrusts(reading) {
@@ -192,52 +163,6 @@ impl Gate {
         self.log_stalled.get().is_some_and(|stalled| *stalled.borrow())
     }
 
-    /// Whether free disk space is below the reserve.
-    pub fn disk_low(&self) -> bool {
-        self.disk_low.load(Ordering::Relaxed)
-    }
-
-    /// How many bytes can be written before the reserve is reached; `None` while that is unknown.
-    pub fn disk_headroom_bytes(&self) -> Option<u64> {
-        *self.disk_headroom_bytes.lock()
-    }
-
-    /// From now on [`Gate::room_in`] exempts the kinds that may use the disk's reserve.
-    pub fn follow_kinds(&self, replicas: &Replicas) {
-        let specs = replicas.kinds().iter().map(|kind| kind.spec());
-        let users = specs
-            .filter(|spec| spec.uses_disk_reserve)
-            .map(|spec| spec.ids.clone());
-        // Set once: the kinds of a node never change.
-        let _ = self.reserve_users.set(users.collect());
-    }
-
-    /// Whether this node may write commands of this size that the leader of `group` has sent.
-    pub fn room_in(&self, group: GroupId, bytes: usize) -> bool {
-        let mut users = self.reserve_users.get().into_iter().flatten();
-        users.any(|ids| ids.contains(&group)) || self.room_for(bytes)
-    }
-
-    /// Below the reserve, only [`DRAIN_BYTES`] more are taken.
-    fn room_for(&self, bytes: usize) -> bool {
-        let more =
-            |drained: u64| Some(drained.saturating_add(bytes as u64)).filter(|sum| *sum <= DRAIN_BYTES);
-        !self.disk_low()
-            || self
-                .drained
-                .fetch_update(Ordering::Relaxed, Ordering::Relaxed, more)
-                .is_ok()
-    }
-
-    /// Sets whether free disk space is below the reserve. Returns true if this changed.
-    fn set_disk_low(&self, low: bool) -> bool {
-        let crossed = self.disk_low.swap(low, Ordering::Relaxed) != low;
-        if crossed {
-            self.drained.store(0, Ordering::Relaxed);
-        }
-        crossed
-    }
-
     /// How far this clock is ahead of the median of the clocks of the meta group's voters.
     pub fn skew_ms(&self) -> i64 {
         self.skew_ms.load(Ordering::Relaxed)
@@ -256,27 +181,6 @@ impl Clock for Gate {
 
     fn is_trusted(&self) -> bool {
         self.anchor.distrusts(self.read_clock()).is_none()
-    }
-}
-
-/// Monitors free space under `dir` until cancelled.
-pub async fn monitor_disk(gate: Arc<Gate>, dir: PathBuf, reserve_bytes: u64, stop: CancellationToken) {
-    loop {
-        match rustix::fs::statvfs(&dir) {
-            Ok(stat) => {
-                let free = stat.f_bavail.saturating_mul(stat.f_frsize);
-                *gate.disk_headroom_bytes.lock() = Some(free.saturating_sub(reserve_bytes));
-                let low = free < reserve_bytes;
-                if gate.set_disk_low(low) {
-                    tracing::warn!(free, reserve_bytes, low, "free disk space crossed the reserve");
-                }
-            }
-            Err(e) => tracing::warn!(error = %e, dir = %dir.display(), "can't tell the free disk space"),
-        }
-        tokio::select! {
-            () = stop.cancelled() => return,
-            () = next_tick(CHECK_INTERVAL) => {}
-        }
     }
 }
 
@@ -303,9 +207,11 @@ async fn keep_probing(
     let mut last_batches = 0;
     loop {
         gate.follow_claim(&peers, incarnations.yield_file(&identity.member_of()));
-        // The probes carry it to the peers.
-        let is_fit = gate.check().is_ok();
+        // The probes carry both to the peers.
+        let is_fit = gate.is_fit();
+        let shortage = gate.room.own_shortage();
         peers.set_fit(is_fit);
+        peers.note_shortage(peers.own(), shortage);
         // The clock is read once, before the probes: it could jump while they are under way.
         let reading = gate.read_clock();
         let calls = peers.greeted().into_iter().map(|node| {
@@ -346,7 +252,8 @@ async fn keep_probing(
                 |node: &u64| responses.contains_key(node) && peers.responded_within(*node, IN_TOUCH);
             let is_idle = was_idle && log.get().is_some_and(|log| log.stats().batches == batches);
             let is_idle = is_idle && peers.connectivity().is_settled();
-            if is_idle && is_fit && gate.check().is_ok() && peers.greeted().iter().all(is_in_touch) {
+            let has_news = !is_fit || !gate.is_fit() || gate.room.own_shortage() != shortage;
+            if is_idle && !has_news && peers.greeted().iter().all(is_in_touch) {
                 next_tick(CHECK_INTERVAL).await;
             }
         };
@@ -441,7 +348,7 @@ mod tests {
         let (found, _) = compare_clocks(&clocks_that_count(&peers), &BTreeMap::from([(1, 0)]));
         let gate = Gate::new(Arc::new(SetClock(AtomicI64::new(1_700_000_000_000))));
         gate.anchor.compared(gate.read_clock(), found);
-        assert_eq!(gate.check().map_err(|error| error.message), Ok(()));
+        assert!(gate.is_fit());
     }
 
     struct SetClock(AtomicI64);
@@ -457,7 +364,7 @@ mod tests {
         let clock = Arc::new(SetClock(AtomicI64::new(1_700_000_000_000)));
         let gate = Gate::new(clock.clone());
         // Not compared yet.
-        assert_eq!(gate.check().unwrap_err().code, ErrorCode::ClockSkew);
+        assert_eq!(gate.stamp().unwrap_err().code, ErrorCode::ClockSkew);
         let alone = Comparison {
             nodes: 1,
             answered: 1,
@@ -468,20 +375,12 @@ mod tests {
         clock.0.fetch_add(365 * 86_400_000, Ordering::Relaxed);
         assert_eq!(gate.stamp().unwrap_err().code, ErrorCode::ClockSkew);
         let (stalled, receiver) = watch::channel(false);
-        assert!(gate.room_for(usize::MAX));
-        gate.set_disk_low(true);
-        assert!(gate.room_for(0) && gate.room_for(3 << 20));
-        assert!(
-            !gate.room_for(2 << 20) && gate.room_for(0),
-            "no more than was on its way"
-        );
         gate.follow_log(receiver);
-        assert_eq!(gate.check().unwrap_err().code, ErrorCode::DiskReserve);
         stalled.send_replace(true);
-        assert_eq!(gate.check().unwrap_err().code, ErrorCode::DiskStalled);
+        assert_eq!(gate.stamp().unwrap_err().code, ErrorCode::DiskStalled);
         stalled.send_replace(false);
-        assert_eq!(gate.check().unwrap_err().code, ErrorCode::DiskReserve);
+        assert_eq!(gate.stamp().unwrap_err().code, ErrorCode::ClockSkew);
         gate.stop();
-        assert_eq!(gate.check().unwrap_err().code, ErrorCode::ShuttingDown);
+        assert_eq!(gate.stamp().unwrap_err().code, ErrorCode::ShuttingDown);
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_proto::NODE_ID_HEADER;
+use quorate_proto::internal::Shortage;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{HelloRequest, HelloResponse, NodeAddress};
 use tonic::metadata::MetadataMap;
@@ -13,6 +14,7 @@ use super::connectivity::SUSPECT_AFTER;
 use super::level;
 use super::member_list::MemberList;
 use super::peers::{Peers, Purpose, now, response_within};
+use super::room::{shortage_from_proto, shortage_to_proto};
 
 /// The time for a call that a peer responds without its disk.
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -43,6 +45,7 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
         start_count: own.start_count,
         missing: peers.missing(),
         connectivity: Some(peers.own_report()),
+        shortage: shortage_to_proto(peers.shortage(peers.own())),
     };
     let (began, mut client) = (now(), PeerClient::new(channel));
     let mut call = std::pin::pin!(response_within(
@@ -80,6 +83,8 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
     if is_of_cluster {
         peers.note_response(node, began);
         peers.note_led(node, reply.led.clone());
+        peers.note_stalled(node, &reply.stalled);
+        note_shortage(peers, node, reply.shortage());
         peers.note_report(node, reply.connectivity.as_ref());
         peers.note_setup(node, reply.local_setup.clone().into_iter().collect());
         for address in &reply.addresses {
@@ -109,6 +114,7 @@ pub fn note_greeting(peers: &Peers, request: &HelloRequest, metadata: &MetadataM
     }
     if let Ok(node) = peers.caller(metadata) {
         peers.note_leaving(node, request.leaving);
+        note_shortage(peers, node, request.shortage());
         peers.note_report(node, request.connectivity.as_ref());
     }
 }
@@ -128,7 +134,14 @@ pub fn serve_hello(binding: &Binding, peers: &Peers, request: &HelloRequest, now
         local_setup: peers.own_setup().into_iter().collect(),
         connectivity: Some(peers.own_report()),
         led: peers.own_led(),
+        stalled: peers.own_stalled(),
+        shortage: shortage_to_proto(peers.shortage(peers.own())),
         bootstrap: (binding.identity().is_none()).then(|| binding.bootstrap_terms(peers.claim().is_some())),
         ..binding.hello(request, now_ms)
     }
+}
+
+fn note_shortage(peers: &Peers, node: u64, reported: Shortage) {
+    peers.note_reports_shortages(node, reported != Shortage::Unspecified);
+    peers.note_shortage(node, shortage_from_proto(reported));
 }

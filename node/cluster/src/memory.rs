@@ -1,13 +1,11 @@
-//! The memory budget of a node: above it writes are refused, before the machine swaps or the kernel ends
-//! the process. The memory of queries has limits of its own and is not held against writes.
+//! The memory budget of a node: above it the node has no [room](crate::room) for writes, before the machine swaps or the
+//! kernel ends the process. The memory of queries has limits of its own and is not held against writes.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use quorate_api::ApiError;
-use quorate_proto::ErrorCode;
 use quorate_runtime::next_tick;
 use tokio_util::sync::CancellationToken;
 
@@ -21,6 +19,9 @@ const AMPLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const AMPLE_BYTES: u64 = 2 << 30;
 /// Writes are taken again below this share of the budget, so that a node does not flap.
 const RESUME_PERCENT: u64 = 90;
+/// Above this share, a node doesn't even store the writes that other nodes have room for. With the memory of queries, that
+/// is still less than twice the budget, which is the machine's memory by default.
+const EXHAUSTED_PERCENT: u64 = 125;
 /// From this share on, shards are flushed before their time.
 const RELIEVE_PERCENT: u64 = 80;
 /// Shortest time between two returns of freed memory to the kernel. Each one walks over the whole heap.
@@ -42,8 +43,6 @@ const QUERY_OVERHEAD: u64 = 2;
 const BUDGET_PER_KEPT_BYTE: u64 = 256;
 /// With less, the buffers of ordinary writes and queries would be mapped anew each time.
 const KEPT_BYTES: (u64, u64) = (4 << 20, 16 << 20);
-/// How long senders are asked to wait.
-const RETRY_AFTER_MS: u64 = 2_000;
 /// The smallest budget with which a node works.
 const MIN_BYTES: u64 = 64 << 20;
 
@@ -53,6 +52,7 @@ pub struct MemoryBudget {
     budget: u64,
     resident: AtomicU64,
     shedding: AtomicBool,
+    exhausted: AtomicBool,
     /// What queries account for now.
     queries: AtomicU64,
     /// The peak of that since freed memory was last returned to the kernel.
@@ -73,6 +73,7 @@ impl MemoryBudget {
             budget,
             resident: AtomicU64::new(0),
             shedding: AtomicBool::new(false),
+            exhausted: AtomicBool::new(false),
             queries: AtomicU64::new(0),
             queries_peak: AtomicU64::new(0),
             queries_freed: AtomicU64::new(0),
@@ -134,7 +135,7 @@ impl MemoryBudget {
         trim();
     }
 
-    /// Whether writes are refused.
+    /// Whether the node has no room for writes.
     pub fn sheds(&self) -> bool {
         self.shedding.load(Ordering::Relaxed)
     }
@@ -144,23 +145,22 @@ impl MemoryBudget {
         self.resident_without_queries() >= self.budget / 100 * RELIEVE_PERCENT
     }
 
-    /// [`ErrorCode::Overloaded`] while writes are refused.
-    pub fn check(&self) -> Result<(), ApiError> {
-        if !self.sheds() {
-            return Ok(());
-        }
-        let what = format!(
-            "this node uses {} MiB of its memory budget of {} MiB (memory.budget_bytes); retry later or elsewhere",
-            self.resident() >> 20,
-            self.budget >> 20
-        );
-        Err(ApiError::new(ErrorCode::Overloaded, what).retry_after(RETRY_AFTER_MS))
+    /// Whether the node has been so far above its budget that it stops following its leaders, and is still above it.
+    pub(crate) fn is_exhausted(&self) -> bool {
+        self.exhausted.load(Ordering::Relaxed)
     }
 
     /// Records a reading, and returns whether shedding began or ended with it.
-    fn note(&self, resident: u64) -> bool {
+    pub(crate) fn note(&self, resident: u64) -> bool {
         self.resident.store(resident, Ordering::Relaxed);
         let resident = self.resident_without_queries();
+        let exhausted_above = if self.is_exhausted() {
+            self.budget
+        } else {
+            self.budget / 100 * EXHAUSTED_PERCENT
+        };
+        self.exhausted
+            .store(resident > exhausted_above, Ordering::Relaxed);
         let shed = if !self.sheds() {
             resident > self.budget
         } else {
@@ -265,11 +265,8 @@ mod tests {
         ] {
             memory.note(resident);
             assert_eq!(memory.sheds(), sheds, "{resident}");
-            assert_eq!(memory.check().is_err(), sheds);
+            assert_eq!(memory.is_exhausted(), resident > 1_250_000);
         }
-        let error = memory.check().unwrap_err();
-        assert_eq!(error.code, ErrorCode::Overloaded);
-        assert!(error.message.contains("memory.budget_bytes"), "{error}");
     }
 
     #[test]

@@ -111,6 +111,10 @@ impl ReplicaState for OpenShard {
         async move { flushing.await.map_err(io::Error::other) }.boxed()
     }
 
+    fn flush_bytes(&self) -> u64 {
+        self.replica.flush_bytes()
+    }
+
     fn close(&self) -> InUse {
         self.kind.shards.remove(self.replica.id(), self.replica.replica());
         let shard = self.replica.storage().clone();

@@ -206,6 +206,7 @@ impl Node {
             log: log.clone(),
             replicas: replicas.clone(),
             view: view.clone(),
+            room: Arc::default(),
             config: GroupConfig::default(),
         };
         let supervisor = Supervisor::new(SupervisorContext {

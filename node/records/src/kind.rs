@@ -190,6 +190,11 @@ impl ReplicaState for OpenReplica {
         })
     }
 
+    fn flush_bytes(&self) -> u64 {
+        // Records take about as much on disk as packed in the head, and their index comes on top.
+        2 * self.0.store.stats().head_bytes
+    }
+
     fn close(&self) -> InUse {
         InUse::while_shared(&self.0.store)
     }

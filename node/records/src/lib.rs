@@ -5,7 +5,10 @@
 //! time, and a read runs at one replica of each group that it concerns.
 
 mod admission;
+mod disk_limit;
+mod disk_refusals;
 mod erasure;
+mod fills;
 mod growth;
 mod kind;
 mod lease;

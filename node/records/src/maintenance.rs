@@ -1,5 +1,6 @@
 //! Background work on the replicas of record groups: flushes, compactions, and the cuts of retention.
 
+use std::cell::Cell;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -14,11 +15,11 @@ use quorate_runtime::{at_low_priority, next_tick};
 use quorate_series::MAX_CLOCK_LAG_MS;
 use tokio_util::sync::CancellationToken;
 
+use crate::disk_limit::{self, max_group_bytes};
 use crate::erasure::{self, NodeLogs};
-use crate::growth::borrowed_bytes;
+use crate::fills::MIN_BLOCKS;
 use crate::kind::log_bytes;
 use crate::node::Node;
-use crate::spec::SignalSpec;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const RETENTION_INTERVAL: Duration = Duration::from_secs(10);
@@ -26,10 +27,6 @@ const RETENTION_INTERVAL: Duration = Duration::from_secs(10);
 const MIN_HEAD_BYTES: u64 = 1 << 20;
 /// A failed compaction would fail again at once.
 const COMPACTION_BACKOFF: Duration = Duration::from_secs(60);
-/// By default, the records of all signals may take this part of the disk.
-const DISK_PER_RECORD_BYTE: u64 = 4;
-/// The disk limit deletes whole blocks, so a group has at least this many when it is full.
-const MIN_BLOCKS: u64 = 8;
 const MAX_BLOCK_BYTES: u64 = 256 << 20;
 /// A flush may decode records in this part of the memory that the budget has left.
 const SPARE_PER_SORT_BYTE: u64 = 4;
@@ -89,6 +86,7 @@ fn first_flush_bytes(node: &Node, group: GroupId) -> u64 {
 
 async fn flush(node: &Node) {
     let (config, memory) = (&node.services.config.flush, &node.services.memory);
+    let disk = node.services.gate.room().disk();
     let mut flushed: HashMap<ReplicaId, Flushed> = HashMap::new();
     loop {
         next_tick(CHECK_INTERVAL).await;
@@ -107,10 +105,14 @@ async fn flush(node: &Node) {
             } else {
                 first_flush_bytes(node, replica.id())
             };
-            if last.purged_at.elapsed() >= config.interval || log_bytes(&replica) >= config.log_bytes.0 {
-                replica.flush().await;
-                *last = Flushed::now();
-            } else if store.stats().plain_head_bytes >= max_bytes || store.awaits_flush() {
+            let max_log_bytes = config.log_bytes.0.min(disk.max_log_bytes());
+            if last.purged_at.elapsed() >= config.interval || log_bytes(&replica) >= max_log_bytes {
+                if replica.flush().await.is_ok() {
+                    *last = Flushed::now();
+                }
+            } else if (store.stats().plain_head_bytes >= max_bytes || store.awaits_flush())
+                && let Ok(_claim) = replica.claim_flush()
+            {
                 // A flush for any other reason empties all heads at once.
                 last.is_staggered = !memory.is_tight() && !store.awaits_flush();
                 // The log is kept, or a follower that is away for a moment would need a snapshot.
@@ -144,8 +146,20 @@ async fn compact(node: &Node) {
                 continue;
             }
             store.set_max_block_bytes(block_bytes.min(MAX_BLOCK_BYTES));
-            let stop = move || stopping.is_cancelled() || replica.is_closed();
-            let compacted = run_in_lane(Lane::Low, move || store.compact(&stop));
+            let room = node.services.gate.room().clone();
+            let floor_bytes = room.disk().compaction_floor_bytes();
+            let compacted = run_in_lane(Lane::Low, move || {
+                // The journal must still be able to write.
+                let has_filled_disk = Cell::new(false);
+                let stop = || {
+                    has_filled_disk.set(room.disk().has_less_than(floor_bytes));
+                    has_filled_disk.get() || stopping.is_cancelled() || replica.is_closed()
+                };
+                match store.compact(&stop) {
+                    Ok(false) if has_filled_disk.get() => Err("it needs more free disk space".to_owned()),
+                    compacted => compacted.map_err(|error| error.to_string()),
+                }
+            });
             if let Ok(Err(error)) = compacted.await {
                 tracing::error!(group, %error, "a compaction of {} has failed; it is tried again in a minute", node.records());
                 node.metrics.compaction_failures.inc();
@@ -153,32 +167,6 @@ async fn compact(node: &Node) {
             }
         }
     }
-}
-
-/// The disk space of one group: its share on the node that holds the most groups. Signals without a limit of their
-/// own share one with all others.
-pub(crate) fn max_group_bytes(node: &Node) -> u64 {
-    let config = &node.services.config;
-    let of_disk = || {
-        let disk = rustix::fs::statvfs(&config.data_dir);
-        // The disk monitor reports the error.
-        disk.map_or(u64::MAX, |disk| {
-            disk.f_blocks.saturating_mul(disk.f_frsize) / DISK_PER_RECORD_BYTE
-        })
-    };
-    let given = Some(node.config().max_disk_bytes).filter(|bytes| *bytes > 0);
-    let mut sharing = node.record_groups();
-    sharing.retain(|group| given.is_none() || node.spec.groups.contains(group));
-    let mut held: HashMap<u64, u64> = HashMap::new();
-    if let Some(view) = node.services.view.get() {
-        for info in sharing.iter().filter_map(|group| view.groups.get(group)) {
-            info.replicas
-                .iter()
-                .for_each(|voter| *held.entry(voter.node).or_default() += 1);
-        }
-    }
-    let share_bytes = given.unwrap_or_else(of_disk) / held.into_values().max().unwrap_or(1);
-    share_bytes.saturating_add(borrowed_bytes(node, share_bytes))
 }
 
 async fn expire(node: &Node) {
@@ -190,7 +178,7 @@ async fn expire(node: &Node) {
             aged_at = Instant::now();
         }
         for (replica, store) in node.stores().into_iter().filter(|(replica, _)| replica.leads()) {
-            let mut cut = cut_by_bytes(node, (&replica, &store), max_group_bytes(node)).await;
+            let mut cut = disk_limit::enforce(node, &replica, &store).await;
             if checks_age && cut.is_ok() {
                 cut = cut_by_age(node, &replica, &store).await;
             }
@@ -199,41 +187,6 @@ async fn expire(node: &Node) {
             }
         }
     }
-}
-
-async fn cut_by_bytes(
-    node: &Node,
-    (replica, store): (&Replica, &Store),
-    max_bytes: u64,
-) -> Result<(), ApiError> {
-    let Some(through_index) = store.watermark_for_bytes(max_bytes) else {
-        return Ok(());
-    };
-    // Archived records are older, but deleting them would free no disk space.
-    let cut = if store.uses_archive() {
-        Command::Evict(through_index)
-    } else {
-        Command::Watermark {
-            tenant: None,
-            through_index,
-        }
-    };
-    node.propose(replica, &cut).await?;
-    if node.metrics.disk_limit_cuts.inc() == 0 {
-        let SignalSpec {
-            record,
-            disk_key,
-            retention,
-            ..
-        } = node.spec;
-        tracing::warn!(
-            "{} have reached {disk_key}, so the oldest ones on the nodes' disks are deleted before {} ends; \
-             quorate_{record}_disk_limit_deletions_total counts this from now on",
-            node.records(),
-            retention.name
-        );
-    }
-    Ok(())
 }
 
 async fn cut_by_age(node: &Node, replica: &Replica, store: &Store) -> Result<(), ApiError> {

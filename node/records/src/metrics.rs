@@ -11,6 +11,7 @@ pub(crate) struct GroupMetrics {
     pub(crate) stored: Gauge,
     pub(crate) disk_bytes: Gauge,
     pub(crate) disk_limit_cuts: Counter,
+    pub(crate) disk_limit_refusals: Counter,
     pub(crate) compaction_failures: Counter,
     pub(crate) read_failures: Counter,
 }
@@ -36,6 +37,11 @@ impl GroupMetrics {
                 format!("quorate_{record}_disk_limit_deletions"),
                 format!("Times that this node deleted the oldest {records} because of {disk_key}"),
                 &metrics.disk_limit_cuts,
+            ),
+            (
+                format!("quorate_{record}_disk_limit_refusals"),
+                format!("Times that this node refused {records} because of {disk_key}"),
+                &metrics.disk_limit_refusals,
             ),
             (
                 format!("quorate_{record}_compaction_failures"),

@@ -17,6 +17,7 @@ use quorate_routing::Router;
 use quorate_runtime::Bound;
 use tokio::sync::Mutex;
 
+use crate::fills::Fills;
 use crate::kind::store_of;
 use crate::lease::Lease;
 use crate::metrics::GroupMetrics;
@@ -58,6 +59,7 @@ pub(crate) struct Node {
     pub(crate) services: NodeServices,
     pub(crate) metrics: GroupMetrics,
     pub(crate) lease: Lease,
+    pub(crate) fills: Fills,
 }
 
 /// A group's records in memory are flushed at this size, whatever the budget.

@@ -28,6 +28,8 @@ use crate::signal::GroupSignal;
 
 /// A replica that hasn't caught up after this time gives way to another.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
+/// The same on a node that has no room for the entries that the replica lacks.
+const EXHAUSTED_TIMEOUT: Duration = Duration::from_millis(50);
 /// A search gets this share of the time that is left, so that what it has found can still be sent.
 const SEARCH_SHARE: f64 = 0.8;
 /// A read that still waits for the archive after this share fails, so that the client gets the reason and not a timeout.
@@ -222,8 +224,13 @@ impl Reads {
             let named = |error: ApiError| {
                 ApiError::new(error.code, format!("{}: {}", replica.describe(), error.message))
             };
+            let catch_up_timeout = if services.gate.room().follows(group) {
+                CATCH_UP_TIMEOUT
+            } else {
+                EXHAUSTED_TIMEOUT
+            };
             replica
-                .catch_up(CATCH_UP_TIMEOUT.min(timeout))
+                .catch_up(catch_up_timeout.min(timeout))
                 .await
                 .map_err(named)?;
         }
@@ -280,7 +287,6 @@ impl Reads {
     ) -> Result<S::Response, ApiError> {
         let (services, stop_at) = (&self.node.services, attempt.after(SEARCH_SHARE));
         let (store, read) = (attempt.store.clone(), attempt.read.clone());
-        services.memory.check()?;
         let canceled = CancellationToken::new();
         let _cancels_when_dropped = canceled.clone().drop_guard();
         let stop = Arc::new(move || canceled.is_cancelled() || Instant::now() >= stop_at);

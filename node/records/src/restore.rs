@@ -17,8 +17,9 @@ use quorate_raft_log::{GroupId, Lane, run_in_lane};
 use quorate_records::encode_message;
 use quorate_runtime::off_worker_at_low_priority;
 
+use crate::disk_limit::max_group_bytes;
+use crate::disk_refusals;
 use crate::kind::store_of;
-use crate::maintenance::max_group_bytes;
 use crate::message::{Call, Purpose, Request, Restore};
 use crate::node::{blocking, stopping};
 use crate::placement::Placement;
@@ -145,13 +146,14 @@ impl Restorer {
             )
         })?;
         let stats = store.stats();
-        let search = move || S::missing(&store, &restore.tenant, &restore.records.0);
+        let searched = store.clone();
+        let search = move || S::missing(&searched, &restore.tenant, &restore.records.0);
         let found = run_search(purpose, search).await?;
         let (added, part) = found.map_err(|error| read_error(S::SPEC.signal, &error))?;
         if added > 0 && purpose.stores() {
-            let max_bytes = max_group_bytes(node);
-            if !purpose.is_live()
-                && stats.disk_bytes + stats.head_bytes + part.len() as u64 > max_bytes
+            if purpose.is_live() {
+                disk_refusals::admit(node, &replica, &store, &part)?;
+            } else if stats.disk_bytes + stats.head_bytes + part.len() as u64 > max_group_bytes(node)
                 && !mutant!("restore_evicts_spans")
             {
                 let what = format!(

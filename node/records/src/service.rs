@@ -16,6 +16,7 @@ use quorate_raft_log::GroupId;
 use quorate_records::{Checkpoint, Command};
 
 use crate::erasure::{self, NodeLogs};
+use crate::fills::Fills;
 use crate::growth;
 use crate::lease::Lease;
 use crate::maintenance;
@@ -45,6 +46,7 @@ impl<S: GroupSignal> RecordGroups<S> {
             services,
             metrics: GroupMetrics::new(S::SPEC, metrics),
             lease: Lease::default(),
+            fills: Fills::default(),
         });
         RecordGroups {
             writer: Arc::new(Writer::new(node.clone())),

@@ -16,6 +16,7 @@ use quorate_record_machine::STORED;
 use quorate_records::{Command, MAX_PENDING_DELETIONS, Store, encode_part};
 use quorate_runtime::{RateLimits, off_worker_at_low_priority};
 
+use crate::disk_refusals;
 use crate::kind::store_of;
 use crate::message::{Call, Changed, GroupChange, Request};
 use crate::node::Node;
@@ -229,7 +230,12 @@ impl Writer {
         change: GroupChange<S::Deletion>,
     ) -> Result<Changed, ApiError> {
         match change {
-            GroupChange::Write(Blob(part)) => self.commit_part(replica, part).await?,
+            GroupChange::Write(Blob(part)) => {
+                if let Some(store) = store_of(replica) {
+                    disk_refusals::admit(&self.node, replica, &store, &part)?;
+                }
+                self.commit_part(replica, part).await?;
+            }
             GroupChange::Delete { tenant, deletion } => {
                 let (filter, window) = S::condition(&deletion, self.node.services.view.known()?.level)?;
                 self.admit_deletion(replica, &tenant)?;
@@ -249,31 +255,29 @@ impl Writer {
     }
 
     pub(crate) async fn commit_part(&self, replica: &Arc<Replica>, part: Bytes) -> Result<(), ApiError> {
-        self.node.services.gate.admit()?;
-        self.check_memory(replica, &part)?;
+        let gate = &self.node.services.gate;
+        gate.stamp()?;
+        gate.room().admit(replica.id())?;
+        self.check_head(replica, &part)?;
         let part = self.submitted.track(replica.id(), part);
         self.batchers.submit(replica, part).await?
     }
 
-    /// Records are refused sooner than samples are.
-    fn check_memory(&self, replica: &Replica, part: &[u8]) -> Result<(), ApiError> {
-        let services = &self.node.services;
+    fn check_head(&self, replica: &Replica, part: &[u8]) -> Result<(), ApiError> {
         let is_full = |store: Arc<Store>| {
             is_head_full(self.node.flush_bytes(), store.stats().plain_head_bytes, || {
                 store.head_bytes_of_sender(part)
             })
         };
-        let what = if services.memory.is_tight() {
-            "is close to memory.budget_bytes, and keeps the rest for samples"
-        } else if store_of(replica).is_some_and(is_full) {
-            &format!("gets {} faster than it can flush them", self.node.records())
-        } else {
+        if !store_of(replica).is_some_and(is_full) {
             return Ok(());
-        };
-        Err(ApiError::new(
-            ErrorCode::Overloaded,
-            format!("node {} {what}; retry", services.peers.own()),
-        ))
+        }
+        let what = format!(
+            "node {} gets {} faster than it can flush them; retry",
+            self.node.services.peers.own(),
+            self.node.records()
+        );
+        Err(ApiError::new(ErrorCode::Overloaded, what))
     }
 }
 

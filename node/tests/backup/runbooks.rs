@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use quorate_proto::v1::Sample;
+use quorate_test_support::runbook;
 
 use super::{Store, delete, samples, write};
 use crate::support::nodes::Nodes;
@@ -17,17 +18,8 @@ impl Runbook {
     }
 
     pub(super) fn of_page(page: &str, heading: &str, store: &Store) -> Runbook {
-        let (_, rest) = page.split_once(&format!("\n## {heading}\n")).unwrap();
-        let blocks = rest
-            .split("\n## ")
-            .next()
-            .unwrap()
-            .split("```")
-            .skip(1)
-            .step_by(2);
-        let lines = blocks
-            .flat_map(str::lines)
-            .filter_map(|line| line.trim().strip_prefix("quorate "));
+        let lines = runbook::commands(page, heading).unwrap().into_iter();
+        let lines = lines.filter_map(|line| line.strip_prefix("quorate "));
         let local = |line: &str| {
             line.replace("--config /etc/quorate/quorate.yaml", &store.flag())
                 .replace("/mnt/backups", &store.url)

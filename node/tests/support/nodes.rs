@@ -133,12 +133,8 @@ impl Nodes {
         program
             .env("QUORATE_OWN_METRICS_INTERVAL", "0")
             .envs(self.environment.clone());
-        let all = [
-            &["--disk-reserve-bytes=1MiB".to_owned()],
-            &self.settings[..],
-            flags,
-        ]
-        .concat();
+        program.env("QUORATE_DISK_RESERVE_BYTES", "1MiB");
+        let all = [&self.settings[..], flags].concat();
         self.running
             .insert(id, self.servers[&id].start(program, &all).unwrap());
         self.flags.insert(id, flags.to_vec());

@@ -20,6 +20,7 @@ use openraft::raft::{
 };
 use openraft::{AsyncRuntime, Instant, OptionalSend, RaftNetworkFactory, Snapshot};
 use parking_lot::Mutex;
+use quorate_fault::mutant;
 use tokio::sync::Notify;
 
 use super::absent::Attempts;
@@ -225,6 +226,9 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
 
 /// Decodes responses and ends the stream with an error once a request waited longer than `limit`.
 /// A stream without unanswered requests may be silent for ever.
+///
+/// An end before the last response is an error too, as when the follower has no room. openraft would take it for a success,
+/// keep the entries in flight, and never purge them (FUL-2).
 fn with_deadline<R: AsyncRuntime>(
     responses: futures_util::stream::BoxStream<'static, Result<Bytes, NetworkError>>,
     unanswered: Arc<Unanswered<R::Instant>>,
@@ -250,8 +254,13 @@ fn with_deadline<R: AsyncRuntime>(
                     }
                 }
             };
-            unanswered.sent.lock().pop_front();
-            return match next? {
+            let was_awaited = unanswered.sent.lock().pop_front().is_some();
+            let Some(next) = next else {
+                let failure = unreachable("the stream has ended before its last response");
+                let has_failed = was_awaited && !mutant!("refusal_ends_stream_silently");
+                return has_failed.then_some((Err(failure), None));
+            };
+            return match next {
                 Ok(bytes) => match frame::decode_append_reply(&bytes) {
                     Ok(response) => Some((Ok(response), Some((responses, unanswered)))),
                     Err(error) => Some((Err(unreachable(error)), None)),

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use crate::bucket::TokenBucket;
-use crate::position::LogKey;
+use crate::position::{GroupId, LogKey};
 
 /// The large snapshots that a node receives at once. One more is admitted for a voter, so that a group's majority doesn't
 /// wait for moves. Together they fill less than a connection's window, so that they never block a small snapshot.
@@ -18,8 +18,8 @@ const MAX_INSTALLS: usize = 2;
 /// A refusal that repeats is logged this often.
 pub(super) const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The disk space that snapshots may take, in bytes; `None` while it is unknown.
-pub(crate) type FreeSpace = Box<dyn Fn() -> Option<u64> + Send + Sync>;
+/// The disk space that a snapshot of a group may take, in bytes; `None` while it is unknown.
+pub(crate) type FreeSpace = Box<dyn Fn(GroupId) -> Option<u64> + Send + Sync>;
 
 /// Why a node doesn't take a snapshot now. The leader offers it again. Sent by position: append only.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
@@ -27,8 +27,8 @@ pub(crate) enum Refusal {
     #[error("the node is receiving other snapshots; this one follows them")]
     Busy,
     #[error(
-        "the snapshot needs {needed_bytes} more bytes, and the node has {free_bytes} free beyond its disk reserve; free \
-         disk space there, or add a node"
+        "the snapshot needs {needed_bytes} more bytes, and the node has room for {free_bytes}; free disk space or \
+         memory there, or add a node"
     )]
     NoSpace { needed_bytes: u64, free_bytes: u64 },
 }
@@ -113,7 +113,7 @@ impl<R: AsyncRuntime> Transfers<R> {
             self.deferred.fetch_add(1, Relaxed);
             return Err(Refusal::Busy);
         }
-        if let Some(free_bytes) = self.free_bytes() {
+        if let Some(free_bytes) = self.free_bytes(log) {
             let take = |free: u64, transfer: &Incoming<_>| free.saturating_sub(transfer.needed_bytes);
             let free_bytes = incoming.values().fold(free_bytes, take);
             if needed_bytes > free_bytes {
@@ -154,8 +154,8 @@ impl<R: AsyncRuntime> Transfers<R> {
             .is_some()
     }
 
-    fn free_bytes(&self) -> Option<u64> {
-        self.free_space.get().and_then(|free_space| free_space())
+    fn free_bytes(&self, log: LogKey) -> Option<u64> {
+        self.free_space.get().and_then(|free_space| free_space(log.group))
     }
 
     fn no_space(&self, log: LogKey, needed_bytes: u64, free_bytes: u64) -> Refusal {
@@ -193,7 +193,7 @@ impl<R: AsyncRuntime> Admitted<'_, R> {
                 transfer.needed_bytes = transfer.needed_bytes.saturating_sub(bytes);
                 transfer.needed_bytes
             });
-        if transfers.free_bytes() == Some(0) {
+        if transfers.free_bytes(self.log) == Some(0) {
             return Err(transfers.no_space(self.log, needed_bytes + bytes, 0));
         }
         // An older version would take the pauses for a broken transfer, and begin again.
@@ -248,7 +248,7 @@ mod tests {
             assert!(
                 transfers
                     .free_space
-                    .set(Box::new(move || Some(disk.load(Relaxed))))
+                    .set(Box::new(move |_| Some(disk.load(Relaxed))))
                     .is_ok()
             );
             let offer = |group, bytes| transfers.reserve(log(group), bytes, false, BEGIN_TIMEOUT);

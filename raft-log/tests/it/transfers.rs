@@ -116,7 +116,10 @@ fn a_small_snapshot_waits_neither_for_the_rate_nor_for_space() {
     Rt::new(1).block_on(async {
         let mut fixture = Fixture::new(|_| {}).await;
         fixture.start(1, 1).await;
-        fixture.cluster.log(fixture.lagging).follow_free_space(|| Some(0));
+        fixture
+            .cluster
+            .log(fixture.lagging)
+            .follow_free_space(|_| Some(0));
         assert!(fixture.installed().await < 3);
         fixture.cluster.shutdown().await;
     });
@@ -132,7 +135,7 @@ fn a_snapshot_that_does_not_fit_is_not_sent_until_there_is_space() {
             Arc::new(AtomicU64::new(SIZE - 1)),
         );
         let disk = free.clone();
-        log.follow_free_space(move || Some(disk.load(SeqCst)));
+        log.follow_free_space(move |_| Some(disk.load(SeqCst)));
         Rt::sleep(Duration::from_secs(30)).await;
         assert!(log.transfer_stats().refused > 1);
         assert_eq!(fixture.sent(), (0, 0));
@@ -156,7 +159,7 @@ fn an_interrupted_transfer_is_resumed_and_needs_space_only_for_the_rest() {
         fixture
             .cluster
             .log(fixture.lagging)
-            .follow_free_space(|| Some(SIZE * 6 / 10));
+            .follow_free_space(|_| Some(SIZE * 6 / 10));
         fixture.installed().await;
         let (sent, skipped) = fixture.sent();
         assert!(

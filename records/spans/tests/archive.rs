@@ -397,9 +397,9 @@ fn the_disk_limit_deletes_local_spans_and_no_archived_one() {
     (2..=4).for_each(|trace| group.write(trace));
     let prepared = group.prepare(LATER);
     let store = group.store();
-    let through_index = store.watermark_for_bytes(store.stats().disk_bytes - 1).unwrap();
-    assert!(store.uses_archive());
-    group.commit(&encode_entry(&SPANS, 1_000, &Command::Evict(through_index)));
+    let relief = store.relief(store.stats().disk_bytes - 1);
+    assert!(relief.refused.is_empty() && matches!(relief.commands[..], [Command::Evict(_)]));
+    group.commit(&encode_entry(&SPANS, 1_000, &relief.commands[0]));
     group.assert_traces(&[1, 3, 4]);
     // What was prepared meanwhile is listed, without the deleted spans.
     group.list(&prepared);
@@ -596,4 +596,21 @@ fn formats_of_the_archive_are_those_of_the_golden_files_and_no_damage_fails_appl
     let mut unreadable = added;
     unreadable[0].draft.description.pop();
     assert!(store.listing_entry(1_000, &unreadable).is_err());
+}
+
+/// Checks FUL-3.
+#[test]
+fn the_disk_limit_refuses_a_large_tenant_whose_blocks_have_a_small_one_too() {
+    let group = Group::new();
+    group.write(1);
+    group.back_up(LATER);
+    let flood = Vec::from_iter((100..400).map(|trace| span(trace, 1)));
+    let mut parts = vec![part("flood", &flood), part(TENANT, &flood[..30])];
+    // These make an equal share smaller than what that tenant has.
+    parts.extend((0..18).map(|tiny| part(&tiny.to_string(), &flood[..1])));
+    group.commit(&encode_entry(&SPANS, 1_000, &Command::Write(parts)));
+    group.settle();
+    let relief = group.store().relief(group.store().stats().disk_bytes / 4 * 3);
+    assert!(relief.commands.is_empty());
+    assert_eq!(Vec::from_iter(relief.refused), ["flood"]);
 }

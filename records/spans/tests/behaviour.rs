@@ -197,6 +197,15 @@ fn spans_that_a_slow_clock_has_stamped_take_no_earlier_ones_with_them() {
     assert_eq!(replica.store.watermark_for_age(None, 49_000 * HOUR_MS), None);
 }
 
+/// The one watermark that the disk limit needs, if any.
+fn watermark_for_bytes(store: &Store, max_disk_bytes: u64) -> Option<u64> {
+    match &store.relief(max_disk_bytes).commands[..] {
+        [] => None,
+        [Command::Watermark { through_index, .. }] => Some(*through_index),
+        other => panic!("{other:?}"),
+    }
+}
+
 #[test]
 fn watermarks_follow_age_and_disk_bytes() {
     let mut replica = Replica::new(small());
@@ -210,12 +219,12 @@ fn watermarks_follow_age_and_disk_bytes() {
     assert_eq!(store.watermark_for_age(None, 25 * HOUR_MS), None);
     assert_eq!(store.watermark_for_age(Some(TENANT), 51 * HOUR_MS), Some(2));
     assert_eq!(store.watermark_for_age(Some("other"), 51 * HOUR_MS), None);
-    assert_eq!(store.watermark_for_bytes(stats.disk_bytes), None);
-    assert_eq!(store.watermark_for_bytes(stats.disk_bytes - 1), Some(1));
+    assert_eq!(watermark_for_bytes(store, stats.disk_bytes), None);
+    assert_eq!(watermark_for_bytes(store, stats.disk_bytes - 1), Some(1));
     replica.expire(2);
     assert_eq!(
         (
-            store.watermark_for_bytes(stats.disk_bytes - 1),
+            watermark_for_bytes(store, stats.disk_bytes - 1),
             store.watermark_for_age(None, 51 * HOUR_MS)
         ),
         (None, None)
@@ -224,9 +233,37 @@ fn watermarks_follow_age_and_disk_bytes() {
         (replica.find(&Filter::EVERY_RECORD), store.tenants()),
         (vec![4, 3], vec![TENANT.to_owned()])
     );
-    replica.expire(store.watermark_for_bytes(0).unwrap());
+    replica.expire(watermark_for_bytes(store, 0).unwrap());
     replica.settle();
     assert_eq!((store.stats().blocks, store.tenants().len()), (0, 0));
+}
+
+/// Checks FUL-3.
+#[test]
+fn the_largest_tenant_pays_for_the_disk_limit() {
+    let mut replica = Replica::new(small());
+    for day in 1..=4 {
+        replica.now_ms = day * 25 * HOUR_MS;
+        let flood = Vec::from_iter((1..=200).map(|id| span(day as u128 * 1_000 + id, 1)));
+        let mut parts = vec![part("flood", &flood)];
+        // The quiet tenant has only the oldest records, and shares their block.
+        if day == 1 {
+            parts.push(part(TENANT, &[span(1, 1)]));
+        }
+        replica.apply(&Command::Write(parts));
+    }
+    replica.settle();
+    let max_bytes = replica.store.stats().disk_bytes * 2 / 3;
+    let relief = replica.store.relief(max_bytes);
+    assert!(relief.refused.is_empty());
+    for command in &relief.commands {
+        replica.apply(command);
+    }
+    replica.settle();
+    assert!(replica.store.stats().disk_bytes <= max_bytes);
+    assert_eq!(replica.find(&Filter::EVERY_RECORD), [1]);
+    assert_eq!(replica.store.tenants().len(), 2);
+    assert!(replica.store.next_cut_arrival_ms() > Some(25 * HOUR_MS));
 }
 
 #[test]

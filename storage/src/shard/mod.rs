@@ -353,6 +353,14 @@ impl Shard {
         (state.counted_series(tenant), state.quotas.get(tenant, epoch))
     }
 
+    /// Calls `visit` with each tenant that has series in memory, and with the number of those that count for its limit.
+    pub fn for_each_tenant(&self, mut visit: impl FnMut(&str, u64)) {
+        let state = self.state.read();
+        for tenant in state.table.tenants() {
+            visit(tenant, state.counted_series(tenant));
+        }
+    }
+
     /// What the shard holds of a tenant's limit in an epoch.
     pub fn held_quota(&self, tenant: &str, epoch: u64) -> Option<HeldQuota> {
         self.state.read().quotas.held(tenant, epoch)

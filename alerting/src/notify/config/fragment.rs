@@ -45,6 +45,7 @@ impl NotifyConfig {
             let (report, mut receivers) = (Report::default(), Vec::new());
             let read = Diagnostics::gather(&fragment.text, |root, _| {
                 receivers = receiver_places(root);
+                self.parsed_bytes += root.memory_bytes();
                 routes.extend(self.add_fragment(root, globals, &mut tree_bytes, &report));
             });
             report.diagnostics.extend(read.err().unwrap_or_default());

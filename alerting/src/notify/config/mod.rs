@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use quorate_go_template::{TemplateError, Templates};
 use quorate_sorting::Order as _;
-use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node, Value};
+use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node, Value, check_aliases};
 
 pub use self::fragment::{Fragment, FragmentProblems};
 use super::Notification;
@@ -17,12 +17,17 @@ use super::intervals::Interval;
 use super::on_call::{OnCall, Overrides};
 use super::receivers::{Globals, Integration, Report};
 use super::render::{RenderError, Renderer, RouteFunctions, RouteTemplates, Text};
-use super::route::{Names, Routes};
+use super::route::{Names, Route, Routes};
 
 /// The templates that every configuration has.
 const DEFAULT_TEMPLATES: &str = include_str!("../default.tmpl");
 /// What a tenant without a configuration has. Its alerts can be seen all the same.
 const NOBODY: &str = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n";
+
+/// A text is kept as it was stored, as it was written, and as a template.
+const MEMORY_PER_PARSED_BYTE: usize = 3;
+/// About the memory of an integration with its default templates.
+const INTEGRATION_BYTES: usize = 4 << 10;
 
 /// A parsed Alertmanager configuration.
 #[derive(Clone, Debug)]
@@ -47,6 +52,8 @@ pub struct NotifyConfig {
     pub warnings: Vec<Diagnostic>,
     /// The problems of each [`Fragment`] that has any.
     pub fragment_problems: BTreeMap<String, FragmentProblems>,
+    /// About the memory of what was read from its texts, with their aliases replaced.
+    parsed_bytes: usize,
 }
 
 /// A template file that comes with a configuration.
@@ -61,6 +68,7 @@ pub struct TemplateFile {
 impl NotifyConfig {
     /// Parses a new configuration and the template files that it names, and reports all of their errors.
     pub fn read(text: &str, files: &[TemplateFile]) -> Result<NotifyConfig, Vec<Diagnostic>> {
+        check_aliases(text).map_err(|error| vec![error.into()])?;
         let (config, diagnostics) = NotifyConfig::read_with_diagnostics(text, files, &[])?;
         if diagnostics.is_empty() {
             Ok(config)
@@ -149,6 +157,7 @@ impl NotifyConfig {
             resolve_timeout_ms: globals.resolve_timeout_ms,
             warnings: Vec::new(),
             fragment_problems: BTreeMap::new(),
+            parsed_bytes: root.memory_bytes() + files.iter().map(|file| file.text.len()).sum::<usize>(),
             routes,
             receivers,
             on_call,
@@ -157,6 +166,15 @@ impl NotifyConfig {
         fields.finish();
         config.add_fragments(fragments, &globals);
         config
+    }
+
+    /// About the memory that it takes, with its fragments and its compiled regular expressions.
+    pub fn memory_bytes(&self) -> usize {
+        let inhibit_rules = self.inhibit_rules.iter().map(InhibitRule::regex_bytes);
+        let routes = self.routes.iter().map(Route::memory_bytes);
+        let integrations = self.receivers.values().flatten().count();
+        let structure_bytes: usize = inhibit_rules.chain(routes).sum();
+        MEMORY_PER_PARSED_BYTE * self.parsed_bytes + structure_bytes + integrations * INTEGRATION_BYTES
     }
 
     /// All warnings for somebody who applies it at this time, in the order of the file.

@@ -105,7 +105,7 @@ fn escalation_weight(targets: &[Target], context: Context<'_>) -> usize {
 pub(super) fn not_routed_error(max_routed: usize) -> String {
     format!(
         "not routed yet: the tenant's alerts go to {max_routed} integrations in sum, which is the limit \
-         (alerting.max_routed)"
+         (alerting.max_routed, or the tenant's share of memory.budget_bytes)"
     )
 }
 
@@ -179,12 +179,45 @@ impl Notifications {
         }
     }
 
-    /// At the limit, alerts that a receiver knows of stay routed, and the most urgent of the others get the rest.
-    pub(super) fn in_routing_order(&self) -> Vec<&Arc<Alert>> {
+    /// The pairs of an alert and an integration up to which this alert is routed.
+    pub(super) fn max_routed_for(&self, alert: &Alert) -> usize {
+        match rank(alert).0 {
+            Severity::Critical => self.limits.max_routed.max(self.limits.max_for_critical),
+            _ => self.limits.max_routed,
+        }
+    }
+
+    /// The fingerprints of the alerts that a receiver knows of, or is about to.
+    fn known_alerts(&self) -> HashSet<&u64> {
         let entries = self.groups.iter().flat_map(|(_, group)| group.notified.iter());
         let logged = entries.flat_map(|(_, entry)| &entry.firing);
         let pending = self.intents.iter().flat_map(|(_, intent)| &intent.firing);
-        let known: HashSet<&u64> = logged.chain(pending).collect();
+        logged.chain(pending).collect()
+    }
+
+    /// No fewer than the pairs of an alert and an integration that routing all alerts gives.
+    pub(super) fn most_routed(&self, context: Context<'_>) -> usize {
+        let routes = context.config.routes.iter();
+        let weights = routes.map(|route| receiver_weight(&route.receiver, context));
+        self.alerts.len().saturating_mul(weights.sum())
+    }
+
+    /// The room that [`Notifications::regroup`] should get: at most `share`, unless the alerts that receivers know of need more.
+    pub fn to_route(&self, share: usize, context: Context<'_>) -> usize {
+        let most_routed = self.most_routed(context);
+        if most_routed <= share {
+            return most_routed;
+        }
+        let known = self.known_alerts();
+        let alerts = self.alerts.iter().map(|(_, alert)| alert);
+        let alerts = alerts.filter(|alert| known.contains(&alert.fingerprint()));
+        let weights = alerts.map(|alert| total_weight(&targets(&alert.labels, context), context));
+        share.max(weights.sum())
+    }
+
+    /// At the limit, alerts that a receiver knows of stay routed, and the most urgent of the others get the rest.
+    pub(super) fn in_routing_order(&self) -> Vec<&Arc<Alert>> {
+        let known = self.known_alerts();
         let mut alerts: Vec<&Arc<Alert>> = self.alerts.iter().map(|(_, alert)| alert).collect();
         alerts.order_by_cached_key(|alert| (!known.contains(&alert.fingerprint()), rank(alert)));
         alerts
@@ -311,7 +344,8 @@ impl Notifications {
         } else if alert.is_resolved(context.now_ms) {
             self.remove_alert(&alert.labels, context);
         } else {
-            let can_fit = total_weight(&targets(&alert.labels, context), context) <= self.limits.max_routed;
+            let can_fit =
+                total_weight(&targets(&alert.labels, context), context) <= self.limits.max_per_alert;
             let had_critical = self.index.unrouted.has_critical();
             if !self.index.unrouted.insert(alert, can_fit) {
                 return;
@@ -358,7 +392,7 @@ impl Notifications {
         // Room that is too small for a more urgent alert is kept for it.
         let first = self.index.unrouted.first();
         let is_outranked = first.is_some_and(|((severity, _), _)| *severity < rank(alert).0);
-        if more > 0 && (is_outranked || self.index.routed + more > self.limits.max_routed) {
+        if more > 0 && (is_outranked || self.index.routed + more > self.max_routed_for(alert)) {
             return false;
         }
         self.index.routed += more;

@@ -65,6 +65,10 @@ impl<'a> Context<'a> {
 pub struct Limits {
     /// Most pairs of an alert and an integration that it is routed to.
     pub max_routed: usize,
+    /// Critical alerts are routed up to this many pairs, if that is more than `max_routed`.
+    pub max_for_critical: usize,
+    /// The most that `max_routed` can become. An alert with more pairs never fits, so no other alert waits for it.
+    pub max_per_alert: usize,
     /// The limit of [`Notifications::bytes`], which the caller keeps.
     pub max_bytes: usize,
 }
@@ -73,6 +77,8 @@ impl Default for Limits {
     fn default() -> Limits {
         Limits {
             max_routed: usize::MAX,
+            max_for_critical: 0,
+            max_per_alert: usize::MAX,
             max_bytes: usize::MAX,
         }
     }
@@ -105,6 +111,8 @@ pub struct Notifications {
     opened: Vec<String>,
     /// How many alerts were not routed since [`Notifications::take_not_routed`].
     not_routed: u64,
+    /// The sum of [`Event::bytes`].
+    history_bytes: usize,
 }
 
 /// Who is on call for each schedule.
@@ -181,6 +189,7 @@ impl Notifications {
             groups: Rows::stored(groups),
             silences,
             intents: Rows::stored(intents),
+            history_bytes: events.iter().map(|(_, event)| event.bytes()).sum(),
             events: Rows::stored(events),
             ..Notifications::default()
         }
@@ -213,13 +222,30 @@ impl Notifications {
             receiver: cut(receiver, MAX_TEXT),
             detail: cut(detail, MAX_TEXT),
         };
+        self.history_bytes += event.bytes();
         self.events.put(next, event);
-        while self.events.len() > context.max_events {
-            let Some(oldest) = self.events.iter().next().map(|(number, _)| *number) else {
+        self.trim_history(context.max_events, usize::MAX);
+    }
+
+    /// About the memory of the history.
+    pub fn history_bytes(&self) -> usize {
+        self.history_bytes
+    }
+
+    /// Forgets the oldest events until the history is within both limits.
+    pub fn trim_history(&mut self, max_events: usize, max_bytes: usize) {
+        while self.events.len() > max_events || self.history_bytes > max_bytes {
+            let oldest = self.events.iter().next().map(|(number, _)| *number);
+            let Some(event) = oldest.and_then(|number| self.events.remove(&number)) else {
                 return;
             };
-            self.events.remove(&oldest);
+            self.history_bytes -= event.bytes();
         }
+    }
+
+    /// The pairs of an alert and an integration that it is routed to, which [`Limits::max_routed`] limits.
+    pub fn routed(&self) -> usize {
+        self.index.routed
     }
 
     /// A notification of one alert that is in no group.

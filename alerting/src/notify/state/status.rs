@@ -6,7 +6,7 @@ use std::sync::Arc;
 use quorate_series::Labels;
 
 use super::flush::{inhibited_by, muted_by};
-use super::grouping::{Target, not_routed_error, receiver_weight, targets, total_weight};
+use super::grouping::{Target, not_routed_error, targets, total_weight};
 use super::{Context, Duties, Notifications};
 use crate::notify::alert::{Alert, fingerprint};
 use crate::notify::delivery::{Delivery, DeliveryState};
@@ -107,20 +107,20 @@ impl Notifications {
 
     /// The alerts that exceed `max_routed` when they are routed in the order of a new leader.
     fn unrouted(&self, context: Context<'_>) -> HashSet<&Labels> {
-        let routes = context.config.routes.iter();
-        let max_per_alert: usize = routes
-            .map(|route| receiver_weight(&route.receiver, context))
-            .sum();
-        if self.alerts.len().saturating_mul(max_per_alert) <= self.limits.max_routed {
+        if self.most_routed(context) <= self.limits.max_routed {
             return HashSet::new();
         }
-        let mut room = self.limits.max_routed;
-        let alerts = self.in_routing_order().into_iter();
-        let unrouted = alerts.map(|alert| &alert.labels).filter(|labels| {
-            let needed = total_weight(&targets(labels, context), context);
-            room.checked_sub(needed).inspect(|left| room = *left).is_none()
-        });
-        unrouted.collect()
+        let mut routed = 0;
+        let mut unrouted = HashSet::new();
+        for alert in self.in_routing_order() {
+            let needed = total_weight(&targets(&alert.labels, context), context);
+            if needed > 0 && routed + needed > self.max_routed_for(alert) {
+                unrouted.insert(&alert.labels);
+            } else {
+                routed += needed;
+            }
+        }
+        unrouted
     }
 
     fn deliveries(

@@ -37,8 +37,8 @@ impl Ruler {
         })
     }
 
-    /// Decides on a request from what this replica has applied.
-    pub(crate) fn decide_dashboards(&self, table: &Table, request: &Request) -> Result<Decision, ApiError> {
+    /// Decides on a request that commits nothing, from what this replica has applied.
+    fn decide_dashboards(&self, table: &Table, request: &Request) -> Result<Decision, ApiError> {
         off_worker(!matches!(request, Request::Get(..)), || {
             let stored = table.rows_with(&request.key_prefixes());
             decide(request, &stored, Limits::STANDARD, self.clock.now_ms())

@@ -19,7 +19,7 @@ pub static RULES_TABLE: TableSpec = TableSpec {
     prefix: b"watch/",
     level: level::RULES,
     // Alerts go on when the disk is nearly full, above all the alert about that. Their log is purged every minute.
-    uses_disk_reserve: true,
+    ignores_shortages: true,
     leader_lease: LEASE,
 };
 

@@ -10,8 +10,8 @@ use quorate_ruler_api::AlertLabeling;
 use quorate_series::Labels;
 
 use crate::backend::Sample;
-use crate::budget::{AlertBudget, Reservation};
 use crate::plan::{Expression, Planned};
+use crate::pools::{Account, Reservation};
 use crate::record::{AlertSeries, Problem};
 use crate::tenant::GroupName;
 use crate::transition::AlertChange;
@@ -111,6 +111,6 @@ pub(crate) struct Scope {
     /// The external URL of the tenant's web UI.
     pub(crate) url: Arc<str>,
     pub(crate) labeling: Option<Arc<dyn AlertLabeling>>,
-    pub(crate) budget: Arc<AlertBudget>,
+    pub(crate) budget: Arc<Account>,
     pub(crate) series: AlertSeries,
 }

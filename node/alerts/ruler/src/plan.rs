@@ -96,6 +96,27 @@ pub(crate) fn plan(group: &RuleGroup, features: Features) -> Vec<Planned> {
     planned
 }
 
+/// About the memory of the regular expressions that the plan of a group compiles.
+pub(crate) fn regex_bytes(group: &RuleGroup) -> usize {
+    /// A parsed LogQL query doesn't tell, so each of its regular expressions counts as a usual one.
+    const USUAL_REGEX_BYTES: usize = 16 << 10;
+    let of_rule = |rule: &Rule| match (rule.expr.matches('~').count(), group.language) {
+        (0, _) => 0,
+        (count, Language::LogQl) => count * USUAL_REGEX_BYTES,
+        (_, Language::PromQl) => match ParsedQuery::parse(rule.expr.clone(), Features::ALL) {
+            Ok(query) => query
+                .expr
+                .reads()
+                .into_iter()
+                .flatten()
+                .map(Matcher::regex_bytes)
+                .sum(),
+            Err(_) => 0,
+        },
+    };
+    group.rules.iter().map(of_rule).sum()
+}
+
 /// Whether an expression or a template may call such a function. It is cheap, because nothing is parsed.
 pub(crate) fn may_call(text: &str, is: fn(&FunctionSpec) -> bool) -> bool {
     FUNCTIONS.iter().filter(|function| is(function)).any(|function| {

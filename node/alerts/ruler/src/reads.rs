@@ -70,7 +70,8 @@ pub(crate) async fn look(
     };
     let is_long = !rows.is_empty();
     let tenant = off_worker(is_long, || rows::load(rows, now_ms));
-    let tenant = tenant.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
+    let mut tenant = tenant.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
+    tenant.notifications.limits = ruler.notification_limits(tenant_name);
     let url = ruler.url_of(tenant_name);
     if let RulerRequest::Test { receiver } = request {
         return Ok(RulerResponse::Tested(test(ruler, &tenant, &url, receiver).await?));
@@ -80,11 +81,10 @@ pub(crate) async fn look(
 
 fn respond(
     ruler: &Ruler,
-    mut tenant: Tenant,
+    tenant: Tenant,
     url: &str,
     request: &RulerRequest,
 ) -> Result<RulerResponse, ApiError> {
-    tenant.notifications.limits = ruler.notification_limits();
     let notifications = &tenant.notifications;
     Ok(match request {
         RulerRequest::Rules | RulerRequest::RuleGroups => RulerResponse::Rules(loaded_groups(ruler, &tenant)),

@@ -21,11 +21,14 @@ use crate::logql;
 use crate::plan::{Expression, Planned};
 use crate::transition::changes;
 
-/// Once a rule's alerts take this fraction of `alerting.max_alerts_bytes`, their total is extrapolated from those so
+/// Once a rule's alerts take this fraction of what its tenant's may take, their total is extrapolated from those so
 /// far.
 const LARGE_SHARE: usize = 32;
-/// The alerts of a rule may always take this many bytes, so that a storm of one rule doesn't suppress the others.
-const ALWAYS_BYTES: usize = 16 << 10;
+/// The alerts of a rule may take this many bytes beyond their tenant's limit, so that a storm of one rule doesn't suppress
+/// the others.
+const SMALL_BYTES: usize = 16 << 10;
+/// The texts of the same alerts change with their values. Growth by this part doesn't fail a rule because another tenant has a storm.
+const STEADY_SHARE: usize = 64;
 
 /// The `query` of a template has a result that templates can't use.
 #[derive(Debug, thiserror::Error)]
@@ -91,7 +94,8 @@ impl StepContext<'_> {
         let before = done.alerts.clone();
         let rule = &version.group.rules[step.at];
         let link_bytes = LazyCell::new(|| version.group.language.link(&scope.url, &rule.expr).len());
-        let free_bytes = LazyCell::new(|| bytes_of(&before, *link_bytes).max(ALWAYS_BYTES));
+        let before_bytes = LazyCell::new(|| bytes_of(&before, *link_bytes));
+        let limit_bytes = LazyCell::new(|| scope.budget.limit_bytes());
         let mut reservation = scope.budget.reservation();
         let mut admit = |size: AlertsSize| {
             if size.alerts > self.max_alerts {
@@ -103,14 +107,22 @@ impl StepContext<'_> {
                 return Ok(());
             }
             // Many rules that each ran up to the limit before they failed would take many times as much memory.
-            let is_large = size.bytes > scope.budget.limit / LARGE_SHARE;
+            let is_large = size.bytes > *limit_bytes / LARGE_SHARE;
             let bytes = if is_large {
                 size.bytes / size.made * size.alerts
             } else {
                 size.bytes
             };
-            let fits = reservation.grow_to((bytes + size.alerts * *link_bytes).saturating_sub(*free_bytes));
-            fits.then_some(()).ok_or(RuleError::TooLarge(scope.budget.limit))
+            let bytes = bytes + size.alerts * *link_bytes;
+            let more_bytes = bytes.saturating_sub(*before_bytes);
+            let fits = if bytes <= SMALL_BYTES {
+                reservation.grow_beyond_limit_to(more_bytes)
+            } else if more_bytes <= *before_bytes / STEADY_SHARE {
+                reservation.grow_beyond_share_to(more_bytes)
+            } else {
+                reservation.grow_to(more_bytes)
+            };
+            fits.then_some(()).ok_or(RuleError::TooLarge(*limit_bytes))
         };
         let compiled = &step.planned.compiled;
         let mut evaluate =

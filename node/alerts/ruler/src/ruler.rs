@@ -22,7 +22,13 @@ use crate::diagnoses::Diagnoses;
 use crate::group::RULES_TABLE;
 use crate::message::{Call, DashboardCall};
 use crate::metrics::RulerMetrics;
+use crate::pools::{Kind, Pools};
 use crate::slots::Slots;
+
+/// About the memory for routing an alert to one integration.
+pub(crate) const ROUTED_BYTES: usize = 512;
+/// Critical alerts may exceed a tenant's share of those pairs by this part of it.
+const ROUTED_PER_CRITICAL: usize = 8;
 
 /// The most changes that wait for the leader's loop.
 const MAX_CALLS: usize = 256;
@@ -44,6 +50,8 @@ pub struct RulerOptions {
     pub query_offset_ms: i64,
     /// The query offset of LogQL groups that set none, in milliseconds.
     pub logql_query_offset_ms: i64,
+    /// The memory budget of the node, of which the state of all tenants may take a part.
+    pub memory_budget_bytes: usize,
     /// Most rules of a tenant.
     pub max_rules: usize,
     /// Most alerts of one rule, and most alerts of a tenant that come from elsewhere.
@@ -85,6 +93,7 @@ pub struct Ruler {
     pub(crate) dashboard_inbox: Mutex<Option<mpsc::Sender<DashboardCall>>>,
     /// The notifications that this node is sending, by tenant and id.
     pub(crate) sending: Mutex<HashSet<(Arc<str>, String)>>,
+    pub(crate) pools: Arc<Pools>,
     pub(crate) slots: Slots,
     pub(crate) large_responses: FairQueue,
     pub(crate) counts: CountsCache,
@@ -107,6 +116,7 @@ impl Ruler {
     ) -> Ruler {
         let (calls, inbox) = mpsc::channel(MAX_CALLS);
         Ruler {
+            pools: Arc::new(Pools::new(options.memory_budget_bytes)),
             slots: Slots::new(options.max_concurrent, options.max_concurrent_logql),
             notifier: Arc::new(quorate_notifier::NetworkNotifier::new(options.folder.clone())),
             client: GroupClient::new(RULES_TABLE.group, &replicas, peers, view.clone()),
@@ -139,6 +149,11 @@ impl Ruler {
         [promql, logql, slow_logql, archive, fitting, &self.large_responses]
     }
 
+    /// The memory that tenants hold here while this node leads the rules group.
+    pub fn pools(&self) -> &Arc<Pools> {
+        &self.pools
+    }
+
     /// Its metrics.
     pub fn metrics(&self) -> &RulerMetrics {
         &self.metrics
@@ -158,9 +173,15 @@ impl Ruler {
         self.view.get().is_some_and(|view| view.is_quiet())
     }
 
-    pub(crate) fn notification_limits(&self) -> Limits {
+    pub(crate) fn notification_limits(&self, tenant: &str) -> Limits {
+        let share = self.pools.retained_bytes(Kind::Notifications, tenant) / ROUTED_BYTES;
+        // A storm of warnings must not hold up a page.
+        let within_limit = self.pools.limit_bytes(Kind::Notifications, tenant) / ROUTED_BYTES;
+        let for_critical = within_limit + within_limit / ROUTED_PER_CRITICAL;
         Limits {
-            max_routed: self.options.max_routed,
+            max_routed: self.options.max_routed.min(share),
+            max_for_critical: self.options.max_routed.min(for_critical),
+            max_per_alert: self.options.max_routed,
             max_bytes: self.options.max_alerts_bytes,
         }
     }

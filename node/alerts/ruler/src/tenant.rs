@@ -76,6 +76,11 @@ impl Tenant {
         Some(config_revision(&source.text, &source.templates, nonce))
     }
 
+    /// About the memory of the notification configuration with its fragments.
+    pub(crate) fn config_bytes(&self) -> usize {
+        config_bytes(&self.config, self.source.get(&()), &self.fragments)
+    }
+
     /// Replaces by `now_ms` each time of an evaluation that is later than `latest_ms`, because the clock was set back.
     pub(crate) fn set_rules_back(&mut self, now_ms: i64, latest_ms: i64) {
         let set_back = |time_ms: &mut i64| {
@@ -102,6 +107,24 @@ impl Tenant {
             }
         });
     }
+}
+
+/// About the memory of a configuration, and of the texts that it was read from.
+pub(crate) fn config_bytes(
+    config: &NotifyConfig,
+    source: Option<&NotifySource>,
+    fragments: &Rows<String, String>,
+) -> usize {
+    if source.is_none() && fragments.is_empty() {
+        return 0;
+    }
+    let texts = fragments.iter().map(|(_, text)| text);
+    let text_bytes: usize = texts
+        .chain(source.map(|source| &source.text))
+        .map(String::len)
+        .sum();
+    // The leader has each text as a row and as a value.
+    config.memory_bytes() + 2 * text_bytes
 }
 
 /// The configuration in force.

@@ -23,6 +23,7 @@ mod readiness;
 mod rule_queries;
 mod scraping;
 pub mod settings;
+mod shortage;
 mod write;
 
 pub use access::{
@@ -46,7 +47,7 @@ pub use inflight::{BytesInFlight, Charge};
 pub use limits::{LIMITS, Limit, RETENTION};
 pub use matcher::{matcher_from_proto, matcher_to_proto};
 pub use membership::{EnumName, MembershipApi, MembershipChange};
-pub use overview::{NoReport, NodeReport, ReplicaReport};
+pub use overview::{HolderReport, NoReport, NodeReport, PoolReport, ReplicaReport};
 pub use pushgateway::{GroupPush, GroupingKey, PushedGroup, PushgatewayApi};
 pub use query::{
     ExemplarParams, InstantParams, MetaParams, MetadataParams, QueryApi, QueryCost, QueryResponse,
@@ -56,4 +57,5 @@ pub use query::{
 pub use readiness::Readiness;
 pub use rule_queries::{ParsedQuery, RuleQueries, RuleQuery, RuleQueryResult};
 pub use scraping::{AlertmanagerList, NoScraping, ScrapeApi};
+pub use shortage::Shortage;
 pub use write::{Receipt, Refused, WriteApi, WriteObserver, WriteOutcome, WriteReport, hold, limit_behind};

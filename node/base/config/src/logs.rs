@@ -9,7 +9,7 @@ section! {
         /// The number of Raft groups that store lines, from 1 to 64. It is used once, by the node that
         /// receives the first line of the cluster. Later, `quorate cluster set line_groups=N` adds groups.
         pub groups: u32 = 3,
-        /// The disk space that lines may take on a node. Beyond it, the oldest lines are deleted before their
+        /// The disk space that lines may take on a node. Beyond it, the oldest lines of the largest tenants are deleted before their
         /// retention ends. With 0, lines and spans share a quarter of the disk.
         pub max_disk_bytes: ByteSize = ByteSize(0),
         /// The most reads of lines that this node runs at once. A tenant gets half of them, and a

@@ -194,7 +194,8 @@ section! {
         /// Whether a node that can't connect to a peer reaches it through a third node, and relays for others. Turn it
         /// off if your network keeps two nodes apart on purpose. Give all nodes the same value.
         pub peer_relay: bool = true,
-        /// The free disk space below which this node refuses writes. It still answers queries.
+        /// The free disk space below which this node has no room for writes. They are refused if most replicas of a
+        /// shard have none. Queries and deletions go on, and compactions use the reserve.
         pub disk_reserve_bytes: ByteSize = ByteSize::mib(1_024),
         /// How long all nodes must have run a new version before they write its formats. Until then you can
         /// downgrade. `quorate cluster finalize` finalizes an upgrade at once. With 0, only that command
@@ -390,7 +391,7 @@ section! {
     pub struct FlushConfig {
         /// The longest time between two flushes of a shard.
         pub interval: Duration = Duration::from_secs(900),
-        /// The size of a shard's log at which the shard is flushed before the interval is over.
+        /// The size of a shard's log at which the shard is flushed before the interval is over. It is at most a sixteenth of the disk space above the reserve.
         pub log_bytes: ByteSize = ByteSize::mib(256),
         /// Maximum number of stored bytes that compaction reads per second.
         pub compaction_rate: ByteSize = ByteSize::mib(8),
@@ -481,9 +482,9 @@ impl ScrapingConfig {
 section! {
     /// Memory.
     pub struct MemoryConfig {
-        /// The resident memory above which this node refuses writes with 503, until it uses a tenth less. 0
-        /// means half of the machine's memory or of the cgroup's limit. RocksDB's caches and buffers take up
-        /// to a quarter of it. The memory of queries is additional: see `read.max_memory_bytes_per_query`.
+        /// The resident memory above which this node has no room for writes, until it uses a tenth less. They get 503
+        /// if most replicas of a shard have none. 0 means half of the machine's memory or of the cgroup's limit. RocksDB's caches and buffers take up
+        /// to a quarter of it, and it limits the rules, alerts, silences and dashboards of all tenants. The memory of queries is additional: see `read.max_memory_bytes_per_query`.
         pub budget_bytes: ByteSize = ByteSize(0),
     }
 }

@@ -11,7 +11,7 @@ section! {
         /// The number of Raft groups that store spans, from 1 to 64. It is used once, by the node that
         /// receives the first span of the cluster. Later, `quorate cluster set span_groups=N` adds groups.
         pub groups: u32 = 3,
-        /// The disk space that spans may take on a node. Beyond it, the oldest spans are deleted before their
+        /// The disk space that spans may take on a node. Beyond it, the oldest spans of the largest tenants are deleted before their
         /// retention ends. With 0, spans and lines share a quarter of the disk; set it if the nodes have disks of
         /// different sizes.
         pub max_disk_bytes: ByteSize = ByteSize(0),

@@ -60,7 +60,7 @@ pub struct TenantMetrics {
     pub tenant: String,
     /// Its series that count for the limit, on the shards that this node leads.
     pub active_series: u64,
-    /// Its limit in the whole cluster.
+    /// Its limit in the whole cluster; 0 for none.
     pub max_series: u64,
 }
 
@@ -203,18 +203,18 @@ const GROUP_GAUGES: [GroupGauge; 16] = [
     ),
 ];
 
-type TenantGauge = (&'static str, &'static str, fn(&TenantMetrics) -> u64);
+type TenantGauge = (&'static str, &'static str, fn(&TenantMetrics) -> Option<u64>);
 
 const TENANT_GAUGES: [TenantGauge; 2] = [
     (
         "quorate_tenant_active_series",
         "Active series of a tenant, which count towards its max_series, on the shards that this node leads",
-        |tenant| tenant.active_series,
+        |tenant| Some(tenant.active_series),
     ),
     (
         "quorate_tenant_max_series",
         "A tenant's max_series in the whole cluster",
-        |tenant| tenant.max_series,
+        |tenant| Some(tenant.max_series).filter(|series| *series > 0),
     ),
 ];
 
@@ -270,8 +270,9 @@ impl Collector for MetricCollector {
         for (name, help, read) in TENANT_GAUGES {
             let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
             for tenant in &metrics.tenants {
+                let Some(value) = read(tenant) else { continue };
                 let labels = [("tenant", tenant.tenant.as_str())];
-                ConstGauge::<u64>::new(read(tenant)).encode(family.encode_family(&labels)?)?;
+                ConstGauge::<u64>::new(value).encode(family.encode_family(&labels)?)?;
             }
         }
         for (name, help, value) in &metrics.gauges {

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use super::leaders::Leaders;
 use super::read_index::ReadIndexes;
 use super::replicas::Replicas;
+use super::stalls::Stalls;
 use crate::meta::META_GROUP;
 use crate::peers::{Peers, now};
 use crate::view::CurrentView;
@@ -130,7 +131,7 @@ impl Availability {
             .extend(shards.into_iter().map(|shard| (shard, now)));
     }
 
-    /// Reports to the peers which groups this node leads, and probes the leaders that are distant or unknown. It never returns.
+    /// Reports to the peers which groups this node leads and which of them are stalled, and probes the leaders that are distant or unknown. It never returns.
     pub fn run(self: Arc<Self>, indexes: Arc<ReadIndexes>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             tokio::join!(self.announce(), self.probe(&indexes));
@@ -138,12 +139,17 @@ impl Availability {
     }
 
     async fn announce(&self) {
+        let mut stalls = Stalls::default();
         loop {
-            let led = self.replicas.leading().into_iter().map(|replica| replica.id());
-            self.peers.set_led(
-                led.filter(|group| self.leaders.led_here(*group).is_some())
-                    .collect(),
-            );
+            let mut led = self.replicas.leading();
+            led.retain(|replica| self.leaders.led_here(replica.id()).is_some());
+            self.peers
+                .set_led(led.iter().map(|replica| replica.id()).collect());
+            let statuses: Vec<_> = led.iter().map(|replica| replica.group().status()).collect();
+            self.peers
+                .note_stalled(self.peers.own(), &stalls.observe(&statuses));
+            // A replica can't be erased while it is held.
+            drop(led);
             next_tick(TICK).await;
         }
     }

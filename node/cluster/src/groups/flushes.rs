@@ -1,8 +1,10 @@
-//! Flushes replicas at a fixed interval, and purges their logs.
+//! Flushes replicas at a fixed interval, purges their logs, and gives the disk space back.
 
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
+use quorate_replica::purge_through;
+use quorate_runtime::next_tick;
 
 use super::host::GroupHost;
 
@@ -10,20 +12,53 @@ use super::host::GroupHost;
 pub const FLUSH_INTERVAL: Duration = Duration::from_secs(60);
 /// A purge can wait for seconds, which must not hold up the other groups.
 const CONCURRENT_FLUSHES: usize = 4;
+/// How often the logs are trimmed while disk space is low.
+const TRIM_INTERVAL: Duration = Duration::from_secs(1);
 
 /// At every `interval`, flushes all replicas whose kind has no schedule of its own. Then it gives back the disk space of
-/// what all logs have purged. It never returns.
+/// what all logs have purged, which it does much sooner while that space is low. It never returns.
 pub async fn run_flushes(host: GroupHost, interval: Duration) {
+    tokio::join!(
+        flush_small_groups(&host, interval),
+        trim_logs_while_disk_is_low(&host)
+    );
+}
+
+async fn flush_small_groups(host: &GroupHost, interval: Duration) {
     loop {
         tokio::time::sleep(interval).await;
         let mut due = host.replicas.with_successors();
         due.retain(|replica| !replica.spec().schedules_flushes);
         stream::iter(due)
-            .for_each_concurrent(CONCURRENT_FLUSHES, |replica| async move { replica.flush().await })
+            .for_each_concurrent(CONCURRENT_FLUSHES, |replica| async move {
+                // Without space, it waits for the next interval.
+                let _waits = replica.flush().await;
+            })
             .await;
         // This walks over RocksDB's files, so it is done only once for each tick.
         if let Err(error) = host.log.reclaim().await {
             tracing::warn!(%error, "disk space of the purged log is not given back yet");
         }
+    }
+}
+
+/// Purges the flushed entries that the logs of the large groups otherwise keep for a slow replica.
+async fn trim_logs_while_disk_is_low(host: &GroupHost) {
+    loop {
+        next_tick(TRIM_INTERVAL).await;
+        if !host.room.disk().is_low() {
+            continue;
+        }
+        let mut large = host.replicas.with_successors();
+        large.retain(|replica| replica.spec().schedules_flushes);
+        stream::iter(large)
+            .for_each_concurrent(CONCURRENT_FLUSHES, |replica| async move {
+                let applied = replica.group().status().applied;
+                let index = applied.map_or(0, |applied| applied.index);
+                purge_through(replica.group(), index.saturating_sub(1)).await;
+            })
+            .await;
+        // The other loop reports a failure, and not every second.
+        let _unreported = host.log.reclaim().await;
     }
 }

@@ -16,6 +16,7 @@ use super::replica::Replica;
 use super::replicas::Replicas;
 use crate::identity::REJOIN;
 use crate::meta::{UNOPENED, is_scrubbed};
+use crate::room::Room;
 use crate::view::CurrentView;
 
 /// Why a replica can't be opened.
@@ -47,6 +48,8 @@ pub struct GroupHost {
     pub replicas: Arc<Replicas>,
     /// The placement.
     pub view: Arc<CurrentView>,
+    /// Has the disk space for flushes.
+    pub room: Arc<Room>,
     /// Raft's timeouts and limits.
     pub config: GroupConfig,
 }
@@ -104,7 +107,7 @@ impl GroupHost {
             self.view.clone(),
         ));
         let state = start(&group);
-        let replica = Arc::new(Replica::new(spec, group, state));
+        let replica = Arc::new(Replica::new(spec, group, state, self.room.clone()));
         if let Some(view) = self.view.get() {
             replica.follow(&view);
         }

@@ -31,8 +31,8 @@ pub struct KindSpec {
     pub has_spares: bool,
     /// Whether the kind decides when its replicas are flushed, in place of [`run_flushes`](super::run_flushes).
     pub schedules_flushes: bool,
-    /// Whether followers take entries while free disk space is below the reserve. Only for groups with a small log.
-    pub uses_disk_reserve: bool,
+    /// Whether its groups take entries however little [room](crate::room) a node has. Only for groups with a small log.
+    pub ignores_shortages: bool,
     /// Whether the cluster's status lists its groups. Released clients take every listed group but 0 for a shard.
     pub is_in_status: bool,
     /// Whether a node is ready without a replica whose state is damaged or lost, and without a quorum that such replicas
@@ -55,7 +55,7 @@ impl KindSpec {
             records: "",
             has_spares: false,
             schedules_flushes: false,
-            uses_disk_reserve: false,
+            ignores_shortages: false,
             is_in_status: false,
             is_dispensable: false,
             leader_lease: Duration::ZERO,
@@ -139,6 +139,11 @@ pub trait ReplicaState: Any + Send + Sync {
     /// Makes the applied state durable, so that snapshots have it. Returns the index of the last durable entry, or `None` if
     /// there was nothing to flush. An error ends the process.
     fn flush(&self) -> BoxFuture<'_, io::Result<Option<u64>>>;
+
+    /// About the most that a flush writes now, if that can be much.
+    fn flush_bytes(&self) -> u64 {
+        0
+    }
 
     /// Takes the replica out of service because it has left its group. It isn't erased while the result says that it is used.
     fn close(&self) -> InUse;

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, RwLock};
 use quorate_api::ApiError;
+use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 use quorate_ring::balance::{BackoffOptions, Balancer, Pick, Strategy};
@@ -69,9 +70,9 @@ impl Leaders {
         }
     }
 
-    /// Calls `try_at` with the leader of a group. Follows changes of leadership until the deadline, and then returns the last
-    /// error. If the local replica has lost its quorum, it gives up once `lost_tries` tries were repeated. A try at another
-    /// node may be dropped and repeated, so it has to be idempotent.
+    /// Calls `try_at` with the leader of a group, unless full voters keep that from committing. Follows changes of leadership
+    /// until the deadline, and then returns the last error. If the local replica has lost its quorum, it gives up once
+    /// `lost_tries` tries were repeated. A try at another node may be dropped and repeated, so it has to be idempotent.
     pub async fn at_leader<T, F: Future<Output = Result<T, CallError>>>(
         &self,
         group: GroupId,
@@ -79,6 +80,11 @@ impl Leaders {
         lost_tries: u32,
         try_at: impl Fn(Leader) -> F,
     ) -> Result<T, ApiError> {
+        // A stall without a shortage may be a slow disk's, and be over already.
+        let is_stalled = self.stalled_leader(group).is_some();
+        if is_stalled && let Some(error) = self.gate.room().stall(group) {
+            return Err(error);
+        }
         let search = Search {
             leaders: self,
             group,
@@ -205,13 +211,36 @@ impl Leaders {
     pub(super) fn working_leader(&self, group: GroupId) -> Option<u64> {
         let claimed = || Some(self.peers.claimed_leader(group)?.0);
         let leader = self.local_knowledge(group).or_else(claimed)?;
-        self.peers.is_usable(leader).then_some(leader)
+        let works = self.peers.is_usable(leader) && self.stalled_leader(group).is_none();
+        works.then_some(leader)
+    }
+
+    /// The node that leads a group and has said that it commits nothing, unless another one is known to lead by now.
+    fn stalled_leader(&self, group: GroupId) -> Option<u64> {
+        let stalled = self.peers.stalled_leader(group)?;
+        let still_leads = self.node(group).is_none_or(|leader| leader == stalled);
+        (still_leads && !mutant!("stalled_leader_counts_as_working")).then_some(stalled)
+    }
+
+    /// The error for requests to a group whose leader commits nothing (FUL-2).
+    fn stall(&self, group: GroupId) -> Option<ApiError> {
+        let leader = self.stalled_leader(group)?;
+        let unexplained = || {
+            let what = format!(
+                "{} commits nothing: its leader, node {leader}, has a majority, but too few disks store its entries; \
+                 `quorate cluster status` shows the nodes that are behind",
+                self.replicas.describe(group)
+            );
+            ApiError::new(ErrorCode::NoQuorum, what)
+        };
+        Some(self.gate.room().stall(group).unwrap_or_else(unexplained))
     }
 
     /// Whether a write would fail although the group gives read indexes. A firewall may refuse the connection for writes
     /// while that for reads lives on, and this node's request confirms a leader that can't send entries to anybody.
     pub(super) fn fails_writes(&self, group: GroupId) -> bool {
-        self.node(group).is_some_and(|node| !self.peers.is_usable(node)) || self.lost(group).is_some()
+        let is_unusable = self.node(group).is_some_and(|node| !self.peers.is_usable(node));
+        is_unusable || self.lost(group).is_some() || self.stalled_leader(group).is_some()
     }
 
     /// For how long the local replica heard of no majority of its group, if that is too long, and no other node is known
@@ -238,8 +267,12 @@ impl Leaders {
         ApiError::new(ErrorCode::NoLeader, what)
     }
 
-    /// The error with which requests give up, if the group is [lost](Leaders::lost) and no relay is expected to change that.
+    /// The error with which requests give up, if the group is stalled, or if it is [lost](Leaders::lost) and no relay is
+    /// expected to change that.
     pub(super) fn no_quorum(&self, group: GroupId) -> Option<ApiError> {
+        if let Some(error) = self.stall(group) {
+            return Some(error);
+        }
         let (lost, view) = (self.lost(group)?, self.view.get());
         let info = view.as_ref().and_then(|view| view.groups.get(&group));
         let voters = Vec::from_iter(info.iter().flat_map(|info| &info.replicas).map(|held| held.node));

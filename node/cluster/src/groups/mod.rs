@@ -27,6 +27,7 @@ pub(crate) mod read_index;
 pub(crate) mod replica;
 pub(crate) mod replicas;
 pub(crate) mod server;
+mod stalls;
 
 pub use crate::leader_call::CallError;
 pub use availability::{Availability, Unavailable};

@@ -11,13 +11,14 @@ use quorate_archive::Archivable;
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::{AsyncRuntime, GroupId, GroupStatus, ReplicaId, Role, TransferError};
-use quorate_replica::{Group, purge_after_flush};
+use quorate_replica::{DiskClaim, Group, NoSpaceToFlush, purge_after_flush};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::integrity::{Checksum, Scrub};
 use super::kind::{InUse, KindSpec, ReplicaState, Usage};
 use crate::meta::{GroupInfo, META_GROUP};
+use crate::room::Room;
 use crate::view::View;
 
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -28,18 +29,25 @@ pub struct Replica {
     group: Group,
     status: watch::Receiver<GroupStatus>,
     state: Arc<dyn ReplicaState>,
+    room: Arc<Room>,
     closed: CancellationToken,
     /// Whether the placement has it as a voter, or as a leaving one.
     is_placed: AtomicBool,
 }
 
 impl Replica {
-    pub(super) fn new(spec: KindSpec, group: Group, state: Arc<dyn ReplicaState>) -> Replica {
+    pub(super) fn new(
+        spec: KindSpec,
+        group: Group,
+        state: Arc<dyn ReplicaState>,
+        room: Arc<Room>,
+    ) -> Replica {
         Replica {
             spec,
             status: group.watch(),
             group,
             state,
+            room,
             closed: CancellationToken::new(),
             is_placed: AtomicBool::new(false),
         }
@@ -156,9 +164,17 @@ impl Replica {
         catch_up(&self.group, timeout).await
     }
 
-    /// Makes the applied state durable and purges the log behind it. A failure of the disk ends the process.
-    pub async fn flush(&self) {
+    /// Sets aside the disk space that a flush needs now.
+    pub fn claim_flush(&self) -> Result<DiskClaim, NoSpaceToFlush> {
+        self.room.disk().claim(self.state.flush_bytes())
+    }
+
+    /// Makes the applied state durable and purges the log behind it, if the disk has space for that. A failure of the disk ends
+    /// the process.
+    pub async fn flush(&self) -> Result<(), NoSpaceToFlush> {
+        let _claim = self.claim_flush()?;
         purge_after_flush(&self.group, self.state.flush().await).await;
+        Ok(())
     }
 
     /// Whether the replica has left its group.

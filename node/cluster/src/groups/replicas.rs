@@ -170,7 +170,8 @@ impl Replicas {
         let mut all = self.with_successors();
         all.order_by_key(|replica| replica.id() == META_GROUP);
         for replica in all {
-            replica.flush().await;
+            // Without space, the next start applies its log again.
+            let _skipped = replica.flush().await;
         }
     }
 

@@ -16,6 +16,8 @@ use crate::meta::{META_CF, META_GROUP, MetaMachine, MetaState, row_key, stored_r
 
 static SPEC: KindSpec = KindSpec {
     is_in_status: true,
+    // Its commands shorten the retention and add nodes, which are the ways out of a full disk.
+    ignores_shortages: true,
     ..KindSpec::new("the meta group", META_GROUP..=META_GROUP)
 };
 

@@ -1,4 +1,5 @@
-//! Which groups each node says that it leads. So a node knows that a group works without a replica of it.
+//! Which groups each node says that it leads, and in which of them it commits nothing. So a node knows whether a group works
+//! without a replica of it.
 
 use std::time::{Duration, Instant};
 
@@ -27,6 +28,30 @@ impl Peers {
         let table = self.table.read();
         let led = table.get(&self.own).and_then(|own| own.led.as_ref());
         led.map(|(groups, _)| groups.clone()).unwrap_or_default()
+    }
+
+    /// Notes the groups that `node` leads without committing their entries.
+    pub(crate) fn note_stalled(&self, node: u64, groups: &[GroupId]) {
+        // Every write reads the map, so it is locked for writing only if it may change.
+        if groups.is_empty() && self.stalls.read().is_empty() {
+            return;
+        }
+        let mut stalls = self.stalls.write();
+        stalls.retain(|_, (leader, at)| *leader != node && at.elapsed() < VALID_FOR);
+        stalls.extend(groups.iter().map(|group| (*group, (node, Instant::now()))));
+    }
+
+    /// The stalled groups that this node reports to its peers.
+    pub(crate) fn own_stalled(&self) -> Vec<GroupId> {
+        let stalls = self.stalls.read();
+        let own = stalls.iter().filter(|(_, (leader, _))| *leader == self.own);
+        own.map(|(group, _)| *group).collect()
+    }
+
+    /// The node that has lately said that it leads `group` without committing.
+    pub(crate) fn stalled_leader(&self, group: GroupId) -> Option<u64> {
+        let (leader, at) = *self.stalls.read().get(&group)?;
+        (at.elapsed() < VALID_FOR).then_some(leader)
     }
 
     /// The reachable peer that has last said that it leads `group`, and how long ago it said so.

@@ -9,16 +9,18 @@ mod led;
 mod links;
 mod members;
 mod setup;
+mod shortages;
 mod suspects;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::RwLock;
+use quorate_api::Shortage;
 use quorate_raft_log::GroupId;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
@@ -151,6 +153,12 @@ pub struct Peers {
     missed: Notify,
     leaving: AtomicBool,
     unfit: AtomicBool,
+    /// The nodes that have reported a shortage.
+    shortages: RwLock<BTreeMap<u64, Shortage>>,
+    /// The nodes of releases that neither report shortages nor heed them.
+    without_shortages: RwLock<BTreeSet<u64>>,
+    /// The groups whose leaders have reported that they commit nothing, each with that node and the time of the report.
+    stalls: RwLock<BTreeMap<GroupId, (u64, Instant)>>,
     level: AtomicU32,
     table: RwLock<BTreeMap<u64, Peer>>,
     /// It may be locked while `table` is, and not the other way round.
@@ -198,6 +206,9 @@ impl Peers {
             missed: Notify::new(),
             leaving: AtomicBool::new(false),
             unfit: AtomicBool::new(false),
+            shortages: RwLock::default(),
+            without_shortages: RwLock::default(),
+            stalls: RwLock::default(),
             level: AtomicU32::new(level::FIRST),
             table: RwLock::new(table),
             connectivity: RwLock::new(Connectivity::new(own)),

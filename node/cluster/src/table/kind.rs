@@ -26,7 +26,7 @@ impl TableKind {
     /// The kind of the group that holds `table`.
     pub fn new(db: Arc<Db>, table: &'static TableSpec) -> TableKind {
         let spec = KindSpec {
-            uses_disk_reserve: table.uses_disk_reserve,
+            ignores_shortages: table.ignores_shortages,
             leader_lease: table.leader_lease,
             ..KindSpec::new(table.name, table.group..=table.group)
         };

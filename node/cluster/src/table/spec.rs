@@ -16,8 +16,8 @@ pub struct TableSpec {
     pub prefix: &'static [u8],
     /// The [format level](crate::level) from which a cluster has the group.
     pub level: u32,
-    /// See [`KindSpec::uses_disk_reserve`](crate::groups::KindSpec::uses_disk_reserve).
-    pub uses_disk_reserve: bool,
+    /// See [`KindSpec::ignores_shortages`](crate::groups::KindSpec::ignores_shortages).
+    pub ignores_shortages: bool,
     /// See [`KindSpec::leader_lease`](crate::groups::KindSpec::leader_lease).
     pub leader_lease: Duration,
 }

@@ -14,7 +14,7 @@ static SPEC: TableSpec = TableSpec {
     prefix: b"watch/",
     level: crate::level::FIRST,
     leader_lease: std::time::Duration::ZERO,
-    uses_disk_reserve: false,
+    ignores_shortages: false,
 };
 
 /// An empty database.

@@ -96,6 +96,7 @@ impl Node {
             log,
             replicas,
             view,
+            room: gate.room().clone(),
             config: patient(),
         };
         let meta = open_meta(&host, peers.own(), &founders, peers.own())

@@ -28,7 +28,7 @@ static TABLE: TableSpec = TableSpec {
     group: GROUP,
     prefix: b"keys/",
     level: level::HIGHEST,
-    uses_disk_reserve: false,
+    ignores_shortages: false,
     leader_lease: Duration::ZERO,
 };
 /// A write to a node that is killed meanwhile is given up after this time.
@@ -321,7 +321,13 @@ async fn a_cancelled_replica_is_erased_whether_or_not_it_was_a_member() {
         assert!(!joining.serves() && node.host.replicas.get(GROUP).is_none());
         drop(joining);
         let readiness = Arc::<Readiness>::default();
-        let ready = await_replicas(node.host.clone(), node.meta.clone(), target, readiness);
+        let ready = await_replicas(
+            node.host.clone(),
+            node.meta.clone(),
+            target,
+            Arc::default(),
+            readiness,
+        );
         timeout(LIMIT, ready).await.unwrap();
         let id = node.placement(GROUP).unwrap().moving.unwrap().id;
         cluster.change(MoveCommand::Cancel { id }).await;
@@ -462,7 +468,13 @@ async fn a_demoted_meta_leader_works_as_a_learner_and_can_vote_again() {
 
     let node = cluster.bed.node(demoted);
     let (view, peers, meta) = (node.host.view.clone(), node.peers.clone(), node.meta.clone());
-    let ready = await_replicas(node.host.clone(), meta.clone(), demoted, Arc::default());
+    let ready = await_replicas(
+        node.host.clone(),
+        meta.clone(),
+        demoted,
+        Arc::default(),
+        Arc::default(),
+    );
     timeout(LIMIT, ready).await.unwrap();
     assert!(meta.group.membership().learners.contains(&meta.replica));
     let documents = DocumentStore::new(view.clone(), peers.clone(), meta.clone());

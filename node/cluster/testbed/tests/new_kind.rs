@@ -361,7 +361,7 @@ async fn its_log_is_purged_and_a_replica_moves_by_snapshot_and_is_erased() {
     until("a flush and a purge", is_purged).await;
 
     let leaving = follower.host.replicas.until_open(FIRST).await;
-    leaving.flush().await;
+    leaving.flush().await.unwrap();
     cluster.bed.move_replica(FIRST, follower, outsider).await;
     assert_eq!(read(outsider, FIRST).await, ENTRIES);
     let arrived = outsider.host.replicas.get(FIRST).unwrap();

@@ -1,7 +1,7 @@
 //! The Raft service: hands opaque messages of peers to `raft-log`.
 //!
-//! Below the disk reserve, commands and snapshots are refused here, before they reach the disk. Heartbeats,
-//! votes and entries without data go on: the node still takes part, and its replicas still answer what they have.
+//! A node without [room](quorate_cluster::room) refuses commands here, before they reach the disk. Heartbeats, votes and
+//! entries without data go on: the node still takes part, and its replicas still answer what they have.
 
 use std::collections::HashMap;
 use std::pin::Pin;
@@ -47,17 +47,6 @@ impl RaftService {
         let log = self.log.get().cloned();
         log.ok_or_else(|| status(ErrorCode::Starting, "this node's log is not open yet; retry"))
     }
-
-    fn space(&self) -> Result<(), Status> {
-        if self.gate.disk_low() {
-            Err(status(
-                ErrorCode::DiskReserve,
-                "free disk space is below disk_reserve_bytes",
-            ))
-        } else {
-            Ok(())
-        }
-    }
 }
 
 #[tonic::async_trait]
@@ -99,7 +88,6 @@ impl Raft for RaftService {
         request: Request<Streaming<SnapshotFrame>>,
     ) -> Result<Response<SnapshotReply>, Status> {
         let log = self.log(request.metadata())?;
-        self.space()?;
         let mut frames = request.into_inner();
         let first = frames.message().await?;
         let first = first.ok_or_else(|| status(ErrorCode::BadData, "a snapshot begins with a header"))?;
@@ -158,7 +146,7 @@ impl Appends {
     fn open(&mut self, stream: u64, group: u32, replica: u64) -> mpsc::UnboundedSender<Bytes> {
         let (requests, taken) = mpsc::unbounded_channel();
         let gate = self.gate.clone();
-        let room = Arc::new(move |bytes| gate.room_in(group, bytes));
+        let room = Arc::new(move |bytes| gate.room().takes_entries(group, bytes));
         let taken = UnboundedReceiverStream::new(taken).boxed();
         let opened = self.log.handle_append(group, replica, taken, room);
         let responses = opened.unwrap_or_else(|error| futures_util::stream::iter([Err(error)]).boxed());

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use quorate_api::{BackupApi, NoReport, NodeReport, ReplicaReport};
+use quorate_api::{BackupApi, HolderReport, NoReport, NodeReport, PoolReport, ReplicaReport, Shortage};
 use quorate_cluster::groups::Replicas;
 use quorate_cluster::memory::MemoryBudget;
+use quorate_cluster::room::{shortage_from_proto, shortage_to_proto};
 use quorate_cluster::{CurrentView, Gate, Peers, Purpose};
 use quorate_proto::internal::{self, ReportRequest, ReportResponse};
 use quorate_proto::v1::ArchiveReads;
@@ -35,7 +36,7 @@ pub struct Reports {
     pub shards: Arc<Shards>,
     /// The replicas of all groups on this node.
     pub replicas: Arc<Replicas>,
-    /// The source of the clock skew.
+    /// The source of the clock skew and of shortages.
     pub gate: Arc<Gate>,
     /// The memory budget, and how much of it is used.
     pub memory: Arc<MemoryBudget>,
@@ -47,6 +48,8 @@ pub struct Reports {
     pub pending: Arc<dyn Fn() -> Vec<String> + Send + Sync>,
     /// The source of the reads of the archive.
     pub backups: Arc<dyn BackupApi>,
+    /// What tenants hold in the rules group.
+    pub pools: Arc<dyn Fn() -> Vec<PoolReport> + Send + Sync>,
     /// The cached reports, and when they arrived.
     pub last: Mutex<Option<(Instant, ByNode)>>,
 }
@@ -78,6 +81,8 @@ impl Reports {
                 .map(|replica| self.replica(replica.group()))
                 .collect(),
             archive_reads: self.backups.archive_reads(),
+            shortage: self.gate.room().own_shortage(),
+            pools: (self.pools)(),
         }
     }
 
@@ -171,6 +176,8 @@ pub fn report_to_proto(report: NodeReport) -> ReportResponse {
         series: r.series,
     });
     ReportResponse {
+        shortage: shortage_to_proto(report.shortage),
+        pools: report.pools.into_iter().map(pool_to_proto).collect(),
         waits_for: report.waits_for,
         cpu_seconds: report.cpu_seconds,
         resident_bytes: report.resident_bytes,
@@ -194,7 +201,48 @@ pub fn report_to_proto(report: NodeReport) -> ReportResponse {
     }
 }
 
+fn pool_to_proto(pool: PoolReport) -> internal::PoolReport {
+    let holders = pool.holders.into_iter().map(|holder| internal::HolderReport {
+        tenant: holder.tenant,
+        bytes: holder.bytes,
+        limit_bytes: holder.limit_bytes,
+    });
+    internal::PoolReport {
+        kind: pool.kind,
+        total_bytes: pool.total_bytes,
+        used_bytes: pool.used_bytes,
+        holders: holders.collect(),
+    }
+}
+
+fn pool_from_proto(pool: internal::PoolReport) -> PoolReport {
+    let holders = pool.holders.into_iter().map(|holder| HolderReport {
+        tenant: holder.tenant,
+        bytes: holder.bytes,
+        limit_bytes: holder.limit_bytes,
+    });
+    PoolReport {
+        kind: pool.kind,
+        total_bytes: pool.total_bytes,
+        used_bytes: pool.used_bytes,
+        holders: holders.collect(),
+    }
+}
+
+/// Releases up to 0.7.0 don't report their shortage, so it is estimated from their figures.
+fn shortage_of(report: &ReportResponse) -> Option<Shortage> {
+    if report.shortage() != internal::Shortage::Unspecified {
+        return shortage_from_proto(report.shortage());
+    }
+    // The size of the disk is 0 if the node can't read it.
+    if report.disk_bytes > 0 && report.free_disk_bytes < report.disk_reserve_bytes {
+        return Some(Shortage::Disk);
+    }
+    (report.resident_bytes > report.memory_budget_bytes).then_some(Shortage::Memory)
+}
+
 fn report_from_proto(report: ReportResponse) -> NodeReport {
+    let shortage = shortage_of(&report);
     let replicas = report.replicas.into_iter().map(|r| ReplicaReport {
         group: r.group,
         state: r.state,
@@ -209,6 +257,8 @@ fn report_from_proto(report: ReportResponse) -> NodeReport {
         series: r.series,
     });
     NodeReport {
+        shortage,
+        pools: report.pools.into_iter().map(pool_from_proto).collect(),
         waits_for: report.waits_for,
         cpu_seconds: report.cpu_seconds,
         resident_bytes: report.resident_bytes,
@@ -271,7 +321,33 @@ mod tests {
                 lost_reads: 22,
                 cache_capacity_bytes: 23,
             }),
+            shortage: Some(Shortage::MemoryForRecords),
+            pools: vec![PoolReport {
+                kind: "rules".into(),
+                total_bytes: 24,
+                used_bytes: 25,
+                holders: vec![HolderReport {
+                    tenant: "a".into(),
+                    bytes: 26,
+                    limit_bytes: 27,
+                }],
+            }],
         };
         assert_eq!(report_from_proto(report_to_proto(report.clone())), report);
+    }
+
+    #[test]
+    fn only_the_shortage_of_an_earlier_release_is_estimated() {
+        let over_budget = ReportResponse {
+            resident_bytes: 2,
+            memory_budget_bytes: 1,
+            ..ReportResponse::default()
+        };
+        assert_eq!(shortage_of(&over_budget), Some(Shortage::Memory));
+        let with_a_large_query_cache = ReportResponse {
+            shortage: shortage_to_proto(None),
+            ..over_budget
+        };
+        assert_eq!(shortage_of(&with_a_large_query_cache), None);
     }
 }

@@ -51,6 +51,8 @@ impl UploadError {
 impl From<StoreError> for UploadError {
     fn from(error: StoreError) -> UploadError {
         match error {
+            // Waiting would only hide the cause from a command that times out meanwhile.
+            error if error.is_full() => failed(error),
             StoreError::Request { .. } | StoreError::Unavailable { .. } => {
                 UploadError::Request(error.to_string())
             }
@@ -170,7 +172,8 @@ pub(crate) async fn catch_up_and_flush(
     let caught_up = replica.catch_up(READ_TIMEOUT).await;
     caught_up.map_err(|error| UploadError::Unavailable(error.message))?;
     if !quorate_cluster::meta::is_shard(replica.id()) {
-        return unless_stalled(replica.flush()).await.map(|()| None);
+        unless_stalled(replica.flush()).await?.map_err(failed)?;
+        return Ok(None);
     }
     let open = services
         .shards
@@ -179,6 +182,8 @@ pub(crate) async fn catch_up_and_flush(
     if let Some(damage) = open.storage().damage() {
         return Err(failed(damage));
     }
+    // The task that flushes shards would wait for space until this has timed out.
+    drop(replica.claim_flush().map_err(failed)?);
     tokio::select! {
         flushed = unless_stalled(flush(services, &open)) => flushed?,
         () = replica.closed() => return Err(gone()),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_api::ApiError;
-use quorate_backup_store::{BackupId, BackupStore, Reason, Recheck, StoreError};
+use quorate_backup_store::{BackupId, BackupStore, Reason, Recheck, StoreError, Unwritten};
 use quorate_cluster::meta::DocumentKind;
 use quorate_cluster::{WorkKey, level};
 use quorate_fault::mutant;
@@ -45,8 +45,9 @@ async fn lead(node: &Node, local: &Uploads) {
     let mut documents = node.context.documents.subscribe(DocumentKind::Backups);
     // Each leader counts only its own term, so no time is counted twice.
     let mut counted_until = Instant::now();
+    let unwritten = Unwritten::default();
     loop {
-        match step(node, local, &mut counted_until).await {
+        match step(node, local, &mut counted_until, &unwritten).await {
             Ok(idle) => drop(timeout(idle.min(MAX_SLEEP), documents.changed()).await),
             Err(error) => {
                 tracing::warn!(%error, "the state of backups can't be read or stored; it is tried again");
@@ -57,8 +58,13 @@ async fn lead(node: &Node, local: &Uploads) {
 }
 
 /// Makes a backup if one is requested or due. Returns how long there is nothing to do. The store knows of the time that has
-/// elapsed before `counted_until`.
-async fn step(node: &Node, local: &Uploads, counted_until: &mut Instant) -> Result<Duration, ApiError> {
+/// elapsed before `counted_until`, or else `unwritten` does.
+async fn step(
+    node: &Node,
+    local: &Uploads,
+    counted_until: &mut Instant,
+    unwritten: &Unwritten,
+) -> Result<Duration, ApiError> {
     let documents = &node.context.documents;
     if Progress::read(&documents.local())?.is_some() {
         documents.compare_and_set(Progress::change(None), None).await?;
@@ -111,7 +117,14 @@ async fn step(node: &Node, local: &Uploads, counted_until: &mut Instant) -> Resu
     if may_thin && is_store_open {
         let elapsed = std::mem::replace(counted_until, Instant::now()).elapsed();
         let archive = ArchiveState::read(&*documents.latest().await?)?;
-        match remove_old(node, elapsed, archive.and_then(|archive| archive.named_by)).await {
+        match remove_old(
+            node,
+            elapsed,
+            unwritten.clone(),
+            archive.and_then(|archive| archive.named_by),
+        )
+        .await
+        {
             Ok(held) => note_held(node, held).await?,
             Err(error) => note_unremoved(node, outcome, &error).await?,
         }
@@ -210,7 +223,7 @@ fn next_order(
 
 struct Attempt {
     outcome: Outcome,
-    /// Whether the store could be opened and claimed.
+    /// Whether the store could be opened and claimed, or is only full.
     is_store_open: bool,
     /// The held backups of former histories, if they were listed.
     held: Option<Vec<BackupId>>,
@@ -247,7 +260,11 @@ async fn attempt(node: &Node, local: &Uploads, order: &Order) -> Attempt {
             tracing::error!(store = order.store, %error, "a backup has failed");
             Attempt {
                 outcome,
-                is_store_open: matches!(error, BackupError::Group { .. }),
+                is_store_open: match &error {
+                    BackupError::Group { .. } => true,
+                    BackupError::Store(error) => error.is_full(),
+                    _ => false,
+                },
                 held: None,
             }
         }
@@ -259,6 +276,7 @@ async fn attempt(node: &Node, local: &Uploads, order: &Order) -> Attempt {
 async fn remove_old(
     node: &Node,
     elapsed: Duration,
+    unwritten: Unwritten,
     archive_named_by: Option<BackupId>,
 ) -> Result<Vec<BackupId>, StoreError> {
     let (config, own, now_ms) = (
@@ -272,6 +290,7 @@ async fn remove_old(
         };
         let store = BackupStore::open(&config.store, url).await?;
         store.claim(&own, |_| false).await?;
+        let store = store.freeing(unwritten);
         let thinned = store.thin_out(&config.backup, now_ms, elapsed).await?;
         for backup in thinned.removed {
             tracing::info!(%backup, "removed an old backup");

@@ -191,7 +191,7 @@ async fn scanned(node: &Served, body: Option<&str>) -> Vec<u64> {
 async fn store_at(node: &Node) -> Arc<Store> {
     let replica = node.host.replicas.until_open(GROUP).await;
     replica.catch_up(LIMIT).await.unwrap();
-    replica.flush().await;
+    replica.flush().await.unwrap();
     store_of(&replica).unwrap()
 }
 

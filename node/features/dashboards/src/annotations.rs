@@ -10,6 +10,7 @@ use quorate_proto::ErrorCode;
 use quorate_sorting::Order as _;
 
 use crate::limits::Limits;
+use crate::memory::row_bytes;
 use crate::rows::{self, ANNOTATION_IDS, Rows};
 
 const MAX_TEXT_BYTES: usize = 64 << 10;
@@ -144,16 +145,19 @@ fn put(tenant: &str, value: Value, stored: &Rows, limits: Limits, now_ms: i64) -
         rows::annotation_key(tenant, annotation.id),
         rows::encode(&(added_by, annotation)),
     );
+    let others = rows::below(stored, &rows::tenant_annotations(tenant));
+    let held_bytes: usize = others.iter().map(|(key, value)| row_bytes(key, value)).sum();
+    // Annotations come by themselves, so they leave half of the tenant's room to its dashboards.
+    let max_memory_bytes = held_bytes.max(limits.room_bytes.saturating_add(held_bytes) / 2);
+    let mut memory_bytes = row_bytes(&key, &value);
     let (mut count, mut bytes, mut changed) = (1, value.len(), Vec::new());
-    for (other, value) in rows::below(stored, &rows::tenant_annotations(tenant))
-        .into_iter()
-        .rev()
-    {
+    for (other, value) in others.into_iter().rev() {
         if other[..] == key[..] {
             continue;
         }
         (count, bytes) = (count + 1, bytes + value.len());
-        if count > limits.annotations || bytes > limits.tenant_bytes {
+        memory_bytes += row_bytes(other, value);
+        if count > limits.annotations || bytes > limits.tenant_bytes || memory_bytes > max_memory_bytes {
             changed.push(Row::new(other.clone(), None));
         }
     }

@@ -10,6 +10,7 @@ use quorate_proto::ErrorCode;
 use quorate_sorting::Order as _;
 
 use crate::limits::{Limits, counted_bytes};
+use crate::memory::replaced_bytes;
 use crate::request::{Change, Draft, Request, Response};
 use crate::rows::{self, PREFIX, Rows, Stored, find};
 use crate::{annotations, versions};
@@ -67,11 +68,11 @@ pub fn decide(request: &Request, stored: &Rows, limits: Limits, now_ms: i64) -> 
         Request::DryRun(tenant, Change::Supersede(draft))
         | Request::Commit(tenant, Change::Supersede(draft)) => {
             let mut decision = save(tenant, draft, stored, limits, now_ms)?;
-            if let Some(old) = find(stored, &rows::key(tenant, &draft.summary.uid))
-                && !decision.rows.is_empty()
-                && !mutant!("dashboard_version_dropped")
-            {
-                decision.rows.extend(versions::keep(tenant, old, stored, limits)?);
+            if !decision.rows.is_empty() && !mutant!("dashboard_version_dropped") {
+                let replaced = find(stored, &rows::key(tenant, &draft.summary.uid));
+                let (_, new_bytes) = replaced_bytes(&decision.rows, &[]);
+                let versions = versions::keep(tenant, replaced, new_bytes, stored, limits)?;
+                decision.rows.extend(versions);
             }
             Ok(decision)
         }

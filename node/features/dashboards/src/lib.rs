@@ -6,6 +6,7 @@
 mod annotations;
 mod decide;
 mod limits;
+mod memory;
 mod request;
 mod rows;
 mod service;
@@ -15,6 +16,7 @@ mod versions;
 
 pub use decide::{Decision, decide};
 pub use limits::Limits;
+pub use memory::{held_bytes, replaced_bytes};
 pub use request::{Change, DashboardGroup, Draft, Request, Response};
 pub use rows::{PREFIX, Packed, is_own_key, read_row, tenant_prefix};
 pub use service::Dashboards;

@@ -7,8 +7,7 @@ use quorate_proto::ErrorCode;
 /// copies.
 pub(crate) const MIN_BYTES: usize = 4 << 10;
 
-/// What a tenant may store. Bytes are those of rows, so they are counted after compression. Tenants share no limit of bytes, so
-/// none can use up the room of another.
+/// What a tenant may store. Bytes are those of rows, so they are counted after compression.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
     /// The most dashboards of a tenant.
@@ -21,6 +20,9 @@ pub struct Limits {
     pub annotations: usize,
     /// The most tenants with dashboards, and with annotations. Every replica of the rules group holds theirs in memory.
     pub tenants: usize,
+    /// By how much the tenant's [memory](crate::held_bytes) may grow. Beyond that, its oldest versions or annotations make way for
+    /// new ones.
+    pub room_bytes: usize,
 }
 
 impl Limits {
@@ -31,6 +33,7 @@ impl Limits {
         versions: 20,
         annotations: 10_000,
         tenants: 1_000,
+        room_bytes: usize::MAX,
     };
 
     pub(crate) fn too_many_tenants(self, things: &str) -> ApiError {

@@ -100,6 +100,20 @@ impl Request {
         }
     }
 
+    /// The tenant that it is about.
+    pub fn tenant(&self) -> &str {
+        match self {
+            Request::List(tenant)
+            | Request::Get(tenant, _)
+            | Request::DryRun(tenant, _)
+            | Request::Commit(tenant, _)
+            | Request::Versions(tenant, _)
+            | Request::Version(tenant, ..)
+            | Request::Annotations(tenant, _)
+            | Request::Annotate(tenant, ..) => tenant,
+        }
+    }
+
     /// Whether only the leader may handle it, which commits the rows.
     pub fn is_change(&self) -> bool {
         matches!(self, Request::Commit(..) | Request::Annotate(..))

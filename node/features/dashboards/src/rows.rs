@@ -70,6 +70,15 @@ pub(crate) fn tenant_of(key: &[u8]) -> Option<&[u8]> {
     Some(&rest[..rest.iter().position(|byte| *byte == 0)?])
 }
 
+/// The tenant in the key of a dashboard, a version or an annotation.
+pub(crate) fn holder_of(key: &[u8]) -> Option<&str> {
+    let mut prefixes = [PREFIX, VERSIONS, ANNOTATIONS].into_iter();
+    let rest = prefixes.find_map(|prefix| key.strip_prefix(prefix))?;
+    let name = &rest[..rest.iter().position(|byte| *byte == 0)?];
+    // The counters and markers have no name in this place.
+    std::str::from_utf8(name).ok().filter(|name| !name.is_empty())
+}
+
 /// Whether a row of the rules group is one of this crate.
 pub fn is_own_key(key: &[u8]) -> bool {
     [PREFIX, VERSIONS, ANNOTATIONS]

@@ -105,7 +105,7 @@ impl Dashboards {
 
     /// The rules group may use the disk's reserve, but that is meant for alerts.
     fn check_disk(&self) -> Result<(), ApiError> {
-        if self.gate.disk_low() {
+        if self.gate.room().disk().is_below_reserve() {
             let what = "the disk of this node is down to its reserve; free some space";
             return Err(ApiError::new(ErrorCode::DiskReserve, what));
         }

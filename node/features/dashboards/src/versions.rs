@@ -1,4 +1,4 @@
-//! The earlier versions of dashboards. They have room of their own, in which the oldest make way, so no save fails for them.
+//! The earlier versions of dashboards. They have room of their own, in which the oldest make way.
 
 use bytes::Bytes;
 use quorate_api::ApiError;
@@ -7,28 +7,49 @@ use quorate_dashboards_api::Summary;
 use quorate_sorting::Order as _;
 
 use crate::limits::{Limits, counted_bytes};
+use crate::memory::row_bytes;
 use crate::rows::{self, Rows, Stored};
 
-/// The rows that keep the value of a dashboard that is being replaced, and that remove the versions beyond the limits.
-pub(crate) fn keep(tenant: &str, value: &Bytes, stored: &Rows, limits: Limits) -> Result<Vec<Row>, ApiError> {
-    let Summary { uid, revision, .. } = Stored::decode(value)?.summary;
-    let (key, own) = (
-        rows::version_key(tenant, &uid, revision),
-        rows::dashboard_versions(tenant, &uid),
-    );
+/// The rows that keep the value of a dashboard that is being replaced, and that remove the versions beyond the limits. The
+/// dashboard that is saved takes `new_bytes` of memory.
+pub(crate) fn keep(
+    tenant: &str,
+    replaced: Option<&Bytes>,
+    new_bytes: usize,
+    stored: &Rows,
+    limits: Limits,
+) -> Result<Vec<Row>, ApiError> {
     let mut others = rows::below(stored, &rows::tenant_versions(tenant));
     // A key ends with its revision, which counts through all dashboards.
     others.order_by_key(|(key, _)| std::cmp::Reverse(key.last_chunk::<8>().copied()));
-    let (mut count, mut bytes) = (1, counted_bytes(&key, value));
-    let mut changed = vec![Row::new(key, Some(value.clone()))];
+    let held_bytes: usize = others.iter().map(|(key, value)| row_bytes(key, value)).sum();
+    let max_memory_bytes = limits.room_bytes.saturating_add(held_bytes);
+    let mut memory_bytes = new_bytes;
+    let mut bytes = 0;
+    let mut own_prefix = None;
+    let mut changed = Vec::new();
+    if let Some(value) = replaced {
+        let Summary { uid, revision, .. } = Stored::decode(value)?.summary;
+        let key = rows::version_key(tenant, &uid, revision);
+        own_prefix = Some(rows::dashboard_versions(tenant, &uid));
+        bytes += counted_bytes(&key, value);
+        // The replaced dashboard only moves to a longer key.
+        memory_bytes += key.len();
+        // A tenant at its limit can still change and shrink its dashboards.
+        if memory_bytes <= max_memory_bytes {
+            changed.push(Row::new(key, Some(value.clone())));
+        }
+    }
+    let mut own_count = 1;
     for (key, value) in others {
-        let is_own = key.starts_with(&own);
-        count += usize::from(is_own);
-        let is_surplus = is_own && count > limits.versions;
+        let is_own = own_prefix.as_ref().is_some_and(|prefix| key.starts_with(prefix));
+        own_count += usize::from(is_own);
+        let is_surplus = is_own && own_count > limits.versions;
         if !is_surplus {
             bytes += counted_bytes(key, value);
+            memory_bytes += row_bytes(key, value);
         }
-        if is_surplus || bytes > limits.tenant_bytes {
+        if is_surplus || bytes > limits.tenant_bytes || memory_bytes > max_memory_bytes {
             changed.push(Row::new(key.clone(), None));
         }
     }

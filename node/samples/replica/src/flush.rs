@@ -9,7 +9,7 @@ use quorate_fault::crash_point;
 use quorate_raft_log::{AsyncRuntime, Group, GroupStatus, RaftLog, RiderRow, run_blocking};
 use quorate_storage::{CompactedBlock, PendingFlush, Shard, StorageError};
 
-use super::ShardReplica;
+use super::{NoSpaceToFlush, Resources, ShardReplica};
 
 /// Log entries kept after a flush, so that a replica that is only a little behind catches up from the
 /// log and needs no snapshot.
@@ -69,9 +69,15 @@ async fn make_durable<R: AsyncRuntime>(
     Ok(Some(index))
 }
 
-/// Flushes a replica and purges its log.
-pub(crate) async fn flush_and_purge(replica: &ShardReplica, log: &RaftLog) {
+/// Flushes a replica and purges its log, if the disk has space for that.
+pub(crate) async fn flush_and_purge(
+    replica: &ShardReplica,
+    log: &RaftLog,
+    resources: &dyn Resources,
+) -> Result<(), NoSpaceToFlush> {
+    let _claim = resources.claim_disk(replica.flush_bytes())?;
     purge_after_flush(replica.group(), flush_replica(replica, log).await).await;
+    Ok(())
 }
 
 /// Does [`flush`] for a replica on this node, and takes what was flushed off its count of unflushed bytes.

@@ -9,6 +9,7 @@ mod merge;
 mod outcome;
 mod pace;
 mod passes;
+mod resources;
 mod schedule;
 mod shards;
 
@@ -19,5 +20,6 @@ pub use machine::{Observer, ShardMachine, Unflushed};
 pub use merge::{CompactionStats, LogSpace};
 pub use outcome::{decode_outcome, encode_outcome};
 pub use passes::MAX_TOMBSTONE_BYTES;
+pub use resources::{DiskClaim, NoSpaceToFlush, Resources};
 pub use schedule::{FlushPolicy, run_flushes};
 pub use shards::{ShardReplica, Shards};

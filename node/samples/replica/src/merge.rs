@@ -14,11 +14,13 @@ use super::cleanings::CleaningError;
 use super::flush::{flush_and_purge, purge_flushed, swap};
 use super::pace::Throttle;
 use super::passes::{Backlog, Passes, Step, is_pressing};
-use super::{RaftLog, ShardReplica, Shards};
+use super::{RaftLog, Resources, ShardReplica, Shards};
 
 /// A flush removes up to a quarter of a million deleted series from the index. A pass has at most this many flushes for a
 /// replica, so that it ends while deletions keep coming.
 const INDEX_FLUSHES_MAX: u32 = 1_000;
+/// After an ordinary merge has failed, none begins for this long. It would fail again, and may fill the disk each time.
+const FAILURE_PAUSE: Duration = Duration::from_secs(60);
 
 /// What merges did since the start of the process.
 #[derive(Debug, Default)]
@@ -82,11 +84,14 @@ pub(crate) struct Merges {
     log: RaftLog,
     space: Arc<dyn LogSpace>,
     stats: Arc<CompactionStats>,
+    resources: Arc<dyn Resources>,
     throttle: Throttle,
     passes: Passes,
     running: Option<Job>,
     /// The last job has failed, so the next one waits for the caller's timer.
     has_failed: bool,
+    /// When an ordinary merge has last failed.
+    ordinary_failed_at: Option<Instant>,
     /// The shard that was merged last; the next one has its turn.
     last: u32,
     /// Ordinary merges since the last step of a pass.
@@ -97,6 +102,7 @@ impl Merges {
     pub(crate) fn new(
         (shards, log, space): (Arc<Shards>, RaftLog, Arc<dyn LogSpace>),
         stats: Arc<CompactionStats>,
+        resources: Arc<dyn Resources>,
         throttle: Throttle,
         flush_interval: Duration,
     ) -> Merges {
@@ -105,10 +111,12 @@ impl Merges {
             log,
             space,
             stats,
+            resources,
             throttle,
             passes: Passes::new(flush_interval),
             running: None,
             has_failed: false,
+            ordinary_failed_at: None,
             last: 0,
             ordinary: 0,
         }
@@ -188,6 +196,12 @@ impl Merges {
 
     /// Returns whether one was due.
     fn begin_ordinary(&mut self, all: &[Arc<ShardReplica>]) -> bool {
+        if self
+            .ordinary_failed_at
+            .is_some_and(|at| at.elapsed() < FAILURE_PAUSE)
+        {
+            return false;
+        }
         let (behind, ahead): (Vec<_>, Vec<_>) = all.iter().partition(|replica| replica.id() > self.last);
         let mut turns = behind.into_iter().chain(ahead);
         let Some(replica) = turns.find(|replica| replica.storage().compaction_due()) else {
@@ -216,8 +230,8 @@ impl Merges {
             Step::FlushIndex(id, left) => {
                 if let Some(replica) =
                     find(id).filter(|replica| left > 0 && replica.storage().index_rewrite_due())
+                    && self.flush(&replica).await
                 {
-                    flush_and_purge(&replica, &self.log).await;
                     self.do_next(Step::FlushIndex(id, left - 1));
                 }
             }
@@ -230,10 +244,22 @@ impl Merges {
         }
     }
 
+    /// Returns whether the disk had space for the flush. Otherwise the pass fails, and goes on with the other replicas.
+    async fn flush(&mut self, replica: &ShardReplica) -> bool {
+        let flushed = flush_and_purge(replica, &self.log, &*self.resources).await;
+        if let (Err(error), Some(pass)) = (flushed, &mut self.passes.current) {
+            pass.failure
+                .get_or_insert(format!("shard {}: {error}", replica.id()));
+        }
+        flushed.is_ok()
+    }
+
     /// Flushes first: that makes deletions durable, and only then are series retired and the cuts of tenants moved
     /// for a merge.
     async fn list(&mut self, replica: &ShardReplica) {
-        flush_and_purge(replica, &self.log).await;
+        if !self.flush(replica).await {
+            return;
+        }
         let (id, shard) = (replica.replica(), replica.storage());
         self.passes.note_size(id, shard.stats().flushed_bytes);
         let urgency = match self.passes.current.as_ref().and_then(|pass| pass.request) {
@@ -265,7 +291,9 @@ impl Merges {
             self.space.close_segment();
         }
         // This also deletes the rows that readers held when they were replaced.
-        flush_and_purge(&replica, &self.log).await;
+        if !self.flush(&replica).await {
+            return;
+        }
         purge_flushed(&replica).await;
         self.begin(Some(Step::Compact(id)), move || {
             let compacted = replica.storage().compact_deleted_rows();
@@ -291,6 +319,13 @@ impl Merges {
                 .storage()
                 .compact(compaction, &mut |bytes| pace.read(bytes));
             let merged = merged.map_err(|error| error.to_string())?;
+            if pace.has_filled_disk {
+                return Err(format!(
+                    "a compaction of shard {} needs more free disk space; add some, or shorten the retention of all \
+                     tenants by whole days, which needs none",
+                    replica.id()
+                ));
+            }
             Ok(merged.map(|merged| (replica, merged)))
         });
     }
@@ -307,6 +342,12 @@ impl Merges {
     async fn take_up(&mut self, job: Job) -> bool {
         match job.outcome {
             Some(Ok(Some((replica, merged)))) => {
+                if merged.needs_flush()
+                    && let Err(error) = flush_and_purge(&replica, &self.log, &*self.resources).await
+                {
+                    self.note_failure(job.step, format!("shard {}: {error}", replica.id()));
+                    return false;
+                }
                 let took_effect = self.put_in_place(&replica, merged).await;
                 // A snapshot or the retention has replaced the inputs, and the day may still hold hidden samples.
                 if let Some(step) = job.step.filter(|_| !took_effect) {
@@ -315,22 +356,25 @@ impl Merges {
                 took_effect
             }
             Some(Err(error)) => {
-                self.stats.failures.fetch_add(1, Ordering::Relaxed);
-                tracing::warn!(%error, "stored generations were not merged; they stay as they are");
-                if let Some(pass) = self.passes.current.as_mut().filter(|_| job.step.is_some()) {
-                    pass.failure.get_or_insert(error);
-                }
+                self.note_failure(job.step, error);
                 false
             }
             Some(Ok(None)) | None => true,
         }
     }
 
+    fn note_failure(&mut self, step: Option<Step>, error: String) {
+        self.stats.failures.fetch_add(1, Ordering::Relaxed);
+        tracing::warn!(%error, "stored generations were not merged; they stay as they are");
+        if step.is_none() {
+            self.ordinary_failed_at = Some(Instant::now());
+        } else if let Some(pass) = &mut self.passes.current {
+            pass.failure.get_or_insert(error);
+        }
+    }
+
     /// Returns whether it took effect.
     async fn put_in_place(&self, replica: &ShardReplica, merged: CompactedBlock) -> bool {
-        if merged.needs_flush() {
-            flush_and_purge(replica, &self.log).await;
-        }
         let (inputs, samples) = (merged.inputs() as u64, merged.samples());
         let swapped = swap(replica.storage(), merged, &self.log).await;
         let took_effect = swapped.unwrap_or_else(|error| {

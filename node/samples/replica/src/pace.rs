@@ -1,4 +1,4 @@
-//! The rate at which merges read.
+//! The rate at which merges read, and when they have to stop.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -6,6 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
+
+use super::resources::Resources;
 
 /// A merge waits when it is this far ahead of its rate.
 const AHEAD: Duration = Duration::from_millis(20);
@@ -18,14 +20,16 @@ pub(crate) struct Throttle {
     /// Encoded bytes read in a second at most.
     bytes_per_second: u64,
     is_lifted: Arc<AtomicBool>,
+    resources: Arc<dyn Resources>,
     stop: CancellationToken,
 }
 
 impl Throttle {
-    pub(crate) fn new(bytes_per_second: u64, stop: CancellationToken) -> Self {
+    pub(crate) fn new(bytes_per_second: u64, resources: Arc<dyn Resources>, stop: CancellationToken) -> Self {
         Self {
             bytes_per_second: bytes_per_second.max(1),
             is_lifted: Arc::default(),
+            resources,
             stop,
         }
     }
@@ -44,6 +48,8 @@ impl Throttle {
         Pace {
             started: Instant::now(),
             read: 0,
+            floor_bytes: self.resources.compaction_floor_bytes(),
+            has_filled_disk: false,
             throttle: self.clone(),
         }
     }
@@ -53,6 +59,10 @@ impl Throttle {
 pub(crate) struct Pace {
     started: Instant,
     read: u64,
+    /// The free disk space at which the merge stops, so that the journal can still be written.
+    floor_bytes: u64,
+    /// Whether it has stopped for that reason.
+    pub(crate) has_filled_disk: bool,
     throttle: Throttle,
 }
 
@@ -60,6 +70,10 @@ impl Pace {
     /// Notes what was read, and waits if that was too much. Runs on a thread that may block.
     pub(crate) fn read(&mut self, bytes: u64) -> ControlFlow<()> {
         self.read += bytes;
+        if self.throttle.resources.has_less_disk_than(self.floor_bytes) {
+            self.has_filled_disk = true;
+            return ControlFlow::Break(());
+        }
         while !self.throttle.is_stopped() {
             if self.throttle.is_lifted.load(Ordering::Relaxed) {
                 // What is read now is not made up for later.
@@ -78,12 +92,48 @@ impl Pace {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::AtomicU64;
+
     use super::*;
+    use crate::{DiskClaim, NoSpaceToFlush};
+
+    struct FreeBytes(AtomicU64);
+
+    impl Resources for FreeBytes {
+        fn is_memory_tight(&self) -> bool {
+            false
+        }
+
+        fn max_log_bytes(&self) -> u64 {
+            u64::MAX
+        }
+
+        fn claim_disk(&self, bytes: u64) -> Result<DiskClaim, NoSpaceToFlush> {
+            Ok(DiskClaim::new(Arc::default(), bytes))
+        }
+
+        fn compaction_floor_bytes(&self) -> u64 {
+            100
+        }
+
+        fn has_less_disk_than(&self, bytes: u64) -> bool {
+            self.0.load(Ordering::Relaxed) < bytes
+        }
+    }
+
+    #[test]
+    fn a_merge_stops_at_the_floor_of_the_disk() {
+        let free = Arc::new(FreeBytes(AtomicU64::new(100)));
+        let mut pace = Throttle::new(1 << 20, free.clone(), CancellationToken::new()).pace();
+        assert!(pace.read(1).is_continue() && !pace.has_filled_disk);
+        free.0.store(99, Ordering::Relaxed);
+        assert!(pace.read(1).is_break() && pace.has_filled_disk);
+    }
 
     #[test]
     fn a_merge_keeps_its_rate_unless_it_is_lifted_and_stops() {
         let stop = CancellationToken::new();
-        let throttle = Throttle::new(1 << 20, stop.clone());
+        let throttle = Throttle::new(1 << 20, Arc::new(FreeBytes(AtomicU64::new(100))), stop.clone());
         let mut pace = throttle.pace();
         for _ in 0..4 {
             assert!(pace.read(32 << 10).is_continue());

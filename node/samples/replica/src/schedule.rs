@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 use super::flush::flush_and_purge;
 use super::merge::{LogSpace, Merges};
 use super::pace::Throttle;
+use super::resources::Resources;
 use super::{CompactionStats, RaftLog, Shards};
 
 /// When to flush.
@@ -35,20 +36,21 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Between two searches for merges while no shard applies an entry. A search plans for every shard.
 const QUIET_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Flushes the local shards in turn until cancelled, earlier while `memory_is_tight`.
+/// Flushes the local shards in turn until cancelled, earlier while memory or disk space is tight.
 pub async fn run_flushes(
     shards: Arc<Shards>,
     log: RaftLog,
     space: Arc<dyn LogSpace>,
     policy: FlushPolicy,
     stats: Arc<CompactionStats>,
-    memory_is_tight: impl Fn() -> bool + Send,
+    resources: Arc<dyn Resources>,
     stop: CancellationToken,
 ) {
     let mut merges = Merges::new(
         (shards.clone(), log.clone(), space),
         stats,
-        Throttle::new(policy.compaction_rate, stop.clone()),
+        resources.clone(),
+        Throttle::new(policy.compaction_rate, resources.clone(), stop.clone()),
         policy.interval,
     );
     let started = Instant::now();
@@ -63,18 +65,19 @@ pub async fn run_flushes(
             () = shards.requests.notified() => true,
         };
         let all = shards.with_successors();
+        let max_log_bytes = policy.log_bytes.min(resources.max_log_bytes());
         let count = u32::try_from(all.len()).unwrap_or(u32::MAX).max(1);
         for (position, replica) in (0u32..).zip(&all) {
             // Staggered: shard i of n starts its first interval i/n of an interval late.
             let offset = policy.interval * position / count;
             let since = *last.entry(replica.replica()).or_insert(started + offset);
-            let due = since.elapsed() >= policy.interval || replica.unflushed_bytes() >= policy.log_bytes;
+            let due = since.elapsed() >= policy.interval || replica.unflushed_bytes() >= max_log_bytes;
             let relieves = replica.unflushed_bytes() >= RELIEF_BYTES
                 && since.elapsed() >= RELIEF_INTERVAL
-                && memory_is_tight();
+                && resources.is_memory_tight();
             let is_requested = replica.is_flush_requested.swap(false, Ordering::Relaxed);
-            if due || relieves || is_requested || replica.storage().has_many_ended() {
-                flush_and_purge(replica, &log).await;
+            let is_wanted = due || relieves || is_requested || replica.storage().has_many_ended();
+            if is_wanted && flush_and_purge(replica, &log, &*resources).await.is_ok() {
                 last.insert(replica.replica(), Instant::now());
                 has_news = true;
             }

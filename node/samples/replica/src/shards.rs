@@ -50,6 +50,15 @@ impl ShardReplica {
         self.unflushed.bytes()
     }
 
+    /// About the most that a flush writes now.
+    pub fn flush_bytes(&self) -> u64 {
+        /// What an ended series takes in an index block.
+        const INDEXED_SERIES_BYTES: u64 = 128;
+        // Samples and labels take less on disk than in the log, and the states of the series come on top.
+        let of_entries = self.unflushed_bytes().saturating_mul(3) / 2;
+        of_entries + self.shard.stats().ended_series * INDEXED_SERIES_BYTES
+    }
+
     pub(crate) fn flushed(&self, bytes: u64) {
         self.unflushed.flushed(bytes);
     }

@@ -19,14 +19,14 @@ const MAX_OWN_PART_BYTES: usize = 1 << 20;
 /// Where the samples of a write come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
-    /// Any client. These writes are refused while a node is short of memory.
+    /// Any client. These writes are refused while their shard has no room.
     Outside,
     /// A node's own metrics, which must be stored to report that shortage. Each node sends one batch of them at a time.
     OwnMetrics,
 }
 
 impl Origin {
-    fn ignores_memory(self, part_bytes: usize) -> bool {
+    fn ignores_shortages(self, part_bytes: usize) -> bool {
         self == Origin::OwnMetrics && part_bytes <= MAX_OWN_PART_BYTES
     }
 }
@@ -64,10 +64,11 @@ impl Batchers {
         part: Bytes,
         origin: Origin,
     ) -> Result<Committed, ApiError> {
-        if origin.ignores_memory(part.len()) {
-            self.gate.check()?;
+        self.gate.stamp()?;
+        if origin.ignores_shortages(part.len()) {
+            self.gate.room().admit_own_metrics(replica.id())?;
         } else {
-            self.gate.admit()?;
+            self.gate.room().admit(replica.id())?;
         }
         self.batchers.submit(replica, part).await
     }
@@ -161,9 +162,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_own_metrics_of_a_bounded_size_pass_the_memory_gate() {
-        assert!(Origin::OwnMetrics.ignores_memory(MAX_OWN_PART_BYTES));
-        assert!(!Origin::OwnMetrics.ignores_memory(MAX_OWN_PART_BYTES + 1));
-        assert!(!Origin::Outside.ignores_memory(1));
+    fn only_own_metrics_of_a_bounded_size_pass_a_shortage() {
+        assert!(Origin::OwnMetrics.ignores_shortages(MAX_OWN_PART_BYTES));
+        assert!(!Origin::OwnMetrics.ignores_shortages(MAX_OWN_PART_BYTES + 1));
+        assert!(!Origin::Outside.ignores_shortages(1));
     }
 }

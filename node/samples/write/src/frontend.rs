@@ -6,7 +6,7 @@ use std::time::Instant;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_api::{ApiError, BatchPool, Caller, LentBatch, WriteApi, WriteObserver, WriteOutcome};
-use quorate_cluster::memory::MemoryBudget;
+use quorate_cluster::room::Room;
 use quorate_ingest::{Batch, DecodeLimits};
 use quorate_proto::ErrorCode;
 use quorate_runtime::RateLimits;
@@ -19,22 +19,18 @@ pub struct WriteFrontend {
     observer: Arc<dyn WriteObserver>,
     batches: BatchPool,
     rates: RateLimits,
-    memory: Arc<MemoryBudget>,
+    room: Arc<Room>,
 }
 
 impl WriteFrontend {
-    /// Creates a frontend for `path` that refuses writes while `memory` is used up. `observer` records the metrics.
-    pub fn new(
-        path: WritePath,
-        observer: Arc<dyn WriteObserver>,
-        memory: Arc<MemoryBudget>,
-    ) -> WriteFrontend {
+    /// Creates a frontend for `path` that refuses writes while there is no `room`. `observer` records the metrics.
+    pub fn new(path: WritePath, observer: Arc<dyn WriteObserver>, room: Arc<Room>) -> WriteFrontend {
         WriteFrontend {
             path,
             observer,
             batches: BatchPool::default(),
             rates: RateLimits::default(),
-            memory,
+            room,
         }
     }
 
@@ -110,7 +106,9 @@ impl WriteFrontend {
 
 impl WriteApi for WriteFrontend {
     fn batch(&self) -> Result<LentBatch, ApiError> {
-        self.memory.check().inspect_err(|_| self.observer.count_shed())?;
+        self.room
+            .admit_request()
+            .inspect_err(|_| self.observer.count_shed())?;
         Ok(self.batches.lend())
     }
 

@@ -173,11 +173,12 @@ fn start_ruler(
         groups.peers.clone(),
         groups.view.clone(),
         context.clock.clone(),
-        settings::ruler_options(&context.config, http_scheme),
+        settings::ruler_options(&context.config, http_scheme, groups.memory.bytes()),
     ));
-    context
-        .metrics
-        .register(|registry| ruler.metrics().register(registry));
+    context.metrics.register(|registry| {
+        ruler.metrics().register(registry);
+        registry.register_collector(Box::new(ruler.pools().clone()));
+    });
     context.metrics.observe_queues(ruler.queues());
     let (queries, write) = (Arc::new(paths.queries.clone()), context.write.clone());
     let run = ruler

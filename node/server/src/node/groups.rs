@@ -1,6 +1,6 @@
 //! The lower half of a node: its database, the log in it, and the Raft groups on that log.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use anyhow::Context as _;
 use quorate_api::Readiness;
@@ -10,6 +10,7 @@ use quorate_cluster as cluster;
 use quorate_cluster::groups::{GroupHost, GroupKind, Replicas};
 use quorate_cluster::memory::MemoryBudget;
 use quorate_cluster::meta::MetaState;
+use quorate_cluster::room::{Room, RoomContext};
 use quorate_cluster::{
     Audit, Conflict, CurrentView, Db, DocumentStore, Gate, Identity, Leaders, MetaKind, MetaReplica, Peers,
     ShardKind, Transport, instance_name,
@@ -76,9 +77,6 @@ impl Groups {
         let _ = cells.log.set(log.clone());
         let gate = cells.gate.clone();
         gate.follow_log(log.stalled());
-        let disk = gate.clone();
-        log.follow_free_space(move || disk.disk_headroom_bytes());
-        gate.follow_memory(memory.clone());
         let shards: Arc<Shards> = Arc::default();
         let (states, meta_states) = watch::channel(Arc::new(MetaState::default()));
         let kinds: Vec<Arc<dyn GroupKind>> = vec![
@@ -112,7 +110,8 @@ impl Groups {
             .into_iter()
             .chain(signals::group_kinds(db.path(), archive.clone()));
         let replicas = Arc::new(Replicas::new(kinds.map(|kind| seeder.wrap(kind)).collect()));
-        gate.follow_kinds(&replicas);
+        attach_room(cells, memory.clone(), view.clone(), &replicas);
+        limit_snapshots(&log, gate.room().clone(), Arc::downgrade(&replicas));
         let leaders = Arc::new(Leaders::new(
             replicas.clone(),
             view.clone(),
@@ -124,6 +123,7 @@ impl Groups {
             log: log.clone(),
             replicas: replicas.clone(),
             view: view.clone(),
+            room: gate.room().clone(),
             config: settings::group_config(config),
         };
         super::restore::spawn_checks(config, &prepared, &meta_states, tasks);
@@ -171,6 +171,25 @@ impl Groups {
             meta: self.meta.clone(),
         }
     }
+}
+
+/// From now on, the memory and the other nodes count for the room.
+fn attach_room(cells: &grpc::Cells, memory: Arc<MemoryBudget>, view: Arc<CurrentView>, replicas: &Replicas) {
+    cells.gate.room().attach(RoomContext {
+        memory,
+        peers: cells.peers.clone(),
+        view,
+        kinds: replicas.kinds().iter().map(|kind| kind.spec().clone()).collect(),
+    });
+}
+
+/// Lets the log take only the snapshots that there is room for. The replicas hold the log, so it must not hold them.
+fn limit_snapshots(log: &RaftLog, room: Arc<Room>, replicas: Weak<Replicas>) {
+    log.follow_free_space(move |group| {
+        let replica = replicas.upgrade().and_then(|replicas| replicas.get(group));
+        let replaced_bytes = replica.map_or(0, |replica| replica.usage().bytes);
+        room.snapshot_bytes(group, replaced_bytes)
+    });
 }
 
 /// Opens the logs of all groups. The node stops if one of them fails.

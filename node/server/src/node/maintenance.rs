@@ -65,7 +65,13 @@ impl Maintenance {
         tasks.spawn("bootstrap", Kind::Passing, move |stop| until(stop, bootstrapping));
         let new_groups = cluster::groups::bootstrap_groups(host.clone(), meta.clone(), peers.clone());
         tasks.essential("group founding", new_groups);
-        let caught_up = cluster::await_replicas(host.clone(), meta.clone(), peers.own(), readiness.clone());
+        let caught_up = cluster::await_replicas(
+            host.clone(),
+            meta.clone(),
+            peers.own(),
+            gate.room().clone(),
+            readiness.clone(),
+        );
         tasks.spawn("catching up", Kind::Passing, move |stop| until(stop, caught_up));
 
         let replicas = groups.replicas.clone();
@@ -87,7 +93,7 @@ impl Maintenance {
         let (dir, reserve) = (config.data_dir.clone(), config.disk_reserve_bytes.0);
         tasks.essential(
             "disk monitor",
-            cluster::monitor_disk(gate.clone(), dir, reserve, stop()),
+            cluster::room::monitor_disk(gate.room().clone(), dir, reserve, stop()),
         );
         Ok(Maintenance {
             reconciler,
@@ -131,14 +137,14 @@ fn start_flushes(config: &Config, groups: &Groups, tasks: &Tasks) -> Arc<Compact
         log_bytes: config.flush.log_bytes.0,
         compaction_rate: config.flush.compaction_rate.0,
     };
-    let (compaction, memory) = (Arc::<CompactionStats>::default(), groups.memory.clone());
+    let compaction = Arc::<CompactionStats>::default();
     let of_shards = run_flushes(
         groups.shards.clone(),
         groups.log.clone(),
         groups.leftovers(),
         policy,
         compaction.clone(),
-        move || memory.is_tight(),
+        groups.gate.room().clone(),
         tasks.stopping().clone(),
     );
     tasks.essential("flushes", of_shards);

@@ -1,10 +1,11 @@
 //! The node's own metrics for `/metrics`.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Weak};
 
+use quorate_api::USAGE_TENANT;
 use quorate_api::limits::MAX_SERIES;
 use quorate_cluster::LinkState;
 use quorate_cluster::meta::SHARD_GROUPS;
@@ -22,6 +23,8 @@ use super::running::Node;
 
 /// Tenants that get metrics of their limit: those that are closest to it.
 const MAX_TENANTS: usize = 100;
+/// The same for the largest tenants without a limit, which show who has filled a node.
+const MAX_UNLIMITED_TENANTS: usize = 20;
 
 /// Reads metrics of a node while it lives.
 pub(super) struct NodeMetrics(Weak<Node>);
@@ -81,7 +84,7 @@ impl MetricSource for NodeMetrics {
         CoreMetrics {
             groups,
             links: own_links(&node),
-            tenants: limited_tenants(&node),
+            tenants: reported_tenants(&node),
             log_sync: HistogramMetrics {
                 buckets: buckets.collect(),
                 sum: log.sync.sum_us as f64 / 1e6,
@@ -158,35 +161,33 @@ fn own_links(node: &Node) -> Vec<LinkMetrics> {
     .collect()
 }
 
-fn limited_tenants(node: &Node) -> Vec<TenantMetrics> {
+fn reported_tenants(node: &Node) -> Vec<TenantMetrics> {
     let Some(view) = node.groups.view.get() else {
         return Vec::new();
     };
-    let mut led = node.groups.shards.all();
-    led.retain(|replica| replica.leads());
-    let known: BTreeSet<&str> = view
-        .tenants
-        .with_limits()
-        .chain(view.tenants.with_quotas())
-        .collect();
-    let of_tenant = |tenant: &str| {
-        let max_series = view.limit(&MAX_SERIES, tenant);
-        (max_series > 0).then(|| TenantMetrics {
-            tenant: tenant.to_owned(),
-            active_series: led
-                .iter()
-                .map(|replica| replica.storage().tenant_series(tenant).0)
-                .sum(),
-            max_series,
-        })
-    };
-    let mut tenants: Vec<TenantMetrics> = known.into_iter().filter_map(of_tenant).collect();
-    tenants.order_by_key(|tenant| Reverse(tenant.active_series.saturating_mul(1_000) / tenant.max_series));
-    tenants.truncate(MAX_TENANTS);
-    tenants
+    let known = view.tenants.with_limits().chain(view.tenants.with_quotas());
+    let mut series: BTreeMap<String, u64> = known.map(|tenant| (tenant.to_owned(), 0)).collect();
+    for replica in node.groups.shards.all().iter().filter(|replica| replica.leads()) {
+        replica.storage().for_each_tenant(|tenant, count| {
+            *series.entry(tenant.to_owned()).or_default() += count;
+        });
+    }
+    series.remove(USAGE_TENANT);
+    let tenants = series.into_iter().map(|(tenant, active_series)| TenantMetrics {
+        max_series: view.limit(&MAX_SERIES, &tenant),
+        tenant,
+        active_series,
+    });
+    let (mut limited, mut unlimited): (Vec<_>, Vec<_>) = tenants.partition(|tenant| tenant.max_series > 0);
+    limited.order_by_key(|tenant| Reverse(tenant.active_series.saturating_mul(1_000) / tenant.max_series));
+    limited.truncate(MAX_TENANTS);
+    unlimited.retain(|tenant| tenant.active_series > 0);
+    unlimited.order_by_key(|tenant| Reverse(tenant.active_series));
+    unlimited.truncate(MAX_UNLIMITED_TENANTS);
+    [limited, unlimited].concat()
 }
 
-fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64); 13] {
+fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64); 14] {
     let max_series = node
         .groups
         .view
@@ -210,13 +211,18 @@ fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64);
         ),
         (
             "quorate_memory_budget_bytes",
-            "Resident memory above which writes are refused",
+            "Resident memory above which the node has no room for writes",
             node.groups.memory.bytes() as f64,
         ),
         (
             "quorate_memory_shedding",
-            "1 while writes are refused because the memory budget is used up",
+            "1 while the node has no room for writes, because the memory budget is used up",
             f64::from(u8::from(node.groups.memory.sheds())),
+        ),
+        (
+            "quorate_memory_tight",
+            "1 while the node has no room for spans and log lines, because most of the memory budget is used",
+            f64::from(u8::from(node.groups.memory.is_tight())),
         ),
         (
             "quorate_log_queued_operations",
@@ -250,16 +256,18 @@ fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64);
         ),
         (
             "quorate_disk_headroom_bytes",
-            "Free disk space beyond the reserve; at 0 the node takes no writes",
+            "Free disk space beyond the reserve; at 0 the node has no room for writes",
             node.groups
                 .gate
-                .disk_headroom_bytes()
+                .room()
+                .disk()
+                .headroom_bytes()
                 .map_or(f64::NAN, |bytes| bytes as f64),
         ),
         (
             "quorate_disk_reserve_reached",
             "1 while free disk space is below the reserve",
-            f64::from(u8::from(node.groups.gate.disk_low())),
+            f64::from(u8::from(node.groups.gate.room().disk().is_below_reserve())),
         ),
     ]
 }

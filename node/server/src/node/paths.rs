@@ -57,7 +57,7 @@ impl Paths {
         metrics.observe_queues(reader.all_queues());
         metrics.observe_queues([&*quorate_api::parsing::QUEUE]);
         Paths {
-            write: Arc::new(WriteFrontend::new(write, metrics.clone(), memory.clone())),
+            write: Arc::new(WriteFrontend::new(write, metrics.clone(), gate.room().clone())),
             admin: Arc::new(Admin::new(
                 config.enable_admin_api,
                 view.clone(),

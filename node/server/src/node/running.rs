@@ -12,7 +12,9 @@ use quorate_cluster as cluster;
 use quorate_cluster::groups::{Availability, GroupServer, Unavailable};
 use quorate_cluster::{Gate, list_groups};
 use quorate_config::Config;
+use quorate_fault::mutant;
 use quorate_grpc::PublicGate;
+use quorate_proto::WRITES_ARE_REFUSED;
 
 use super::features::Features;
 use super::groups::Groups;
@@ -71,6 +73,10 @@ impl Node {
             disk_reserve_bytes: config.disk_reserve_bytes.0,
             pending: pending.clone(),
             backups: features.backups.clone(),
+            pools: {
+                let pools = features.ruler.pools().clone();
+                Arc::new(move || pools.report())
+            },
             last: Default::default(),
         });
         Node {
@@ -249,6 +255,13 @@ fn pending(readiness: &Readiness, gate: &Gate, availability: &Availability) -> V
         );
     }
     pending.extend(availability.unavailable().as_ref().map(describe));
+    if let Some(refusal) = gate
+        .room()
+        .refusal_of_shards()
+        .filter(|_| !mutant!("ready_without_room"))
+    {
+        pending.push(format!("{WRITES_ARE_REFUSED}, because {}", refusal.message));
+    }
     pending
 }
 

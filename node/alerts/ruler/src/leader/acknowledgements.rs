@@ -72,11 +72,12 @@ impl Worker {
             .iter()
             .map(|labels| comment.len().saturating_sub(known(labels)))
             .sum();
-        let limit = notifications.limits.max_bytes;
-        if more > 0 && notifications.bytes() + more > limit {
+        self.count_alerts();
+        if self.accounts.alerts.grow(more).is_err() {
+            let limit = self.accounts.alerts.limit_bytes();
             return Err(too_large(format!(
                 "the comment is stored with each of {} alerts, which would take more than {limit} bytes \
-                 (alerting.max_alerts_bytes); shorten it or leave it out",
+                 (alerting.max_alerts_bytes, or the tenant's share of memory.budget_bytes); shorten it or leave it out",
                 alerts.len()
             )));
         }

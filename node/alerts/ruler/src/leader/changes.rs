@@ -14,13 +14,14 @@ use quorate_ruler_api::{
 };
 use quorate_runtime::off_worker;
 
+use super::accounts::{group_bytes, stored_bytes};
 use super::worker::Worker;
 use crate::languages::refuse_logql;
 use crate::message::Message;
 use crate::rows::Formats;
-use crate::tenant::{GroupName, Progress, read_config};
+use crate::tenant::{GroupName, Progress, config_bytes, read_config};
 
-/// What the rules of a tenant may take when they are stored.
+/// What the rules of a tenant may take when they are stored, however large the memory budget is. They are committed at once.
 const MAX_RULES_BYTES: usize = 64 << 20;
 /// Alerts and groups whose change needs no thread of its own.
 const FEW: usize = 100;
@@ -46,10 +47,6 @@ pub(super) fn check(
         return Ok(());
     }
     precondition.check(object, stored)
-}
-
-fn stored_bytes(value: &impl serde::Serialize) -> usize {
-    postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default()).unwrap_or(usize::MAX)
 }
 
 impl Worker {
@@ -240,6 +237,7 @@ impl Worker {
         // An unchanged group keeps its schedule.
         groups.retain(|name, group| group.as_ref() != self.tenant.rules.get(name));
         self.check_rules(&groups)?;
+        self.account_for_rules(&groups)?;
         self.uncommitted.is_large = true;
         for (name, group) in groups {
             let old = self.tenant.rules.remove(&name);
@@ -256,6 +254,26 @@ impl Worker {
             self.replaced(&name, &old.unwrap_or_default());
         }
         Ok(RulerResponse::Done)
+    }
+
+    /// Takes the memory for a change of rule groups, unless the tenant has no room for it.
+    fn account_for_rules(&mut self, groups: &NewGroups) -> Result<(), ApiError> {
+        let mut sizes = Vec::new();
+        let (mut before_bytes, mut after_bytes) = (0, 0);
+        for (name, group) in groups {
+            let bytes = group.as_ref().map(|group| group_bytes(name, group));
+            before_bytes += self.accounts.group_bytes(name);
+            after_bytes += bytes.unwrap_or_default();
+            sizes.push((name, bytes));
+        }
+        self.accounts
+            .rules
+            .grow(after_bytes.saturating_sub(before_bytes))?;
+        for (name, bytes) in sizes {
+            self.accounts.set_group(name, bytes);
+        }
+        self.count_rules();
+        Ok(())
     }
 
     /// A change that makes nothing larger is always taken, also by a tenant that is over a limit.
@@ -331,37 +349,31 @@ impl Worker {
                 None => {}
             }
         }
-        let limits = [
-            (
+        let refusal = |more: usize, limit: usize, unit: &str| {
+            // What can never fit must not be sent again.
+            let code = if more > limit {
+                ErrorCode::TooLarge
+            } else {
+                ErrorCode::Overloaded
+            };
+            let what =
+                format!("there would be more than {limit} {unit}; only those that were known are updated");
+            ApiError::new(code, what)
+        };
+        if !new.is_empty() && notifications.ending_alerts() + new.len() > options.max_alerts {
+            return Err(refusal(
                 new.len(),
-                notifications.ending_alerts(),
                 options.max_alerts,
                 "alerts (alerting.max_alerts)",
-            ),
-            (
-                more_bytes,
-                notifications.bytes(),
-                options.max_alerts_bytes,
-                "bytes of alerts (alerting.max_alerts_bytes)",
-            ),
-        ];
-        for (more, used, limit, unit) in limits {
-            if more > 0 && used + more > limit {
-                // What can never fit must not be sent again.
-                let code = if more > limit {
-                    ErrorCode::TooLarge
-                } else {
-                    ErrorCode::Overloaded
-                };
-                return Err(ApiError::new(
-                    code,
-                    format!(
-                        "there would be more than {limit} {unit}; only those that were known are updated"
-                    ),
-                ));
-            }
+            ));
         }
-        Ok(())
+        self.count_alerts();
+        let account = &self.accounts.alerts;
+        account.grow(more_bytes).map_err(|_| {
+            let unit =
+                "bytes of alerts (alerting.max_alerts_bytes, or the tenant's share of memory.budget_bytes)";
+            refusal(more_bytes, account.limit_bytes(), unit)
+        })
     }
 
     /// What was written in the browser may exist nowhere else, so a file replaces it only at its revision.
@@ -399,6 +411,15 @@ impl Worker {
                 "{feature} needs the newest formats; run `quorate cluster finalize` first"
             )));
         }
+        let fragments = &self.tenant.fragments;
+        let config = alone.filter(|_| fragments.is_empty());
+        let config = config.unwrap_or_else(|| read_config(source.as_ref(), fragments));
+        if source.is_some() {
+            let bytes = config_bytes(&config, source.as_ref(), fragments);
+            self.accounts
+                .rules
+                .grow(bytes.saturating_sub(self.accounts.config_bytes))?;
+        }
         self.tenant.source_nonce.remove(&());
         if source.is_some()
             && self.leadership.log.formats() >= Formats::Level7
@@ -410,15 +431,15 @@ impl Worker {
             Some(source) => self.tenant.source.put((), source),
             None => drop(self.tenant.source.remove(&())),
         }
-        let fragments = &self.tenant.fragments;
-        let config = alone.filter(|_| fragments.is_empty());
-        self.reconfigure(config.unwrap_or_else(|| read_config(self.tenant.source.get(&()), fragments)));
+        self.reconfigure(config);
         Ok(RulerResponse::Done)
     }
 
     /// Puts the parsed form of the tenant's rows in force.
     pub(super) fn reconfigure(&mut self, config: Arc<NotifyConfig>) {
         let old = std::mem::replace(&mut self.tenant.config, config);
+        self.accounts.config_bytes = self.tenant.config_bytes();
+        self.count_rules();
         self.with_notifications(|notifications, context| notifications.reconfigure(&old, context));
         self.revoke_links_of_former_people();
         self.requeue_all();

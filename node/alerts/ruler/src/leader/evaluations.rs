@@ -8,7 +8,6 @@ use tokio::task::JoinSet;
 
 use super::Leadership;
 use crate::backend::Sample;
-use crate::budget::AlertBudget;
 use crate::job::Job;
 use crate::record::{AlertSeries, Problem};
 use crate::schedule::Schedule;
@@ -23,7 +22,6 @@ pub(super) struct Evaluated {
 pub(super) struct Evaluations {
     pub(super) schedule: Schedule,
     pub(super) running: JoinSet<Evaluated>,
-    pub(super) budget: Arc<AlertBudget>,
     pub(super) series: AlertSeries,
     /// Samples of `ALERTS` that wait until the backlog is empty.
     pub(super) deferred: Vec<(Vec<Sample>, Problem)>,
@@ -39,7 +37,6 @@ impl Evaluations {
         Evaluations {
             schedule: Schedule::default(),
             running: JoinSet::new(),
-            budget: AlertBudget::new(leadership.ruler.options.max_alerts_bytes),
             series: leadership.evaluator.alert_series(tenant),
             deferred: Vec::new(),
             bytes: HashMap::new(),

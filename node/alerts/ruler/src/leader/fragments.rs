@@ -7,11 +7,17 @@ use quorate_alerting::notify::FragmentProblems;
 use quorate_ruler_api::RulerResponse;
 
 use super::worker::Worker;
-use crate::tenant::read_config;
+use crate::tenant::{config_bytes, read_config};
 
 /// The limits of one tenant. Every read of its alerts parses its fragments.
 const MAX_FRAGMENTS: usize = 1_000;
 const MAX_FRAGMENTS_BYTES: usize = 2 << 20;
+
+/// About the memory that a fragment adds to a configuration.
+fn fragment_bytes(name: &str, text: &str) -> usize {
+    let alone = Rows::stored([(name.to_owned(), text.to_owned())]);
+    config_bytes(&read_config(None, &alone), None, &alone)
+}
 
 impl Worker {
     /// Makes each change that is right, so that one fragment can't hold back the others.
@@ -49,6 +55,12 @@ impl Worker {
                     format!("those of the tenant would have {bytes} bytes in all, and the limit is {mib} MiB")
                 };
                 problems.insert(name, FragmentProblems::refusal(why));
+                continue;
+            }
+            let old_bytes = old.map_or(0, |old| fragment_bytes(&name, old));
+            let more_bytes = fragment_bytes(&name, &text).saturating_sub(old_bytes);
+            if let Err(refusal) = self.accounts.rules.grow(more_bytes) {
+                problems.insert(name, FragmentProblems::refusal(refusal.message));
             } else {
                 self.tenant.fragments.put(name, text);
                 ((count, bytes), has_changed) = (after, true);

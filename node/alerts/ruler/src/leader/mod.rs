@@ -4,6 +4,8 @@
 //! changes it there, and commits the changes before they have any effect: before a response, and before a notification
 //! is sent. Workers share only the log. If a commit fails, the leader restarts from the table.
 
+mod accounting;
+mod accounts;
 mod acknowledgements;
 mod attempt;
 mod backlog;

@@ -7,6 +7,7 @@ use quorate_ruler_api::RulerResponse;
 use quorate_ruler_api::on_call::{LinkHash, OnCallChange};
 use quorate_series::DAY_MS;
 
+use super::accounts::override_bytes;
 use super::changes::refuse;
 use super::worker::Worker;
 
@@ -47,6 +48,9 @@ impl Worker {
                 wanted.starts_at_ms.max(now_ms)
             }
         };
+        let known = self.tenant.notifications.overrides.get(&id);
+        let more_bytes = override_bytes(&wanted).saturating_sub(known.map_or(0, override_bytes));
+        self.make_room(0, more_bytes)?;
         self.set_override(id, Some(wanted));
         Ok(())
     }

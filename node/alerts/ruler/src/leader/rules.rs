@@ -201,7 +201,7 @@ impl Worker {
                 tenant: self.name.clone(),
                 url: self.url.clone(),
                 labeling: self.leadership.evaluator.external.labeling(&self.name),
-                budget: self.evaluations.budget.clone(),
+                budget: self.accounts.alerts.clone(),
                 series: self.evaluations.series.clone(),
             };
             let leadership = self.leadership.clone();
@@ -284,7 +284,7 @@ impl Worker {
                 is_deleted: false,
             });
             // This has to happen before the rule's reservation is dropped.
-            self.update_budget();
+            self.count_alerts();
         }
     }
 
@@ -394,17 +394,7 @@ impl Worker {
         }
     }
 
-    fn update_budget(&self) {
-        // A firing alert of a rule is in both, and shares its texts.
-        let used = self
-            .evaluations
-            .active_bytes
-            .max(self.tenant.notifications.bytes());
-        self.evaluations.budget.set_used(used);
-    }
-
     pub(super) fn update_metrics(&mut self) {
-        self.update_budget();
         let metrics = &self.leadership.ruler.metrics;
         metrics
             .not_routed

@@ -1,29 +1,60 @@
 //! Creates, updates and expires silences.
 
-use quorate_alerting::notify::{MAX_SILENCE_BYTES, Silence, SilenceState, Silences};
+use std::cmp::Reverse;
+
+use quorate_alerting::notify::{MAX_SILENCE_BYTES, Silence, SilenceState};
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use quorate_ruler_api::{Precondition, RestoredSilence, RulerResponse, silence_revision};
+use quorate_series::Matcher;
+use quorate_sorting::Order as _;
 
+use super::accounts::ENTRY_BYTES;
 use super::changes::{check, refuse, too_large};
 use super::worker::Worker;
 
 /// How long silences are kept after their end, unless their room is needed.
 const KEEP_MS: i64 = 5 * 24 * 3_600_000;
-/// What the silences of a tenant may take, with their compiled regular expressions.
-const MAX_BYTES: usize = 256 << 20;
-/// Old silences are looked for when a silence is made, but not more often than this.
+/// The ended silences of a tenant may take this part of the pool. So expiring large silences frees their memory at once.
+const POOL_PER_ENDED_BYTE: usize = 64;
+/// How often old silences are looked for.
 const SWEEP_EVERY_MS: i64 = 60_000;
 /// The longest id of a restored silence.
 const MAX_ID_BYTES: usize = 100;
+
+/// A silence that has ended by this node's clock.
+struct Ended {
+    ends_at_ms: i64,
+    id: String,
+    bytes: usize,
+    /// Whether somebody has ended it, so that it has ended by any clock.
+    was_expired: bool,
+}
+
+/// The ids of the silences that are old, or don't fit into `room_bytes` after those before them.
+fn to_forget(ended: Vec<Ended>, removal_ms: i64, mut room_bytes: usize) -> Vec<String> {
+    let mut ids = Vec::new();
+    for silence in ended {
+        // A clock that is ahead must not remove a silence that is in force (CLK-2).
+        if silence.ends_at_ms > removal_ms && !silence.was_expired {
+            continue;
+        }
+        if silence.ends_at_ms >= removal_ms - KEEP_MS && silence.bytes <= room_bytes {
+            room_bytes -= silence.bytes;
+        } else {
+            ids.push(silence.id);
+        }
+    }
+    ids
+}
 
 fn not_found(id: &str) -> ApiError {
     ApiError::new(ErrorCode::NotFound, format!("silence {id} not found"))
 }
 
 impl Worker {
-    /// Sets the time of the update, and validates the silence.
-    fn prepare_silence(&self, silence: &mut Silence, now_ms: i64) -> Result<(), ApiError> {
+    /// Sets the time of the update, and validates the silence. Returns the memory of its compiled regular expressions.
+    fn prepare_silence(&self, silence: &mut Silence, now_ms: i64) -> Result<usize, ApiError> {
         silence.updated_at_ms = now_ms;
         silence.clamp_times();
         let wrong = if silence.bytes() > MAX_SILENCE_BYTES {
@@ -31,8 +62,9 @@ impl Worker {
         } else {
             refuse::<String>
         };
-        silence.check().map_err(|error| wrong(error.to_string()))?;
-        self.check_storable("a silence", silence)
+        let matchers = silence.check().map_err(|error| wrong(error.to_string()))?;
+        self.check_storable("a silence", silence)?;
+        Ok(matchers.iter().map(Matcher::regex_bytes).sum())
     }
 
     pub(super) fn check_silence(&self, id: &String, precondition: &Precondition) -> Result<(), ApiError> {
@@ -50,6 +82,7 @@ impl Worker {
         mut silences: Vec<RestoredSilence>,
     ) -> Result<RulerResponse, ApiError> {
         let now_ms = self.now_ms();
+        let mut regex_bytes = Vec::new();
         for restored in &mut silences {
             if !(1..=MAX_ID_BYTES).contains(&restored.id.len()) {
                 return Err(refuse(format!(
@@ -57,14 +90,17 @@ impl Worker {
                 )));
             }
             self.check_silence(&restored.id, &restored.precondition)?;
-            self.prepare_silence(&mut restored.silence, now_ms)?;
+            regex_bytes.push(self.prepare_silence(&mut restored.silence, now_ms)?);
         }
         self.uncommitted.is_large = true;
-        for RestoredSilence { id, silence, .. } in silences {
+        for (RestoredSilence { id, silence, .. }, regex_bytes) in silences.into_iter().zip(regex_bytes) {
             let stored = self.tenant.notifications.silences.rows().get(&id);
             // `make_room` may remove an expired silence, so its room doesn't count.
             let stored_bytes = stored.filter(|old| old.ends_at_ms > now_ms).map(Silence::bytes);
-            let more_bytes = silence.bytes().saturating_sub(stored_bytes.unwrap_or(0));
+            let more_bytes = match stored_bytes {
+                Some(stored_bytes) => silence.bytes().saturating_sub(stored_bytes),
+                None => ENTRY_BYTES + silence.bytes() + regex_bytes,
+            };
             self.make_room(usize::from(stored_bytes.is_none()), more_bytes)?;
             self.tenant.notifications.silences.put(id, silence, now_ms);
         }
@@ -77,7 +113,7 @@ impl Worker {
         mut silence: Silence,
     ) -> Result<RulerResponse, ApiError> {
         let now_ms = self.now_ms();
-        self.prepare_silence(&mut silence, now_ms)?;
+        let regex_bytes = self.prepare_silence(&mut silence, now_ms)?;
         if silence.ends_at_ms <= now_ms {
             return Err(refuse("end time can't be in the past"));
         }
@@ -103,7 +139,8 @@ impl Worker {
                 id
             }
             replaced => {
-                self.make_room(usize::from(replaced.is_none()), silence.bytes())?;
+                let bytes = ENTRY_BYTES + silence.bytes() + regex_bytes;
+                self.make_room(usize::from(replaced.is_none()), bytes)?;
                 if let Some((id, _)) = replaced {
                     self.expire_silence(id)?;
                 }
@@ -125,39 +162,81 @@ impl Worker {
         silence.starts_at_ms = silence.starts_at_ms.min(silence.ends_at_ms);
         silence.updated_at_ms = now_ms;
         silences.put(id, silence, now_ms);
+        self.silences_swept_ms = 0;
         Ok(RulerResponse::Done)
     }
 
-    /// Forgets old silences, and at a limit the expired ones, so that only those in force can keep one out.
-    fn make_room(&mut self, count: usize, bytes: usize) -> Result<(), ApiError> {
-        let (now_ms, max_silences) = (self.now_ms(), self.leadership.ruler.options.max_silences);
-        let removal_ms = self.leadership.ruler.view.removal_clock(now_ms).removal_ms();
-        let silences = &mut self.tenant.notifications.silences;
-        let is_full = |silences: &Silences| silences.rows().len() + count > max_silences;
-        let is_large = |silences: &Silences| silences.bytes() + bytes > MAX_BYTES;
-        if is_full(silences) || is_large(silences) || now_ms - self.silences_swept_ms >= SWEEP_EVERY_MS {
-            self.silences_swept_ms = now_ms;
-            let ended = silences.rows().iter().filter(|(_, old)| old.ends_at_ms <= now_ms);
-            let mut ended: Vec<(i64, String)> = ended.map(|(id, old)| (old.ends_at_ms, id.clone())).collect();
-            ended.sort_unstable();
-            for (ends_at_ms, id) in ended {
-                if ends_at_ms < removal_ms - KEEP_MS || is_full(silences) || is_large(silences) {
-                    silences.remove(&id);
-                }
+    /// The silences that have ended. The last to end is first.
+    fn ended_silences(&self) -> Vec<Ended> {
+        let now_ms = self.now_ms();
+        let mut ended = Vec::new();
+        for (id, silence) in self.tenant.notifications.silences.rows().iter() {
+            if silence.ends_at_ms <= now_ms {
+                ended.push(Ended {
+                    ends_at_ms: silence.ends_at_ms,
+                    id: id.clone(),
+                    bytes: ENTRY_BYTES + silence.bytes(),
+                    was_expired: silence.updated_at_ms >= silence.ends_at_ms,
+                });
             }
         }
-        if count > 0 && is_full(silences) {
+        ended.order_by_key(|silence| Reverse(silence.ends_at_ms));
+        ended
+    }
+
+    /// Forgets the ended silences that are old, or take too much memory.
+    pub(super) fn sweep_silences_if_due(&mut self) {
+        let (now_ms, ruler) = (self.now_ms(), &self.leadership.ruler);
+        // A restored cluster keeps all that its backup had until it is resumed.
+        if now_ms.abs_diff(self.silences_swept_ms) < SWEEP_EVERY_MS.unsigned_abs() || ruler.is_quiet() {
+            return;
+        }
+        self.silences_swept_ms = now_ms;
+        let removal_ms = ruler.view.removal_clock(now_ms).removal_ms();
+        let room_bytes = self.accounts.silences.pool_bytes() / POOL_PER_ENDED_BYTE;
+        for id in to_forget(self.ended_silences(), removal_ms, room_bytes) {
+            self.tenant.notifications.silences.remove(&id);
+        }
+    }
+
+    /// Takes the room for `count` more silences and `bytes` more memory. At a limit it forgets the oldest ended silences, so that
+    /// only those in force can keep one out. If that is not enough, it forgets none.
+    pub(super) fn make_room(&mut self, count: usize, bytes: usize) -> Result<(), ApiError> {
+        let Err(refusal) = self.take_room(count, bytes) else {
+            return Ok(());
+        };
+        let (account, max_silences) = (
+            &self.accounts.silences,
+            self.leadership.ruler.options.max_silences,
+        );
+        let max_bytes = account.limit_bytes();
+        let mut held_count = self.tenant.notifications.silences.rows().len() + count;
+        let mut held_bytes = account.used_bytes() + bytes;
+        let mut ended = self.ended_silences();
+        let mut forgotten = Vec::new();
+        while (count > 0 && held_count > max_silences) || (bytes > 0 && held_bytes > max_bytes) {
+            let Some(oldest) = ended.pop() else {
+                return Err(refusal);
+            };
+            held_count -= 1;
+            held_bytes = held_bytes.saturating_sub(oldest.bytes);
+            forgotten.push(oldest.id);
+        }
+        for id in forgotten {
+            self.tenant.notifications.silences.remove(&id);
+        }
+        self.take_room(count, bytes)
+    }
+
+    fn take_room(&self, count: usize, bytes: usize) -> Result<(), ApiError> {
+        self.accounts.silences.set_used(self.silence_bytes());
+        let max_silences = self.leadership.ruler.options.max_silences;
+        if count > 0 && self.tenant.notifications.silences.rows().len() + count > max_silences {
             return Err(refuse(format!(
                 "there are {max_silences} silences already (alerting.max_silences); expire one first"
             )));
         }
-        if is_large(silences) {
-            return Err(refuse(format!(
-                "the silences of a tenant may take {} MiB; expire one first",
-                MAX_BYTES >> 20
-            )));
-        }
-        Ok(())
+        self.accounts.silences.grow(bytes)
     }
 }
 
@@ -169,4 +248,28 @@ fn new_id() -> String {
         "{}-{}-4{}-8{}-{}",
         parts[0], parts[1], parts[2], parts[3], parts[4]
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sweep_forgets_old_and_large_silences_but_none_that_only_a_wrong_clock_has_ended() {
+        let silence = |id: &str, ends_at_ms, bytes, was_expired| Ended {
+            ends_at_ms,
+            id: id.to_owned(),
+            bytes,
+            was_expired,
+        };
+        let ended = vec![
+            silence("in force", 1, 1_000, false),
+            silence("expired by hand", 1, 1_000, true),
+            silence("recent", 0, 60, false),
+            silence("too much", -1, 41, false),
+            silence("at both limits", -KEEP_MS, 40, false),
+            silence("old", -KEEP_MS - 1, 0, false),
+        ];
+        assert_eq!(to_forget(ended, 0, 100), ["expired by hand", "too much", "old"]);
+    }
 }

@@ -14,6 +14,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinError;
 
 use super::Leadership;
+use super::accounts::Accounts;
 use super::backlog::Backlog;
 use super::evaluations::{Evaluated, Evaluations};
 use super::outbox::{AttemptResult, Outbox};
@@ -42,6 +43,7 @@ pub(super) struct Worker {
     /// The external URL of the tenant's web UI.
     pub(super) url: Arc<str>,
     pub(super) tenant: Tenant,
+    pub(super) accounts: Accounts,
     pub(super) labeling: Option<Arc<dyn AlertLabeling>>,
     pub(super) evaluations: Evaluations,
     pub(super) backlog: Backlog,
@@ -114,10 +116,10 @@ impl Worker {
         rows: rows::Stored,
     ) -> Result<Worker, rows::LoadError> {
         let mut tenant = rows::load(rows, leadership.ruler.clock.now_ms())?;
-        tenant.notifications.limits = leadership.ruler.notification_limits();
         tenant.notifications.take_over(leadership.ruler.clock.now_ms());
         let mut worker = Worker {
             url: leadership.ruler.url_of(&name),
+            accounts: Accounts::open(&leadership.ruler, &name, &tenant),
             labeling: labeling(&leadership, &name),
             evaluations: Evaluations::new(&leadership, &name),
             backlog: Backlog::default(),
@@ -131,6 +133,7 @@ impl Worker {
             name,
             tenant,
         };
+        worker.reserve_routing();
         let now_ms = worker.now_ms();
         if worker.may_set_back(now_ms) {
             let latest_ms = now_ms.saturating_add(MAX_CLOCK_LAG_MS);
@@ -142,6 +145,7 @@ impl Worker {
         }
         worker.schedule_all();
         worker.reconcile();
+        worker.settle_accounts();
         Ok(worker)
     }
 
@@ -234,6 +238,8 @@ impl Worker {
             } else {
                 (self.take_due(), self.claim_attempts())
             };
+            self.sweep_silences_if_due();
+            self.settle_accounts();
             self.update_metrics();
             (
                 bundles,

@@ -152,7 +152,7 @@ async fn a_replica_leaves_its_node_and_a_new_one_comes_back_and_leads() {
     let nodes @ [first, second, third] = testbed.roles(group).await;
     let rulers = nodes.map(|node| start(node, &mut tasks));
     put(&rulers[2], "before").await;
-    first.host.replicas.get(group).unwrap().flush().await;
+    first.host.replicas.get(group).unwrap().flush().await.unwrap();
 
     // The leader itself leaves, with its workers.
     testbed.move_replica(group, first, third).await;

@@ -153,7 +153,7 @@ impl Planner {
         let ms = |since: &Instant| u64::try_from(since.elapsed().as_millis()).unwrap_or(u64::MAX);
         let observed = self.observed.lock();
         UsageResponse {
-            free_bytes: self.context.gate.disk_headroom_bytes(),
+            free_bytes: self.context.gate.room().disk().headroom_bytes(),
             replicas: replicas.into_iter().collect(),
             absent_ms: observed
                 .absent_since

@@ -144,7 +144,7 @@ impl Reconciler {
             next_tick(TICK).await;
             let Some(view) = self.view.get() else { continue };
             self.handovers.rate(&view);
-            if self.gate.check().is_ok() {
+            if self.gate.is_fit() {
                 self.handovers.improve(&view).await;
             } else {
                 self.hand_over().await;

@@ -6,6 +6,7 @@ mod links;
 mod maintenance;
 mod nodes;
 mod problem;
+mod room;
 mod summary;
 #[cfg(test)]
 mod tests;
@@ -30,6 +31,7 @@ pub(crate) fn assess(facts: &Facts<'_>) -> ClusterHealth {
 
     let mut problems = Vec::from_iter(groups::problem(facts, &leaderless));
     problems.extend(nodes::problems(facts, &up, !leaderless.is_empty()));
+    problems.extend(room::problems(facts));
     problems.extend(links.iter().map(links::problem));
     problems.extend(maintenance::problems(facts));
     problems.order_by_key(|problem| (Reverse(problem.severity()), problem.kind()));

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use quorate_api::{NoReport, NodeReport, NodeStatus};
 use quorate_cluster::LinkState;
+use quorate_proto::WRITES_ARE_REFUSED;
 use quorate_proto::v1::Problem;
 use quorate_proto::v1::problem::{Kind, Severity};
 
@@ -31,7 +32,7 @@ pub(super) fn problems(facts: &Facts<'_>, up: &BTreeSet<u64>, lacks_leader: bool
     found
 }
 
-fn of_node(node: u64, kind: Kind, severity: Severity, predicate: &str, advice: &str) -> Problem {
+pub(super) fn of_node(node: u64, kind: Kind, severity: Severity, predicate: &str, advice: &str) -> Problem {
     Problem {
         nodes: vec![node],
         ..problem::new(kind, severity, format!("Node {node} {predicate}."), advice)
@@ -121,19 +122,14 @@ fn committed_indexes(facts: &Facts<'_>) -> BTreeMap<u32, u64> {
 
 fn reported(node: u64, report: &NodeReport, committed: &BTreeMap<u32, u64>) -> Vec<Problem> {
     let warning = |kind, predicate: &str, advice| of_node(node, kind, Severity::Warning, predicate, advice);
-    let mut found = Vec::from_iter(disk(node, report));
-    if !report.waits_for.is_empty() {
-        let predicate = format!("is not ready: {}", report.waits_for.join("; "));
+    let mut found = Vec::new();
+    // A lack of room is the problem of the nodes that are short, however many it makes unready.
+    let mut waits_for = report.waits_for.clone();
+    waits_for.retain(|reason| !reason.starts_with(WRITES_ARE_REFUSED));
+    if !waits_for.is_empty() {
+        let predicate = format!("is not ready: {}", waits_for.join("; "));
         let advice = "It becomes ready automatically once the cause is resolved.";
         found.push(warning(Kind::NodeNotReady, &predicate, advice));
-    }
-    if report.resident_bytes > report.memory_budget_bytes {
-        let predicate = "rejects writes: it has exceeded its memory budget";
-        let advice = "Raise memory.budget_bytes, or find the metrics with the most series:";
-        found.push(Problem {
-            command: "quorate tsdb analyze".to_owned(),
-            ..of_node(node, Kind::MemoryFull, Severity::Critical, predicate, advice)
-        });
     }
     if report.clock_skew_ms.unsigned_abs() > MAX_CLOCK_SKEW_MS {
         let predicate = format!("has a clock skew of {:.1} s", report.clock_skew_ms as f64 / 1e3);
@@ -156,33 +152,6 @@ fn reported(node: u64, report: &NodeReport, committed: &BTreeMap<u32, u64>) -> V
         ));
     }
     found
-}
-
-fn disk(node: u64, report: &NodeReport) -> Option<Problem> {
-    let (free, reserve) = (report.free_disk_bytes, report.disk_reserve_bytes);
-    // The size is 0 if the node can't read it.
-    if report.disk_bytes == 0 || free >= reserve.saturating_mul(2) {
-        return None;
-    }
-    let (free_mib, reserve_mib) = (free >> 20, reserve >> 20);
-    if free >= reserve {
-        let predicate = format!("has only {free_mib} MiB of disk left");
-        let advice = "Free up disk space. Below disk_reserve_bytes, the node rejects writes.";
-        return Some(of_node(
-            node,
-            Kind::DiskLow,
-            Severity::Warning,
-            &predicate,
-            advice,
-        ));
-    }
-    let predicate =
-        format!("rejects writes: its disk is full ({free_mib} MiB free, {reserve_mib} MiB required)");
-    let advice = "Free up disk space, or shorten the retention:";
-    Some(Problem {
-        command: "quorate cluster limits set retention=7d".to_owned(),
-        ..of_node(node, Kind::DiskFull, Severity::Critical, &predicate, advice)
-    })
 }
 
 /// A node with more failing sources than another avoids leadership. Sources that fail on all nodes are one problem.

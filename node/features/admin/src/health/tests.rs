@@ -1,9 +1,13 @@
 use std::time::Duration;
 
 use quorate_access::{CredentialKind, Expiring};
-use quorate_api::{ClusterStatus, NoReport, NodeReport, NodeStatus, Overview, ReplicaReport};
+use quorate_api::{
+    ClusterStatus, HolderReport, NoReport, NodeReport, NodeStatus, Overview, PoolReport, ReplicaReport,
+    Shortage,
+};
 use quorate_cluster::meta::RULES_GROUP;
 use quorate_cluster::{LinkState, LinkStatus};
+use quorate_proto::WRITES_ARE_REFUSED;
 use quorate_proto::v1::problem::Kind;
 use quorate_proto::v1::{
     BackupOutcome, BackupStatus, BlockedMove, Healing, Member, MembershipStatus, QuietCluster, ReplicaScrub,
@@ -350,6 +354,54 @@ fn only_a_node_with_more_failing_sources_than_another_avoids_leadership() {
 }
 
 #[test]
+fn a_node_rejects_writes_only_if_the_nodes_say_so() {
+    let mut fixture = Fixture::of(3);
+    // The query cache takes memory beyond the budget.
+    fixture.report(3).resident_bytes = u64::MAX;
+    assert!(fixture.assess().healthy);
+    fixture.report(3).shortage = Some(Shortage::Memory);
+    let cause = "it has exceeded memory.budget_bytes, and still uses more than 90 % of it";
+    assert_eq!(
+        summaries(&fixture.assess()),
+        [format!("Node 3 has no room for writes: {cause}.")]
+    );
+    fixture.report(1).waits_for = vec![format!("{WRITES_ARE_REFUSED}, because shard 1 has no room")];
+    let health = fixture.assess();
+    assert_eq!(summaries(&health), [format!("Node 3 rejects writes: {cause}.")]);
+    assert_eq!(health.problems[0].severity(), Severity::Critical);
+}
+
+#[test]
+fn the_tenants_that_hold_much_memory_are_named() {
+    let mut fixture = Fixture::of(3);
+    let pool = |used_mib: u64| PoolReport {
+        kind: "silences".into(),
+        total_bytes: 100 << 20,
+        used_bytes: used_mib << 20,
+        holders: vec![HolderReport {
+            tenant: "noisy".into(),
+            bytes: 8 << 20,
+            limit_bytes: 9 << 20,
+        }],
+    };
+    fixture.report(1).pools = vec![pool(9)];
+    assert!(fixture.assess().problems.is_empty());
+    fixture.report(1).pools = vec![pool(10)];
+    let health = fixture.assess();
+    assert_eq!(
+        summaries(&health),
+        ["Tenants hold 10.0 MiB of the 100.0 MiB for silences."]
+    );
+    assert_eq!(
+        health.problems[0].detail,
+        "The most is held by noisy (8.0 MiB, may hold 9.0 MiB)."
+    );
+    assert!(health.healthy);
+    fixture.report(1).pools = vec![pool(70)];
+    assert!(!fixture.assess().healthy);
+}
+
+#[test]
 fn each_other_fault_is_one_problem_that_fails_the_check() {
     fn set_disk(fixture: &mut Fixture, free_bytes: u64) {
         let report = fixture.report(3);
@@ -365,8 +417,13 @@ fn each_other_fault_is_one_problem_that_fails_the_check() {
             fixture.report(3).waits_for = vec!["a".into(), "b".into()]
         }),
         (Kind::DiskLow, |fixture| set_disk(fixture, 19)),
-        (Kind::DiskFull, |fixture| set_disk(fixture, 9)),
-        (Kind::MemoryFull, |fixture| fixture.report(3).resident_bytes = 1),
+        (Kind::DiskFull, |fixture| {
+            set_disk(fixture, 9);
+            fixture.report(3).shortage = Some(Shortage::Disk);
+        }),
+        (Kind::MemoryFull, |fixture| {
+            fixture.report(3).shortage = Some(Shortage::Memory)
+        }),
         (Kind::ClockSkew, |fixture| {
             fixture.report(3).clock_skew_ms = -1_001
         }),

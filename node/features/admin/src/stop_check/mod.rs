@@ -5,7 +5,7 @@ mod verdict;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use quorate_api::ApiError;
+use quorate_api::{ApiError, NodeReport, Shortage};
 use quorate_cluster::meta::Cluster;
 use quorate_cluster::{MetaReplica, Peers, level};
 use quorate_fault::mutant;
@@ -82,12 +82,16 @@ async fn staleness(meta: &MetaReplica, own: u64) -> Option<String> {
 
 async fn gather(reports: &Reports) -> BTreeMap<u64, NodeFacts> {
     let (peers, gathered) = (&reports.peers, reports.gather().await);
+    // If writes are refused already, a restart with more memory is the way out.
+    let mut responses = gathered.values().filter_map(|report| report.as_ref().ok());
+    let takes_writes = !responses.any(NodeReport::says_writes_are_refused);
     let nodes = gathered.into_iter().filter_map(|(node, report)| {
         let report = report.ok()?;
+        let has_no_room = report.shortage >= Some(Shortage::Memory);
         let facts = NodeFacts {
             is_ready: report.waits_for.is_empty(),
             replicas: report.replicas,
-            is_unfit: !peers.may_lead(node),
+            is_unfit: !peers.may_lead(node) || (has_no_room && takes_writes),
             omits_groups: is_older(peers, node),
         };
         Some((node, facts))

@@ -18,7 +18,7 @@ use crate::majority::is_majority;
 pub(super) struct NodeFacts {
     pub replicas: Vec<ReplicaReport>,
     pub is_ready: bool,
-    /// It is shutting down, or takes no writes because of its disk or its clock.
+    /// It is shutting down, or takes no writes because of its disk, its memory or its clock.
     pub is_unfit: bool,
     /// Releases up to 0.6.0 report only the meta group and the shards.
     pub omits_groups: bool,

@@ -31,7 +31,7 @@ pub fn archive_reader(config: &Config, gate: Arc<Gate>) -> Arc<ArchiveReader> {
         bytes: Some(config.store.cache_bytes.0)
             .filter(|bytes| *bytes > 0)
             .unwrap_or_else(of_disk),
-        headroom_bytes: Box::new(move || gate.disk_headroom_bytes()),
+        headroom_bytes: Box::new(move || gate.room().disk().headroom_bytes()),
     };
     let stores = urls.into_iter().map(|url| ArchiveStore::at(&config.store, url));
     Arc::new(ArchiveReader::new(stores.collect(), space, background::reads))

@@ -217,6 +217,8 @@ impl Backend {
     /// Writes an object unless it exists, and says whether it didn't. `false` may also mean that a first try has arrived.
     pub(crate) async fn create(&self, path: &str, bytes: Bytes) -> Result<bool, StoreError> {
         let put = async {
+            #[cfg(test)]
+            self.faults.check_space()?;
             if let Some(directory) = self.directory.clone()
                 && self.is_paced
                 && bytes.len() > PIECE_BYTES

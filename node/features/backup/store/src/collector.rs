@@ -42,9 +42,12 @@ impl BackupStore {
     pub async fn collect(&self) -> Result<Collected, StoreError> {
         let elapsed_ms = self.catalog().await?.elapsed_ms;
         let version = self.read_version::<Unused>(UNUSED).await?;
+        let unwritten = self.unwritten.as_ref();
+        let has_run =
+            version.number > 0 || unwritten.is_some_and(|unwritten| unwritten.refusal(UNUSED).is_some());
         // After damage to the catalog, its count begins again.
         let last = version.value.ok();
-        let last = last.filter(|last| version.number > 0 && last.marked_ms <= elapsed_ms);
+        let last = last.filter(|last| has_run && last.marked_ms <= elapsed_ms);
         let is_early = last
             .as_ref()
             .is_some_and(|last| elapsed_ms - last.marked_ms < GRACE_MS);

@@ -1,5 +1,13 @@
 //! Why the store can't be used.
 
+/// How buckets and file systems say that they have no space left.
+const FULL: &[&str] = &[
+    "507 Insufficient Storage",
+    "QuotaExceeded",
+    "No space left",
+    "Disk quota exceeded",
+];
+
 /// What to do if a store's reason has one of these words. They are codes of S3, GCS and Azure, and texts of the system.
 const ADVICE: [(&[&str], &str); 6] = [
     (&["RequestTimeTooSkewed"], "correct the clock of this machine"),
@@ -17,7 +25,7 @@ const ADVICE: [(&[&str], &str); 6] = [
         "check the credentials of the store",
     ),
     (
-        &["507 Insufficient Storage", "QuotaExceeded", "No space left"],
+        FULL,
         "the store has no space left, so enlarge it or keep fewer backups",
     ),
     (
@@ -171,6 +179,11 @@ pub enum StoreError {
 }
 
 impl StoreError {
+    /// Whether the store has refused a write for lack of space.
+    pub fn is_full(&self) -> bool {
+        matches!(self, StoreError::Request { detail, .. } if FULL.iter().any(|words| detail.contains(words)))
+    }
+
     /// Whether an object is missing or damaged, so that trying again won't help.
     pub fn is_damage(&self) -> bool {
         matches!(self, StoreError::Missing(_) | StoreError::Damaged { .. })

@@ -21,6 +21,7 @@ mod retention;
 mod store;
 #[cfg(test)]
 mod tests;
+mod unwritten;
 mod verify;
 mod versions;
 mod writer;
@@ -39,5 +40,6 @@ pub use object::Rows;
 pub use recheck::Recheck;
 pub use retention::{Candidate, GRACE_MS, Hold, Kept, Verdict, thin};
 pub use store::BackupStore;
+pub use unwritten::Unwritten;
 pub use verify::{Inventory, Problem};
 pub use writer::{GroupWriter, Written};

@@ -9,6 +9,7 @@ use crate::error::StoreError;
 use crate::manifest::{BackupId, Choice, Manifest};
 use crate::retention::{GRACE_MS, Hold, Verdict, split_by_date, thin};
 use crate::store::BackupStore;
+use crate::unwritten::Unwritten;
 
 const MAX_LABEL_CHARS: usize = 200;
 
@@ -213,23 +214,31 @@ impl BackupStore {
     }
 
     /// Deletes all of these backups for good, or none. Returns those that an immutable store keeps for now. The
-    /// [collector](Self::collect) deletes their objects later.
+    /// [collector](Self::collect) deletes their objects later. A store that is both full and immutable fails it, once the
+    /// mutable ones are deleted.
     pub async fn delete(&self, ids: &[BackupId]) -> Result<Vec<BackupId>, StoreError> {
+        let unwritten = Unwritten::default();
         let mut is_repeated = false;
-        self.change_catalog(|contents| {
-            for &id in ids {
-                // The owner may have removed what the first attempt has marked.
-                if !is_repeated || contents.manifests.contains_key(&id) {
-                    self.deletable(contents, id)?;
-                    contents.marks_mut(id).is_deleted = true;
+        self.freeing(unwritten.clone())
+            .change_catalog(|contents| {
+                for &id in ids {
+                    // The owner may have removed what the first attempt has marked.
+                    if !is_repeated || contents.manifests.contains_key(&id) {
+                        self.deletable(contents, id)?;
+                        contents.marks_mut(id).is_deleted = true;
+                    }
                 }
-            }
-            is_repeated = true;
-            Ok(())
-        })
-        .await?;
+                is_repeated = true;
+                Ok(())
+            })
+            .await?;
         let removed = self.remove_manifests(ids).await?;
-        Ok(ids.iter().copied().filter(|id| !removed.contains(id)).collect())
+        let immutable: Vec<BackupId> = ids.iter().copied().filter(|id| !removed.contains(id)).collect();
+        match unwritten.refusal(CATALOG) {
+            // Without its mark in the catalog, nobody would delete a backup once it is mutable.
+            Some(refusal) if !immutable.is_empty() => Err(refusal),
+            _ => Ok(immutable),
+        }
     }
 
     /// Returns those that the store has let go.

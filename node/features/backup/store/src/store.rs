@@ -16,6 +16,7 @@ use crate::error::StoreError;
 use crate::keys::{HeaderError, Keys, Secret};
 use crate::manifest::{BackupId, GroupIndex, MANIFESTS, Manifest, ObjectRef, path_of};
 use crate::object::Rows;
+use crate::unwritten::Unwritten;
 
 /// The header is stored twice, because no backup can be read without it.
 pub(crate) const HEADERS: [&str; 2] = ["store", "store.copy"];
@@ -35,6 +36,8 @@ pub struct BackupStore {
     pub(crate) keys: Arc<Keys>,
     /// The header that has opened it, or the one that was written in its place.
     header: Bytes,
+    /// See [`BackupStore::freeing`].
+    pub(crate) unwritten: Option<Unwritten>,
 }
 
 /// A place that may hold a store, and the keys that may open it.
@@ -103,6 +106,7 @@ impl StoreLocation {
             backend: self.backend.clone(),
             keys: Arc::new(keys),
             header,
+            unwritten: None,
         }
     }
 

@@ -2,19 +2,24 @@
 //!
 //! Each version is a new object in the value's folder, and the highest number counts. A conditional write gives each number
 //! to one writer.
+//!
+//! Thinning, deleting and collecting all change such a value before they free anything. So that they work in a full store,
+//! they may keep the version that doesn't fit in memory (FUL-1).
 
+use quorate_fault::mutant;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::error::StoreError;
 use crate::store::{BackupStore, HEADERS, rows_of};
+use crate::unwritten::Unwritten;
 
 /// How often a reader or a writer begins again because another writer was faster.
 pub(crate) const MAX_ATTEMPTS: usize = 20;
 
 /// The newest version of a value.
 pub(crate) struct Version<T> {
-    /// 0 if the value was never written.
+    /// The number of the newest version in the store, or 0 if there is none.
     pub(crate) number: u64,
     /// The default if it was never written, and an error only if it is damaged.
     pub(crate) value: Result<T, StoreError>,
@@ -25,6 +30,13 @@ fn path_of(folder: &str, number: u64) -> String {
 }
 
 impl BackupStore {
+    /// The same store, for work that frees space: the versions that it has no space for are kept in `unwritten`.
+    pub fn freeing(&self, unwritten: Unwritten) -> BackupStore {
+        let mut store = self.clone();
+        store.unwritten = Some(unwritten).filter(|_| !mutant!("full_store_frees_nothing"));
+        store
+    }
+
     /// The numbers of all versions, in ascending order.
     async fn versions(&self, folder: &str) -> Result<Vec<u64>, StoreError> {
         let number_of = |path: String| {
@@ -40,10 +52,16 @@ impl BackupStore {
         T: DeserializeOwned + Default,
     {
         for _ in 0..MAX_ATTEMPTS {
-            let Some(number) = self.versions(folder).await?.pop() else {
+            let number = self.versions(folder).await?.pop().unwrap_or(0);
+            let unwritten = self.unwritten.as_ref();
+            if let Some(value) = unwritten.and_then(|unwritten| unwritten.after(folder, number)) {
+                let value = Ok(value);
+                return Ok(Version { number, value });
+            }
+            if number == 0 {
                 let value = Ok(T::default());
-                return Ok(Version { number: 0, value });
-            };
+                return Ok(Version { number, value });
+            }
             match self.read_value(&path_of(folder, number)).await {
                 // A newer version has replaced it.
                 Err(StoreError::Missing(_)) => {}
@@ -63,8 +81,13 @@ impl BackupStore {
     ) -> Result<(), StoreError> {
         let path = path_of(folder, last.saturating_add(1));
         let sealed = self.seal(&path, &rows_of(value))?;
-        self.backend.create(&path, sealed).await?;
-        self.backend.match_owner(&path, HEADERS[0]).await;
+        match (self.backend.create(&path, sealed).await, &self.unwritten) {
+            (Ok(_), _) => self.backend.match_owner(&path, HEADERS[0]).await,
+            (Err(refusal), Some(unwritten)) if refusal.is_full() => {
+                unwritten.keep(folder, last, value, refusal);
+            }
+            (Err(error), _) => return Err(error),
+        }
         Ok(())
     }
 

@@ -55,3 +55,19 @@ fn the_oldest_versions_of_the_same_tenant_make_way() {
     let left = [("b", "u"), ("a", "u"), ("a", "v")].map(|(tenant, uid)| revisions(&mut group, tenant, uid));
     assert_eq!(left, [vec![2, 1], vec![5, 4], Vec::from_iter((6..=12).rev())]);
 }
+
+#[test]
+fn without_room_in_memory_a_new_version_displaces_the_oldest() {
+    let mut group = Group::new(Limits::STANDARD);
+    (0..4).for_each(|text| supersede(&mut group, "a", "u", &[text; 10_000]));
+    let held_before = crate::held_bytes(&group.rows)["a"];
+    group.limits.room_bytes = 0;
+    supersede(&mut group, "a", "u", &[4; 9_000]);
+    assert_eq!(revisions(&mut group, "a", "u"), [5, 4, 3, 2]);
+    assert!(crate::held_bytes(&group.rows)["a"] <= held_before);
+    supersede(&mut group, "a", "new", &[5; 15_000]);
+    assert_eq!(revisions(&mut group, "a", "u"), [5, 4]);
+    supersede(&mut group, "a", "new", &[6; 14_000]);
+    assert_eq!(revisions(&mut group, "a", "new"), [7]);
+    assert!(crate::held_bytes(&group.rows)["a"] <= held_before);
+}

@@ -8,8 +8,10 @@ use http::header::CONTENT_ENCODING;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use quorate_api::{ApiError, Need};
 use quorate_proto::ErrorCode;
+use quorate_proto::WRITES_ARE_REFUSED;
 
 use crate::app::App;
+use crate::backend::{NO_QUORUM, SHARDS_WITHOUT_QUORUM};
 use crate::formats::{Format, Wanted};
 use crate::long_uri::HeadError;
 use crate::routes::description::Body::{self, Empty, Media};
@@ -27,11 +29,11 @@ async fn healthy() -> Response {
 /// Whether requests should be sent here; if not, what the node waits for, a line each.
 async fn ready(State(app): State<App>, uri: http::Uri) -> Response {
     let mut pending = app.backend.pending();
-    // All nodes lose the quorum together, and a load balancer without nodes would hide the web UI when it is needed most.
+    // All nodes lose the quorum or run out of room together, and a load balancer without nodes would hide the web UI when it
+    // is needed most.
     if uri.query() == Some("exclude=quorum") {
-        pending.retain(|reason| {
-            reason != crate::backend::NO_QUORUM && !reason.starts_with(crate::backend::SHARDS_WITHOUT_QUORUM)
-        });
+        let of_all_nodes = [NO_QUORUM, SHARDS_WITHOUT_QUORUM, WRITES_ARE_REFUSED];
+        pending.retain(|reason| !of_all_nodes.iter().any(|beginning| reason.starts_with(beginning)));
     }
     if pending.is_empty() {
         "quorate is ready.\n".into_response()
@@ -90,7 +92,7 @@ pub fn section() -> Section {
             .details(
                 "A node is ready while it can write to every shard and read it linearizably. Otherwise it returns 503, with a \
                  line for each thing that it waits for. With `?exclude=quorum`, a node that has caught up once stays ready \
-                 while shards have no quorum.",
+                 while shards have no quorum or no room.",
             )
             .errors(&[503]),
         route(&[Get], "/metrics", metrics)

@@ -41,6 +41,26 @@ async fn the_collector_deletes_only_what_no_backup_has_named_for_a_day() {
     assert_eq!(fixture.files("").len(), before);
 }
 
+/// Checks FUL-1.
+#[tokio::test]
+async fn a_full_store_is_thinned_and_collected() {
+    let fixture = Fixture::new();
+    let store = fixture.writable().await;
+    let [_, second, newest] = three_backups(&store).await;
+    store.backend.faults.is_full.store(true, SeqCst);
+    let refusal = store.set_hold(&[second], Hold::Held).await.unwrap_err();
+    assert!(refusal.is_full(), "{refusal}");
+
+    // The waiting times are those of a store that has space.
+    let freeing = store.freeing(crate::Unwritten::default());
+    for (elapsed, removed) in [(Duration::ZERO, (0, 0)), (DAY, (1, 0)), (DAY, (0, 2))] {
+        assert_eq!(maintain(&freeing, newest.0, elapsed).await, removed);
+    }
+    assert_eq!(store.delete(&[second]).await, Ok(Vec::new()));
+    assert_eq!(store.backups().await.unwrap(), [newest]);
+    assert!(problems(&store).await.is_empty());
+}
+
 /// Checks BAK-6.
 #[tokio::test]
 async fn a_thinned_backup_can_be_read_and_brought_back_for_a_day() {

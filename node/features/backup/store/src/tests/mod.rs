@@ -37,6 +37,8 @@ pub(crate) struct Faults {
     /// Whether it takes effect all the same.
     arrives: AtomicBool,
     is_immutable: AtomicBool,
+    /// Whether there is no space for a new object.
+    is_full: AtomicBool,
 }
 
 impl Faults {
@@ -48,6 +50,16 @@ impl Faults {
         Err(object_store::Error::Generic {
             store: "test",
             source: "Bulk delete request failed for key a: This operation is not permitted as the blob is immutable due to a policy. (code: 409)".into(),
+        })
+    }
+
+    pub(crate) fn check_space(&self) -> object_store::Result<()> {
+        if !self.is_full.load(SeqCst) {
+            return Ok(());
+        }
+        Err(object_store::Error::Generic {
+            store: "test",
+            source: "No space left on device (os error 28)".into(),
         })
     }
 

@@ -15,7 +15,7 @@ use quorate_http_server::precondition::{with_412, with_etag};
 use quorate_http_server::response::{self, Envelope, JsonResult};
 use quorate_ruler_api::{NotifySource, Precondition, RulerRequest, RulerResponse};
 use quorate_runtime::off_worker;
-use quorate_yaml::{Diagnostics, Fields};
+use quorate_yaml::{Diagnostic, Diagnostics, Fields, check_aliases};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::json;
@@ -60,6 +60,9 @@ fn respond_yaml(result: HandlerResult) -> Response {
 
 /// The configuration and the templates in the body of a request.
 pub(crate) fn posted_source(call: &RulerCall) -> Result<NotifySource, ApiError> {
+    let refuse_aliases =
+        |text: &str| check_aliases(text).map_err(|error| bad(Diagnostic::from(error).to_string()));
+    refuse_aliases(call.text()?)?;
     let read = Diagnostics::gather(call.text()?, |root, diagnostics| {
         let mut fields = Fields::of(root, diagnostics);
         let files = fields.map("template_files").into_iter();
@@ -81,6 +84,7 @@ pub(crate) fn posted_source(call: &RulerCall) -> Result<NotifySource, ApiError> 
             "alertmanager_config is empty; delete the configuration instead",
         ));
     }
+    refuse_aliases(&source.text)?;
     Ok(source)
 }
 

@@ -1,0 +1,59 @@
+//! Keeps the accounts of a tenant up to date as its state changes.
+
+use quorate_alerting::notify::Limits;
+
+use super::accounts::{ENTRY_BYTES, override_bytes};
+use super::worker::Worker;
+use crate::ruler::ROUTED_BYTES;
+
+impl Worker {
+    /// What the tenant's silences and overrides take.
+    pub(super) fn silence_bytes(&self) -> usize {
+        let notifications = &self.tenant.notifications;
+        let silences = &notifications.silences;
+        let overrides = notifications.overrides.iter();
+        let of_overrides: usize = overrides.map(|(_, entry)| override_bytes(entry)).sum();
+        silences.bytes() + silences.rows().len() * ENTRY_BYTES + of_overrides
+    }
+
+    pub(super) fn count_rules(&self) {
+        let accounts = &self.accounts;
+        accounts
+            .rules
+            .set_used(accounts.rule_bytes + accounts.config_bytes);
+    }
+
+    pub(super) fn count_alerts(&self) {
+        // A firing alert of a rule is in both, and shares its texts.
+        let of_rules = self.evaluations.active_bytes;
+        self.accounts
+            .alerts
+            .set_used(of_rules.max(self.tenant.notifications.bytes()));
+    }
+
+    /// Takes the room for routing the alerts that were loaded. Those that a receiver knows of keep theirs, whatever the limit.
+    pub(super) fn reserve_routing(&mut self) {
+        let share = self.accounts.notifications.limit_bytes() / ROUTED_BYTES;
+        let routed = self.with_notifications(|notifications, context| notifications.to_route(share, context));
+        self.count_routed(routed);
+    }
+
+    fn count_routed(&mut self, routed: usize) {
+        self.accounts.notifications.set_used(routed * ROUTED_BYTES);
+        self.tenant.notifications.limits = Limits {
+            max_bytes: self.accounts.alerts.limit_bytes(),
+            ..self.leadership.ruler.notification_limits(&self.name)
+        };
+    }
+
+    /// Brings the accounts up to date, and the history and the routing within what they allow.
+    pub(super) fn settle_accounts(&mut self) {
+        self.count_rules();
+        self.count_alerts();
+        self.count_routed(self.tenant.notifications.routed());
+        self.accounts.silences.set_used(self.silence_bytes());
+        let (history, notifications) = (&self.accounts.history, &mut self.tenant.notifications);
+        notifications.trim_history(usize::MAX, history.limit_bytes());
+        history.set_used(notifications.history_bytes());
+    }
+}

@@ -1,0 +1,220 @@
+//! The memory that the state of all tenants may take in the rules group (FUL-3).
+//!
+//! Each kind of state has a *pool*, which is a fixed part of the memory budget, so that a tenant's dashboards can't keep out its
+//! alerts. A tenant may hold two thirds of what the others leave of the pool's *shared* part. The rest of the pool is kept
+//! for tenants that hold little, so a new one always gets some room. Only growth is refused: what is stored already stays.
+
+mod account;
+mod metrics;
+#[cfg(test)]
+mod tests;
+
+use std::cmp::Reverse;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use quorate_api::{HolderReport, PoolReport};
+use quorate_fault::mutant;
+use quorate_sorting::Order as _;
+
+pub(crate) use self::account::{Account, Reservation};
+
+/// The tenants of each pool that reports and metrics name.
+const MAX_HOLDERS: usize = 20;
+/// This part of a pool is kept for tenants that hold little.
+const TOTAL_PER_KEPT_BYTE: usize = 4;
+/// A tenant holds little up to this part of a pool. So 64 such tenants fit beside any others.
+const TOTAL_PER_ASSURED_BYTE: usize = 256;
+
+/// What tenants store in the rules group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    /// Rule groups, and the notification configuration with its fragments.
+    Rules,
+    /// Alerts, with their acknowledgements.
+    Alerts,
+    /// The groups and pending notifications of alerts.
+    Notifications,
+    /// The alert history.
+    History,
+    /// Silences, and the overrides of schedules.
+    Silences,
+    /// Dashboards, their versions and annotations.
+    Dashboards,
+}
+
+impl Kind {
+    const ALL: [Kind; 6] = [
+        Kind::Rules,
+        Kind::Alerts,
+        Kind::Notifications,
+        Kind::History,
+        Kind::Silences,
+        Kind::Dashboards,
+    ];
+
+    fn name(self) -> &'static str {
+        match self {
+            Kind::Rules => "rules",
+            Kind::Alerts => "alerts",
+            Kind::Notifications => "notifications",
+            Kind::History => "history",
+            Kind::Silences => "silences",
+            Kind::Dashboards => "dashboards",
+        }
+    }
+
+    /// The size of its pool. Alerts and silences count with the size of one copy, and the leader has two or three.
+    fn total_bytes(self, budget_bytes: usize) -> usize {
+        match self {
+            Kind::Rules => budget_bytes / 8,
+            Kind::Alerts | Kind::Notifications | Kind::Dashboards => budget_bytes / 16,
+            Kind::History | Kind::Silences => budget_bytes / 32,
+        }
+    }
+}
+
+/// The pools of a node. They are empty unless it leads the rules group.
+#[derive(Debug)]
+pub struct Pools([Arc<Pool>; Kind::ALL.len()]);
+
+impl Pools {
+    /// The pools of a node with this memory budget.
+    pub(crate) fn new(budget_bytes: usize) -> Pools {
+        Pools(Kind::ALL.map(|kind| {
+            let total_bytes = kind.total_bytes(budget_bytes);
+            let held = Held {
+                assured_bytes: total_bytes / TOTAL_PER_ASSURED_BYTE,
+                ..Held::default()
+            };
+            Arc::new(Pool {
+                kind,
+                total_bytes,
+                held: Mutex::new(held),
+            })
+        }))
+    }
+
+    /// Opens an account for a tenant. What it holds counts until it is dropped.
+    pub(crate) fn account(&self, kind: Kind, tenant: &Arc<str>) -> Account {
+        Account::new(self.0[kind as usize].clone(), tenant.clone())
+    }
+
+    /// What a tenant may hold. A node that doesn't lead counts the tenant as the only one.
+    pub(crate) fn limit_bytes(&self, kind: Kind, tenant: &str) -> usize {
+        let pool = &self.0[kind as usize];
+        pool.limit_bytes(pool.held.lock().of_others(tenant))
+    }
+
+    /// The same, but at least what the tenant holds.
+    pub(crate) fn retained_bytes(&self, kind: Kind, tenant: &str) -> usize {
+        let pool = &self.0[kind as usize];
+        let held = pool.held.lock();
+        pool.limit_bytes(held.of_others(tenant)).max(held.of(tenant))
+    }
+
+    /// The pools of which tenants hold anything.
+    pub fn report(&self) -> Vec<PoolReport> {
+        let reports = self.0.iter().map(|pool| pool.report());
+        reports.filter(|report| report.used_bytes > 0).collect()
+    }
+}
+
+#[derive(Debug)]
+struct Pool {
+    kind: Kind,
+    total_bytes: usize,
+    held: Mutex<Held>,
+}
+
+/// What some tenants hold of a pool.
+#[derive(Debug, Default, Clone, Copy)]
+struct Sum {
+    bytes: usize,
+    /// The part of `bytes` that is within what each tenant is assured of.
+    assured_bytes: usize,
+}
+
+/// What the tenants hold of a pool.
+#[derive(Debug, Default)]
+struct Held {
+    by_tenant: HashMap<Arc<str>, usize>,
+    all: Sum,
+    /// What each tenant is assured of.
+    assured_bytes: usize,
+}
+
+impl Held {
+    fn of(&self, tenant: &str) -> usize {
+        self.by_tenant.get(tenant).copied().unwrap_or_default()
+    }
+
+    fn of_others(&self, tenant: &str) -> Sum {
+        let own_bytes = self.of(tenant);
+        Sum {
+            bytes: self.all.bytes - own_bytes,
+            assured_bytes: self.all.assured_bytes - own_bytes.min(self.assured_bytes),
+        }
+    }
+
+    /// Replaces `before_bytes` of what a tenant holds by `after_bytes`.
+    fn replace(&mut self, tenant: &Arc<str>, before_bytes: usize, after_bytes: usize) {
+        if before_bytes == after_bytes {
+            return;
+        }
+        let others = self.of_others(tenant);
+        let own_bytes = self.of(tenant) - before_bytes + after_bytes;
+        self.all = Sum {
+            bytes: others.bytes + own_bytes,
+            assured_bytes: others.assured_bytes + own_bytes.min(self.assured_bytes),
+        };
+        match own_bytes {
+            0 => self.by_tenant.remove(tenant),
+            bytes => self.by_tenant.insert(tenant.clone(), bytes),
+        };
+    }
+}
+
+impl Pool {
+    fn shared_bytes(&self) -> usize {
+        self.total_bytes - self.total_bytes / TOTAL_PER_KEPT_BYTE
+    }
+
+    /// What a tenant may hold however much the large tenants have. They count with the shared part at most, because they may
+    /// have stored more under an earlier release or a larger budget.
+    fn assured_bytes(&self, others: Sum) -> usize {
+        let large_bytes = (others.bytes - others.assured_bytes).min(self.shared_bytes());
+        let free_bytes = self
+            .total_bytes
+            .saturating_sub(others.assured_bytes + large_bytes);
+        free_bytes.min(self.total_bytes / TOTAL_PER_ASSURED_BYTE)
+    }
+
+    /// What a tenant may hold beside these others.
+    fn limit_bytes(&self, others: Sum) -> usize {
+        if mutant!("tenants_share_no_total") {
+            return usize::MAX / 2;
+        }
+        let share_bytes = self.shared_bytes().saturating_sub(others.bytes) / 3 * 2;
+        share_bytes.max(self.assured_bytes(others))
+    }
+
+    fn report(&self) -> PoolReport {
+        let held = self.held.lock();
+        let mut tenants: Vec<(&Arc<str>, &usize)> = held.by_tenant.iter().collect();
+        tenants.order_by_key(|&(tenant, bytes)| (Reverse(*bytes), tenant));
+        tenants.truncate(MAX_HOLDERS);
+        let holders = tenants.into_iter().map(|(tenant, bytes)| HolderReport {
+            tenant: tenant.to_string(),
+            bytes: *bytes as u64,
+            limit_bytes: self.limit_bytes(held.of_others(tenant)) as u64,
+        });
+        PoolReport {
+            kind: self.kind.name().to_owned(),
+            total_bytes: self.total_bytes as u64,
+            used_bytes: held.all.bytes as u64,
+            holders: holders.collect(),
+        }
+    }
+}

@@ -1,0 +1,35 @@
+//! What a node can be short of.
+
+/// Why a node has no room for more data. Later variants are worse.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Shortage {
+    /// It is close to its memory budget, so it has no room for spans and log lines.
+    MemoryForRecords,
+    /// It has exceeded its memory budget, and hasn't dropped well below it since.
+    Memory,
+    /// Its free disk space is below the reserve.
+    Disk,
+}
+
+impl Shortage {
+    /// What is wrong, for a sentence whose subject is the node.
+    pub fn predicate(self) -> &'static str {
+        match self {
+            Shortage::MemoryForRecords => {
+                "uses more than 80 % of memory.budget_bytes, and keeps the rest for samples"
+            }
+            Shortage::Memory => "has exceeded memory.budget_bytes, and still uses more than 90 % of it",
+            Shortage::Disk => "has less free disk space than disk_reserve_bytes",
+        }
+    }
+
+    /// What an operator can do about it, as a sentence without its full stop.
+    pub fn remedy(self) -> &'static str {
+        match self {
+            Shortage::MemoryForRecords | Shortage::Memory => {
+                "Raise memory.budget_bytes, or delete series or rules of the tenant that has grown, as the runbook QuorateMemoryShort shows"
+            }
+            Shortage::Disk => "Add disk space, delete data, or shorten the retention",
+        }
+    }
+}

@@ -1,0 +1,299 @@
+//! Whether there is room for more data, on disk and in memory. Refusals, readiness and health all ask here (FUL-4).
+//!
+//! A group takes data while a majority of its voters has room. A node without any room stops storing the entries of the
+//! groups that work without it, as if it were down. If a group needs that node for a majority, its leader takes no data, so
+//! the node stores what is left: deletions, limits and the time by which data expires (FUL-1, FUL-2).
+
+mod disk;
+mod shortage;
+#[cfg(test)]
+mod tests;
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use quorate_api::{ApiError, Shortage};
+use quorate_fault::mutant;
+use quorate_proto::ErrorCode;
+use quorate_raft_log::GroupId;
+use quorate_replica::{DiskClaim, NoSpaceToFlush, Resources};
+
+pub use self::disk::{DiskSpace, monitor_disk};
+use self::shortage::Shortfall;
+pub use self::shortage::{shortage_from_proto, shortage_to_proto};
+use crate::groups::kind::KindSpec;
+use crate::memory::MemoryBudget;
+use crate::meta::{MoveStep, is_record_group};
+use crate::peers::Peers;
+use crate::view::CurrentView;
+
+/// An exhausted node still stores this many bytes of commands. They cover the entries that were on their way, and the time
+/// that the nodes need to tell each other of their shortages.
+const GRACE_BYTES: u64 = 4 << 20;
+
+/// What [`Room`] needs to know of its node, once that has started.
+pub struct RoomContext {
+    /// The memory of this node.
+    pub memory: Arc<MemoryBudget>,
+    /// Has the shortages of the other nodes.
+    pub peers: Arc<Peers>,
+    /// Has the voters of each group.
+    pub view: Arc<CurrentView>,
+    /// The kinds of groups.
+    pub kinds: Vec<KindSpec>,
+}
+
+/// Decides which data is taken, from the shortages of this node and of its peers.
+#[derive(Default)]
+pub struct Room {
+    disk: DiskSpace,
+    context: OnceLock<RoomContext>,
+    /// How much of [`GRACE_BYTES`] is spent.
+    grace_spent_bytes: AtomicU64,
+}
+
+impl Room {
+    /// From now on, the memory and the other nodes count too. Only the first call has an effect.
+    pub fn attach(&self, context: RoomContext) {
+        self.context.get_or_init(|| context);
+    }
+
+    /// The disk of this node.
+    pub fn disk(&self) -> &DiskSpace {
+        &self.disk
+    }
+
+    fn memory(&self) -> Option<&MemoryBudget> {
+        Some(&self.context.get()?.memory)
+    }
+
+    /// The worst shortage of this node, if it has one.
+    pub fn own_shortage(&self) -> Option<Shortage> {
+        if self.disk.is_below_reserve() {
+            return Some(Shortage::Disk);
+        }
+        let memory = self.memory()?;
+        if memory.sheds() {
+            return Some(Shortage::Memory);
+        }
+        memory.is_tight().then_some(Shortage::MemoryForRecords)
+    }
+
+    /// Whether this node can't even store what other nodes have room for. It then leads only groups that no other node can
+    /// lead.
+    pub fn is_exhausted(&self) -> bool {
+        self.disk.is_below_reserve() || self.memory().is_some_and(MemoryBudget::is_exhausted)
+    }
+
+    /// Why `group` takes no data, if shortages are a cause.
+    pub fn refusal(&self, group: GroupId) -> Option<ApiError> {
+        let shortfall = self.shortfall(group)?;
+        Some(shortfall.refusal(&self.describe(group)))
+    }
+
+    /// Why `group` commits nothing at all, if its leader says so and shortages are a cause.
+    pub fn stall(&self, group: GroupId) -> Option<ApiError> {
+        let shortfall = self.shortfall(group)?;
+        Some(shortfall.stall(&self.describe(group)))
+    }
+
+    /// Fails if the leaders would refuse a write, and decoding it would take memory that this node lacks.
+    pub fn admit_request(&self) -> Result<(), ApiError> {
+        if !self.memory().is_some_and(MemoryBudget::sheds) {
+            return Ok(());
+        }
+        self.refusal_of_shards().map_or(Ok(()), Err)
+    }
+
+    /// Why the first shard that takes no data refuses it. Most writes have samples for every shard.
+    pub fn refusal_of_shards(&self) -> Option<ApiError> {
+        let context = self.context.get()?;
+        if !self.is_any_node_short(context) {
+            return None;
+        }
+        let view = context.view.get()?;
+        view.shards().find_map(|shard| self.refusal(shard))
+    }
+
+    /// Fails if this node, as the leader of `group`, must not propose data.
+    pub fn admit(&self, group: GroupId) -> Result<(), ApiError> {
+        if let Some(refusal) = self.refusal(group) {
+            return Err(refusal);
+        }
+        if self.is_exhausted() {
+            // The other voters have room, and one of them is about to lead. With this code, the request waits for it.
+            let refused = self.refuse_here(group);
+            return refused.map_err(|refusal| ApiError::new(ErrorCode::NoLeader, refusal.message));
+        }
+        Ok(())
+    }
+
+    /// Fails if this node must not even propose a node's own metrics. These pass any other shortage, so that the alerts about
+    /// it can fire.
+    pub fn admit_own_metrics(&self, group: GroupId) -> Result<(), ApiError> {
+        if self.disk.is_at_floor() {
+            return self.refuse_here(group);
+        }
+        Ok(())
+    }
+
+    fn refuse_here(&self, group: GroupId) -> Result<(), ApiError> {
+        let (Some(context), Some(shortage)) = (self.context.get(), self.own_shortage()) else {
+            return Ok(());
+        };
+        let shortfall = Shortfall {
+            short: vec![(context.peers.own(), shortage)],
+            absent: Vec::new(),
+        };
+        Err(shortfall.refusal(&self.describe(group)))
+    }
+
+    /// Whether this node stores all entries that the leader of `group` sends.
+    pub fn follows(&self, group: GroupId) -> bool {
+        if !self.is_exhausted() || self.ignores_shortages(group) {
+            return true;
+        }
+        self.is_needed(group) && !self.disk.is_at_floor()
+    }
+
+    /// Whether this node stores commands of this size that the leader of `group` has sent.
+    pub fn takes_entries(&self, group: GroupId, bytes: usize) -> bool {
+        if !self.is_exhausted() {
+            self.renew_grace();
+            return true;
+        }
+        self.follows(group) || self.spend_grace(bytes as u64)
+    }
+
+    fn renew_grace(&self) {
+        // Every entry comes here, and a write would make the threads contend.
+        if self.grace_spent_bytes.load(Ordering::Relaxed) > 0 {
+            self.grace_spent_bytes.store(0, Ordering::Relaxed);
+        }
+    }
+
+    fn spend_grace(&self, bytes: u64) -> bool {
+        let add = |spent: u64| Some(spent.saturating_add(bytes)).filter(|sum| *sum <= GRACE_BYTES);
+        let spent = &self.grace_spent_bytes;
+        spent
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, add)
+            .is_ok()
+    }
+
+    /// The disk space that a snapshot of `group` may take, if it replaces a replica of `replaced_bytes`. `None` while the free
+    /// space is unknown.
+    ///
+    /// A snapshot may use the reserve if the group needs this node, or if it is at most half as large as the replica. So a
+    /// node that has missed a deletion gets its space back too.
+    pub fn snapshot_bytes(&self, group: GroupId, replaced_bytes: u64) -> Option<u64> {
+        let above_floor_bytes = self.disk.above_floor_bytes()?;
+        if self.is_needed(group) {
+            return Some(above_floor_bytes);
+        }
+        let shrinking_bytes = above_floor_bytes.min(replaced_bytes / 2);
+        if self.is_exhausted() {
+            return Some(shrinking_bytes);
+        }
+        Some(shrinking_bytes.max(self.disk.headroom_bytes()?))
+    }
+
+    /// Whether `group` may have no majority without this node, which is short.
+    fn is_needed(&self, group: GroupId) -> bool {
+        let Some(context) = self.context.get() else {
+            return false;
+        };
+        let view = context.view.get();
+        let Some(info) = view.as_ref().and_then(|view| view.groups.get(&group)) else {
+            return false;
+        };
+        let (peers, own) = (&context.peers, context.peers.own());
+        // A leader of an earlier release would go on proposing data.
+        let may_get_data = info.serving().any(|voter| peers.ignores_shortages(voter.node));
+        let votes = info.serving().any(|voter| voter.node == own);
+        let is_short = self
+            .own_shortage()
+            .is_some_and(|shortage| concerns(shortage, group));
+        if !votes || !is_short || may_get_data || mutant!("full_voter_refuses_deletions") {
+            return false;
+        }
+        // While the voters change, Raft needs a majority of the former ones too.
+        let is_switching = info
+            .moving
+            .as_ref()
+            .is_some_and(|moving| matches!(moving.step, MoveStep::Switching { .. }));
+        is_switching || self.shortfall(group).is_some()
+    }
+
+    fn is_any_node_short(&self, context: &RoomContext) -> bool {
+        self.own_shortage().is_some() || context.peers.has_shortages()
+    }
+
+    /// The voters that keep `group` from having a majority with room. `None` if it has one, or if none of them is short.
+    fn shortfall(&self, group: GroupId) -> Option<Shortfall> {
+        let context = self.context.get()?;
+        if !self.is_any_node_short(context) || self.ignores_shortages(group) {
+            return None;
+        }
+        let view = context.view.get()?;
+        let voters = &view.groups.get(&group)?.replicas;
+        let mut shortfall = Shortfall::default();
+        for node in voters.iter().map(|voter| voter.node) {
+            let shortage = if node == context.peers.own() {
+                self.own_shortage()
+            } else {
+                context.peers.shortage(node)
+            };
+            if !context.peers.reachable(node) {
+                shortfall.absent.push(node);
+            } else if let Some(shortage) = shortage.filter(|shortage| concerns(*shortage, group)) {
+                shortfall.short.push((node, shortage));
+            }
+        }
+        let with_room = voters.len() - shortfall.absent.len() - shortfall.short.len();
+        let has_majority = 2 * with_room > voters.len();
+        (!has_majority && !shortfall.short.is_empty()).then_some(shortfall)
+    }
+
+    fn kind_of(&self, group: GroupId) -> Option<&KindSpec> {
+        let kinds = &self.context.get()?.kinds;
+        kinds.iter().find(|kind| kind.ids.contains(&group))
+    }
+
+    fn ignores_shortages(&self, group: GroupId) -> bool {
+        self.kind_of(group).is_some_and(|kind| kind.ignores_shortages)
+    }
+
+    fn describe(&self, group: GroupId) -> String {
+        match self.kind_of(group) {
+            Some(kind) => kind.describe(group),
+            None => format!("group {group}"),
+        }
+    }
+}
+
+/// Whether a node with this shortage has no room for the data of `group`.
+fn concerns(shortage: Shortage, group: GroupId) -> bool {
+    shortage != Shortage::MemoryForRecords || is_record_group(group)
+}
+
+impl Resources for Room {
+    fn is_memory_tight(&self) -> bool {
+        self.memory().is_some_and(MemoryBudget::is_tight)
+    }
+
+    fn max_log_bytes(&self) -> u64 {
+        self.disk.max_log_bytes()
+    }
+
+    fn claim_disk(&self, bytes: u64) -> Result<DiskClaim, NoSpaceToFlush> {
+        self.disk.claim(bytes)
+    }
+
+    fn compaction_floor_bytes(&self) -> u64 {
+        self.disk.compaction_floor_bytes()
+    }
+
+    fn has_less_disk_than(&self, bytes: u64) -> bool {
+        self.disk.has_less_than(bytes)
+    }
+}

@@ -1,0 +1,40 @@
+//! The memory that the dashboards, versions and annotations of a tenant take.
+
+use std::collections::HashMap;
+
+use bytes::Bytes;
+use quorate_cluster::table::Row;
+
+use crate::rows::{self, Rows};
+
+/// About the memory of a row besides its key and its value, on a replica that has flushed it.
+const ROW_BYTES: usize = 256;
+
+pub(crate) fn row_bytes(key: &[u8], value: &[u8]) -> usize {
+    ROW_BYTES + key.len() + value.len()
+}
+
+/// The memory of each tenant that has any of these rows of the rules group.
+pub fn held_bytes<'a>(stored: impl IntoIterator<Item = (&'a Bytes, &'a Bytes)>) -> HashMap<&'a str, usize> {
+    let mut held = HashMap::new();
+    for (key, value) in stored {
+        if let Some(tenant) = rows::holder_of(key) {
+            *held.entry(tenant).or_default() += row_bytes(key, value);
+        }
+    }
+    held
+}
+
+/// The memory of the `stored` rows that `changed` replaces or deletes, and that of the rows which it writes.
+pub fn replaced_bytes(changed: &[Row], stored: &Rows) -> (usize, usize) {
+    let stored: HashMap<&[u8], &[u8]> = stored.iter().map(|(key, value)| (&key[..], &value[..])).collect();
+    let (mut before_bytes, mut after_bytes) = (0, 0);
+    for row in changed {
+        let key = &row.key.0[..];
+        if rows::holder_of(key).is_some() {
+            before_bytes += stored.get(key).map_or(0, |value| row_bytes(key, value));
+            after_bytes += row.value.as_ref().map_or(0, |value| row_bytes(key, &value.0));
+        }
+    }
+    (before_bytes, after_bytes)
+}

@@ -1,0 +1,75 @@
+//! The disk space of a record group, and who pays when it is used up (FUL-3).
+
+use std::collections::HashMap;
+
+use quorate_api::ApiError;
+use quorate_cluster::groups::Replica;
+use quorate_records::Store;
+
+use crate::fills::Fill;
+use crate::growth::borrowed_bytes;
+use crate::node::Node;
+use crate::spec::SignalSpec;
+
+/// By default, the records of all signals may take this part of the disk.
+const DISK_PER_RECORD_BYTE: u64 = 4;
+
+/// The disk space of one group: its share on the node that holds the most groups. Signals without a limit of their
+/// own share one with all others.
+pub(crate) fn max_group_bytes(node: &Node) -> u64 {
+    let config = &node.services.config;
+    let of_disk = || {
+        let disk = rustix::fs::statvfs(&config.data_dir);
+        // The disk monitor reports the error.
+        disk.map_or(u64::MAX, |disk| {
+            disk.f_blocks.saturating_mul(disk.f_frsize) / DISK_PER_RECORD_BYTE
+        })
+    };
+    let given = Some(node.config().max_disk_bytes).filter(|bytes| *bytes > 0);
+    let mut sharing = node.record_groups();
+    sharing.retain(|group| given.is_none() || node.spec.groups.contains(group));
+    let mut held: HashMap<u64, u64> = HashMap::new();
+    if let Some(view) = node.services.view.get() {
+        for info in sharing.iter().filter_map(|group| view.groups.get(group)) {
+            info.replicas
+                .iter()
+                .for_each(|voter| *held.entry(voter.node).or_default() += 1);
+        }
+    }
+    let share_bytes = given.unwrap_or_else(of_disk) / held.into_values().max().unwrap_or(1);
+    share_bytes.saturating_add(borrowed_bytes(node, share_bytes))
+}
+
+/// Brings a group that is led here back within its disk space.
+pub(crate) async fn enforce(node: &Node, replica: &Replica, store: &Store) -> Result<(), ApiError> {
+    let max_bytes = max_group_bytes(node);
+    let relief = store.relief(max_bytes);
+    let fill = Fill {
+        max_bytes,
+        refused: relief.refused,
+        bytes_by_tenant: store.disk_bytes_by_tenant(),
+        next_cut_arrival_ms: store.next_cut_arrival_ms(),
+    };
+    node.fills.set(replica.id(), fill);
+    if relief.commands.is_empty() {
+        return Ok(());
+    }
+    for command in &relief.commands {
+        node.propose(replica, command).await?;
+    }
+    if node.metrics.disk_limit_cuts.inc() == 0 {
+        let SignalSpec {
+            record,
+            disk_key,
+            retention,
+            ..
+        } = node.spec;
+        tracing::warn!(
+            "{} have reached {disk_key}, so the oldest ones of the largest tenants are deleted before {} ends; \
+             quorate_{record}_disk_limit_deletions_total counts this from now on",
+            node.records(),
+            retention.name
+        );
+    }
+    Ok(())
+}

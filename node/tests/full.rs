@@ -1,0 +1,277 @@
+//! Full disks, and tenants that store the most of everything. The mix `full` of the fault tests has real small disks.
+
+use std::process::Command;
+
+use quorate_test_support::runbook;
+use serde_json::{Value, json};
+
+use crate::support::commands::output;
+use crate::support::nodes::Nodes;
+use crate::support::{
+    Cluster, JSON, assert_contains, binary, exposed_metric, float_series, get, get_with, instant_value,
+    now_ms, own_metric, post, remote_write, say, store, wait_until,
+};
+
+const MIB: usize = 1 << 20;
+const YAML: (&str, &str) = ("content-type", "application/yaml");
+const FAR_FUTURE: &str = "2200-01-01T00:00:00Z";
+
+#[test]
+fn a_cluster_with_full_disks_says_why_it_refuses_writes_and_still_deletes() {
+    let mut nodes = Nodes::new(&["--enable-admin-api".to_owned()]).bootstrapped(3, 3);
+    let series = || {
+        let of_instance = |number: u32| {
+            float_series(
+                &[("__name__", "x"), ("instance", &number.to_string())],
+                [(now_ms(), 1.0)],
+            )
+        };
+        Vec::from_iter((0..60).map(of_instance))
+    };
+    store(nodes.http(1), series());
+    for id in [2, 3] {
+        nodes.stop(id);
+        // No disk has this much.
+        nodes.add_flag(id, "--disk-reserve-bytes=1000000GiB".to_owned());
+        nodes.start_again(id);
+    }
+    for id in 1..=3 {
+        let names_both = |text: &str| {
+            [2, 3]
+                .iter()
+                .all(|full| text.contains(&format!("node {full} has less free disk space")))
+        };
+        wait_until("the refusal", || {
+            nodes
+                .readiness(id)
+                .is_some_and(|(is_ready, why)| !is_ready && names_both(&why))
+        });
+        wait_until("the rest to be ready", || {
+            get(nodes.http(id), "/-/ready", &[("exclude", "quorum")]).0 == 200
+        });
+    }
+    let (status, text) = remote_write(nodes.http(1), series());
+    assert_eq!(status, 503);
+    assert_contains!(text, "disk_reserve_bytes", "delete data");
+    let health = nodes.try_run("cluster status --check");
+    assert!(!health.is_success);
+    assert_contains!(health.stdout, "Node 2 rejects writes", "Node 3 rejects writes");
+
+    nodes.run("cluster limits set retention=1d --yes");
+    nodes.run("tsdb delete --match x --yes");
+    assert_eq!(instant_value(nodes.http(3), "count(x)"), None);
+}
+
+/// A tenant of a cluster of one node.
+struct Tenant<'a> {
+    address: &'a str,
+    name: String,
+}
+
+impl Tenant<'_> {
+    fn post(&self, path: &str, content_type: (&str, &str), body: String) -> (u16, String) {
+        post(
+            self.address,
+            path,
+            &[content_type, ("x-scope-orgid", &self.name)],
+            body,
+        )
+    }
+
+    fn get(&self, path: &str) -> String {
+        let (status, text) = get_with(self.address, path, ("x-scope-orgid", &self.name));
+        assert_eq!(status, 200, "{text}");
+        text
+    }
+
+    /// Posts ever smaller things until not even the smallest is taken. `body` gets a new number and a size in bytes.
+    fn fill(&self, path: &str, content_type: (&str, &str), body: impl Fn(usize, usize) -> String) {
+        let (mut number, mut bytes) = (0, MIB / 2);
+        while bytes >= 1_000 {
+            number += 1;
+            let (status, text) = self.post(path, content_type, body(number, bytes));
+            if status >= 300 {
+                assert_contains!(text, "memory.budget_bytes");
+                bytes /= 8;
+            }
+        }
+    }
+
+    fn add_silence(&self, number: usize, bytes: usize) -> (u16, String) {
+        self.post("/alertmanager/api/v2/silences", JSON, silence(number, bytes))
+    }
+
+    fn store_the_most_of_everything(&self) {
+        let receivers = (0..20).map(|number| json!({"name": number.to_string()}));
+        let routes = (0..20)
+            .map(|number| json!({"receiver": number.to_string(), "continue": true, "group_by": ["..."]}));
+        let config = json!({"route": {"receiver": "0", "routes": Vec::from_iter(routes)}, "receivers": Vec::from_iter(receivers)});
+        let (status, text) = self.post(
+            "/alertmanager/api/v1/alerts",
+            YAML,
+            json!({"alertmanager_config": config.to_string()}).to_string(),
+        );
+        assert_eq!(status, 201, "{text}");
+        self.fill("/config/v1/rules/generated", YAML, |number, bytes| {
+            let rule =
+                json!({"alert": "A", "expr": "absent_metric > 0", "annotations": {"text": random_text(500)}});
+            json!({"name": number.to_string(), "interval": "1m", "rules": vec![rule; bytes / 600]})
+                .to_string()
+        });
+        self.fill("/alertmanager/api/v2/silences", JSON, silence);
+        self.fill("/alertmanager/api/v2/alerts", JSON, |number, bytes| {
+            let alert = |index: usize| {
+                let labels = json!({"alertname": "Posted", "id": format!("{number}-{index}"), "text": random_text(900)});
+                json!({"labels": labels, "endsAt": FAR_FUTURE})
+            };
+            Value::from_iter((0..bytes / 1_000).map(alert)).to_string()
+        });
+        // Versions and annotations make way for each other, so only dashboards are refused.
+        for _ in 0..20 {
+            self.post(
+                "/api/annotations",
+                JSON,
+                json!({"text": random_text(60_000)}).to_string(),
+            );
+        }
+        let mut bytes = MIB;
+        for number in 0..200 {
+            // Each dashboard is saved twice, so that it has a version.
+            let uid = if number < 2 {
+                "generated".to_owned()
+            } else {
+                format!("d{}", number / 2)
+            };
+            let dashboard =
+                json!({"uid": uid, "title": uid, "description": random_text(bytes), "panels": []});
+            let (status, text) = self.post("/api/v1/dashboards", JSON, dashboard.to_string());
+            if status >= 300 {
+                assert_eq!(status, 413, "{text}");
+                bytes /= 8;
+            }
+            if bytes < 1_000 {
+                break;
+            }
+        }
+    }
+}
+
+fn random_text(bytes: usize) -> String {
+    (0..bytes.div_ceil(32))
+        .map(|_| format!("{:032x}", rand::random::<u128>()))
+        .collect()
+}
+
+fn silence(number: usize, bytes: usize) -> String {
+    let matchers = json!([{"name": "host", "value": number.to_string(), "isRegex": false}]);
+    let (starts_at, comment) = ("2000-01-01T00:00:00Z", random_text(bytes));
+    json!({"matchers": matchers, "startsAt": starts_at, "endsAt": FAR_FUTURE, "createdBy": "bot", "comment": comment}).to_string()
+}
+
+fn start(budget: &str) -> Cluster {
+    let cluster = Cluster::temporary(
+        1,
+        &[
+            ("QUORATE_MEMORY_BUDGET_BYTES", budget),
+            ("QUORATE_ALERTING_RULE_FILES", ""),
+        ],
+    );
+    wait_until("the rules group", || {
+        own_metric(cluster.http(0), "quorate_rules_evaluating") == 1.0
+    });
+    cluster
+}
+
+fn tenant<'a>(cluster: &'a Cluster, name: &str) -> Tenant<'a> {
+    Tenant {
+        address: cluster.http(0),
+        name: name.to_owned(),
+    }
+}
+
+/// The tenant's writes, queries, rules, alerts and silences work.
+fn assert_served(tenant: &Tenant<'_>) {
+    let (status, text) = tenant.post(
+        "/api/v1/import/prometheus",
+        ("content-type", "text/plain"),
+        "up 0\n".to_owned(),
+    );
+    assert_eq!(status, 204, "{text}");
+    assert_contains!(tenant.get("/api/v1/query?query=up"), "\"0\"");
+    let group = "{name: g, interval: 1s, rules: [{alert: Down, expr: up == 0}]}";
+    assert_eq!(tenant.post("/config/v1/rules/own", YAML, group.to_owned()).0, 202);
+    wait_until("the alert", || {
+        tenant.get("/alertmanager/api/v2/alerts").contains("Down")
+    });
+    assert_eq!(tenant.add_silence(0, 100).0, 200);
+}
+
+fn held_bytes(cluster: &Cluster, pool: &str, tenant: &str) -> f64 {
+    own_metric(
+        cluster.http(0),
+        &format!("quorate_tenant_memory_bytes{{pool=\"{pool}\",tenant=\"{tenant}\"}}"),
+    )
+}
+
+#[test]
+fn a_tenant_that_stores_the_most_is_named_and_the_runbook_frees_its_memory() {
+    let cluster = start("256MiB");
+    let greedy = tenant(&cluster, "team-a");
+    greedy.store_the_most_of_everything();
+    assert_served(&tenant(&cluster, "team-b"));
+    wait_until("the tenant in the status", || {
+        cluster
+            .run("cluster status")
+            .contains("of the 8.0 MiB for silences")
+    });
+    assert_contains!(
+        cluster.run("cluster status"),
+        "The most is held by team-a (4.0 MiB, may hold 4.0 MiB)"
+    );
+    let dashboard_bytes = held_bytes(&cluster, "dashboards", "team-a");
+
+    let silences: Vec<Value> = serde_json::from_str(&greedy.get("/alertmanager/api/v2/silences")).unwrap();
+    let ids = Vec::from_iter(silences.iter().map(|silence| silence["id"].as_str().unwrap()));
+    let page = include_str!("../../docs/operate/runbooks/QuorateTenantMemoryFull.md")
+        .replace("ID ID", &ids.join(" "));
+    for heading in ["Diagnosis", "Remedy"] {
+        for line in runbook::commands(&page, heading).unwrap() {
+            let script = line.replacen("quorate", "\"$0\"", 1);
+            let mut shell = Command::new("sh");
+            output(
+                shell
+                    .args(["-c", &script])
+                    .arg(binary())
+                    .env("QUORATE_ENDPOINT", cluster.grpc(0)),
+            );
+        }
+    }
+    assert_eq!(held_bytes(&cluster, "rules", "team-a"), 0.0);
+    assert!(held_bytes(&cluster, "silences", "team-a") <= (8 * MIB / 64) as f64);
+    assert!(held_bytes(&cluster, "dashboards", "team-a") < dashboard_bytes - MIB as f64 / 2.0);
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn twenty_tenants_that_store_the_most_of_everything_stay_within_the_budget() {
+    let cluster = start("512MiB");
+    for number in 0..20 {
+        tenant(&cluster, &format!("greedy-{number}")).store_the_most_of_everything();
+    }
+    // Every rule group is planned at its first evaluation, and every alert is flushed to its groups.
+    let evaluations = || exposed_metric(cluster.http(0), "quorate_rule_evaluations_total");
+    let before = evaluations();
+    wait_until("an evaluation of all rules", || evaluations() > before + 10_000.0);
+    assert_served(&tenant(&cluster, "quiet"));
+    let status = std::fs::read_to_string(format!("/proc/{}/status", cluster.nodes()[0].pid)).unwrap();
+    let peak = status
+        .lines()
+        .find_map(|line| line.strip_prefix("VmHWM:"))
+        .unwrap();
+    let peak_mib = peak.trim().trim_end_matches(" kB").parse::<usize>().unwrap() / 1024;
+    say(format_args!(
+        "20 tenants took a node with a budget of 512 MiB to {peak_mib} MiB"
+    ));
+    assert!(peak_mib < 512);
+    assert_eq!(exposed_metric(cluster.http(0), "quorate_memory_tight"), 0.0);
+}

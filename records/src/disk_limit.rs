@@ -1,0 +1,191 @@
+//! Keeps a store within its disk space, at the cost of the tenants that take the most (FUL-3).
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use quorate_fault::mutant;
+
+use crate::block::Block;
+use crate::entry::Command;
+use crate::scan::View;
+use crate::store::Store;
+
+/// What brings a store back within its disk space. The files go when the commands are flushed and compaction has run.
+#[derive(Debug, Default)]
+pub struct Relief {
+    /// The commands that delete records.
+    pub commands: Vec<Command>,
+    /// The tenants whose writes have to be refused, because their records can't be deleted.
+    pub refused: BTreeSet<String>,
+}
+
+/// What one block has of one tenant.
+struct Share {
+    /// When the first of them arrived.
+    first_arrival_ms: i64,
+    /// The last entry with such records.
+    last_index: u64,
+    bytes: u64,
+}
+
+/// The local records of a tenant that have not expired.
+#[derive(Default)]
+struct Usage {
+    /// The oldest first.
+    shares: VecDeque<Share>,
+    bytes: u64,
+}
+
+/// What the files of a store will take once the expired records are erased.
+struct Sizes<'a> {
+    /// The blocks that have any records left, the oldest first.
+    blocks: Vec<&'a Block>,
+    tenants: BTreeMap<&'a str, Usage>,
+    total_bytes: u64,
+}
+
+impl<'a> Sizes<'a> {
+    fn of(view: &'a View) -> Sizes<'a> {
+        let mut sizes = Sizes {
+            blocks: Vec::new(),
+            tenants: BTreeMap::new(),
+            total_bytes: view.manifest.disk_bytes(),
+        };
+        for listed in &view.manifest.blocks {
+            if listed.is_expired(&view.masks) {
+                sizes.total_bytes -= listed.block.bytes();
+            } else {
+                sizes.add(view, &listed.block);
+            }
+        }
+        sizes
+    }
+
+    /// Divides a block with its index among its tenants, in proportion to their rows.
+    fn add(&mut self, view: &View, block: &'a Block) {
+        self.blocks.push(block);
+        let holdings = &block.summary.tenants;
+        let row_bytes: u64 = holdings.values().map(|holding| holding.bytes).sum();
+        for (tenant, holding) in holdings {
+            let bytes = u128::from(block.bytes()) * u128::from(holding.bytes) / u128::from(row_bytes.max(1));
+            let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
+            if view
+                .masks
+                .hides_all(tenant, &holding.extent, view.masks.first_local())
+            {
+                self.total_bytes = self.total_bytes.saturating_sub(bytes);
+                continue;
+            }
+            let usage = self.tenants.entry(tenant).or_default();
+            usage.bytes += bytes;
+            usage.shares.push_back(Share {
+                first_arrival_ms: holding.extent.arrival_ms.min,
+                last_index: holding.extent.index.max,
+                bytes,
+            });
+        }
+    }
+
+    /// Expires the oldest records of whichever tenant is the largest, until `excess_bytes` are gone.
+    fn expire_largest(mut self, excess_bytes: u64) -> Vec<Command> {
+        // Compaction copies the other tenants' records of a block, which pays only if about a block is freed.
+        let oldest_block_bytes = self.blocks.first().map_or(0, |block| block.bytes());
+        let rounding_bytes = self.tenants.len() as u64;
+        let mut left_bytes = excess_bytes.max(oldest_block_bytes.saturating_sub(rounding_bytes));
+        let mut watermarks = BTreeMap::new();
+        while left_bytes > 0 {
+            let largest = self.tenants.iter_mut().max_by_key(|(_, usage)| usage.bytes);
+            let Some((tenant, usage)) = largest else { break };
+            let Some(share) = usage.shares.pop_front() else {
+                break;
+            };
+            usage.bytes -= share.bytes;
+            left_bytes = left_bytes.saturating_sub(share.bytes);
+            watermarks.insert(*tenant, share.last_index);
+        }
+        let command = |(tenant, through_index): (&str, u64)| Command::Watermark {
+            tenant: Some(tenant.to_owned()).filter(|_| !mutant!("disk_limit_cuts_all_tenants")),
+            through_index,
+        };
+        watermarks.into_iter().map(command).collect()
+    }
+
+    /// The tenants that exceed an equal share of what the smaller ones leave of `max_bytes`. The largest is always among them.
+    fn large_tenants(&self, max_bytes: u64) -> BTreeSet<String> {
+        let mut ascending: Vec<(u64, &str)> = self
+            .tenants
+            .iter()
+            .map(|(tenant, usage)| (usage.bytes, *tenant))
+            .collect();
+        ascending.sort_unstable();
+        let mut left_bytes = max_bytes;
+        let mut large = &ascending[..];
+        while let [(bytes, _), larger @ ..] = large
+            && !larger.is_empty()
+            && *bytes < left_bytes / large.len() as u64
+        {
+            left_bytes -= bytes;
+            large = larger;
+        }
+        large.iter().map(|(_, tenant)| (*tenant).to_owned()).collect()
+    }
+
+    /// A watermark would hide a tenant's archived records too, and an eviction takes whole blocks. So only blocks without a
+    /// small tenant are evicted, and the large tenants are refused if that is not enough.
+    fn evict_or_refuse(self, max_bytes: u64) -> Relief {
+        let large = self.large_tenants(max_bytes);
+        let mut bytes = self.total_bytes;
+        let mut through_index = None;
+        for block in &self.blocks {
+            let mut tenants = block.summary.tenants.keys();
+            let has_small_tenant =
+                tenants.any(|tenant| self.tenants.contains_key(&**tenant) && !large.contains(&**tenant));
+            if bytes <= max_bytes || has_small_tenant {
+                break;
+            }
+            bytes = bytes.saturating_sub(block.bytes());
+            through_index = Some(block.extent.index.max);
+        }
+        Relief {
+            commands: through_index.map(Command::Evict).into_iter().collect(),
+            refused: if bytes > max_bytes { large } else { BTreeSet::new() },
+        }
+    }
+}
+
+impl Store {
+    /// What gets the files of the store down to `max_disk_bytes`. It is empty if the commands so far suffice.
+    pub fn relief(&self, max_disk_bytes: u64) -> Relief {
+        let view = self.view();
+        if view.manifest.disk_bytes() <= max_disk_bytes {
+            return Relief::default();
+        }
+        let sizes = Sizes::of(&view);
+        match sizes.total_bytes.saturating_sub(max_disk_bytes) {
+            0 => Relief::default(),
+            _ if view.masks.archived.is_used() => sizes.evict_or_refuse(max_disk_bytes),
+            excess_bytes => Relief {
+                commands: sizes.expire_largest(excess_bytes),
+                refused: BTreeSet::new(),
+            },
+        }
+    }
+
+    /// What the local files hold of each tenant.
+    pub fn disk_bytes_by_tenant(&self) -> BTreeMap<String, u64> {
+        let view = self.view();
+        let tenants = Sizes::of(&view).tenants.into_iter();
+        tenants
+            .map(|(tenant, usage)| (tenant.to_owned(), usage.bytes))
+            .collect()
+    }
+
+    /// When the records arrived that the disk limit would delete next: the oldest local ones of the largest tenant.
+    pub fn next_cut_arrival_ms(&self) -> Option<i64> {
+        let view = self.view();
+        let sizes = Sizes::of(&view);
+        let largest = sizes.tenants.values().max_by_key(|usage| usage.bytes);
+        let flushed = largest.and_then(|usage| usage.shares.front());
+        let flushed_ms = flushed.map(|share| share.first_arrival_ms);
+        flushed_ms.or_else(|| Some(view.head.parts().next()?.arrival.time_ms))
+    }
+}
