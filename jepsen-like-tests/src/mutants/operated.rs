@@ -1,4 +1,4 @@
-//! Planted bugs that an operator's mistake shows.
+//! Planted bugs that an operator's mistake or a full resource shows.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use super::{Findings, Trial};
 use crate::operator::{self, Scenario, ScenarioOptions};
 use crate::testbed::Medium;
 
-/// A planted bug, the scenario of the mix `operator` that shows it, and the rules of which it has to break one.
+/// A planted bug, the scenario of the mix `operator` or `full` that shows it, and the rules of which it has to break one.
 pub type Operated = (&'static str, &'static str, &'static [&'static str]);
 
 /// All of them.
@@ -50,6 +50,36 @@ pub const OPERATED: &[Operated] = &[
         "archive-backup-deleted",
         &["locked_out"],
     ),
+    // A full node gives no entry a time, so it proposes no deletion.
+    ("full_disk_refuses_stamps", "disks-3-lines", &["remedy_refused"]),
+    // A full node stores nothing, even if its group has no majority without it.
+    (
+        "full_voter_refuses_deletions",
+        "disk-and-death-samples",
+        &["remedy_refused"],
+    ),
+    // Readiness doesn't ask whether there is room.
+    ("ready_without_room", "disks-2-spans", &["two_decisions"]),
+    // A leader takes the refusal of a full follower for a success, and keeps those entries for it.
+    ("refusal_ends_stream_silently", "disks-1-samples", &["pinned_log"]),
+    // A leader counts as working while its heartbeats are answered.
+    (
+        "stalled_leader_counts_as_working",
+        "floor-and-death",
+        &["slow_refusal"],
+    ),
+    // A flush begins although the disk has no space for it.
+    ("flush_claims_no_space", "no-space-to-flush-samples", &["crashed"]),
+    // The disk limit of a signal deletes the oldest records of all tenants.
+    ("disk_limit_cuts_all_tenants", "limit-lines", &["lost"]),
+    // Old records are taken by a full group, as current ones are.
+    (
+        "history_displaces_newer_records",
+        "limit-spans",
+        &["history_accepted"],
+    ),
+    // A backup is deleted only after the catalog has been written.
+    ("full_store_frees_nothing", "store-full", &["remedy_refused"]),
 ];
 
 /// Plays the scenario of a bug, with the bug. `node` is `quorate-mutant`.

@@ -44,7 +44,7 @@ pub(super) fn make(stage: &mut Stage, scenario: Scenario) -> Result<Mistake> {
         Scenario::CleanUp(CleanUp::SegmentCut, Reach::All) => cut_all_to_one_moment(stage),
         Scenario::CleanUp(what, Reach::All) => clean_up_all(stage, what),
         Scenario::BootstrappedAgain(newest) => found_again(stage, newest),
-        Scenario::Archive(_) => bail!("{scenario} is played without a testbed"),
+        Scenario::Archive(_) | Scenario::Full(_) => bail!("{scenario} is played without a stage"),
     }
 }
 

@@ -2,12 +2,13 @@
 //!
 //! Many of these mistakes destroy data on purpose, so they don't share one history as other faults do. Each is a
 //! [`Scenario`] on a fresh cluster under the usual workload. [`crate::checker::check_mistake`] has the rules.
-//! The scenarios with an archive are sequences of steps, and have rules of their own.
+//! The scenarios with an archive are sequences of steps, and have rules of their own. So have those of the mix [`full`].
 
 mod archive;
 mod check;
 mod clients;
 mod files;
+pub mod full;
 mod mistakes;
 mod scenarios;
 mod stage;
@@ -169,6 +170,9 @@ fn play_into(options: &ScenarioOptions, result: &mut ScenarioResult) -> Result<(
     std::fs::create_dir_all(&options.out_dir)?;
     if let Scenario::Archive(script) = scenario {
         return archive::play(script, options, result);
+    }
+    if let Scenario::Full(full) = scenario {
+        return full::play(full, options, result);
     }
     // One log gets long sooner than two.
     let shards = if scenario == Scenario::DisksInTurn { 1 } else { 2 };

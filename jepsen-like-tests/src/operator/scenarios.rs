@@ -6,6 +6,8 @@ use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 
+use super::full::Full;
+
 /// One mistake, made on a fresh cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scenario {
@@ -22,6 +24,8 @@ pub enum Scenario {
     BootstrappedAgain(Newest),
     /// An operator takes one step after another on a cluster with an archive.
     Archive(Script),
+    /// A resource fills up, and the operator follows its runbook. These form the mix `full`.
+    Full(Full),
 }
 
 /// The steps on a cluster with an archive.
@@ -147,13 +151,22 @@ impl Scenario {
         ]
     }
 
-    /// How many scenarios at the start of a [`Scenario::round`] show every kind of mistake once.
+    /// How many scenarios at the start of a [`Scenario::round`] show every kind once.
     pub const KINDS: usize = 5;
 
-    /// Every scenario once, in an order that follows from the seed. The kinds of mistakes take turns.
+    /// Every mistake once, in an order that follows from the seed. Their kinds take turns.
     pub fn round(seed: u64) -> Vec<Scenario> {
+        Scenario::in_turn(Scenario::by_kind(), seed)
+    }
+
+    /// The same for the mix `full`.
+    pub fn round_of_full(seed: u64) -> Vec<Scenario> {
+        let kinds = Full::by_kind().map(|kind| kind.into_iter().map(Scenario::Full).collect());
+        Scenario::in_turn(kinds, seed)
+    }
+
+    fn in_turn(mut kinds: [Vec<Scenario>; Scenario::KINDS], seed: u64) -> Vec<Scenario> {
         let mut rng = StdRng::seed_from_u64(seed);
-        let mut kinds = Scenario::by_kind();
         kinds.iter_mut().for_each(|scenarios| scenarios.shuffle(&mut rng));
         let mut round = Vec::new();
         while kinds.iter().any(|scenarios| !scenarios.is_empty()) {
@@ -162,9 +175,10 @@ impl Scenario {
         round
     }
 
-    /// Every scenario.
+    /// Every scenario of both mixes.
     pub fn all() -> impl Iterator<Item = Scenario> {
-        Scenario::by_kind().into_iter().flatten()
+        let full = Full::by_kind().into_iter().flatten().map(Scenario::Full);
+        Scenario::by_kind().into_iter().flatten().chain(full)
     }
 
     /// The scenario of this name.
@@ -207,6 +221,7 @@ impl fmt::Display for Scenario {
                 }
             }
             Scenario::BootstrappedAgain(newest) => write!(f, "founded-again{}", away(newest)),
+            Scenario::Full(full) => full.fmt(f),
             Scenario::Archive(script) => f.write_str(match script {
                 Script::Random => "archive-steps",
                 Script::ManifestRefused => "archive-manifest-refused",
@@ -223,8 +238,9 @@ mod tests {
     #[test]
     fn a_round_has_every_scenario_once_and_begins_with_every_kind() {
         let round = Scenario::round(7);
-        assert_eq!(round.len(), Scenario::all().count());
-        assert!(Scenario::all().all(|scenario| round.contains(&scenario)));
+        let both = [round.clone(), Scenario::round_of_full(7)].concat();
+        assert_eq!(both.len(), Scenario::all().count());
+        assert!(Scenario::all().all(|scenario| both.contains(&scenario)));
         for kind in Scenario::by_kind() {
             assert!(
                 round[..Scenario::KINDS]

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Parser, ValueEnum};
 use quorate_jepsen_like_tests::nemesis::mixes::{self, Mix, ROTATION};
-use quorate_jepsen_like_tests::operator::{self, Scenario, ScenarioOptions};
+use quorate_jepsen_like_tests::operator::{self, Scenario, ScenarioOptions, full};
 use quorate_jepsen_like_tests::run::{CRASH_FILE, RunOptions, Totals, run};
 use quorate_jepsen_like_tests::testbed::{Medium, Testbed};
 use quorate_jepsen_like_tests::{process, turn};
@@ -28,11 +28,11 @@ struct Args {
     /// The seed of all random choices. Default: a random one. It is always printed.
     #[arg(long)]
     seed: Option<u64>,
-    /// `all`, or names separated by commas. `operator` is the mix of an operator's mistakes. `archive` needs
+    /// `all`, or names separated by commas. `operator` is the mix of an operator's mistakes, and `full` that of full disks, memory and stores. `archive` needs
     /// `quorate-mutant` beside the binary, so it runs only if it is named.
     #[arg(long, default_value = "all")]
     mixes: String,
-    /// Instead of mixes, play these scenarios of `operator` once each: names separated by commas.
+    /// Instead of mixes, play these scenarios of `operator` or `full` once each: names separated by commas.
     #[arg(long, alias = "scenes", value_delimiter = ',', value_parser = scenario_named, conflicts_with_all = ["mixes", "minutes"])]
     scenarios: Vec<Scenario>,
     /// What the nodes' disks are made of.
@@ -41,7 +41,7 @@ struct Args {
     /// Give nodes and clients certificates: nothing goes without encryption.
     #[arg(long)]
     certificates: bool,
-    /// Load in samples per second. The mixes `months`, `archive` and `operator` have a light load of their own.
+    /// Load in samples per second. The mixes `months`, `archive`, `operator` and `full` have a light load of their own.
     /// A rate below the default slows that of `archive` down.
     #[arg(long, default_value_t = 20_000)]
     rate: u64,
@@ -78,8 +78,8 @@ impl From<Where> for Medium {
 enum Chosen {
     /// Faults that share one cluster and one history.
     Faults(Mix),
-    /// Scenarios, each on a cluster of its own.
-    Operator,
+    /// The mix of scenarios with this name. Each has a cluster of its own.
+    Scenarios(&'static str),
 }
 
 fn main() -> ExitCode {
@@ -124,36 +124,45 @@ fn run_faults(args: &Args) -> Result<bool> {
         args.minutes
     );
 
-    // Each run of `operator` goes on where the last one ended, so that every scenario has its turn.
-    let mut scenarios = Scenario::round(seed).into_iter().cycle();
+    // Each run of scenarios goes on where the last one ended, so that every scenario has its turn.
+    let mut mistakes = Scenario::round(seed).into_iter().cycle();
+    let mut shortages = Scenario::round_of_full(seed).into_iter().cycle();
     for (number, mix) in (0u64..).zip(mixes.iter().cycle()) {
         if number >= mixes.len() as u64 && started.elapsed() + one / 2 >= total {
             break;
         }
         let out_dir =
             |name| anyhow::Ok(std::path::absolute(&args.out)?.join(format!("{seed}-{number:03}-{name}")));
-        let Chosen::Faults(mix) = mix else {
-            // If it is the only mix, it gets all the time.
-            let end = if mixes.len() == 1 {
-                started + total
-            } else {
-                Instant::now() + one
-            };
-            let mut begun = 0;
-            let in_time = std::iter::from_fn(|| {
-                begun += 1;
-                (begun <= Scenario::KINDS || Instant::now() < end).then(|| scenarios.next())?
-            });
-            let options = scenario_options(seed.wrapping_add(1_000 * number), out_dir(operator::NAME)?);
-            play_scenarios(in_time, &options, &mut totals)?;
-            continue;
+        let mix = match *mix {
+            Chosen::Faults(mix) => mix,
+            Chosen::Scenarios(name) => {
+                let scenarios = if name == full::NAME {
+                    &mut shortages
+                } else {
+                    &mut mistakes
+                };
+                // If it is the only mix, it gets all the time.
+                let end = if mixes.len() == 1 {
+                    started + total
+                } else {
+                    Instant::now() + one
+                };
+                let mut begun = 0;
+                let in_time = std::iter::from_fn(|| {
+                    begun += 1;
+                    (begun <= Scenario::KINDS || Instant::now() < end).then(|| scenarios.next())?
+                });
+                let options = scenario_options(seed.wrapping_add(1_000 * number), out_dir(name)?);
+                play_scenarios(in_time, &options, &mut totals)?;
+                continue;
+            }
         };
         let out_dir = out_dir(mix.name)?;
         let crashes = mix.has_crash_points();
         let options = RunOptions {
             seed: seed.wrapping_add(number),
             duration: one.saturating_sub(AFTERMATH).max(MIN_FAULTS),
-            mix: *mix,
+            mix,
             medium: args.medium.into(),
             rate: args.rate,
             certificates: args.certificates,
@@ -228,18 +237,20 @@ fn chosen(names: &str) -> Result<Vec<Chosen>> {
         return Ok(ROTATION
             .map(Chosen::Faults)
             .into_iter()
-            .chain([Chosen::Operator])
+            .chain([operator::NAME, full::NAME].map(Chosen::Scenarios))
             .collect());
     }
     let known = || ROTATION.map(|mix| mix.name).join(", ");
     let find = |name: &str| match name {
-        operator::NAME => Ok(Chosen::Operator),
+        operator::NAME => Ok(Chosen::Scenarios(operator::NAME)),
+        full::NAME => Ok(Chosen::Scenarios(full::NAME)),
         _ => mixes::by_name(name).map(Chosen::Faults).with_context(|| {
             format!(
-                "no mix {name:?}; there are {}, {}, {}",
+                "no mix {name:?}; there are {}, {}, {}, {}",
                 known(),
                 mixes::ARCHIVE.name,
-                operator::NAME
+                operator::NAME,
+                full::NAME
             )
         }),
     };

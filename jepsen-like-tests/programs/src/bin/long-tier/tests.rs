@@ -513,7 +513,7 @@ fn each_long_test_is_in_one_step() {
 fn each_mix_and_each_planted_bug_is_in_one_step() {
     let steps = steps_of(&[]);
     let mixes = ROTATION.map(|mix| mix.name).into_iter();
-    for mix in mixes.chain(["archive", "operator"]) {
+    for mix in mixes.chain(["archive", "operator", "full"]) {
         assert_eq!(steps_with(&steps, mix), [format!("mix/{mix}")]);
     }
     let bugs = MUTANTS

@@ -201,6 +201,7 @@ impl Tier {
             steps.push(step(mix.name, Kind::Exclusive, mix.has_crash_points()));
         }
         steps.push(step(operator::NAME, Kind::Testbed, false));
+        steps.push(step(operator::full::NAME, Kind::Exclusive, false));
         steps
     }
 
