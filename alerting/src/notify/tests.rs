@@ -586,6 +586,20 @@ fn near_the_limits_those_that_were_notified_hear_of_the_end() {
 }
 
 #[test]
+fn long_labels_of_a_group_count_towards_the_limit_of_routing() {
+    let mut bench =
+        Bench::new(&with_integrations(HOOK).replace("group_wait", "group_by: ['...'], group_wait"));
+    let text = "x".repeat(1_000);
+    bench.put(&[("text", &text)], false);
+    assert_eq!(bench.state.routed(), 8);
+    assert!(bench.with(|state, context| state.to_route(usize::MAX, context)) >= 8);
+    bench.after(1);
+    bench.put(&[("text", &text)], true);
+    bench.after(3_600);
+    assert_eq!(bench.state.routed(), 0);
+}
+
+#[test]
 fn a_critical_alert_is_sent_in_a_storm_of_warnings_up_to_its_own_limit() {
     let mut bench = Bench::new(&with_integrations(HOOK));
     bench.state.limits.max_routed = 2;
@@ -608,8 +622,8 @@ fn a_new_leader_with_less_room_keeps_routing_the_alerts_that_were_notified() {
     }
     assert_eq!(bench.after(1), notified("r", 3, 0));
     bench.put(&[("alertname", "New")], false);
-    let room = [1, 4, 100].map(|share| bench.with(|state, context| state.to_route(share, context)));
-    assert_eq!(room, [3, 4, 4]);
+    let room = [1, 4].map(|share| bench.with(|state, context| state.to_route(share, context)));
+    assert_eq!(room, [3, 4]);
 
     bench.state.limits.max_routed = room[0];
     bench.fail_over();

@@ -77,9 +77,21 @@ fn groups_at<'a>(routes: impl Iterator<Item = (usize, &'a Labels)>, context: Con
     targets
 }
 
+/// This much of a group's key counts like an integration. A group has several copies of its labels, and may have only one alert.
+const KEY_BYTES_PER_WEIGHT: usize = 128;
+
 /// The weight of an alert in this group for `max_routed`.
 fn weight(id: &GroupId, context: Context<'_>) -> usize {
-    receiver_weight(&id.receiver, context)
+    receiver_weight(&id.receiver, context) + id.key.len() / KEY_BYTES_PER_WEIGHT
+}
+
+/// No fewer than the bytes that these labels add to the key of a group.
+fn most_key_bytes(labels: &Labels) -> usize {
+    /// Quoting turns a byte into at most this many.
+    const QUOTED_PER_BYTE: usize = 4;
+    let of_label =
+        |(name, value): (&str, &str)| name.len() + QUOTED_PER_BYTE * value.len() + r#"="", "#.len();
+    ":{}".len() + labels.iter().map(of_label).sum::<usize>()
 }
 
 /// A schedule counts like the person with the most integrations, so that a hand-over always has room.
@@ -197,9 +209,16 @@ impl Notifications {
 
     /// No fewer than the pairs of an alert and an integration that routing all alerts gives.
     pub(super) fn most_routed(&self, context: Context<'_>) -> usize {
-        let routes = context.config.routes.iter();
-        let weights = routes.map(|route| receiver_weight(&route.receiver, context));
-        self.alerts.len().saturating_mul(weights.sum())
+        let label_bytes: usize = self
+            .alerts
+            .iter()
+            .map(|(_, alert)| most_key_bytes(&alert.labels))
+            .sum();
+        let of_routes = context.config.routes.iter().map(|route| {
+            let key_bytes = label_bytes + self.alerts.len() * route.key.len();
+            self.alerts.len() * receiver_weight(&route.receiver, context) + key_bytes / KEY_BYTES_PER_WEIGHT
+        });
+        of_routes.fold(0, usize::saturating_add)
     }
 
     /// The room that [`Notifications::regroup`] should get: at most `share`, unless the alerts that receivers know of need more.
