@@ -12,14 +12,17 @@ use super::host::GroupHost;
 pub const FLUSH_INTERVAL: Duration = Duration::from_secs(60);
 /// A purge can wait for seconds, which must not hold up the other groups.
 const CONCURRENT_FLUSHES: usize = 4;
-/// How often the logs are trimmed while disk space is low.
-const TRIM_INTERVAL: Duration = Duration::from_secs(1);
+/// How often it is checked whether a flush or a purge is needed before its time.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// A flush of a small group holds its changes in memory twice more, so it doesn't wait for more of them than this.
+const MAX_UNFLUSHED_BYTES: u64 = 8 << 20;
 
-/// At every `interval`, flushes all replicas whose kind has no schedule of its own. Then it gives back the disk space of
+/// At every `interval`, or after many changes, flushes all replicas whose kind has no schedule of its own. Then it gives back the disk space of
 /// what all logs have purged, which it does much sooner while that space is low. It never returns.
 pub async fn run_flushes(host: GroupHost, interval: Duration) {
     tokio::join!(
         flush_small_groups(&host, interval),
+        flush_many_changes(&host),
         trim_logs_while_disk_is_low(&host)
     );
 }
@@ -42,10 +45,22 @@ async fn flush_small_groups(host: &GroupHost, interval: Duration) {
     }
 }
 
+async fn flush_many_changes(host: &GroupHost) {
+    loop {
+        next_tick(CHECK_INTERVAL).await;
+        for replica in host.replicas.with_successors() {
+            if !replica.spec().schedules_flushes && replica.flush_bytes() >= MAX_UNFLUSHED_BYTES {
+                // Without space, it waits for the next check.
+                let _waits = replica.flush().await;
+            }
+        }
+    }
+}
+
 /// Purges the flushed entries that the logs of the large groups otherwise keep for a slow replica.
 async fn trim_logs_while_disk_is_low(host: &GroupHost) {
     loop {
-        next_tick(TRIM_INTERVAL).await;
+        next_tick(CHECK_INTERVAL).await;
         if !host.room.disk().is_low() {
             continue;
         }

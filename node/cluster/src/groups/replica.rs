@@ -164,9 +164,14 @@ impl Replica {
         catch_up(&self.group, timeout).await
     }
 
+    /// See [`ReplicaState::flush_bytes`].
+    pub(super) fn flush_bytes(&self) -> u64 {
+        self.state.flush_bytes()
+    }
+
     /// Sets aside the disk space that a flush needs now.
     pub fn claim_flush(&self) -> Result<DiskClaim, NoSpaceToFlush> {
-        self.room.disk().claim(self.state.flush_bytes())
+        self.room.disk().claim(self.flush_bytes())
     }
 
     /// Makes the applied state durable and purges the log behind it, if the disk has space for that. A failure of the disk ends

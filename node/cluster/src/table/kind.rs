@@ -66,6 +66,10 @@ impl ReplicaState for Table {
         flush_blocking(move || Table::flush(&table))
     }
 
+    fn flush_bytes(&self) -> u64 {
+        self.unflushed_bytes()
+    }
+
     fn close(&self) -> InUse {
         self.in_use()
     }

@@ -36,6 +36,8 @@ struct Inner {
     membership: Bytes,
     state: State,
     durable: Option<Stored>,
+    /// The size of the commands that were applied since the last flush began.
+    unflushed_bytes: u64,
 }
 
 /// One replica's rows. Clones share them.
@@ -98,14 +100,20 @@ impl Table {
         rows.map(|(key, value)| (key.clone(), value.clone())).collect()
     }
 
+    /// About what the next flush writes.
+    pub(super) fn unflushed_bytes(&self) -> u64 {
+        self.0.inner.lock().unflushed_bytes
+    }
+
     /// Writes the state durably. Returns the index up to which the log may be purged.
     pub fn flush(&self) -> io::Result<Option<u64>> {
         let _turn = self.0.storing.lock();
         let (head, rows, before) = {
-            let inner = self.0.inner.lock();
+            let mut inner = self.0.inner.lock();
             let Some(position) = inner.position else {
                 return Ok(None);
             };
+            inner.unflushed_bytes = 0;
             let head = Head {
                 term: position.term,
                 index: position.index,
@@ -173,6 +181,7 @@ impl StateMachine for Table {
         let mut is_refused = false;
         match payload {
             Payload::Command(bytes) => {
+                inner.unflushed_bytes += bytes.len() as u64;
                 let unreadable = |what| {
                     let what = format!(
                         "an entry of {} can't be read ({what}). If another node runs a newer version, start this node \
