@@ -56,7 +56,7 @@ pub use receivers::{AddressError, Integration, Mailbox};
 pub use severity::Severity;
 pub use silence::{MAX_SILENCE_BYTES, Silence, SilenceError, SilenceMatcher, SilenceState};
 pub use silences::Silences;
-pub use state::{AlertStatus, Context, Limits, Notifications};
+pub use state::{AlertStatus, Context, Limits, Load, Notifications};
 pub use unmask::restore_secrets;
 
 #[cfg(test)]

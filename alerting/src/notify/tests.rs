@@ -1,6 +1,7 @@
 mod episodes;
 mod escalation;
 mod on_call;
+mod routing_limits;
 
 use std::collections::BTreeMap;
 
@@ -455,21 +456,6 @@ fn a_text_message_that_may_have_arrived_is_not_repeated() {
 }
 
 #[test]
-fn alerts_past_the_limit_of_routing_wait_visibly() {
-    let mut bench = Bench::new(CONFIG);
-    bench.state.limits.max_routed = 2;
-    bench.state.limits.max_per_alert = 2;
-    for name in ["A", "B", "C"] {
-        bench.put(&[("alertname", name)], false);
-    }
-    assert_eq!((bench.after(10).len(), bench.state.take_not_routed()), (2, 1));
-    assert!(bench.deliveries()[2].contains("alerting.max_routed"));
-    bench.put(&[("alertname", "A")], true);
-    assert_eq!(bench.after(60), notified("all", 0, 1));
-    assert_eq!(bench.after(0), notified("all", 1, 0));
-}
-
-#[test]
 fn any_source_inhibits_until_the_last_one_ends() {
     let mut bench = Bench::new(CONFIG);
     let is_inhibited = |bench: &mut Bench| {
@@ -569,72 +555,6 @@ fn an_alert_that_fires_again_after_an_end_in_doubt_is_news() {
 }
 
 #[test]
-fn near_the_limits_those_that_were_notified_hear_of_the_end() {
-    let mut bench = Bench::new(&with_integrations(HOOK));
-    bench.state.limits.max_routed = 1;
-    bench.state.limits.max_per_alert = 1;
-    bench.put(&[("alertname", "Z")], false);
-    assert_eq!(bench.after(1), notified("r", 1, 0));
-    bench.put(&[("alertname", "A")], false);
-    assert!(
-        bench.deliveries()[0].contains("alerting.max_routed"),
-        "although its group exists"
-    );
-    bench.fail_over();
-    bench.put(&[("alertname", "Z")], true);
-    assert_eq!(bench.after(3_600), notified("r", 0, 1));
-}
-
-#[test]
-fn long_labels_of_a_group_count_towards_the_limit_of_routing() {
-    let mut bench =
-        Bench::new(&with_integrations(HOOK).replace("group_wait", "group_by: ['...'], group_wait"));
-    let text = "x".repeat(1_000);
-    bench.put(&[("text", &text)], false);
-    assert_eq!(bench.state.routed(), 8);
-    assert!(bench.with(|state, context| state.to_route(usize::MAX, context)) >= 8);
-    bench.after(1);
-    bench.put(&[("text", &text)], true);
-    bench.after(3_600);
-    assert_eq!(bench.state.routed(), 0);
-}
-
-#[test]
-fn a_critical_alert_is_sent_in_a_storm_of_warnings_up_to_its_own_limit() {
-    let mut bench = Bench::new(&with_integrations(HOOK));
-    bench.state.limits.max_routed = 2;
-    bench.state.limits.max_for_critical = 3;
-    for name in ["A", "B", "C"] {
-        bench.put(&[("alertname", name), ("severity", "warning")], false);
-    }
-    assert_eq!(bench.after(1), notified("r", 2, 0));
-    for name in ["Y", "Z"] {
-        bench.put(&[("alertname", name), ("severity", "critical")], false);
-    }
-    assert_eq!(bench.after(60), notified("r", 3, 0));
-}
-
-#[test]
-fn a_new_leader_with_less_room_keeps_routing_the_alerts_that_were_notified() {
-    let mut bench = Bench::new(&with_integrations(HOOK));
-    for name in ["A", "B", "C"] {
-        bench.put(&[("alertname", name)], false);
-    }
-    assert_eq!(bench.after(1), notified("r", 3, 0));
-    bench.put(&[("alertname", "New")], false);
-    let room = [1, 4].map(|share| bench.with(|state, context| state.to_route(share, context)));
-    assert_eq!(room, [3, 4]);
-
-    bench.state.limits.max_routed = room[0];
-    bench.fail_over();
-    assert_eq!(bench.state.routed(), 3);
-    for name in ["New", "A", "B", "C"] {
-        bench.put(&[("alertname", name)], true);
-    }
-    assert_eq!(bench.after(3_600), notified("r", 0, 3));
-}
-
-#[test]
 fn a_new_leader_does_not_repeat_an_end_that_another_group_still_holds() {
     let mut bench = Bench::new(&format!(
         "route: {{receiver: a, group_wait: 0s, routes: [{{group_interval: 1s, continue: true}}, {{receiver: b}}]}}\n\
@@ -649,88 +569,4 @@ fn a_new_leader_does_not_repeat_an_end_that_another_group_still_holds() {
     bench.fail_over();
     assert_eq!(bench.after(1), []);
     assert_eq!(bench.after(300), notified("b", 1, 1));
-}
-
-#[test]
-fn at_the_limit_a_critical_alert_gets_the_next_room_and_is_sent_at_once() {
-    let mut bench = Bench::new(&format!(
-        "route: {{receiver: one, group_wait: 0s, routes: [{{matchers: [size=2], receiver: two, group_interval: 1h}}, \
-         {{matchers: [size=9], receiver: nine}}]}}\n\
-         receivers: [{{name: one, {HOOK}}}, {{name: two, webhook_configs: [{0}, {0}]}}, {{name: nine, webhook_configs: [{1}]}}]",
-        "{url: 'http://127.0.0.1:1'}",
-        ["{url: 'http://127.0.0.1:1'}"; 9].join(", ")
-    ));
-    bench.state.limits.max_routed = 4;
-    bench.state.limits.max_per_alert = 4;
-    bench.put(&[("alertname", "Old"), ("size", "2")], false);
-    for name in ["A", "B", "C", "D"] {
-        bench.put(&[("alertname", name)], false);
-    }
-    bench.after(1);
-    bench.put(
-        &[("alertname", "Huge"), ("severity", "critical"), ("size", "9")],
-        false,
-    );
-    bench.put(
-        &[("alertname", "Z"), ("severity", "critical"), ("size", "2")],
-        false,
-    );
-    bench.fail_over();
-    bench.put(&[("alertname", "A")], true);
-    assert_eq!(bench.after(300), notified("one", 1, 1));
-    bench.put(&[("alertname", "E")], false);
-    assert_eq!(
-        bench.after(1),
-        [],
-        "the room is too small for Z, and is kept for it"
-    );
-    bench.put(&[("alertname", "B")], true);
-    assert_eq!(bench.after(300), notified("one", 0, 1));
-    assert_eq!(
-        bench.after(0),
-        [notified("two", 2, 0), notified("two", 2, 0)].concat()
-    );
-}
-
-#[test]
-fn a_critical_alert_does_not_wait_for_the_interval_of_a_resolved_alert() {
-    let (old, critical) = (
-        &[("alertname", "Old")][..],
-        &[("alertname", "Z"), ("severity", "critical")][..],
-    );
-    for steps in [[(old, true), (critical, false)], [(critical, false), (old, true)]] {
-        let mut bench = Bench::new(&format!(
-            "route: {{receiver: one, group_by: [alertname], group_wait: 0s, group_interval: 1h}}\n\
-             receivers: [{{name: one, {HOOK}}}]"
-        ));
-        bench.state.limits.max_routed = 1;
-        bench.state.limits.max_per_alert = 1;
-        bench.put(old, false);
-        bench.after(1);
-        for (labels, is_resolved) in steps {
-            bench.put(labels, is_resolved);
-        }
-        assert_eq!(bench.after(1), notified("one", 0, 1));
-        assert_eq!(bench.after(1), notified("one", 1, 0));
-    }
-}
-
-#[test]
-fn a_critical_alert_that_a_new_configuration_makes_room_for_is_sent_at_once() {
-    let config = |hooks: usize| {
-        let hooks = vec!["{url: 'http://127.0.0.1:1'}"; hooks].join(", ");
-        format!(
-            "route: {{receiver: one, group_wait: 0s, group_interval: 1h}}\n\
-             receivers: [{{name: one, webhook_configs: [{hooks}]}}]"
-        )
-    };
-    let mut bench = Bench::new(&config(2));
-    bench.state.limits.max_routed = 2;
-    bench.state.limits.max_per_alert = 2;
-    bench.put(&[("alertname", "Old")], false);
-    assert_eq!(bench.after(1).len(), 2);
-    bench.put(&[("alertname", "Z"), ("severity", "critical")], false);
-    assert_eq!(bench.after(1), []);
-    bench.configure(&config(1));
-    assert_eq!(bench.after(1), notified("one", 2, 0));
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use quorate_series::Labels;
 use quorate_sorting::Order as _;
 
+use super::load::{Load, most_key_bytes, pairs_per_alert};
 use super::moves::Moves;
 use super::waiting::rank;
 use super::{Context, Index, Notifications};
@@ -77,47 +78,29 @@ fn groups_at<'a>(routes: impl Iterator<Item = (usize, &'a Labels)>, context: Con
     targets
 }
 
-/// This much of a group's key counts like an integration. A group has several copies of its labels, and may have only one alert.
-const KEY_BYTES_PER_WEIGHT: usize = 128;
-
-/// The weight of an alert in this group for `max_routed`.
-fn weight(id: &GroupId, context: Context<'_>) -> usize {
-    receiver_weight(&id.receiver, context) + id.key.len() / KEY_BYTES_PER_WEIGHT
+/// The load of an alert in these groups, and in all that it can be escalated to.
+pub(super) fn total_load(targets: &[Target], context: Context<'_>) -> Load {
+    load_in(targets, context) + escalation_load(targets, context)
 }
 
-/// No fewer than the bytes that these labels add to the key of a group.
-fn most_key_bytes(labels: &Labels) -> usize {
-    /// Quoting turns a byte into at most this many.
-    const QUOTED_PER_BYTE: usize = 4;
-    let of_label =
-        |(name, value): (&str, &str)| name.len() + QUOTED_PER_BYTE * value.len() + r#"="", "#.len();
-    ":{}".len() + labels.iter().map(of_label).sum::<usize>()
+/// The load of all escalations of an alert in these groups.
+fn escalation_load(targets: &[Target], context: Context<'_>) -> Load {
+    load_in(&escalation_targets(targets, context), context)
 }
 
-/// A schedule counts like the person with the most integrations, so that a hand-over always has room.
-pub(super) fn receiver_weight(receiver: &str, context: Context<'_>) -> usize {
-    if context.has_schedule(receiver) {
-        return context.config.on_call.most_integrations.max(1);
-    }
-    context.integrations(receiver).len().max(1)
+fn load_in(targets: &[Target], context: Context<'_>) -> Load {
+    targets
+        .iter()
+        .map(|target| Load::in_group(&target.id, context))
+        .sum()
 }
 
-/// The weight of an alert in these groups, and in all that it can be escalated to.
-pub(super) fn total_weight(targets: &[Target], context: Context<'_>) -> usize {
-    let own: usize = targets.iter().map(|target| weight(&target.id, context)).sum();
-    own + escalation_weight(targets, context)
-}
-
-/// The weight of all escalations of an alert in these groups.
-fn escalation_weight(targets: &[Target], context: Context<'_>) -> usize {
-    let groups = escalation_targets(targets, context);
-    groups.iter().map(|target| weight(&target.id, context)).sum()
-}
-
-pub(super) fn not_routed_error(max_routed: usize) -> String {
+pub(super) fn not_routed_error(limit: Load) -> String {
     format!(
-        "not routed yet: the tenant's alerts go to {max_routed} integrations in sum, which is the limit \
-         (alerting.max_routed, or the tenant's share of memory.budget_bytes)"
+        "not routed yet: the tenant's alerts may go to {} integrations in sum (alerting.max_routed), and their routing \
+         may take {} KiB (the tenant's share of memory.budget_bytes)",
+        limit.pairs,
+        limit.bytes >> 10
     )
 }
 
@@ -191,12 +174,13 @@ impl Notifications {
         }
     }
 
-    /// The pairs of an alert and an integration up to which this alert is routed.
-    pub(super) fn max_routed_for(&self, alert: &Alert) -> usize {
-        match rank(alert).0 {
-            Severity::Critical => self.limits.max_routed.max(self.limits.max_for_critical),
-            _ => self.limits.max_routed,
+    /// The load up to which this alert is routed.
+    pub(super) fn max_routed_for(&self, alert: &Alert) -> Load {
+        let mut limit = self.limits.max_routed;
+        if rank(alert).0 == Severity::Critical {
+            limit.bytes = limit.bytes.max(self.limits.max_critical_bytes);
         }
+        limit
     }
 
     /// The fingerprints of the alerts that a receiver knows of, or is about to.
@@ -207,31 +191,33 @@ impl Notifications {
         logged.chain(pending).collect()
     }
 
-    /// No fewer than the pairs of an alert and an integration that routing all alerts gives.
-    pub(super) fn most_routed(&self, context: Context<'_>) -> usize {
+    /// An upper bound of the load of all alerts, which is found without routing them.
+    pub(super) fn most_routed(&self, context: Context<'_>) -> Load {
         let label_bytes: usize = self
             .alerts
             .iter()
             .map(|(_, alert)| most_key_bytes(&alert.labels))
             .sum();
         let of_routes = context.config.routes.iter().map(|route| {
+            let pairs = self.alerts.len() * pairs_per_alert(&route.receiver, context);
             let key_bytes = label_bytes + self.alerts.len() * route.key.len();
-            self.alerts.len() * receiver_weight(&route.receiver, context) + key_bytes / KEY_BYTES_PER_WEIGHT
+            Load::new(pairs, key_bytes)
         });
-        of_routes.fold(0, usize::saturating_add)
+        of_routes.sum()
     }
 
-    /// The room that [`Notifications::regroup`] should get: at most `share`, unless the alerts that receivers know of need more.
-    pub fn to_route(&self, share: usize, context: Context<'_>) -> usize {
-        let most_routed = self.most_routed(context);
-        if most_routed <= share {
-            return most_routed;
+    /// The memory that [`Notifications::regroup`] should get: at most `share_bytes`, unless the alerts that receivers know of
+    /// need more.
+    pub fn bytes_to_route(&self, share_bytes: usize, context: Context<'_>) -> usize {
+        let most_bytes = self.most_routed(context).bytes;
+        if most_bytes <= share_bytes {
+            return most_bytes;
         }
         let known = self.known_alerts();
         let alerts = self.alerts.iter().map(|(_, alert)| alert);
         let alerts = alerts.filter(|alert| known.contains(&alert.fingerprint()));
-        let weights = alerts.map(|alert| total_weight(&targets(&alert.labels, context), context));
-        share.max(weights.sum())
+        let loads = alerts.map(|alert| total_load(&targets(&alert.labels, context), context));
+        share_bytes.max(loads.sum::<Load>().bytes)
     }
 
     /// At the limit, alerts that a receiver knows of stay routed, and the most urgent of the others get the rest.
@@ -363,8 +349,9 @@ impl Notifications {
         } else if alert.is_resolved(context.now_ms) {
             self.remove_alert(&alert.labels, context);
         } else {
-            let can_fit =
-                total_weight(&targets(&alert.labels, context), context) <= self.limits.max_per_alert;
+            // The share of the memory can grow, but an alert with too many pairs never fits, so no other waits for it.
+            let load = total_load(&targets(&alert.labels, context), context);
+            let can_fit = load.pairs <= self.limits.max_routed.pairs;
             let had_critical = self.index.unrouted.has_critical();
             if !self.index.unrouted.insert(alert, can_fit) {
                 return;
@@ -395,10 +382,10 @@ impl Notifications {
             }
         }
         let is_new = |target: &&Target| !target.is_escalation && !self.is_member(&target.id, &alert.labels);
-        let more: usize = targets
+        let more: Load = targets
             .iter()
             .filter(is_new)
-            .map(|target| weight(&target.id, context))
+            .map(|target| Load::in_group(&target.id, context))
             .sum();
         let reserved = self
             .index
@@ -406,16 +393,17 @@ impl Notifications {
             .get(&alert.labels)
             .copied()
             .unwrap_or_default();
-        let to_reserve = escalation_weight(&targets, context).saturating_sub(reserved);
+        let to_reserve = escalation_load(&targets, context).beyond(reserved);
         let more = more + to_reserve;
         // Room that is too small for a more urgent alert is kept for it.
         let first = self.index.unrouted.first();
         let is_outranked = first.is_some_and(|((severity, _), _)| *severity < rank(alert).0);
-        if more > 0 && (is_outranked || self.index.routed + more > self.max_routed_for(alert)) {
+        let fits = (self.index.routed + more).is_within(self.max_routed_for(alert));
+        if !more.is_zero() && (is_outranked || !fits) {
             return false;
         }
         self.index.routed += more;
-        if to_reserve > 0 {
+        if !to_reserve.is_zero() {
             self.index
                 .reserved
                 .insert(alert.labels.clone(), reserved + to_reserve);
@@ -573,7 +561,7 @@ impl Notifications {
         let gone: Vec<Labels> = members.alerts.extract_if(.., leaves).collect();
         let is_escalation = members.is_escalation;
         if !is_escalation {
-            self.index.routed -= gone.len() * weight(id, context);
+            self.index.routed -= Load::in_group(id, context) * gone.len();
         }
         if members.alerts.is_empty() {
             self.remove_group(id);

@@ -8,6 +8,7 @@ mod duties;
 mod escalations;
 mod flush;
 mod grouping;
+mod load;
 mod moves;
 mod outcomes;
 mod posts;
@@ -19,6 +20,7 @@ mod waiting;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+pub use load::Load;
 use quorate_series::Labels;
 pub use status::AlertStatus;
 use waiting::Waiting;
@@ -63,12 +65,10 @@ impl<'a> Context<'a> {
 /// How much a tenant's notifications may hold.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Most pairs of an alert and an integration that it is routed to.
-    pub max_routed: usize,
-    /// Critical alerts are routed up to this many pairs, if that is more than `max_routed`.
-    pub max_for_critical: usize,
-    /// The most that `max_routed` can become. An alert with more pairs never fits, so no other alert waits for it.
-    pub max_per_alert: usize,
+    /// The load up to which alerts are routed.
+    pub max_routed: Load,
+    /// Critical alerts are routed up to this much memory, if that is more than `max_routed` has.
+    pub max_critical_bytes: usize,
     /// The limit of [`Notifications::bytes`], which the caller keeps.
     pub max_bytes: usize,
 }
@@ -76,9 +76,8 @@ pub struct Limits {
 impl Default for Limits {
     fn default() -> Limits {
         Limits {
-            max_routed: usize::MAX,
-            max_for_critical: 0,
-            max_per_alert: usize::MAX,
+            max_routed: Load::UNLIMITED,
+            max_critical_bytes: 0,
             max_bytes: usize::MAX,
         }
     }
@@ -144,13 +143,13 @@ struct Index {
     /// The groups by their next escalation.
     escalations: BTreeSet<(i64, GroupId)>,
     /// What alerts count in `routed` for their escalations, from the start: the limit must not keep one from happening.
-    reserved: HashMap<Labels, usize>,
+    reserved: HashMap<Labels, Load>,
     inhibitions: Inhibitions,
     /// Alerts that are in no group, because of [`Limits::max_routed`].
     unrouted: Waiting,
     /// The acknowledgements that expire, by their end.
     expiries: BTreeSet<(i64, Labels)>,
-    routed: usize,
+    routed: Load,
     bytes: usize,
     posted: usize,
 }
@@ -243,8 +242,8 @@ impl Notifications {
         }
     }
 
-    /// The pairs of an alert and an integration that it is routed to, which [`Limits::max_routed`] limits.
-    pub fn routed(&self) -> usize {
+    /// The load of the routed alerts, which [`Limits::max_routed`] limits.
+    pub fn routed(&self) -> Load {
         self.index.routed
     }
 

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use quorate_series::Labels;
 
 use super::flush::{inhibited_by, muted_by};
-use super::grouping::{Target, not_routed_error, targets, total_weight};
+use super::grouping::{Target, not_routed_error, targets, total_load};
+use super::load::Load;
 use super::{Context, Duties, Notifications};
 use crate::notify::alert::{Alert, fingerprint};
 use crate::notify::delivery::{Delivery, DeliveryState};
@@ -107,14 +108,15 @@ impl Notifications {
 
     /// The alerts that exceed `max_routed` when they are routed in the order of a new leader.
     fn unrouted(&self, context: Context<'_>) -> HashSet<&Labels> {
-        if self.most_routed(context) <= self.limits.max_routed {
+        if self.most_routed(context).is_within(self.limits.max_routed) {
             return HashSet::new();
         }
-        let mut routed = 0;
+        let mut routed = Load::default();
         let mut unrouted = HashSet::new();
         for alert in self.in_routing_order() {
-            let needed = total_weight(&targets(&alert.labels, context), context);
-            if needed > 0 && routed + needed > self.max_routed_for(alert) {
+            let needed = total_load(&targets(&alert.labels, context), context);
+            let fits = (routed + needed).is_within(self.max_routed_for(alert));
+            if !needed.is_zero() && !fits {
                 unrouted.insert(&alert.labels);
             } else {
                 routed += needed;

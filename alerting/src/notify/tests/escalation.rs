@@ -234,8 +234,7 @@ fn a_new_configuration_applies_to_alerts_that_wait() {
 #[test]
 fn room_for_escalations_is_reserved_when_an_alert_is_routed() {
     let mut bench = Bench::new(CONFIG);
-    bench.state.limits.max_routed = 5;
-    bench.state.limits.max_per_alert = 5;
+    bench.state.limits.max_routed.pairs = 5;
     bench.put(A, false);
     bench.put(B, false);
     assert_eq!(bench.run(910), ["10s team a", "310s lead a", "910s boss a"]);

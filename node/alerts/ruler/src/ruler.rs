@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use quorate_alerting::notify::{Context, Limits, NotifyConfig};
+use quorate_alerting::notify::{Context, Limits, Load, NotifyConfig};
 use quorate_alerting::rules::{Language, RuleGroup};
 use quorate_cluster::groups::{GroupClient, Replicas};
 use quorate_cluster::{CurrentView, Peers};
@@ -25,9 +25,7 @@ use crate::metrics::RulerMetrics;
 use crate::pools::{Kind, Pools};
 use crate::slots::Slots;
 
-/// About the memory for routing an alert to one integration.
-pub(crate) const ROUTED_BYTES: usize = 512;
-/// Critical alerts may exceed a tenant's share of those pairs by this part of it.
+/// Critical alerts may exceed a tenant's memory for routing by this part of it.
 const ROUTED_PER_CRITICAL: usize = 8;
 
 /// The most changes that wait for the leader's loop.
@@ -174,14 +172,15 @@ impl Ruler {
     }
 
     pub(crate) fn notification_limits(&self, tenant: &str) -> Limits {
-        let share = self.pools.retained_bytes(Kind::Notifications, tenant) / ROUTED_BYTES;
-        // A storm of warnings must not hold up a page.
-        let within_limit = self.pools.limit_bytes(Kind::Notifications, tenant) / ROUTED_BYTES;
-        let for_critical = within_limit + within_limit / ROUTED_PER_CRITICAL;
+        let share = self.pools.share(Kind::Notifications, tenant);
         Limits {
-            max_routed: self.options.max_routed.min(share),
-            max_for_critical: self.options.max_routed.min(for_critical),
-            max_per_alert: self.options.max_routed,
+            max_routed: Load {
+                pairs: self.options.max_routed,
+                // What is routed stays routed, also when other tenants have lowered the limit.
+                bytes: share.limit_bytes.max(share.held_bytes),
+            },
+            // A storm of warnings must not hold up a page.
+            max_critical_bytes: share.limit_bytes + share.limit_bytes / ROUTED_PER_CRITICAL,
             max_bytes: self.options.max_alerts_bytes,
         }
     }

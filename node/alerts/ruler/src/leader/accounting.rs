@@ -4,7 +4,6 @@ use quorate_alerting::notify::Limits;
 
 use super::accounts::{ENTRY_BYTES, override_bytes};
 use super::worker::Worker;
-use crate::ruler::ROUTED_BYTES;
 
 impl Worker {
     /// What the tenant's silences and overrides take.
@@ -33,13 +32,14 @@ impl Worker {
 
     /// Takes the room for routing the alerts that were loaded. Those that a receiver knows of keep theirs, whatever the limit.
     pub(super) fn reserve_routing(&mut self) {
-        let share = self.accounts.notifications.limit_bytes() / ROUTED_BYTES;
-        let routed = self.with_notifications(|notifications, context| notifications.to_route(share, context));
-        self.count_routed(routed);
+        let share_bytes = self.accounts.notifications.limit_bytes();
+        let routed_bytes = self
+            .with_notifications(|notifications, context| notifications.bytes_to_route(share_bytes, context));
+        self.count_routed(routed_bytes);
     }
 
-    fn count_routed(&mut self, routed: usize) {
-        self.accounts.notifications.set_used(routed * ROUTED_BYTES);
+    fn count_routed(&mut self, routed_bytes: usize) {
+        self.accounts.notifications.set_used(routed_bytes);
         self.tenant.notifications.limits = Limits {
             max_bytes: self.accounts.alerts.limit_bytes(),
             ..self.leadership.ruler.notification_limits(&self.name)
@@ -50,7 +50,7 @@ impl Worker {
     pub(super) fn settle_accounts(&mut self) {
         self.count_rules();
         self.count_alerts();
-        self.count_routed(self.tenant.notifications.routed());
+        self.count_routed(self.tenant.notifications.routed().bytes);
         self.accounts.silences.set_used(self.silence_bytes());
         let (history, notifications) = (&self.accounts.history, &mut self.tenant.notifications);
         notifications.trim_history(usize::MAX, history.limit_bytes());

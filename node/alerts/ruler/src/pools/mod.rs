@@ -79,6 +79,12 @@ impl Kind {
 #[derive(Debug)]
 pub struct Pools([Arc<Pool>; Kind::ALL.len()]);
 
+/// A tenant's part of a pool. It holds more than its limit if the budget was lowered, or other tenants have come.
+pub(crate) struct Share {
+    pub(crate) held_bytes: usize,
+    pub(crate) limit_bytes: usize,
+}
+
 impl Pools {
     /// The pools of a node with this memory budget.
     pub(crate) fn new(budget_bytes: usize) -> Pools {
@@ -101,17 +107,14 @@ impl Pools {
         Account::new(self.0[kind as usize].clone(), tenant.clone())
     }
 
-    /// What a tenant may hold. A node that doesn't lead counts the tenant as the only one.
-    pub(crate) fn limit_bytes(&self, kind: Kind, tenant: &str) -> usize {
-        let pool = &self.0[kind as usize];
-        pool.limit_bytes(pool.held.lock().of_others(tenant))
-    }
-
-    /// The same, but at least what the tenant holds.
-    pub(crate) fn retained_bytes(&self, kind: Kind, tenant: &str) -> usize {
+    /// What a tenant holds and may hold. A node that doesn't lead counts the tenant as the only one.
+    pub(crate) fn share(&self, kind: Kind, tenant: &str) -> Share {
         let pool = &self.0[kind as usize];
         let held = pool.held.lock();
-        pool.limit_bytes(held.of_others(tenant)).max(held.of(tenant))
+        Share {
+            held_bytes: held.of(tenant),
+            limit_bytes: pool.limit_bytes(held.of_others(tenant)),
+        }
     }
 
     /// The pools of which tenants hold anything.

@@ -44,7 +44,7 @@ fn a_tenant_above_its_limit_keeps_what_it_has_and_may_shrink() {
     let pools = pools();
     let large = account(&pools, "large");
     large.set_used(30 * MIB);
-    assert_eq!(pools.retained_bytes(Kind::Silences, "large"), 30 * MIB);
+    assert_eq!(pools.share(Kind::Silences, "large").held_bytes, 30 * MIB);
     assert_eq!(large.grow(0), Ok(()));
     let refusal = large.grow(1).unwrap_err().message;
     assert!(

@@ -1,0 +1,119 @@
+//! What routed alerts count towards `alerting.max_routed`, and towards their tenant's memory.
+
+use std::iter::Sum;
+use std::ops::{Add, AddAssign, Mul, SubAssign};
+
+use quorate_series::Labels;
+
+use super::Context;
+use crate::notify::group::GroupId;
+
+/// About the memory for routing an alert to one integration.
+const BYTES_PER_PAIR: usize = 512;
+/// This much of a group's key takes the memory of a pair, because a group has several copies of its labels.
+const KEY_BYTES_PER_PAIR: usize = 128;
+
+/// The amount of routing that some alerts need.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Load {
+    /// The pairs of an alert and an integration that it is routed to.
+    pub pairs: usize,
+    /// The memory for those pairs and for the groups of the alerts.
+    pub bytes: usize,
+}
+
+impl Load {
+    /// A limit that no load exceeds.
+    pub const UNLIMITED: Load = Load {
+        pairs: usize::MAX,
+        bytes: usize::MAX,
+    };
+
+    /// The load of pairs in groups whose keys have `key_bytes` in sum.
+    pub(super) fn new(pairs: usize, key_bytes: usize) -> Load {
+        let counted_pairs = pairs.saturating_add(key_bytes / KEY_BYTES_PER_PAIR);
+        Load {
+            pairs,
+            bytes: counted_pairs.saturating_mul(BYTES_PER_PAIR),
+        }
+    }
+
+    /// The load of one alert in a group. Each alert pays for the key, because it may be the group's only one.
+    pub(super) fn in_group(id: &GroupId, context: Context<'_>) -> Load {
+        Load::new(pairs_per_alert(&id.receiver, context), id.key.len())
+    }
+
+    pub(super) fn is_zero(self) -> bool {
+        self == Load::default()
+    }
+
+    pub(super) fn is_within(self, limit: Load) -> bool {
+        self.pairs <= limit.pairs && self.bytes <= limit.bytes
+    }
+
+    /// What this load has more than `other`.
+    pub(super) fn beyond(self, other: Load) -> Load {
+        Load {
+            pairs: self.pairs.saturating_sub(other.pairs),
+            bytes: self.bytes.saturating_sub(other.bytes),
+        }
+    }
+}
+
+/// The integrations of a receiver. A schedule counts like the person with the most, so that a hand-over always has room.
+pub(super) fn pairs_per_alert(receiver: &str, context: Context<'_>) -> usize {
+    if context.has_schedule(receiver) {
+        return context.config.on_call.most_integrations.max(1);
+    }
+    context.integrations(receiver).len().max(1)
+}
+
+/// An upper bound of the bytes that these labels add to the key of a group. It is cheaper than building the key.
+pub(super) fn most_key_bytes(labels: &Labels) -> usize {
+    /// Quoting turns a byte into at most this many.
+    const QUOTED_PER_BYTE: usize = 4;
+    let of_label =
+        |(name, value): (&str, &str)| name.len() + QUOTED_PER_BYTE * value.len() + r#"="", "#.len();
+    ":{}".len() + labels.iter().map(of_label).sum::<usize>()
+}
+
+impl Add for Load {
+    type Output = Load;
+
+    fn add(self, other: Load) -> Load {
+        Load {
+            pairs: self.pairs.saturating_add(other.pairs),
+            bytes: self.bytes.saturating_add(other.bytes),
+        }
+    }
+}
+
+impl AddAssign for Load {
+    fn add_assign(&mut self, other: Load) {
+        *self = *self + other;
+    }
+}
+
+impl SubAssign for Load {
+    fn sub_assign(&mut self, other: Load) {
+        self.pairs -= other.pairs;
+        self.bytes -= other.bytes;
+    }
+}
+
+impl Mul<usize> for Load {
+    type Output = Load;
+
+    fn mul(self, alerts: usize) -> Load {
+        Load {
+            pairs: self.pairs * alerts,
+            bytes: self.bytes * alerts,
+        }
+    }
+}
+
+impl Sum for Load {
+    fn sum<I: Iterator<Item = Load>>(loads: I) -> Load {
+        loads.fold(Load::default(), Add::add)
+    }
+}
