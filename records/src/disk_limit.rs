@@ -18,6 +18,17 @@ pub struct Relief {
     pub refused: BTreeSet<String>,
 }
 
+/// The disk space of a store, measured against its limit.
+#[derive(Debug)]
+pub struct DiskUsage {
+    /// What the local files hold of each tenant.
+    pub bytes_by_tenant: BTreeMap<String, u64>,
+    /// When the records arrived that the disk limit would delete next: the oldest local ones of the largest tenant.
+    pub next_cut_arrival_ms: Option<i64>,
+    /// It is empty if the commands so far suffice.
+    pub relief: Relief,
+}
+
 /// What one block has of one tenant.
 struct Share {
     /// When the first of them arrived.
@@ -82,6 +93,31 @@ impl<'a> Sizes<'a> {
                 last_index: holding.extent.index.max,
                 bytes,
             });
+        }
+    }
+
+    fn bytes_by_tenant(&self) -> BTreeMap<String, u64> {
+        let tenants = self.tenants.iter();
+        tenants
+            .map(|(tenant, usage)| ((*tenant).to_owned(), usage.bytes))
+            .collect()
+    }
+
+    fn next_cut_arrival_ms(&self, view: &View) -> Option<i64> {
+        let largest = self.tenants.values().max_by_key(|usage| usage.bytes);
+        let flushed = largest.and_then(|usage| usage.shares.front());
+        let flushed_ms = flushed.map(|share| share.first_arrival_ms);
+        flushed_ms.or_else(|| Some(view.head.parts().next()?.arrival.time_ms))
+    }
+
+    fn relief(self, view: &View, max_disk_bytes: u64) -> Relief {
+        match self.total_bytes.saturating_sub(max_disk_bytes) {
+            0 => Relief::default(),
+            _ if view.masks.archived.is_used() => self.evict_or_refuse(max_disk_bytes),
+            excess_bytes => Relief {
+                commands: self.expire_largest(excess_bytes),
+                refused: BTreeSet::new(),
+            },
         }
     }
 
@@ -153,39 +189,20 @@ impl<'a> Sizes<'a> {
 }
 
 impl Store {
-    /// What gets the files of the store down to `max_disk_bytes`. It is empty if the commands so far suffice.
-    pub fn relief(&self, max_disk_bytes: u64) -> Relief {
+    /// Who takes the disk space of the store, and what gets its files down to `max_disk_bytes`.
+    pub fn disk_usage(&self, max_disk_bytes: u64) -> DiskUsage {
         let view = self.view();
-        if view.manifest.disk_bytes() <= max_disk_bytes {
-            return Relief::default();
-        }
         let sizes = Sizes::of(&view);
-        match sizes.total_bytes.saturating_sub(max_disk_bytes) {
-            0 => Relief::default(),
-            _ if view.masks.archived.is_used() => sizes.evict_or_refuse(max_disk_bytes),
-            excess_bytes => Relief {
-                commands: sizes.expire_largest(excess_bytes),
-                refused: BTreeSet::new(),
-            },
+        DiskUsage {
+            bytes_by_tenant: sizes.bytes_by_tenant(),
+            next_cut_arrival_ms: sizes.next_cut_arrival_ms(&view),
+            relief: sizes.relief(&view, max_disk_bytes),
         }
     }
 
-    /// What the local files hold of each tenant.
-    pub fn disk_bytes_by_tenant(&self) -> BTreeMap<String, u64> {
-        let view = self.view();
-        let tenants = Sizes::of(&view).tenants.into_iter();
-        tenants
-            .map(|(tenant, usage)| (tenant.to_owned(), usage.bytes))
-            .collect()
-    }
-
-    /// When the records arrived that the disk limit would delete next: the oldest local ones of the largest tenant.
+    /// The same as [`DiskUsage::next_cut_arrival_ms`].
     pub fn next_cut_arrival_ms(&self) -> Option<i64> {
         let view = self.view();
-        let sizes = Sizes::of(&view);
-        let largest = sizes.tenants.values().max_by_key(|usage| usage.bytes);
-        let flushed = largest.and_then(|usage| usage.shares.front());
-        let flushed_ms = flushed.map(|share| share.first_arrival_ms);
-        flushed_ms.or_else(|| Some(view.head.parts().next()?.arrival.time_ms))
+        Sizes::of(&view).next_cut_arrival_ms(&view)
     }
 }

@@ -65,7 +65,7 @@ pub use by_time::{ByTime, Found};
 pub use column_scan::{Matches, Scan, VisitMatches};
 pub use columns::Arrival;
 pub use dictionary::Dictionary;
-pub use disk_limit::Relief;
+pub use disk_limit::{DiskUsage, Relief};
 pub use entry::{Checkpoint, Command, Extension, Position, describe_entry, encode_entry};
 pub use error::{Result, StoreError};
 pub use extent::{Bounds, Extent};

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use quorate_api::ApiError;
 use quorate_cluster::groups::Replica;
-use quorate_records::Store;
+use quorate_records::{DiskUsage, Store};
 
 use crate::fills::Fill;
 use crate::growth::borrowed_bytes;
@@ -43,12 +43,16 @@ pub(crate) fn max_group_bytes(node: &Node) -> u64 {
 /// Brings a group that is led here back within its disk space.
 pub(crate) async fn enforce(node: &Node, replica: &Replica, store: &Store) -> Result<(), ApiError> {
     let max_bytes = max_group_bytes(node);
-    let relief = store.relief(max_bytes);
+    let DiskUsage {
+        bytes_by_tenant,
+        next_cut_arrival_ms,
+        relief,
+    } = store.disk_usage(max_bytes);
     let fill = Fill {
         max_bytes,
         refused: relief.refused,
-        bytes_by_tenant: store.disk_bytes_by_tenant(),
-        next_cut_arrival_ms: store.next_cut_arrival_ms(),
+        bytes_by_tenant,
+        next_cut_arrival_ms,
     };
     node.fills.set(replica.id(), fill);
     if relief.commands.is_empty() {

@@ -397,7 +397,7 @@ fn the_disk_limit_deletes_local_spans_and_no_archived_one() {
     (2..=4).for_each(|trace| group.write(trace));
     let prepared = group.prepare(LATER);
     let store = group.store();
-    let relief = store.relief(store.stats().disk_bytes - 1);
+    let relief = store.disk_usage(store.stats().disk_bytes - 1).relief;
     assert!(relief.refused.is_empty() && matches!(relief.commands[..], [Command::Evict(_)]));
     group.commit(&encode_entry(&SPANS, 1_000, &relief.commands[0]));
     group.assert_traces(&[1, 3, 4]);
@@ -610,7 +610,10 @@ fn the_disk_limit_refuses_a_large_tenant_whose_blocks_have_a_small_one_too() {
     parts.extend((0..18).map(|tiny| part(&tiny.to_string(), &flood[..1])));
     group.commit(&encode_entry(&SPANS, 1_000, &Command::Write(parts)));
     group.settle();
-    let relief = group.store().relief(group.store().stats().disk_bytes / 4 * 3);
+    let relief = group
+        .store()
+        .disk_usage(group.store().stats().disk_bytes / 4 * 3)
+        .relief;
     assert!(relief.commands.is_empty());
     assert_eq!(Vec::from_iter(relief.refused), ["flood"]);
 }

@@ -199,7 +199,7 @@ fn spans_that_a_slow_clock_has_stamped_take_no_earlier_ones_with_them() {
 
 /// The one watermark that the disk limit needs, if any.
 fn watermark_for_bytes(store: &Store, max_disk_bytes: u64) -> Option<u64> {
-    match &store.relief(max_disk_bytes).commands[..] {
+    match &store.disk_usage(max_disk_bytes).relief.commands[..] {
         [] => None,
         [Command::Watermark { through_index, .. }] => Some(*through_index),
         other => panic!("{other:?}"),
@@ -254,7 +254,7 @@ fn the_largest_tenant_pays_for_the_disk_limit() {
     }
     replica.settle();
     let max_bytes = replica.store.stats().disk_bytes * 2 / 3;
-    let relief = replica.store.relief(max_bytes);
+    let relief = replica.store.disk_usage(max_bytes).relief;
     assert!(relief.refused.is_empty());
     for command in &relief.commands {
         replica.apply(command);

@@ -90,7 +90,7 @@ impl RecordOrder {
         let tenant = random.permille(600).then(|| *random.pick(&TENANTS));
         let watermark = match random.below(10) {
             0 => return Self::SetBack,
-            1 => store.and_then(|store| match store.relief(8 << 10).commands.pop()? {
+            1 => store.and_then(|store| match store.disk_usage(8 << 10).relief.commands.pop()? {
                 Command::Watermark {
                     tenant,
                     through_index,
