@@ -70,6 +70,8 @@ pub const OPERATED: &[Operated] = &[
     ),
     // A flush begins although the disk has no space for it.
     ("flush_claims_no_space", "no-space-to-flush-samples", &["crashed"]),
+    // The logs keep flushed entries for slow replicas, although the disk is nearly full.
+    ("logs_never_trimmed", "long-logs", &["pinned_log"]),
     // The disk limit of a signal deletes the oldest records of all tenants.
     ("disk_limit_cuts_all_tenants", "limit-lines", &["lost"]),
     // Old records are taken by a full group, as current ones are.

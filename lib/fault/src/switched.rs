@@ -112,6 +112,7 @@ pub const MUTANTS: &[&str] = &[
     "log_overtakes_itself",
     "log_time_stays_ahead",
     "logql_rules_share_slots",
+    "logs_never_trimmed",
     "malformed_type_accepted",
     "manifest_before_objects",
     "match_searched_over_network",

@@ -14,7 +14,6 @@ use crate::groups::host::GroupHost;
 use crate::groups::replicas::Replicas;
 use crate::meta::{META_GROUP, MetaState, ReplicaRole};
 use crate::meta_replica::MetaReplica;
-use crate::room::Room;
 
 const SUBJECT: &str = "replicas";
 const POLL: Duration = Duration::from_millis(50);
@@ -43,7 +42,6 @@ pub fn await_replicas(
     host: GroupHost,
     meta: MetaReplica,
     own: u64,
-    room: Arc<Room>,
     readiness: Arc<Readiness>,
 ) -> impl Future<Output = ()> {
     readiness.wait_for(SUBJECT, "the meta group to be up to date");
@@ -51,8 +49,8 @@ pub fn await_replicas(
         if !mutant!("ready_without_vote") {
             // Only an up-to-date meta state names all replicas of this node.
             let (group, replica) = (META_GROUP, meta.replica);
-            catch_up(&host, &meta, vec![LogKey { group, replica }], &room, &readiness).await;
-            catch_up(&host, &meta, replicas_of(&meta, own).await, &room, &readiness).await;
+            catch_up(&host, &meta, vec![LogKey { group, replica }], &readiness).await;
+            catch_up(&host, &meta, replicas_of(&meta, own).await, &readiness).await;
         }
         await_corrected_time(&host.replicas, &readiness).await;
         readiness.done(SUBJECT);
@@ -71,13 +69,7 @@ async fn replicas_of(meta: &MetaReplica, own: u64) -> Vec<LogKey> {
     }
 }
 
-async fn catch_up(
-    host: &GroupHost,
-    meta: &MetaReplica,
-    mut replicas: Vec<LogKey>,
-    room: &Room,
-    readiness: &Readiness,
-) {
+async fn catch_up(host: &GroupHost, meta: &MetaReplica, mut replicas: Vec<LogKey>, readiness: &Readiness) {
     loop {
         // A replica may be moved away or demoted while the node waits for it.
         let needs_vote = |key: &LogKey| meta.machine.is(|state| needs_vote(state, *key));
@@ -88,7 +80,7 @@ async fn catch_up(
         let mut groups: BTreeMap<Lack, Vec<GroupId>> = BTreeMap::new();
         for (replica, lack) in std::mem::take(&mut replicas).into_iter().zip(lacks) {
             // A node without room refuses the entries itself, until it has room again.
-            let is_refused = matches!(lack, Err(Lack::Entries)) && !room.follows(replica.group);
+            let is_refused = matches!(lack, Err(Lack::Entries)) && !host.room.follows(replica.group);
             if !is_refused && let Err(lack) = lack {
                 groups.entry(lack).or_default().push(replica.group);
                 replicas.push(replica);

@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
+use quorate_fault::mutant;
 use quorate_replica::purge_through;
 use quorate_runtime::next_tick;
+use tokio::time::Instant;
 
 use super::host::GroupHost;
 
@@ -17,43 +19,37 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A flush of a small group holds its changes in memory twice more, so it doesn't wait for more of them than this.
 const MAX_UNFLUSHED_BYTES: u64 = 8 << 20;
 
-/// At every `interval`, or after many changes, flushes all replicas whose kind has no schedule of its own. Then it gives back the disk space of
-/// what all logs have purged, which it does much sooner while that space is low. It never returns.
+/// At every `interval`, or after many changes, flushes all replicas whose kind has no schedule of its own. Then it gives back the
+/// disk space of what all logs have purged, which it does much sooner while that space is low. It never returns.
 pub async fn run_flushes(host: GroupHost, interval: Duration) {
     tokio::join!(
         flush_small_groups(&host, interval),
-        flush_many_changes(&host),
         trim_logs_while_disk_is_low(&host)
     );
 }
 
 async fn flush_small_groups(host: &GroupHost, interval: Duration) {
+    let mut interval_end = Instant::now() + interval;
     loop {
-        tokio::time::sleep(interval).await;
+        next_tick(CHECK_INTERVAL.min(interval)).await;
+        let has_interval_ended = Instant::now() >= interval_end;
         let mut due = host.replicas.with_successors();
         due.retain(|replica| !replica.spec().schedules_flushes);
+        due.retain(|replica| has_interval_ended || replica.flush_bytes() >= MAX_UNFLUSHED_BYTES);
         stream::iter(due)
             .for_each_concurrent(CONCURRENT_FLUSHES, |replica| async move {
-                // Without space, it waits for the next interval.
+                // Without space, the replica waits until it is due again.
                 let _waits = replica.flush().await;
             })
             .await;
-        // This walks over RocksDB's files, so it is done only once for each tick.
+        if !has_interval_ended {
+            continue;
+        }
+        // This walks over RocksDB's files, so it is done only once in an interval.
         if let Err(error) = host.log.reclaim().await {
             tracing::warn!(%error, "disk space of the purged log is not given back yet");
         }
-    }
-}
-
-async fn flush_many_changes(host: &GroupHost) {
-    loop {
-        next_tick(CHECK_INTERVAL).await;
-        for replica in host.replicas.with_successors() {
-            if !replica.spec().schedules_flushes && replica.flush_bytes() >= MAX_UNFLUSHED_BYTES {
-                // Without space, it waits for the next check.
-                let _waits = replica.flush().await;
-            }
-        }
+        interval_end = Instant::now() + interval;
     }
 }
 
@@ -61,7 +57,7 @@ async fn flush_many_changes(host: &GroupHost) {
 async fn trim_logs_while_disk_is_low(host: &GroupHost) {
     loop {
         next_tick(CHECK_INTERVAL).await;
-        if !host.room.disk().is_low() {
+        if !host.room.disk().is_low() || mutant!("logs_never_trimmed") {
             continue;
         }
         let mut large = host.replicas.with_successors();

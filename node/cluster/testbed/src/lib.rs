@@ -7,12 +7,14 @@
     reason = "a test fails by panicking"
 )]
 
+mod layout;
 mod machine;
 mod node;
 mod peer_service;
 mod testbed;
 mod wait;
 
+pub use layout::Layout;
 pub use node::Node;
-pub use testbed::{Layout, Testbed};
+pub use testbed::Testbed;
 pub use wait::{LIMIT, until};

@@ -1,7 +1,6 @@
 //! One node of a testbed.
 
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use quorate_cluster::groups::{
     GroupHandler, GroupHost, GroupKind, GroupServer, ReadIndexes, Replicas, bootstrap_groups, run_flushes,
@@ -25,10 +24,9 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Server;
 use tonic::transport::server::TcpIncoming;
 
+use crate::layout::Layout;
 use crate::machine::Machine;
 use crate::peer_service::PeerService;
-
-const FLUSH_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Makes the kind under test, for the database of a node.
 pub(crate) type NewKind = fn(Arc<Db>) -> Arc<dyn GroupKind>;
@@ -52,12 +50,12 @@ pub struct Node {
 }
 
 impl Node {
-    /// Starts a node whose meta replica has the node's id. It changes memberships only if it `reconciles`.
-    pub(crate) async fn start(peers: Arc<Peers>, machine: &Machine, kind: NewKind, reconciles: bool) -> Node {
+    /// Starts a node whose meta replica has the node's id.
+    pub(crate) async fn start(peers: Arc<Peers>, machine: &Machine, kind: NewKind, layout: Layout) -> Node {
         let mut builder = tokio::runtime::Builder::new_multi_thread();
         let runtime = builder.worker_threads(2).enable_all().build().unwrap();
         let (db, listener) = (machine.db.clone(), machine.listener.try_clone().unwrap());
-        let started = runtime.spawn(Node::run(peers, db, listener, kind, reconciles));
+        let started = runtime.spawn(Node::run(peers, db, listener, kind, layout));
         let mut node = started.await.unwrap();
         node.runtime = Some(runtime);
         node
@@ -68,7 +66,7 @@ impl Node {
         db: Arc<Db>,
         listener: std::net::TcpListener,
         kind: NewKind,
-        reconciles: bool,
+        layout: Layout,
     ) -> Node {
         let founders: Vec<_> = peers.nodes().iter().map(|node| (node.id, node.id)).collect();
         let view = Arc::<CurrentView>::default();
@@ -127,8 +125,8 @@ impl Node {
         });
         tasks.spawn(supervisor.run(applied, CancellationToken::new()));
         tasks.spawn(bootstrap_groups(host.clone(), meta.clone(), peers.clone()));
-        tasks.spawn(run_flushes(host.clone(), FLUSH_INTERVAL));
-        if reconciles {
+        tasks.spawn(run_flushes(host.clone(), layout.flush_interval));
+        if !layout.is_stepped {
             let (view, replicas) = (host.view.clone(), host.replicas.clone());
             let reconciler = Reconciler::new(view, peers.clone(), gate, replicas, meta.clone());
             // Nothing compares clocks here, so a whole reconciler would give every leadership away.

@@ -15,34 +15,13 @@ use quorate_raft_log::GroupId;
 use quorate_ring::{Ring, ShardWeight};
 use tokio::time::Instant;
 
+use crate::layout::Layout;
 use crate::machine::Machine;
 use crate::node::{NewKind, Node};
 use crate::wait::{LIMIT, until};
 
 /// The pause before a command or a step is tried again.
 const RETRY: Duration = Duration::from_millis(20);
-
-/// The shape of a testbed.
-#[derive(Debug, Clone, Copy)]
-pub struct Layout {
-    /// The number of nodes. All of them begin as voters of the meta group.
-    pub nodes: u64,
-    /// The number of replicas of each group of the kind under test.
-    pub replication_factor: u32,
-    /// Whether memberships change only by [`Testbed::step`], so that a test can act between two steps.
-    pub is_stepped: bool,
-}
-
-impl Default for Layout {
-    /// One node holds no replica of a group, so a replica can move there.
-    fn default() -> Layout {
-        Layout {
-            nodes: 3,
-            replication_factor: 2,
-            is_stepped: false,
-        }
-    }
-}
 
 /// A cluster in one process.
 pub struct Testbed {
@@ -97,13 +76,7 @@ impl Testbed {
     async fn start_node(&self, id: u64) -> Node {
         let peers = Peers::new(id, self.infos());
         peers.set_cluster("testbed", "");
-        Node::start(
-            peers,
-            &self.machines[index(id)],
-            self.kind,
-            !self.layout.is_stepped,
-        )
-        .await
+        Node::start(peers, &self.machines[index(id)], self.kind, self.layout).await
     }
 
     /// The node with this id.

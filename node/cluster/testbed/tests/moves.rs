@@ -140,6 +140,7 @@ impl Cluster {
             nodes,
             replication_factor,
             is_stepped,
+            ..Layout::default()
         };
         let bed = Testbed::start_with(layout, |db| Arc::new(TableKind::new(db, &TABLE))).await;
         bed.leader(GROUP).await;
@@ -321,13 +322,7 @@ async fn a_cancelled_replica_is_erased_whether_or_not_it_was_a_member() {
         assert!(!joining.serves() && node.host.replicas.get(GROUP).is_none());
         drop(joining);
         let readiness = Arc::<Readiness>::default();
-        let ready = await_replicas(
-            node.host.clone(),
-            node.meta.clone(),
-            target,
-            Arc::default(),
-            readiness,
-        );
+        let ready = await_replicas(node.host.clone(), node.meta.clone(), target, readiness);
         timeout(LIMIT, ready).await.unwrap();
         let id = node.placement(GROUP).unwrap().moving.unwrap().id;
         cluster.change(MoveCommand::Cancel { id }).await;
@@ -468,13 +463,7 @@ async fn a_demoted_meta_leader_works_as_a_learner_and_can_vote_again() {
 
     let node = cluster.bed.node(demoted);
     let (view, peers, meta) = (node.host.view.clone(), node.peers.clone(), node.meta.clone());
-    let ready = await_replicas(
-        node.host.clone(),
-        meta.clone(),
-        demoted,
-        Arc::default(),
-        Arc::default(),
-    );
+    let ready = await_replicas(node.host.clone(), meta.clone(), demoted, Arc::default());
     timeout(LIMIT, ready).await.unwrap();
     assert!(meta.group.membership().learners.contains(&meta.replica));
     let documents = DocumentStore::new(view.clone(), peers.clone(), meta.clone());

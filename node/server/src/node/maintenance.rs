@@ -65,13 +65,7 @@ impl Maintenance {
         tasks.spawn("bootstrap", Kind::Passing, move |stop| until(stop, bootstrapping));
         let new_groups = cluster::groups::bootstrap_groups(host.clone(), meta.clone(), peers.clone());
         tasks.essential("group founding", new_groups);
-        let caught_up = cluster::await_replicas(
-            host.clone(),
-            meta.clone(),
-            peers.own(),
-            gate.room().clone(),
-            readiness.clone(),
-        );
+        let caught_up = cluster::await_replicas(host.clone(), meta.clone(), peers.own(), readiness.clone());
         tasks.spawn("catching up", Kind::Passing, move |stop| until(stop, caught_up));
 
         let replicas = groups.replicas.clone();
