@@ -57,5 +57,5 @@ pub use query::{
 pub use readiness::Readiness;
 pub use rule_queries::{ParsedQuery, RuleQueries, RuleQuery, RuleQueryResult};
 pub use scraping::{AlertmanagerList, NoScraping, ScrapeApi};
-pub use shortage::Shortage;
+pub use shortage::{Shortage, is_disk_low};
 pub use write::{Receipt, Refused, WriteApi, WriteObserver, WriteOutcome, WriteReport, hold, limit_behind};

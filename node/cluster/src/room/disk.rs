@@ -9,6 +9,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use quorate_api::is_disk_low;
 use quorate_fault::mutant;
 use quorate_replica::{DiskClaim, NoSpaceToFlush};
 use quorate_runtime::next_tick;
@@ -119,7 +120,7 @@ impl DiskSpace {
 
     /// Whether less than twice the reserve is free.
     pub fn is_low(&self) -> bool {
-        let is_low = |reading: Reading| reading.free_bytes / 2 < reading.reserve_bytes;
+        let is_low = |reading: Reading| is_disk_low(reading.free_bytes, reading.reserve_bytes);
         self.reading().is_some_and(is_low)
     }
 

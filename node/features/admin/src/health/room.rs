@@ -1,6 +1,6 @@
 //! The problems of full disks and memory. The nodes decide what is full, and this file only words it (FUL-4).
 
-use quorate_api::{NodeReport, PoolReport, Shortage};
+use quorate_api::{NodeReport, PoolReport, Shortage, is_disk_low};
 use quorate_cluster::meta::is_record_group;
 use quorate_proto::v1::Problem;
 use quorate_proto::v1::problem::{Kind, Severity};
@@ -86,7 +86,7 @@ fn short_node(node: u64, report: &NodeReport, shortage: Shortage, are_writes_ref
 fn low_disk(node: u64, report: &NodeReport) -> Option<Problem> {
     // The size is 0 if the node can't read it.
     let is_known = report.disk_bytes > 0;
-    let is_low = report.free_disk_bytes < report.disk_reserve_bytes.saturating_mul(2);
+    let is_low = is_disk_low(report.free_disk_bytes, report.disk_reserve_bytes);
     if !is_known || !is_low || report.shortage == Some(Shortage::Disk) {
         return None;
     }
