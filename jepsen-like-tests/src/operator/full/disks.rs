@@ -1,6 +1,6 @@
 //! The scenarios in which disks fill up.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 
@@ -23,6 +23,10 @@ const SMALL_HEADROOM_BYTES: u64 = 96 * MIB;
 const REQUESTS_TO_FALL_BEHIND: usize = 16;
 /// More entries than a leader keeps for a follower.
 const ENTRIES_TO_PURGE: usize = 700;
+/// Half of the floor.
+const BELOW_FLOOR_BYTES: u64 = RESERVE_BYTES / 8;
+/// A node with a low disk trims its logs every second, so it has nothing left if it has freed nothing for this long.
+const TRIMMED_AFTER: Duration = Duration::from_secs(4);
 const POLL: Duration = Duration::from_millis(500);
 
 /// Has the flood store requests through a node. While leaders move or heads are flushed, some are repeated.
@@ -168,14 +172,30 @@ pub(super) fn one_is_full_and_one_dies(judge: &mut Judge<'_>, flood: &mut Flood)
     judge.check_recovery(&DISK)
 }
 
-/// The same, but node 3 has no space to catch up. Nothing commits, so requests must fail soon and name its disk.
+/// Takes the space of a node until it is below its floor, and has no more to give back by trimming its logs.
+fn fill_to_floor(site: &Site, id: u64) -> Result<()> {
+    let mut filled_at = Instant::now();
+    wait::until_every(POLL, "a disk that stays below its floor", LIMIT, || {
+        if site.testbed.free_bytes(id)? > BELOW_FLOOR_BYTES + MIB {
+            site.testbed.fill_disk(id, BELOW_FLOOR_BYTES)?;
+            filled_at = Instant::now();
+        }
+        ensure!(
+            filled_at.elapsed() >= TRIMMED_AFTER,
+            "node {id} still frees space"
+        );
+        Ok(())
+    })
+}
+
+/// Node 3 is behind and has no space to catch up, and node 1 dies. Nothing commits, so requests must fail soon and name its disk.
 pub(super) fn one_is_at_its_floor_and_one_dies(judge: &mut Judge<'_>, flood: &mut Flood) -> Result<()> {
     let site = judge.site;
     flood_disks(site, flood, &[3])?;
     leave_behind(site, flood)?;
-    fill(site, &[3], RESERVE_BYTES / 8)?;
     site.testbed.kill(1)?;
     site.testbed.kill(2)?;
+    fill_to_floor(site, 3)?;
     // A leader that has committed in its term would still answer queries.
     site.testbed.start_node(2)?;
     let refused = wait::until_every(
