@@ -68,6 +68,8 @@ pub const OPERATED: &[Operated] = &[
         "floor-and-death",
         &["slow_refusal"],
     ),
+    // A full node that is a little behind never gets the deletion that would free it.
+    ("missed_removal_never_fetched", "little-behind-lines", &["stuck"]),
     // A flush begins although the disk has no space for it.
     ("flush_claims_no_space", "no-space-to-flush-samples", &["crashed"]),
     // The logs keep flushed entries for slow replicas, although the disk is nearly full.

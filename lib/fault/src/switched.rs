@@ -120,6 +120,7 @@ pub const MUTANTS: &[&str] = &[
     "merged_before_deletion_durable",
     "meta_before_slab",
     "misdated_backups_compete",
+    "missed_removal_never_fetched",
     "no_relay",
     "no_vote_guard",
     "no_wait_for_old_leader",

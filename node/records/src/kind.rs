@@ -200,8 +200,10 @@ impl ReplicaState for OpenReplica {
     }
 
     fn usage(&self) -> Usage {
+        let stats = self.0.store.stats();
         Usage {
-            bytes: self.0.store.stats().disk_bytes,
+            // The head counts too, so that a flush hardly changes the size.
+            bytes: stats.disk_bytes + stats.head_bytes,
             received_bytes: self.0.received_bytes.load(Ordering::Relaxed),
             ..Usage::default()
         }

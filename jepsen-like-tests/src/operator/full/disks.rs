@@ -50,6 +50,22 @@ fn fill(site: &Site, full: &[u64], left_bytes: u64) -> Result<()> {
     Ok(())
 }
 
+/// Takes all space of a node but `left_bytes`, until the node has no more to give back by trimming its logs.
+fn fill_for_good(site: &Site, id: u64, left_bytes: u64) -> Result<()> {
+    let mut filled_at = Instant::now();
+    wait::until_every(POLL, "a disk that stays full", LIMIT, || {
+        if site.testbed.free_bytes(id)? > left_bytes + MIB {
+            site.testbed.fill_disk(id, left_bytes)?;
+            filled_at = Instant::now();
+        }
+        ensure!(
+            filled_at.elapsed() >= TRIMMED_AFTER,
+            "node {id} still frees space"
+        );
+        Ok(())
+    })
+}
+
 /// Keeps the nodes `full` a little below their reserve, and returns them.
 fn keep_full(site: &Site, full: &[u64]) -> Result<Vec<u64>> {
     fill(site, full, RESERVE_BYTES - DEFICIT_BYTES)?;
@@ -156,6 +172,20 @@ pub(super) fn some_are_full(judge: &mut Judge<'_>, flood: &mut Flood, count: u64
     Ok(())
 }
 
+/// Node 3 is full, and its leaders still have the few entries that it lacks. It has to get the deletion without a snapshot.
+pub(super) fn one_is_a_little_behind(judge: &mut Judge<'_>, flood: &mut Flood) -> Result<()> {
+    let site = judge.site;
+    flood_disks(site, flood, &[3])?;
+    // Otherwise the node would get room by trimming its logs, and catch up.
+    fill_for_good(site, 3, RESERVE_BYTES - DEFICIT_BYTES)?;
+    leave_behind(site, flood)?;
+    fill_for_good(site, 3, RESERVE_BYTES - DEFICIT_BYTES)?;
+    if follow_runbook(judge) {
+        judge.check_recovery(&DISK)?;
+    }
+    Ok(())
+}
+
 /// Node 3 is full and behind, and node 1 dies. The two others can still delete.
 pub(super) fn one_is_full_and_one_dies(judge: &mut Judge<'_>, flood: &mut Flood) -> Result<()> {
     let site = judge.site;
@@ -172,22 +202,6 @@ pub(super) fn one_is_full_and_one_dies(judge: &mut Judge<'_>, flood: &mut Flood)
     judge.check_recovery(&DISK)
 }
 
-/// Takes the space of a node until it is below its floor, and has no more to give back by trimming its logs.
-fn fill_to_floor(site: &Site, id: u64) -> Result<()> {
-    let mut filled_at = Instant::now();
-    wait::until_every(POLL, "a disk that stays below its floor", LIMIT, || {
-        if site.testbed.free_bytes(id)? > BELOW_FLOOR_BYTES + MIB {
-            site.testbed.fill_disk(id, BELOW_FLOOR_BYTES)?;
-            filled_at = Instant::now();
-        }
-        ensure!(
-            filled_at.elapsed() >= TRIMMED_AFTER,
-            "node {id} still frees space"
-        );
-        Ok(())
-    })
-}
-
 /// Node 3 is behind and has no space to catch up, and node 1 dies. Nothing commits, so requests must fail soon and name its disk.
 pub(super) fn one_is_at_its_floor_and_one_dies(judge: &mut Judge<'_>, flood: &mut Flood) -> Result<()> {
     let site = judge.site;
@@ -195,7 +209,7 @@ pub(super) fn one_is_at_its_floor_and_one_dies(judge: &mut Judge<'_>, flood: &mu
     leave_behind(site, flood)?;
     site.testbed.kill(1)?;
     site.testbed.kill(2)?;
-    fill_to_floor(site, 3)?;
+    fill_for_good(site, 3, BELOW_FLOOR_BYTES)?;
     // A leader that has committed in its term would still answer queries.
     site.testbed.start_node(2)?;
     let refused = wait::until_every(

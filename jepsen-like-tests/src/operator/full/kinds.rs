@@ -30,6 +30,8 @@ impl Signal {
 pub enum Full {
     /// A flood takes the disks of this many nodes below their reserve.
     Disks(u64, Signal),
+    /// A node with a full disk lacks too few entries to get a snapshot.
+    LittleBehind(Signal),
     /// A node with a full disk falls behind, and then another node dies.
     DiskAndDeath(Signal),
     /// The same, but another program has left the full node so little space that it can't catch up.
@@ -57,6 +59,7 @@ impl Full {
             [&disks(2)[..], &disks(3), &records.map(Full::Expiry)].concat(),
             [
                 &disks(1)[..],
+                &[Signal::Samples, Signal::Lines].map(Full::LittleBehind),
                 &Signal::ALL.map(Full::DiskAndDeath),
                 &[Full::FloorAndDeath],
                 &[Signal::Samples, Signal::Lines].map(Full::NoSpaceToFlush),
@@ -74,6 +77,7 @@ impl fmt::Display for Full {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Full::Disks(nodes, signal) => write!(f, "disks-{nodes}-{}", signal.name()),
+            Full::LittleBehind(signal) => write!(f, "little-behind-{}", signal.name()),
             Full::DiskAndDeath(signal) => write!(f, "disk-and-death-{}", signal.name()),
             Full::FloorAndDeath => f.write_str("floor-and-death"),
             Full::NoSpaceToFlush(signal) => write!(f, "no-space-to-flush-{}", signal.name()),

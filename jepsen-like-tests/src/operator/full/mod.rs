@@ -102,6 +102,7 @@ fn play_on(judge: &mut Judge<'_>, full: Full, store: &Store, seed: u64) -> Resul
     let flood = |signal| Flood::new(signal, StdRng::seed_from_u64(seed));
     match full {
         Full::Disks(count, signal) => disks::some_are_full(judge, &mut flood(signal), count),
+        Full::LittleBehind(signal) => disks::one_is_a_little_behind(judge, &mut flood(signal)),
         Full::DiskAndDeath(signal) => disks::one_is_full_and_one_dies(judge, &mut flood(signal)),
         Full::FloorAndDeath => disks::one_is_at_its_floor_and_one_dies(judge, &mut flood(Signal::Samples)),
         Full::NoSpaceToFlush(signal) => disks::one_has_no_space_to_flush(judge, &mut flood(signal)),

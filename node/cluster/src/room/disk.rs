@@ -160,6 +160,11 @@ impl DiskSpace {
         Some(reading.free_bytes.saturating_sub(reading.floor_bytes()))
     }
 
+    pub(super) fn has_half_of_reserve(&self) -> bool {
+        let has_half = |reading: Reading| reading.free_bytes >= reading.reserve_bytes / 2;
+        self.reading().is_some_and(has_half)
+    }
+
     pub(super) fn is_at_floor(&self) -> bool {
         self.is_below_reserve() && self.above_floor_bytes() == Some(0)
     }

@@ -2,16 +2,19 @@
 //!
 //! A group takes data while a majority of its voters has room. A node without any room stops storing the entries of the
 //! groups that work without it, as if it were down. If a group needs that node for a majority, its leader takes no data, so
-//! the node stores what is left: deletions, limits and the time by which data expires (FUL-1, FUL-2).
+//! the node stores what is left: deletions, limits and the time by which data expires (FUL-1, FUL-2). It also catches up with
+//! a group that has shrunk without it.
 
 mod disk;
 mod shortage;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use parking_lot::Mutex;
 use quorate_api::{ApiError, Shortage};
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
@@ -50,6 +53,8 @@ pub struct Room {
     context: OnceLock<RoomContext>,
     /// How much of [`GRACE_BYTES`] is spent.
     grace_spent_bytes: AtomicU64,
+    /// The groups whose leader holds much less than this node's replica.
+    shrunk_groups: Mutex<BTreeSet<GroupId>>,
 }
 
 impl Room {
@@ -153,7 +158,22 @@ impl Room {
         if !self.is_exhausted() || self.ignores_shortages(group) {
             return true;
         }
-        self.is_needed(group) && !self.disk.is_at_floor()
+        if self.is_needed(group) {
+            return !self.disk.is_at_floor();
+        }
+        self.may_fetch_removal(group)
+    }
+
+    /// Notes the groups in which this node has missed a deletion or an expiry.
+    pub(crate) fn set_shrunk_groups(&self, groups: BTreeSet<GroupId>) {
+        *self.shrunk_groups.lock() = groups;
+    }
+
+    /// Whether catching up with `group` will free disk space. The entries before the removal may be too many, so half of the
+    /// reserve is left for a snapshot.
+    fn may_fetch_removal(&self, group: GroupId) -> bool {
+        let has_memory = !self.memory().is_some_and(MemoryBudget::is_exhausted);
+        has_memory && self.disk.has_half_of_reserve() && self.shrunk_groups.lock().contains(&group)
     }
 
     /// Whether this node stores commands of this size that the leader of `group` has sent.

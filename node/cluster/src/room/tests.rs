@@ -234,3 +234,20 @@ fn a_refusal_names_a_remedy_for_each_of_its_causes() {
         assert_eq!(refusal.matches(remedy).count(), 1, "{refusal}");
     }
 }
+
+#[test]
+fn a_full_node_catches_up_with_a_group_that_has_shrunk_but_keeps_half_of_its_reserve() {
+    let node = Node::new();
+    node.set_free(RESERVE_BYTES / 2);
+    node.spend_grace();
+    assert!(!node.room.takes_entries(SHARD, 1));
+    node.room.set_shrunk_groups([SHARD].into());
+    assert!(node.room.takes_entries(SHARD, 1));
+    assert!(!node.room.takes_entries(SHARD + 1, 1));
+
+    node.set_free(RESERVE_BYTES / 2 - 1);
+    assert!(!node.room.takes_entries(SHARD, 1));
+    node.set_free(RESERVE_BYTES / 2);
+    node.memory.note(2 * BUDGET_BYTES);
+    assert!(!node.room.takes_entries(SHARD, 1));
+}

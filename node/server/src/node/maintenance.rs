@@ -89,6 +89,8 @@ impl Maintenance {
             "disk monitor",
             cluster::room::monitor_disk(gate.room().clone(), dir, reserve, stop()),
         );
+        let fetching = cluster::groups::fetch_missed_removals(host.clone(), peers.clone());
+        tasks.essential("missed removals", fetching);
         Ok(Maintenance {
             reconciler,
             level,

@@ -1,0 +1,109 @@
+//! Finds the groups in which this node has missed a deletion or an expiry, because its disk is full (FUL-1).
+//!
+//! A full node refuses entries, so it can't see what they do. If it is only a little behind, its leader keeps them in the log
+//! and offers no snapshot either. So the node asks how large the leader's replica is.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_fault::mutant;
+use quorate_proto::internal::UsageRequest;
+use quorate_raft_log::{GroupId, ReplicaId};
+use quorate_runtime::next_tick;
+
+use super::host::GroupHost;
+use crate::peers::{Peers, Purpose};
+
+/// How often a full node asks, and how long it waits for a response.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// Replicas with the same data differ by less than this part of their size, because they compact at different times.
+const BYTES_PER_DIFFERING_BYTE: u64 = 4;
+/// A smaller difference isn't worth a part of the reserve.
+const MIN_REMOVED_BYTES: u64 = 1 << 20;
+
+/// A replica of this node that another node leads.
+struct Follower {
+    group: GroupId,
+    bytes: u64,
+    leader: ReplicaId,
+    leader_node: u64,
+}
+
+/// Has the [room](crate::room) take the entries of groups whose leader holds much less than this node. It never returns.
+pub async fn fetch_missed_removals(host: GroupHost, peers: Arc<Peers>) {
+    loop {
+        next_tick(CHECK_INTERVAL).await;
+        let mut shrunk = BTreeSet::new();
+        if host.room.disk().is_below_reserve() && !mutant!("missed_removal_never_fetched") {
+            shrunk = shrunk_groups(&host, &peers).await;
+        }
+        host.room.set_shrunk_groups(shrunk);
+    }
+}
+
+async fn shrunk_groups(host: &GroupHost, peers: &Peers) -> BTreeSet<GroupId> {
+    let followers = followers(host);
+    let nodes: BTreeSet<u64> = followers.iter().map(|follower| follower.leader_node).collect();
+    let responses = join_all(nodes.into_iter().map(|node| replica_bytes(peers, node))).await;
+    let bytes_by_replica: HashMap<ReplicaId, u64> = responses.into_iter().flatten().collect();
+    let mut shrunk = BTreeSet::new();
+    for follower in followers {
+        let leader_bytes = bytes_by_replica.get(&follower.leader);
+        if leader_bytes.is_some_and(|bytes| is_much_smaller(*bytes, follower.bytes)) {
+            shrunk.insert(follower.group);
+        }
+    }
+    shrunk
+}
+
+fn followers(host: &GroupHost) -> Vec<Follower> {
+    let Some(view) = host.view.get() else {
+        return Vec::new();
+    };
+    let followers = host.replicas.all().into_iter().filter_map(|replica| {
+        let leader = replica.leader().filter(|_| !replica.leads())?;
+        Some(Follower {
+            group: replica.id(),
+            bytes: replica.usage().bytes,
+            leader,
+            leader_node: view.node_of(replica.id(), leader)?,
+        })
+    });
+    followers.collect()
+}
+
+/// The sizes of the replicas on `node`. There are none if it doesn't respond, and it is asked again soon.
+async fn replica_bytes(peers: &Peers, node: u64) -> Vec<(ReplicaId, u64)> {
+    let response = peers.call(
+        node,
+        Purpose::Read,
+        UsageRequest {},
+        CHECK_INTERVAL,
+        |mut peer, request| async move { peer.usage(request).await },
+    );
+    let replicas = response.await.unwrap_or_default().replicas.into_iter();
+    replicas.map(|(replica, usage)| (replica, usage.bytes)).collect()
+}
+
+fn is_much_smaller(leader_bytes: u64, own_bytes: u64) -> bool {
+    let removed_bytes = own_bytes.saturating_sub(leader_bytes);
+    removed_bytes >= MIN_REMOVED_BYTES.max(own_bytes / BYTES_PER_DIFFERING_BYTE)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    #[test]
+    fn a_leader_has_removed_data_if_it_holds_a_quarter_and_a_mebibyte_less() {
+        assert!(is_much_smaller(75 * MIB, 100 * MIB));
+        assert!(!is_much_smaller(75 * MIB + 1, 100 * MIB));
+        assert!(!is_much_smaller(200 * MIB, 100 * MIB));
+        assert!(is_much_smaller(0, MIB));
+        assert!(!is_much_smaller(0, MIB - 1));
+    }
+}
