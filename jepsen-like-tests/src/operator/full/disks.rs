@@ -266,15 +266,16 @@ pub(super) fn one_has_no_space_to_flush(judge: &mut Judge<'_>, flood: &mut Flood
     judge.check_recovery(&DISK)
 }
 
-/// The flood sends more than the disks have left. Its entries must leave the logs in time, so that the quiet tenant goes on.
+/// The flood stores more than the disks have left. Its entries must leave the logs in time, so that the quiet tenant goes on.
 pub(super) fn logs_grow(judge: &mut Judge<'_>, flood: &mut Flood) -> Result<()> {
     let site = judge.site;
     fill(site, &NODES, RESERVE_BYTES + SMALL_HEADROOM_BYTES)?;
-    let http = site.http(1)?;
-    for _ in 0..2 * SMALL_HEADROOM_BYTES / MIB {
-        flood.send(&http, LARGE_REQUEST_ITEMS)?;
-    }
+    let requests = usize::try_from(2 * SMALL_HEADROOM_BYTES / MIB)?;
     // Without trimming, the logs keep all of these entries for good.
+    let stored = store(site, flood, 1, requests, LARGE_REQUEST_ITEMS);
+    if !judge.expect("pinned_log", stored) {
+        return Ok(());
+    }
     let served = wait::until_every(POLL, "the writes", Duration::from_secs(30), || {
         judge.write_everywhere()
     });
