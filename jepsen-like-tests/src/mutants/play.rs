@@ -368,7 +368,10 @@ async fn crash(stage: &Stage, id: u64, point: &str) -> Result<()> {
 async fn crash_in_flush(stage: &Stage) -> Result<()> {
     stage.testbed.kill(VICTIM)?;
     stage.testbed.disk_fault(VICTIM, DiskFault::Slow { ms: 30 })?;
-    crash(stage, VICTIM, "flush_before_ingest:3").await?;
+    // On a busy machine, a single crash sometimes comes at a moment at which nothing can be lost.
+    for _ in 0..3 {
+        crash(stage, VICTIM, "flush_before_ingest:3").await?;
+    }
     stage.testbed.disk_fault(VICTIM, DiskFault::None)?;
     stage.start(&[VICTIM]).await
 }
