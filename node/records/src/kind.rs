@@ -202,7 +202,7 @@ impl ReplicaState for OpenReplica {
     fn usage(&self) -> Usage {
         let stats = self.0.store.stats();
         Usage {
-            // The head counts too, so that a flush hardly changes the size.
+            // The head counts too, because a move copies it, and so that a flush hardly changes the size.
             bytes: stats.disk_bytes + stats.head_bytes,
             received_bytes: self.0.received_bytes.load(Ordering::Relaxed),
             ..Usage::default()

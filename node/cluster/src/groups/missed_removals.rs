@@ -9,12 +9,11 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_fault::mutant;
-use quorate_proto::internal::UsageRequest;
 use quorate_raft_log::{GroupId, ReplicaId};
 use quorate_runtime::next_tick;
 
 use super::host::GroupHost;
-use crate::peers::{Peers, Purpose};
+use crate::peers::Peers;
 
 /// How often a full node asks, and how long it waits for a response.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -46,12 +45,13 @@ pub async fn fetch_missed_removals(host: GroupHost, peers: Arc<Peers>) {
 async fn shrunk_groups(host: &GroupHost, peers: &Peers) -> BTreeSet<GroupId> {
     let followers = followers(host);
     let nodes: BTreeSet<u64> = followers.iter().map(|follower| follower.leader_node).collect();
-    let responses = join_all(nodes.into_iter().map(|node| replica_bytes(peers, node))).await;
-    let bytes_by_replica: HashMap<ReplicaId, u64> = responses.into_iter().flatten().collect();
+    let responses = join_all(nodes.into_iter().map(|node| peers.usage(node, CHECK_INTERVAL))).await;
+    let reports = responses.into_iter().flatten();
+    let usages: HashMap<ReplicaId, _> = reports.flat_map(|report| report.replicas).collect();
     let mut shrunk = BTreeSet::new();
     for follower in followers {
-        let leader_bytes = bytes_by_replica.get(&follower.leader);
-        if leader_bytes.is_some_and(|bytes| is_much_smaller(*bytes, follower.bytes)) {
+        let leader = usages.get(&follower.leader);
+        if leader.is_some_and(|leader| is_much_smaller(leader.bytes, follower.bytes)) {
             shrunk.insert(follower.group);
         }
     }
@@ -72,19 +72,6 @@ fn followers(host: &GroupHost) -> Vec<Follower> {
         })
     });
     followers.collect()
-}
-
-/// The sizes of the replicas on `node`. There are none if it doesn't respond, and it is asked again soon.
-async fn replica_bytes(peers: &Peers, node: u64) -> Vec<(ReplicaId, u64)> {
-    let response = peers.call(
-        node,
-        Purpose::Read,
-        UsageRequest {},
-        CHECK_INTERVAL,
-        |mut peer, request| async move { peer.usage(request).await },
-    );
-    let replicas = response.await.unwrap_or_default().replicas.into_iter();
-    replicas.map(|(replica, usage)| (replica, usage.bytes)).collect()
 }
 
 fn is_much_smaller(leader_bytes: u64, own_bytes: u64) -> bool {

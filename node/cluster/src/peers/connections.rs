@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_proto::internal::peer_client::PeerClient;
+use quorate_proto::internal::{UsageRequest, UsageResponse};
 use quorate_proto::{ErrorCode, status};
 use quorate_runtime::next_tick;
 use tokio_util::sync::CancellationToken;
@@ -242,6 +243,15 @@ impl Peers {
         };
         self.answered(node);
         Ok(response.into_inner())
+    }
+
+    /// The sizes of the disk and the replicas of `node`, or `None` if it doesn't report them within `timeout`.
+    pub async fn usage(&self, node: u64, timeout: Duration) -> Option<UsageResponse> {
+        let method = |mut peer: PeerClient<Channel>, request| async move { peer.usage(request).await };
+        self.call(node, Purpose::Read, UsageRequest {}, timeout, method)
+            .await
+            .inspect_err(|error| tracing::debug!(node, %error, "a node reports no usage"))
+            .ok()
     }
 
     /// Waits until a request that is sent to `node` now isn't worth waiting for, because that node answers nothing at

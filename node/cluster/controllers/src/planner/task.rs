@@ -12,9 +12,9 @@ use quorate_cluster::groups::Replicas;
 use quorate_cluster::meta::{
     Cluster, Command, GroupInfo, MemberCommand, MetaState, ReplicaInfo, Reply, UNFINISHED,
 };
-use quorate_cluster::{CurrentView, Gate, MetaReplica, Peers, Purpose, View, level};
+use quorate_cluster::{CurrentView, Gate, MetaReplica, Peers, View, level};
 use quorate_proto::ErrorCode;
-use quorate_proto::internal::{ReplicaUsage, UsageRequest, UsageResponse};
+use quorate_proto::internal::{ReplicaUsage, UsageResponse};
 use quorate_raft_log::Role;
 use quorate_ring::planner::Reason;
 use quorate_runtime::{Clock, next_tick};
@@ -340,17 +340,8 @@ impl Planner {
         let peers = &self.context.peers;
         let others = view.nodes.keys().copied().filter(|&node| node != peers.own());
         let calls = others.map(|node| async move {
-            let call = peers.call(
-                node,
-                Purpose::Read,
-                UsageRequest {},
-                SURVEY_TIMEOUT,
-                |mut peer, request| async move { peer.usage(request).await },
-            );
-            let usage = call
-                .await
-                .inspect_err(|error| tracing::debug!(node, %error, "a node reports no usage"));
-            Some((node, usage.ok()?))
+            let usage = peers.usage(node, SURVEY_TIMEOUT).await?;
+            Some((node, usage))
         });
         let calls: Vec<_> = calls.collect();
         let mut reports: BTreeMap<_, _> = join_all(calls).await.into_iter().flatten().collect();
