@@ -324,7 +324,7 @@ impl Client {
         let deadline = started + self.options.timeout;
         let mut tried = Vec::new();
         let mut pauses = 0;
-        let mut last: Option<Box<ClientError>> = None;
+        let mut last: Option<ClientError> = None;
         for attempts in 1..=self.options.max_attempts {
             let pick = self.endpoints.pick(&tried);
             let began = Instant::now();
@@ -359,15 +359,12 @@ impl Client {
                 };
                 pause = pause.min(left);
             }
-            // A node that responds says more, such as that the quorum is lost, than one that can't be reached.
-            if error.code().is_some() || last.as_ref().is_none_or(|last| last.code().is_none()) {
-                last = Some(Box::new(error));
-            }
+            last = Some(ClientError::most_informative(last, error));
             if Instant::now() + pause >= deadline {
                 return Err(ClientError::DeadlineExceeded {
                     timeout: self.options.timeout,
                     attempts,
-                    last,
+                    last: last.map(Box::new),
                 });
             }
             tokio::time::sleep(pause).await;
@@ -376,7 +373,7 @@ impl Client {
         Err(ClientError::DeadlineExceeded {
             timeout,
             attempts,
-            last,
+            last: last.map(Box::new),
         })
     }
 

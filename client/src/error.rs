@@ -100,6 +100,15 @@ impl ClientError {
         format!("gRPC status {code:?}: ")
     }
 
+    /// Which of two errors of one call to report. A node that responds says more, such as that a disk is full, than an
+    /// attempt that gets no response. Otherwise the later error is reported.
+    pub(crate) fn most_informative(earlier: Option<ClientError>, later: ClientError) -> ClientError {
+        match earlier {
+            Some(earlier) if earlier.code().is_some() && later.code().is_none() => earlier,
+            _ => later,
+        }
+    }
+
     /// How long the cluster asks to wait before a retry.
     pub(crate) fn retry_after(&self) -> Option<Duration> {
         match self {

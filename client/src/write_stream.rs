@@ -222,7 +222,7 @@ impl Driver {
         messages.sort_by_key(|message| message.sequence);
         for mut message in messages {
             message.attempts = message.attempts.saturating_add(1);
-            message.last = Some(error.clone());
+            message.last = Some(ClientError::most_informative(message.last.take(), error.clone()));
             let used_up = message.attempts >= self.client.options().max_attempts;
             if message.deadline <= now {
                 message.expire(self.client.options().timeout);

@@ -143,6 +143,17 @@ async fn messages_fail_at_their_deadline_and_free_their_place() {
 }
 
 #[tokio::test]
+async fn a_refusal_is_reported_although_the_deadline_passes_during_a_retry() {
+    let hangs = std::iter::repeat_n(Step::Hang, 100);
+    let fake = Fake::start([Step::Respond(ErrorCode::DiskReserve)].into_iter().chain(hangs));
+    let client = client(&[&fake]).timeout(Duration::from_secs(2));
+    let stream = client.connect().unwrap().write_stream(1);
+    let error = stream.send(sample(0)).await.unwrap().await.unwrap_err();
+    assert!(matches!(error, ClientError::DeadlineExceeded { .. }), "{error:?}");
+    assert_eq!(error.code(), Some(ErrorCode::DiskReserve), "{error:?}");
+}
+
+#[tokio::test]
 async fn closing_waits_for_what_is_in_flight() {
     let fake = Fake::start([]);
     fake.state.lock().unwrap().stream_delay = Duration::from_millis(20);
