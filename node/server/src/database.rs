@@ -8,9 +8,8 @@ use quorate_access::Descriptors;
 use quorate_archive::Archive;
 use quorate_cluster::{Binding, BlockCache, Db, REJOIN, meta};
 use quorate_config::Config;
-use quorate_raft_log::{ENTRIES_CF, JournalDevice, LogDevice as _, STATE_CF};
-use quorate_replica::LogSpace;
-use quorate_storage::{CF_CHUNKS, CF_SERIES, Store, StoreOptions};
+use quorate_raft_log::{JournalDevice, LogDevice as _};
+use quorate_storage::{Store, StoreOptions};
 use rocksdb::{ColumnFamilyDescriptor, Options};
 
 /// Bytes of write-ahead log that RocksDB keeps for column families that are rarely flushed. A start reads all of it.
@@ -58,39 +57,6 @@ pub(crate) async fn open(
     let (opened, stored) = opened.await??;
     binding.database_created(&stored)?;
     Ok(opened)
-}
-
-/// What a node's database keeps of entries and rows that are deleted: in the journal, in RocksDB's write-ahead log, and in
-/// the files of the families that are overwritten in place.
-pub(crate) struct Leftovers {
-    pub(crate) db: Arc<Db>,
-    pub(crate) journal: Arc<JournalDevice>,
-}
-
-impl LogSpace for Leftovers {
-    fn close_segment(&self) {
-        self.journal.close_segment();
-    }
-
-    fn remove_closed_segments(&self) -> std::io::Result<bool> {
-        self.journal.remove_closed_segments()
-    }
-
-    fn release(&self) -> std::io::Result<()> {
-        // A write-ahead log goes only when every family with a row in it is flushed.
-        let others = ["default", ENTRIES_CF, STATE_CF, meta::META_CF];
-        for name in others.into_iter().chain(Store::COLUMN_FAMILIES) {
-            let Some(family) = self.db.cf_handle(name) else {
-                continue;
-            };
-            self.db.flush_cf(&family).map_err(std::io::Error::other)?;
-            // These two are large, and shards compact their own ranges of them.
-            if ![CF_CHUNKS, CF_SERIES].contains(&name) {
-                self.db.compact_range_cf(&family, None::<&[u8]>, None::<&[u8]>);
-            }
-        }
-        Ok(())
-    }
 }
 
 /// The error for a node whose database can't be opened. Only damage is a reason to give data up.

@@ -4,6 +4,7 @@ pub use quorate_cluster::allocator;
 mod bootstrap;
 mod database;
 pub mod grpc;
+mod leftovers;
 pub mod node;
 mod own_logs;
 mod own_metrics;

@@ -21,6 +21,7 @@ use quorate_replica::{RaftLog, Shards};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
+use crate::leftovers::Leftovers;
 use crate::server::{Kind, Tasks, until};
 use crate::{database, grpc, settings, signals};
 
@@ -45,9 +46,12 @@ pub(super) struct Groups {
 
 impl Groups {
     /// What the database keeps of deleted data.
-    pub(super) fn leftovers(&self) -> Arc<database::Leftovers> {
-        let (db, journal) = (self.db.clone(), self.journal.clone());
-        Arc::new(database::Leftovers { db, journal })
+    pub(super) fn leftovers(&self) -> Arc<Leftovers> {
+        Arc::new(Leftovers {
+            db: self.db.clone(),
+            journal: self.journal.clone(),
+            resources: self.gate.room().clone(),
+        })
     }
 
     pub(super) fn documents(&self) -> DocumentStore {

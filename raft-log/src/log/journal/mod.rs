@@ -130,8 +130,9 @@ impl JournalDevice {
     }
 
     /// Removes the segments that [`Self::close_segment`] has closed, however many of their entries must move to the database for
-    /// it, and deletes there what is purged. It returns false if a later segment is not synced yet.
-    pub fn remove_closed_segments(&self) -> io::Result<bool> {
+    /// it, and deletes there what is purged. It returns false if a later segment is not synced yet, or if `may_move` refuses
+    /// the bytes that a segment's entries would take in the database.
+    pub fn remove_closed_segments(&self, may_move: &dyn Fn(u64) -> bool) -> io::Result<bool> {
         let last = self.close_up_to.load(SeqCst);
         if self.end.lock().segment <= last {
             return Ok(false);
@@ -139,12 +140,12 @@ impl JournalDevice {
         let mut closed = Vec::from_iter(self.index.lock().sizes.range(..last).map(|(number, _)| *number));
         // Also if that one is gone: its entries may have moved before they were purged.
         closed.push(last);
-        // Each step covers the segments of those before it, so the last one says whether all are gone.
-        let mut is_done = true;
         for segment in closed {
-            is_done = self.remove_up_to(segment)?;
+            if !self.remove_up_to(segment, may_move)? {
+                return Ok(false);
+            }
         }
-        Ok(is_done)
+        Ok(true)
     }
 
     /// Bytes in the journal, purged ones included.
@@ -214,8 +215,8 @@ impl JournalDevice {
     }
 
     /// Moves what is left in the segments up to this one to the database, and removes them. It returns false, and does
-    /// nothing, while the journal is not synced.
-    fn remove_up_to(&self, mut segment: u32) -> io::Result<bool> {
+    /// nothing, while the journal is not synced or `may_move` refuses the size of what is left.
+    fn remove_up_to(&self, mut segment: u32, may_move: &dyn Fn(u64) -> bool) -> io::Result<bool> {
         let alone = self.removal.write();
         let mut logs: Vec<(LogKey, Marks, Vec<Location>)> = Vec::new();
         {
@@ -235,14 +236,20 @@ impl JournalDevice {
             }
         }
         let mut ops = vec![set_number(FIRST, segment + 1)];
+        let mut moved_bytes = 0;
         for (log, marks, places) in &mut logs {
             ops.extend(catch_up(*log, *marks, &self.stored(*log, *marks)?));
             let left = self
                 .segments
                 .entries(*log, marks.from.unwrap_or(0), std::mem::take(places));
             if !mutant!("segment_removed_with_entries") {
-                ops.push(DeviceOp::Append(*log, left.collect::<io::Result<_>>()?));
+                let entries: Vec<Record> = left.collect::<io::Result<_>>()?;
+                moved_bytes += entries.iter().map(Record::cost).sum::<usize>();
+                ops.push(DeviceOp::Append(*log, entries));
             }
+        }
+        if !may_move(moved_bytes as u64) {
+            return Ok(false);
         }
         self.database.write(&ops, true)?;
         {
@@ -359,7 +366,7 @@ impl LogDevice for JournalDevice {
         // One by one: what moves is in memory meanwhile.
         spent
             .into_iter()
-            .try_for_each(|segment| self.remove_up_to(segment).map(drop))?;
+            .try_for_each(|segment| self.remove_up_to(segment, &|_| true).map(drop))?;
         {
             // Merges of the store rely on their rows too, and the journal doesn't hear of them.
             let end = &mut *self.end.lock();

@@ -105,13 +105,13 @@ fn removing_closed_segments_also_deletes_what_was_purged_after_it_had_moved() {
     device.begin();
     device.write(&[append(0)], true).unwrap();
     device.close_segment();
-    assert!(!device.remove_closed_segments().unwrap());
+    assert!(!device.remove_closed_segments(&|_| true).unwrap());
     device.write(&[append(1)], true).unwrap();
-    assert!(device.remove_closed_segments().unwrap());
+    assert!(device.remove_closed_segments(&|_| true).unwrap());
     assert_eq!(device.database.recover(LOG).unwrap().first, Some(0));
     let purge = DeviceOp::Purge(LOG, 0..1, LogPosition::new(1, 0));
     device.write(&[purge], true).unwrap();
-    assert!(device.remove_closed_segments().unwrap());
+    assert!(device.remove_closed_segments(&|_| true).unwrap());
     assert_eq!(device.database.recover(LOG).unwrap().first, None);
     drop(device);
     let (device, _) = open(dir.path(), 1 << 20).unwrap();
@@ -198,7 +198,7 @@ proptest! {
                 11 => device.reclaim().unwrap(),
                 12 | 13 => {
                     let closed = device.index.lock().sizes.keys().rev().nth(count as usize + 1).copied();
-                    closed.into_iter().for_each(|segment| _ = device.remove_up_to(segment).unwrap());
+                    closed.into_iter().for_each(|segment| _ = device.remove_up_to(segment, &|_| true).unwrap());
                 }
                 _ => {
                     drop((device, db));

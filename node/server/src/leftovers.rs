@@ -1,0 +1,170 @@
+//! Removes what a node's database keeps of entries and rows that are deleted: in the journal, in RocksDB's write-ahead log,
+//! and in the files of the families that are overwritten in place.
+//!
+//! Each step writes before it frees, and a write that fails ends the process. So each step claims its disk space first.
+
+use std::io;
+use std::sync::Arc;
+
+use quorate_cluster::{Db, meta};
+use quorate_raft_log::{ENTRIES_CF, JournalDevice, STATE_CF};
+use quorate_replica::{DiskClaim, LogSpace, Resources};
+use quorate_storage::{CF_CHUNKS, CF_SERIES, Store};
+use rocksdb::properties::{CUR_SIZE_ALL_MEM_TABLES, PropName, TOTAL_SST_FILES_SIZE};
+
+/// The files of a node that may have leftovers.
+pub(crate) struct Leftovers {
+    pub(crate) db: Arc<Db>,
+    pub(crate) journal: Arc<JournalDevice>,
+    pub(crate) resources: Arc<dyn Resources>,
+}
+
+impl Leftovers {
+    /// A size that RocksDB reports of a column family.
+    fn family_bytes(&self, name: &str, size: &PropName) -> io::Result<u64> {
+        let Some(family) = self.db.cf_handle(name) else {
+            return Ok(0);
+        };
+        let bytes = self.db.property_int_value_cf(&family, size);
+        Ok(bytes.map_err(io::Error::other)?.unwrap_or(0))
+    }
+
+    fn claim(&self, name: &str, size: &PropName) -> io::Result<DiskClaim> {
+        let bytes = self.family_bytes(name, size)?;
+        self.resources.claim_disk(bytes).map_err(io::Error::other)
+    }
+
+    /// Claims the space to write entries to the database, and then to flush and compact them with those that it has.
+    fn claim_move(&self, moved_bytes: u64) -> io::Result<DiskClaim> {
+        let unflushed_bytes = self.family_bytes(ENTRIES_CF, CUR_SIZE_ALL_MEM_TABLES)?;
+        let flushed_bytes = self.family_bytes(ENTRIES_CF, TOTAL_SST_FILES_SIZE)?;
+        let bytes = 2 * moved_bytes + unflushed_bytes + flushed_bytes;
+        self.resources.claim_disk(bytes).map_err(io::Error::other)
+    }
+}
+
+impl LogSpace for Leftovers {
+    fn close_segment(&self) {
+        self.journal.close_segment();
+    }
+
+    fn remove_closed_segments(&self) -> io::Result<bool> {
+        // A refused claim is logged, and the entries stay in the journal until there is space or they are purged.
+        let may_move = |bytes: u64| bytes == 0 || self.claim_move(bytes).is_ok();
+        self.journal.remove_closed_segments(&may_move)
+    }
+
+    fn release(&self) -> io::Result<()> {
+        // A write-ahead log goes only when every family with a row in it is flushed.
+        let others = ["default", ENTRIES_CF, STATE_CF, meta::META_CF];
+        for name in others.into_iter().chain(Store::COLUMN_FAMILIES) {
+            let Some(family) = self.db.cf_handle(name) else {
+                continue;
+            };
+            let flush_claim = self.claim(name, CUR_SIZE_ALL_MEM_TABLES)?;
+            self.db.flush_cf(&family).map_err(io::Error::other)?;
+            drop(flush_claim);
+            // These two are large, and shards compact their own ranges of them.
+            if ![CF_CHUNKS, CF_SERIES].contains(&name) {
+                let _compaction_claim = self.claim(name, TOTAL_SST_FILES_SIZE)?;
+                self.db.compact_range_cf(&family, None::<&[u8]>, None::<&[u8]>);
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicU64, Ordering};
+
+    use quorate_raft_log::{DeviceOp, EntryKind, LogDevice as _, LogKey, LogPosition, Record};
+    use quorate_replica::NoSpaceToFlush;
+
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+    const LOG: LogKey = LogKey { group: 1, replica: 2 };
+
+    struct FreeBytes(AtomicU64);
+
+    impl Resources for FreeBytes {
+        fn claim_disk(&self, needed_bytes: u64) -> Result<DiskClaim, NoSpaceToFlush> {
+            let free_bytes = self.0.load(Ordering::Relaxed);
+            if needed_bytes > free_bytes {
+                return Err(NoSpaceToFlush {
+                    needed_bytes,
+                    free_bytes,
+                });
+            }
+            Ok(DiskClaim::new(Arc::default(), needed_bytes))
+        }
+
+        fn is_memory_tight(&self) -> bool {
+            false
+        }
+
+        fn max_log_bytes(&self) -> u64 {
+            u64::MAX
+        }
+
+        fn compaction_floor_bytes(&self) -> u64 {
+            0
+        }
+
+        fn has_less_disk_than(&self, bytes: u64) -> bool {
+            self.0.load(Ordering::Relaxed) < bytes
+        }
+    }
+
+    /// The entry takes little in the journal, which compresses it, and a mebibyte in the database.
+    fn append(journal: &JournalDevice, index: u64) {
+        let entry = Record {
+            position: LogPosition::new(1, index),
+            kind: EntryKind::Command,
+            payload: vec![b'x'; MIB as usize].into(),
+        };
+        journal
+            .write(&[DeviceOp::Append(LOG, vec![entry])], true)
+            .unwrap();
+    }
+
+    #[test]
+    fn an_erasure_waits_until_the_disk_has_space_for_each_step() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut options = rocksdb::Options::default();
+        options.create_if_missing(true);
+        options.create_missing_column_families(true);
+        let families = quorate_raft_log::column_families();
+        let db =
+            Arc::new(quorate_raft_log::open_database(options, &dir.path().join("db"), families).unwrap());
+        let journal = Arc::new(JournalDevice::open(db.clone(), 16 * MIB).unwrap());
+        let free = Arc::new(FreeBytes(AtomicU64::new(15 * MIB)));
+        let leftovers = Leftovers {
+            db,
+            journal: journal.clone(),
+            resources: free.clone(),
+        };
+        let entries_bytes = |size| leftovers.family_bytes(ENTRIES_CF, size).unwrap();
+        journal.begin();
+        for index in 0..8 {
+            append(&journal, index);
+        }
+        leftovers.close_segment();
+        append(&journal, 8);
+
+        assert!(!leftovers.remove_closed_segments().unwrap());
+        assert!(entries_bytes(CUR_SIZE_ALL_MEM_TABLES) < 2 * MIB);
+        free.0.store(20 * MIB, Ordering::Relaxed);
+        assert!(leftovers.remove_closed_segments().unwrap());
+
+        free.0.store(7 * MIB, Ordering::Relaxed);
+        let refusal = leftovers.release().unwrap_err().to_string();
+        assert!(refusal.contains("7 MiB are free"), "{refusal}");
+        assert_eq!(entries_bytes(TOTAL_SST_FILES_SIZE), 0);
+        free.0.store(20 * MIB, Ordering::Relaxed);
+        leftovers.release().unwrap();
+        assert!(entries_bytes(TOTAL_SST_FILES_SIZE) >= 8 * MIB);
+        assert_eq!(journal.read(LOG, 0..9, usize::MAX).unwrap().len(), 9);
+    }
+}
