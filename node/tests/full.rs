@@ -1,7 +1,12 @@
 //! Full disks, and tenants that store the most of everything. The mix `full` of the fault tests has real small disks.
 
+use std::collections::BTreeSet;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
 use std::process::Command;
 
+use quorate_proto::v1::SearchAlertsRequest;
+use quorate_proto::v1::alerts_client::AlertsClient;
 use quorate_test_support::runbook;
 use serde_json::{Value, json};
 
@@ -14,6 +19,7 @@ use crate::support::{
 
 const MIB: usize = 1 << 20;
 const YAML: (&str, &str) = ("content-type", "application/yaml");
+const ALERTS_PATH: &str = "/alertmanager/api/v2/alerts";
 const FAR_FUTURE: &str = "2200-01-01T00:00:00Z";
 
 #[test]
@@ -213,6 +219,123 @@ fn held_bytes(cluster: &Cluster, pool: &str, tenant: &str) -> f64 {
     )
 }
 
+/// A figure of the node's `/proc/PID/status`.
+fn memory_mib(cluster: &Cluster, key: &str) -> usize {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", cluster.nodes()[0].pid)).unwrap();
+    let figure = status.lines().find_map(|line| line.strip_prefix(key)).unwrap();
+    figure.trim().trim_end_matches(" kB").parse::<usize>().unwrap() / 1024
+}
+
+/// The budget doesn't count the pages of the binary, which are many in a build for tests.
+#[track_caller]
+fn assert_peak_within(cluster: &Cluster, budget_mib: usize) {
+    let peak_mib = memory_mib(cluster, "VmHWM:") - memory_mib(cluster, "RssFile:");
+    assert!(peak_mib < budget_mib, "{peak_mib} MiB");
+}
+
+/// Sends all requests before it reads any response. Returns the connections, each with its status.
+fn send_at_once(tenant: &Tenant<'_>, requests: &[String]) -> Vec<(u16, TcpStream)> {
+    let send = |request: &String| {
+        let mut stream = TcpStream::connect(tenant.address).unwrap();
+        let headers = format!("host: {}\r\nx-scope-orgid: {}", tenant.address, tenant.name);
+        write!(stream, "{request} HTTP/1.1\r\n{headers}\r\n\r\n").unwrap();
+        stream
+    };
+    let with_status = |mut stream: TcpStream| {
+        let mut start = [0; "HTTP/1.1 200".len()];
+        stream.read_exact(&mut start).unwrap();
+        (String::from_utf8_lossy(&start[9..]).parse().unwrap(), stream)
+    };
+    let streams = Vec::from_iter(requests.iter().map(send));
+    streams.into_iter().map(with_status).collect()
+}
+
+/// Posts alerts whose list has about 6 MB.
+fn post_many_alerts(tenant: &Tenant<'_>) {
+    for batch in 0..16 {
+        let alert = |index: usize| {
+            let labels = json!({"alertname": "Posted", "id": format!("{batch}-{index}")});
+            json!({"labels": labels, "annotations": {"text": random_text(300)}, "endsAt": FAR_FUTURE})
+        };
+        let alerts = Value::from_iter((0..500).map(alert));
+        let (status, text) = tenant.post(ALERTS_PATH, JSON, alerts.to_string());
+        assert_eq!(status, 200, "{text}");
+    }
+}
+
+#[test]
+fn grpc_streams_of_alerts_that_nobody_reads_are_bounded() {
+    let cluster = start("256MiB");
+    post_many_alerts(&tenant(&cluster, "default"));
+    let open_streams = async {
+        let address = format!("http://{}", cluster.grpc(0));
+        let mut client = AlertsClient::connect(address).await.unwrap();
+        let mut unread = Vec::new();
+        for _ in 0..32 {
+            match client.search_alerts(SearchAlertsRequest::default()).await {
+                Ok(stream) => unread.push(stream),
+                Err(refusal) => return (unread.len(), refusal),
+            }
+        }
+        panic!("no stream was refused");
+    };
+    let (streams, refusal) = tokio::runtime::Runtime::new().unwrap().block_on(open_streams);
+    assert!(streams > 1);
+    assert_contains!(refusal.message(), "memory.budget_bytes");
+}
+
+#[test]
+fn many_large_lists_that_nobody_reads_stay_within_the_budget() {
+    let cluster = start("256MiB");
+    let greedy = tenant(&cluster, "team-a");
+    post_many_alerts(&greedy);
+    let unread = send_at_once(&greedy, &vec![format!("GET {ALERTS_PATH}"); 64]);
+    let statuses = BTreeSet::from_iter(unread.iter().map(|(status, _)| *status));
+    assert_eq!(statuses, [200, 503].into());
+    let list = || get_with(greedy.address, ALERTS_PATH, ("x-scope-orgid", &greedy.name));
+    assert_contains!(list().1, "memory.budget_bytes");
+    assert_served(&tenant(&cluster, "team-b"));
+    drop(unread);
+    wait_until("room for a list", || list().0 == 200);
+    assert_peak_within(&cluster, 256);
+}
+
+#[test]
+fn the_lists_of_one_tenant_stop_no_writes_of_another() {
+    let cluster = start("256MiB");
+    let greedy = tenant(&cluster, "team-a");
+    post_many_alerts(&greedy);
+    let lists = vec![format!("GET {ALERTS_PATH}/groups"); 8];
+    let quiet = tenant(&cluster, "team-b");
+    std::thread::scope(|scope| {
+        let lister = scope.spawn(|| (0..10).for_each(|_| drop(send_at_once(&greedy, &lists))));
+        while !lister.is_finished() {
+            let plain = ("content-type", "text/plain");
+            let (status, text) = quiet.post("/api/v1/import/prometheus", plain, "up 1\n".to_owned());
+            assert_ne!(status, 503, "{text}");
+        }
+    });
+}
+
+#[test]
+fn many_deletions_of_rules_at_once_stay_within_the_budget() {
+    let cluster = start("256MiB");
+    let greedy = tenant(&cluster, "team-a");
+    let paths = Vec::from_iter((0..50).map(|number| format!("/config/v1/rules/n{number}")));
+    let rule = json!({"alert": "A", "expr": "absent_metric > 0", "annotations": {"text": random_text(200)}});
+    let group = json!({"name": "g", "interval": "1h", "rules": vec![rule; 100]});
+    for path in &paths {
+        let (status, text) = greedy.post(path, YAML, group.to_string());
+        assert_eq!(status, 202, "{text}");
+    }
+    let deletions = Vec::from_iter(paths.iter().map(|path| format!("DELETE {path}")));
+    for (status, _) in send_at_once(&greedy, &deletions) {
+        assert_eq!(status, 202);
+    }
+    assert_eq!(greedy.get("/config/v1/rules"), "{}\n");
+    assert_peak_within(&cluster, 256);
+}
+
 #[test]
 fn a_tenant_that_stores_the_most_is_named_and_the_runbook_frees_its_memory() {
     let cluster = start("256MiB");
@@ -263,12 +386,7 @@ fn twenty_tenants_that_store_the_most_of_everything_stay_within_the_budget() {
     let before = evaluations();
     wait_until("an evaluation of all rules", || evaluations() > before + 10_000.0);
     assert_served(&tenant(&cluster, "quiet"));
-    let status = std::fs::read_to_string(format!("/proc/{}/status", cluster.nodes()[0].pid)).unwrap();
-    let peak = status
-        .lines()
-        .find_map(|line| line.strip_prefix("VmHWM:"))
-        .unwrap();
-    let peak_mib = peak.trim().trim_end_matches(" kB").parse::<usize>().unwrap() / 1024;
+    let peak_mib = memory_mib(&cluster, "VmHWM:");
     say(format_args!(
         "20 tenants took a node with a budget of 512 MiB to {peak_mib} MiB"
     ));

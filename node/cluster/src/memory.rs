@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use quorate_runtime::next_tick;
 use tokio_util::sync::CancellationToken;
 
@@ -39,6 +40,10 @@ const LARGE_QUERY_BYTES: u64 = 4 << 20;
 const WORTH_A_TRIM_BYTES: u64 = 32 << 20;
 /// Queries take up to this many times what they account for, with hash tables and spare capacity.
 const QUERY_OVERHEAD: u64 = 2;
+/// Lists of rules and alerts count as queries up to this part of the budget, which is what queries may add to it.
+const BUDGET_PER_LIST_BYTE: u64 = 2;
+/// For how long a list counts. By then it is serialised, and its memory is returned to the kernel.
+const LIST_LIFETIME: Duration = Duration::from_secs(2 * TRIM_PAUSE.as_secs());
 /// The free memory at the end of a thread's heap may be this part of the budget, within [`KEPT_BYTES`].
 const BUDGET_PER_KEPT_BYTE: u64 = 256;
 /// With less, the buffers of ordinary writes and queries would be mapped anew each time.
@@ -60,6 +65,24 @@ pub struct MemoryBudget {
     /// What large queries have freed since then.
     queries_freed: AtomicU64,
     query_cache: AtomicU64,
+    lists: Mutex<RecentLists>,
+}
+
+/// The most memory that lists of rules and alerts have taken lately.
+#[derive(Debug, Clone, Copy)]
+struct RecentLists {
+    bytes: u64,
+    since: Instant,
+}
+
+impl RecentLists {
+    fn bytes_at(self, now: Instant) -> u64 {
+        if now < self.since + LIST_LIFETIME {
+            self.bytes
+        } else {
+            0
+        }
+    }
 }
 
 impl MemoryBudget {
@@ -78,6 +101,10 @@ impl MemoryBudget {
             queries_peak: AtomicU64::new(0),
             queries_freed: AtomicU64::new(0),
             query_cache: AtomicU64::new(0),
+            lists: Mutex::new(RecentLists {
+                bytes: 0,
+                since: Instant::now(),
+            }),
         })
     }
 
@@ -105,6 +132,20 @@ impl MemoryBudget {
         self.query_cache.store(bytes, Ordering::Relaxed);
     }
 
+    /// Records that lists of rules or alerts take up to `bytes` for a moment. Like queries, they aren't held against writes.
+    pub fn note_lists(&self, bytes: u64) {
+        let bytes = bytes.min(self.budget / BUDGET_PER_LIST_BYTE);
+        let now = Instant::now();
+        let mut lists = self.lists.lock();
+        // The lists of one tenant vary a little in size, and have to renew the record all the same.
+        if bytes >= lists.bytes_at(now) / 4 * 3 {
+            *lists = RecentLists { bytes, since: now };
+        }
+        if bytes >= LARGE_QUERY_BYTES {
+            self.queries_freed.fetch_add(bytes, Ordering::Relaxed);
+        }
+    }
+
     /// Resident memory without what queries may have taken of it.
     fn resident_without_queries(&self) -> u64 {
         let queries = self
@@ -112,7 +153,10 @@ impl MemoryBudget {
             .load(Ordering::SeqCst)
             .saturating_mul(QUERY_OVERHEAD);
         let cache = self.query_cache.load(Ordering::Relaxed);
-        self.resident().saturating_sub(queries).saturating_sub(cache)
+        let lists = self.lists.lock().bytes_at(Instant::now());
+        self.resident()
+            .saturating_sub(queries.max(lists))
+            .saturating_sub(cache)
     }
 
     /// Whether freed memory should be returned to the kernel, `since` the last time, which left `left` bytes resident.
@@ -282,6 +326,19 @@ mod tests {
         assert!(!memory.wants_trim(500 << 20, TRIM_PAUSE, 500 << 20));
         memory.note(1_300 << 20);
         assert!(memory.sheds());
+    }
+
+    #[test]
+    fn lists_are_not_held_against_writes_for_a_while_and_up_to_half_of_the_budget() {
+        let memory = MemoryBudget::new(1_000 << 20);
+        memory.note_lists(900 << 20);
+        memory.note_lists(1 << 20);
+        memory.trim();
+        memory.note(1_500 << 20);
+        assert!(!memory.sheds());
+        memory.note(1_501 << 20);
+        assert!(memory.sheds());
+        assert_eq!(memory.lists.lock().bytes_at(Instant::now() + LIST_LIFETIME), 0);
     }
 
     #[test]

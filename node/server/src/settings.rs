@@ -62,7 +62,7 @@ pub(crate) fn nodes(config: &Config) -> Vec<NodeInfo> {
 }
 
 /// Rules, alerts and notifications.
-pub(crate) fn ruler_options(config: &Config, http_scheme: &str, memory_budget_bytes: u64) -> RulerOptions {
+pub(crate) fn ruler_options(config: &Config, http_scheme: &str, memory: Arc<MemoryBudget>) -> RulerOptions {
     let alerting = &config.alerting;
     let external_url = match alerting.external_url.as_str() {
         "" => format!("{http_scheme}://{}", config.advertised_http()),
@@ -73,7 +73,7 @@ pub(crate) fn ruler_options(config: &Config, http_scheme: &str, memory_budget_by
         evaluation_interval_ms: signed_millis(alerting.evaluation_interval),
         query_offset_ms: signed_millis(alerting.query_offset),
         logql_query_offset_ms: signed_millis(alerting.logql_query_offset),
-        memory_budget_bytes: memory_budget_bytes.try_into().unwrap_or(usize::MAX),
+        memory,
         max_rules: alerting.max_rules as usize,
         max_alerts: alerting.max_alerts as usize,
         max_alerts_bytes: alerting.max_alerts_bytes.0.try_into().unwrap_or(usize::MAX),

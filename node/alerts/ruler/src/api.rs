@@ -305,7 +305,13 @@ impl Ruler {
         if let Some(RulerRequest::Test { .. }) = message.as_read() {
             timeout += reads::TEST_TIMEOUT;
         }
-        self.call_within(&message, timeout).await
+        let response = self.call_within(&message, timeout).await?;
+        let is_remote_read = message.as_read().is_some() && self.replica.lock().is_none();
+        if is_remote_read {
+            let bytes = off_worker(true, || postcard::experimental::serialized_size(&response));
+            reads::note_list(self, bytes.unwrap_or(0));
+        }
+        Ok(response)
     }
 
     async fn call_within(&self, message: &Message, timeout: Duration) -> Result<RulerResponse, ApiError> {

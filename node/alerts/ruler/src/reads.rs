@@ -12,6 +12,7 @@ use quorate_ruler_api::on_call::{LinkHash, OnCallState};
 use quorate_ruler_api::{DispatchedAlert, LoadedGroup, LoadedRule, RulerRequest, RulerResponse, Tested};
 use quorate_runtime::off_worker;
 use quorate_series::Labels;
+use tokio::time::Instant;
 
 use crate::rows::{self, Kind};
 use crate::tenant::{Tenant, listed};
@@ -19,8 +20,24 @@ use crate::{Ruler, send};
 
 /// How long a receiver may take to answer a test.
 pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
-/// A read of more bytes than this needs a permit, since its response takes several times as many in memory.
-const LARGE_BYTES: usize = 4 << 20;
+/// A read of more bytes than this needs a permit. Its response takes about seven times as many in memory, and nothing else
+/// bounds how many reads run at once.
+const LARGE_BYTES: usize = 64 << 10;
+/// How long a large read waits for its permit.
+const MAX_PERMIT_WAIT: Duration = Duration::from_secs(10);
+/// The memory that a tenant's lists take for each byte that one of them reads: seven times, for about six lists that are
+/// being built or serialised at once.
+const LIST_MEMORY_PER_READ_BYTE: u64 = 42;
+
+/// Tells the node's memory budget of a list that is made of `read_bytes`, so that it doesn't refuse writes for it.
+pub(crate) fn note_list(ruler: &Ruler, read_bytes: usize) {
+    if read_bytes > LARGE_BYTES {
+        ruler
+            .options
+            .memory
+            .note_lists(read_bytes as u64 * LIST_MEMORY_PER_READ_BYTE);
+    }
+}
 
 /// Handles a request from what this replica has.
 pub(crate) async fn look(
@@ -56,12 +73,15 @@ pub(crate) async fn look(
         _ => &[Kind::Source],
     };
     let mut rows = rows::of_kinds(table, tenant_name, kinds);
-    let mut _permit = None;
-    if rows.iter().map(|(_, value)| value.len()).sum::<usize>() > LARGE_BYTES {
+    let mut permit = None;
+    let read_bytes: usize = rows.iter().map(|(key, value)| key.len() + value.len()).sum();
+    if read_bytes > LARGE_BYTES {
         drop(rows);
-        _permit = Some(ruler.large_responses.acquire(tenant_name, None).await?);
+        let deadline = Instant::now() + MAX_PERMIT_WAIT;
+        permit = Some(ruler.large_responses.acquire(tenant_name, Some(deadline)).await?);
         rows = rows::of_kinds(table, tenant_name, kinds);
     }
+    note_list(ruler, read_bytes);
     // Silences are compiled only if they are matched.
     let now_ms = if *request == RulerRequest::Alerts {
         ruler.clock.now_ms()
@@ -74,6 +94,8 @@ pub(crate) async fn look(
     tenant.notifications.limits = ruler.notification_limits(tenant_name);
     let url = ruler.url_of(tenant_name);
     if let RulerRequest::Test { receiver } = request {
+        // A slow receiver must not hold up other reads.
+        drop(permit);
         return Ok(RulerResponse::Tested(test(ruler, &tenant, &url, receiver).await?));
     }
     off_worker(is_long, || respond(ruler, tenant, &url, request))

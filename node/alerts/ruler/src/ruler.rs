@@ -10,6 +10,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_alerting::notify::{Context, Limits, Load, NotifyConfig};
 use quorate_alerting::rules::{Language, RuleGroup};
 use quorate_cluster::groups::{GroupClient, Replicas};
+use quorate_cluster::memory::MemoryBudget;
 use quorate_cluster::{CurrentView, Peers};
 use quorate_proto::DEFAULT_TENANT;
 use quorate_ruler_api::{AlertDiagnoser, ExternalAlerting, RulerRequest};
@@ -49,7 +50,7 @@ pub struct RulerOptions {
     /// The query offset of LogQL groups that set none, in milliseconds.
     pub logql_query_offset_ms: i64,
     /// The memory budget of the node, of which the state of all tenants may take a part.
-    pub memory_budget_bytes: usize,
+    pub memory: Arc<MemoryBudget>,
     /// Most rules of a tenant.
     pub max_rules: usize,
     /// Most alerts of one rule, and most alerts of a tenant that come from elsewhere.
@@ -113,8 +114,9 @@ impl Ruler {
         options: RulerOptions,
     ) -> Ruler {
         let (calls, inbox) = mpsc::channel(MAX_CALLS);
+        let budget_bytes = options.memory.bytes().try_into().unwrap_or(usize::MAX);
         Ruler {
-            pools: Arc::new(Pools::new(options.memory_budget_bytes)),
+            pools: Arc::new(Pools::new(budget_bytes)),
             slots: Slots::new(options.max_concurrent, options.max_concurrent_logql),
             notifier: Arc::new(quorate_notifier::NetworkNotifier::new(options.folder.clone())),
             client: GroupClient::new(RULES_TABLE.group, &replicas, peers, view.clone()),

@@ -20,6 +20,7 @@ pub mod parsing;
 mod pushgateway;
 mod query;
 mod readiness;
+mod response_budget;
 mod rule_queries;
 mod scraping;
 pub mod settings;
@@ -55,6 +56,7 @@ pub use query::{
     SAMPLES_PER_PART, ShardRead,
 };
 pub use readiness::Readiness;
+pub use response_budget::{ResponseBudget, ResponseCharge};
 pub use rule_queries::{ParsedQuery, RuleQueries, RuleQuery, RuleQueryResult};
 pub use scraping::{AlertmanagerList, NoScraping, ScrapeApi};
 pub use shortage::{Shortage, is_disk_low};

@@ -21,7 +21,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
-use quorate_api::{BytesInFlight, WriteObserver, WriteReport, limit_behind};
+use quorate_api::{BytesInFlight, ResponseBudget, WriteObserver, WriteReport, limit_behind};
 
 pub use source::{
     CoreMetrics, GroupMetrics, HistogramMetrics, LinkMetrics, MetricSource, Reasons, TenantMetrics,
@@ -80,7 +80,7 @@ pub struct Metrics {
     inflight: BytesInFlight,
     span_inflight: BytesInFlight,
     read_inflight: BytesInFlight,
-    memory_budget_bytes: u64,
+    responses: ResponseBudget,
     queues: queues::Queues,
 }
 
@@ -107,7 +107,7 @@ impl Metrics {
                 },
             ),
             read_inflight: BytesInFlight::with_reserve(config.read.max_bytes_in_flight.0),
-            memory_budget_bytes: config.memory.budget_bytes.0,
+            responses: ResponseBudget::new(config.memory.budget_bytes.0),
             queues: queues::Queues::default(),
             registry: RwLock::default(),
         };
@@ -193,9 +193,9 @@ impl Metrics {
         &self.read_inflight
     }
 
-    /// The memory budget in force, or 0 if the configuration leaves it to the machine.
-    pub fn memory_budget_bytes(&self) -> u64 {
-        self.memory_budget_bytes
+    /// The budget of the responses that are being sent, which all frontends share.
+    pub fn responses(&self) -> &ResponseBudget {
+        &self.responses
     }
 
     /// Counts values that a protocol allows but that can't be samples, such as strings.

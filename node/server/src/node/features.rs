@@ -173,7 +173,7 @@ fn start_ruler(
         groups.peers.clone(),
         groups.view.clone(),
         context.clock.clone(),
-        settings::ruler_options(&context.config, http_scheme, groups.memory.bytes()),
+        settings::ruler_options(&context.config, http_scheme, groups.memory.clone()),
     ));
     context.metrics.register(|registry| {
         ruler.metrics().register(registry);

@@ -356,8 +356,9 @@ impl Worker {
             } else {
                 ErrorCode::Overloaded
             };
-            let what =
-                format!("there would be more than {limit} {unit}; only those that were known are updated");
+            let what = format!(
+                "there would be more than {limit} {unit}; only those that were known are updated. Wait until alerts resolve, or raise that limit"
+            );
             ApiError::new(code, what)
         };
         if !new.is_empty() && notifications.ending_alerts() + new.len() > options.max_alerts {

@@ -2,6 +2,7 @@
 
 mod acknowledge;
 mod diagnose;
+mod list_stream;
 mod restore;
 mod rules;
 mod search;
@@ -43,8 +44,6 @@ const STOPPAGE_HEADER: &str = "quorate-alerting-stoppage";
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The largest request has rule files, and the names of their namespaces.
 pub(super) const MAX_REQUEST_BYTES: usize = MAX_RULE_BYTES + (1 << 20);
-/// A message of a stream is sent once it has this many bytes. Most clients take 4 MiB.
-const BATCH_BYTES: usize = 1 << 20;
 /// The maximum number of a file's diagnostics that an error names.
 const MAX_DIAGNOSTICS: usize = 20;
 /// An error travels in a header, of which clients take 8 KiB, and a byte may take three there.
@@ -72,6 +71,19 @@ impl AlertsService {
         let what = format!("{what} of tenant {}", grant.tenant);
         self.0.apis()?.access.record(grant, what).await?;
         self.ask(request, change).await
+    }
+
+    /// Streams a list, which is charged to the tenant until the client has taken it or has stalled.
+    fn stream_list<T, I: prost::Message + 'static, M: Send + 'static>(
+        &self,
+        request: &Request<T>,
+        items: Vec<I>,
+        message: fn(Vec<I>) -> M,
+    ) -> Result<Stream<M>, ApiError> {
+        let bytes = items.iter().map(prost::Message::encoded_len).sum();
+        let budget = self.0.metrics.responses();
+        let charge = budget.charge_if_large(&grant(request)?.tenant, bytes)?;
+        Ok(list_stream::send(items, message, charge))
     }
 
     async fn alerts<T>(&self, request: &Request<T>) -> Result<Vec<DispatchedAlert>, ApiError> {
@@ -212,24 +224,6 @@ fn show_matchers(silence: &Silence) -> Vec<String> {
     matchers.map(|matcher| show_matcher(&matcher)).collect()
 }
 
-/// Sends items in messages of about [`BATCH_BYTES`].
-fn batches<T: prost::Message + 'static, M: Send + 'static>(
-    mut items: impl Iterator<Item = T> + Send + 'static,
-    message: fn(Vec<T>) -> M,
-) -> Stream<M> {
-    let messages = std::iter::from_fn(move || {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
-        while bytes < BATCH_BYTES
-            && let Some(item) = items.next()
-        {
-            bytes += item.encoded_len();
-            batch.push(item);
-        }
-        (!batch.is_empty()).then(|| Ok(message(batch)))
-    });
-    stream::iter(messages).boxed()
-}
-
 fn unexpected() -> ApiError {
     ApiError::new(ErrorCode::Internal, "an unexpected answer about alerts")
 }
@@ -266,10 +260,9 @@ impl Alerts for AlertsService {
     ) -> Result<Response<Self::SearchRulesStream>, Status> {
         let groups = self.groups(&request, RulerRequest::Rules).await?;
         let groups = off_worker(true, || rules::search(groups, request.get_ref()));
+        let messages = self.stream_list(&request, groups, |groups| v1::SearchRulesResponse { groups })?;
         let health = self.ask(&request, RulerRequest::Health).await?;
-        let mut response = Response::new(batches(groups.into_iter(), |groups| v1::SearchRulesResponse {
-            groups,
-        }));
+        let mut response = Response::new(messages);
         if let RulerResponse::Health(Some(why)) = health
             && let Ok(why) = AsciiMetadataValue::try_from(why.as_str())
         {
@@ -325,9 +318,11 @@ impl Alerts for AlertsService {
             alerts: Vec::new(),
             counts: Some(counts),
         };
-        let rest = batches(found.into_iter().map(search::status), |alerts| {
-            v1::SearchAlertsResponse { alerts, counts: None }
-        });
+        let found = off_worker(true, || found.into_iter().map(search::status).collect());
+        let rest = self.stream_list(&request, found, |alerts| v1::SearchAlertsResponse {
+            alerts,
+            counts: None,
+        })?;
         Ok(Response::new(stream::iter([Ok(first)]).chain(rest).boxed()))
     }
 

@@ -138,7 +138,8 @@ impl AlertsService {
             listed.ok().and_then(Result::ok)
         };
         let mut response = ApplyRuleFilesResponse::default();
-        if let Some(in_force) = &in_force {
+        // The block takes the stored rules, so that they are freed before the change waits for its commit.
+        if let Some(in_force) = in_force {
             let is_pruned = |namespace: &str| *prune && quorate_ruler_api::is_prunable(namespace);
             let (replaced, kept): (Vec<_>, Vec<_>) = in_force
                 .iter()

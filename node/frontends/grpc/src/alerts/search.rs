@@ -121,12 +121,9 @@ pub(super) fn message(routed: DispatchedAlert) -> v1::ToldAlert {
 
 #[cfg(test)]
 mod tests {
-    use futures_util::StreamExt as _;
-    use prost::Message as _;
     use quorate_alerting::notify::{Alert, Delivery};
     use quorate_series::Labels;
 
-    use super::super::{BATCH_BYTES, batches};
     use super::DeliveryState::{Delivered, Muted, Retrying};
     use super::*;
 
@@ -196,17 +193,5 @@ mod tests {
             Some(("BA".into(), 2, 0))
         );
         assert_eq!(find(|wanted| wanted.state = "no such state".into()), None);
-    }
-
-    #[tokio::test]
-    async fn many_alerts_come_in_messages_that_every_client_takes() {
-        let alerts = (0..100_000).map(|_| status(alert("A", &[("chat", Delivered)])));
-        let stream = batches(alerts, |alerts| v1::SearchAlertsResponse { alerts, counts: None });
-        let messages: Vec<_> = stream.map(Result::unwrap).collect().await;
-        assert!(messages.len() > 1 && messages.iter().all(|sent| sent.encoded_len() < 2 * BATCH_BYTES));
-        assert_eq!(
-            messages.iter().map(|sent| sent.alerts.len()).sum::<usize>(),
-            100_000
-        );
     }
 }

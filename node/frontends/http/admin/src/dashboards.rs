@@ -251,25 +251,17 @@ async fn read_file(app: &App, head: &Parts, body: axum::body::Body) -> Result<(B
 
 fn respond(app: &App, head: &Parts, result: Result<impl Serialize, ApiError>) -> Response {
     let text = result.and_then(|data| off_worker(true, || to_json(&data)));
-    respond_with(
-        app,
-        head,
-        text.map(|data| format!("{{\"status\":\"success\",\"data\":{data}}}")),
-    )
+    respond_with(app, head, text.map(|data| response::enveloped(&data, &[])))
 }
 
-/// Responds with a text of JSON, which may be large.
-pub(super) fn respond_with(app: &App, head: &Parts, text: Result<String, ApiError>) -> Response {
-    let response = text.and_then(|text| {
-        // A large response counts until a slow client has taken it.
-        let charge =
-            (text.len() > PIECE_BYTES).then(|| app.metrics.read_bytes_in_flight().charge(text.len() as u64));
-        let (charge, mut sent) = (charge.transpose()?, 0);
+/// Responds with JSON, which is charged to the tenant until it is sent if it is large.
+pub(super) fn respond_with(app: &App, head: &Parts, json: Result<impl Into<Bytes>, ApiError>) -> Response {
+    let response = json.and_then(|json| {
+        let tenant = &grant(&head.extensions)?.tenant;
+        let mut rest = app.responses.charge_body(tenant, json)?;
         let pieces = std::iter::from_fn(move || {
-            let _held = &charge;
-            let piece = &text[sent..text.floor_char_boundary(sent + PIECE_BYTES)];
-            sent += piece.len();
-            (!piece.is_empty()).then(|| piece.to_owned())
+            let piece = rest.split_to(rest.len().min(PIECE_BYTES));
+            (!piece.is_empty()).then_some(piece)
         });
         Ok(response::write_json(pieces, body::takes_gzip(&head.headers)))
     });

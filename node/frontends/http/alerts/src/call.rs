@@ -1,6 +1,7 @@
 //! A request for the ruler.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::Request;
 use axum::response::Response;
@@ -14,12 +15,19 @@ use quorate_ruler_api::on_call::OnCallState;
 use quorate_ruler_api::{
     DispatchedAlert, LoadedGroup, NotifySource, Precondition, RulerRequest, RulerResponse,
 };
+use quorate_runtime::Permit;
+use tokio::time::Instant;
+
+/// How long a request for a list waits for the other lists of its tenant.
+const MAX_LIST_WAIT: Duration = Duration::from_secs(10);
 
 /// An admitted request for the ruler, with its body.
 pub(crate) struct RulerCall {
     pub(crate) grant: Grant,
     pub(crate) head: http::request::Parts,
     pub(crate) body: Bytes,
+    /// A request for a list keeps its permit until the response is serialised.
+    _list_permit: Option<Permit>,
 }
 
 impl RulerCall {
@@ -31,6 +39,21 @@ impl RulerCall {
             grant: grant(&head.extensions)?.clone(),
             head,
             body,
+            _list_permit: None,
+        })
+    }
+
+    /// Reads a request for a list that may be large, and waits until its tenant has few others running.
+    pub(crate) async fn read_for_list(app: &App, request: Request) -> Result<RulerCall, ApiError> {
+        let call = RulerCall::read(app, request).await?;
+        let deadline = Instant::now() + MAX_LIST_WAIT;
+        let permit = app
+            .alert_responses
+            .acquire(&call.grant.tenant, Some(deadline))
+            .await?;
+        Ok(RulerCall {
+            _list_permit: Some(permit),
+            ..call
         })
     }
 
@@ -78,6 +101,11 @@ impl RulerCall {
             RulerResponse::OnCall(state) => Ok(state),
             other => Err(unexpected(&other)),
         }
+    }
+
+    /// Charges the body of a list to the tenant until it is sent.
+    pub(crate) fn charge_list(&self, app: &App, body: impl Into<Bytes>) -> Result<Bytes, ApiError> {
+        app.responses.charge_body(&self.grant.tenant, body)
     }
 
     /// Records a change in the audit log, and then makes it.

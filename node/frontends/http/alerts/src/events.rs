@@ -7,7 +7,7 @@ use quorate_alerting::notify::{Event, EventKind, keep_history_of, show_time};
 use quorate_api::ApiError;
 use quorate_http_server::app::App;
 use quorate_http_server::params::{Params, invalid};
-use quorate_http_server::response::{constant, failure, to_json};
+use quorate_http_server::response::{enveloped, failure, json, to_json};
 use quorate_ruler_api::{RulerRequest, RulerResponse};
 use quorate_runtime::off_worker;
 use quorate_series::{Labels, MatchOp};
@@ -39,23 +39,28 @@ pub(crate) struct KindName(&'static str);
 pub(crate) async fn events(State(app): State<App>, request: Request) -> Response {
     let mut start = None;
     let events = async {
-        let call = RulerCall::read(&app, request).await?;
+        let call = RulerCall::read_for_list(&app, request).await?;
         let params = call.params()?;
+        // The configuration may wait in a queue, so it is read before the events are held.
+        let history_of = match one_alert(&params)? {
+            Some(labels) => Some((labels, call.on_call(&app).await?)),
+            None => None,
+        };
         let mut events = match call.send(&app, RulerRequest::Events).await? {
             RulerResponse::Events(events) => events,
             other => return Err(unexpected(&other)),
         };
         start = events.first().map(|event| show_time(event.at_ms));
-        if let Some(labels) = one_alert(&params)? {
-            let state = call.on_call(&app).await?;
+        if let Some((labels, state)) = history_of {
             off_worker(true, || {
                 let config = state.read_config().ok().flatten();
                 keep_history_of(&mut events, &labels, config.as_ref());
             });
         }
-        off_worker(true, move || show(&params, &events))
+        let list = off_worker(true, move || show(&params, &events))?;
+        call.charge_list(&app, enveloped(&list, &[]))
     };
-    let mut response = events.await.map_or_else(|error| failure(&error), constant);
+    let mut response = events.await.map_or_else(|error| failure(&error), json);
     if let Some(start) = start.and_then(|time| HeaderValue::from_str(&time).ok()) {
         response.headers_mut().insert(START_HEADER, start);
     }

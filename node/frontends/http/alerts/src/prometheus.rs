@@ -73,12 +73,13 @@ async fn respond<T>(
     languages: Languages,
     show: fn(&Params, &[LoadedGroup]) -> JsonResult<T>,
 ) -> JsonResult<T> {
-    let call = RulerCall::read(app, request).await?;
+    let call = RulerCall::read_for_list(app, request).await?;
     let params = call.params()?;
     let language = languages.chosen(&params)?;
     let mut groups = call.rules(app).await?;
     groups.retain(|loaded| language.is_none_or(|language| language == loaded.group.language));
-    off_worker(true, move || show(&params, &groups))
+    let list = off_worker(true, move || show(&params, &groups))?;
+    list.charged(&app.responses, &call.grant.tenant)
 }
 
 #[derive(Serialize, JsonSchema)]

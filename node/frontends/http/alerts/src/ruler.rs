@@ -29,8 +29,9 @@ pub(crate) fn refusal(diagnostics: &[quorate_yaml::Diagnostic]) -> ApiError {
     ApiError::new(ErrorCode::BadData, lines.join("\n"))
 }
 
-fn yaml(text: String) -> Response {
-    ([(CONTENT_TYPE, "application/yaml")], text).into_response()
+fn yaml(app: &App, call: &RulerCall, text: String) -> HandlerResult {
+    let body = call.charge_list(app, text)?;
+    Ok(([(CONTENT_TYPE, "application/yaml")], body).into_response())
 }
 
 async fn groups<D: Dialect>(app: &App, call: &RulerCall) -> Result<Vec<LoadedGroup>, ApiError> {
@@ -71,9 +72,9 @@ fn show(groups: &[LoadedGroup]) -> String {
 
 pub(crate) async fn all<D: Dialect>(State(app): State<App>, request: Request) -> Response {
     let shown = async {
-        let call = RulerCall::read(&app, request).await?;
+        let call = RulerCall::read_for_list(&app, request).await?;
         refuse_label_filter::<D>(&call)?;
-        Ok(yaml(show(&groups::<D>(&app, &call).await?)))
+        yaml(&app, &call, show(&groups::<D>(&app, &call).await?))
     };
     respond(shown.await)
 }
@@ -84,13 +85,13 @@ pub(crate) async fn namespace<D: Dialect>(
     request: Request,
 ) -> Response {
     let shown = async {
-        let call = RulerCall::read(&app, request).await?;
+        let call = RulerCall::read_for_list(&app, request).await?;
         refuse_label_filter::<D>(&call)?;
         let mut groups = groups::<D>(&app, &call).await?;
         groups.retain(|group| group.namespace == namespace);
         let revision = namespace_revision(groups.iter().map(|loaded| &loaded.group));
         let revision = revision.ok_or_else(|| not_found("no rule groups found"))?;
-        Ok(with_etag(yaml(show(&groups)), Some(revision)))
+        Ok(with_etag(yaml(&app, &call, show(&groups))?, Some(revision)))
     };
     respond(shown.await)
 }
@@ -109,7 +110,8 @@ pub(crate) async fn group<D: Dialect>(
         // Grafana knows by these words that rules can be changed here.
         let found = found.ok_or_else(|| not_found("group does not exist"))?;
         let revision = group_revision(&found.group);
-        Ok(with_etag(yaml(write_rule_group(&found.group, 0)), Some(revision)))
+        let response = yaml(&app, &call, write_rule_group(&found.group, 0))?;
+        Ok(with_etag(response, Some(revision)))
     };
     respond(shown.await)
 }
@@ -166,6 +168,17 @@ pub(crate) async fn delete_group<D: Dialect>(
     respond(delete::<D>(&app, namespace, Some(name), request).await)
 }
 
+/// The names of the groups of a namespace. The tenant's rules are freed at once, because many deletions may wait together.
+async fn group_names<D: Dialect>(
+    app: &App,
+    call: &RulerCall,
+    namespace: &str,
+) -> Result<Vec<String>, ApiError> {
+    let mut groups = groups::<D>(app, call).await?;
+    groups.retain(|loaded| loaded.namespace == namespace);
+    Ok(groups.iter().map(|loaded| loaded.group.name.clone()).collect())
+}
+
 /// Deletes one group, or all groups of a namespace. The groups are read only for the 404 and the audit log.
 async fn delete<D: Dialect>(
     app: &App,
@@ -174,13 +187,8 @@ async fn delete<D: Dialect>(
     request: Request,
 ) -> HandlerResult {
     let call = RulerCall::read(app, request).await?;
-    let groups = groups::<D>(app, &call).await?;
-    let gone: Vec<&str> = groups
-        .iter()
-        .filter(|loaded| loaded.namespace == namespace)
-        .map(|loaded| loaded.group.name.as_str())
-        .filter(|group| name.as_deref().is_none_or(|name| name == *group))
-        .collect();
+    let mut gone = group_names::<D>(app, &call, &namespace).await?;
+    gone.retain(|group| name.as_ref().is_none_or(|name| name == group));
     if gone.is_empty() {
         return Err(not_found("group does not exist"));
     }

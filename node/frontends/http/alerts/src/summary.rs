@@ -56,10 +56,11 @@ pub(crate) async fn counts(State(app): State<App>, request: Request) -> JsonResu
 }
 
 pub(crate) async fn summary(State(app): State<App>, request: Request) -> JsonResult<AlertSummary<'static>> {
-    let call = RulerCall::read(&app, request).await?;
+    let call = RulerCall::read_for_list(&app, request).await?;
     let params = call.params()?;
     let (groups, routed) = tokio::try_join!(call.rules(&app), call.alerts(&app))?;
-    off_worker(true, move || show(&params, &groups, &routed))
+    let summary = off_worker(true, move || show(&params, &groups, &routed))?;
+    summary.charged(&app.responses, &call.grant.tenant)
 }
 
 #[derive(Serialize, JsonSchema)]

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use axum::extract::Request;
 use axum::response::Response;
-use quorate_api::{ApiError, Caller, ReadOptions};
+use quorate_api::{ApiError, Caller, ReadOptions, ResponseBudget, ResponseCharge};
 use quorate_attribute::Window;
 use quorate_backend::Apis;
 use quorate_http_server::app::App;
@@ -12,7 +12,6 @@ use quorate_http_server::body;
 use quorate_http_server::params::{Params, invalid};
 use quorate_http_server::query_call::{QueryCall, read_call, within};
 use quorate_http_server::response::{add_retry_after, plain, status_of, with_error_code};
-use quorate_http_server::response_budget::{ResponseBudget, ResponseCharge};
 use quorate_http_server::success::Success;
 use quorate_line::{Direction, Entry};
 use quorate_logql::Query;

@@ -5,20 +5,27 @@ use std::time::Duration;
 
 use http::Extensions;
 use quorate_access::{AccessControl, Descriptors, WebConfig};
-use quorate_api::{ApiError, Grant};
+use quorate_api::{ApiError, Grant, ResponseBudget};
 use quorate_config::{Config, effective};
 use quorate_ingest::push::Naming;
 use quorate_metrics::Metrics;
 use quorate_promql::Features;
 use quorate_proto::ErrorCode;
-use quorate_runtime::Clock;
+use quorate_runtime::{Bound, Clock, FairQueue, QueueOptions};
 
 use crate::backend::Backend;
 use crate::body::BodyLimits;
 use crate::long_uri::HeadLimits;
 use crate::origins::Origins;
 use crate::proxy::Proxy;
-use crate::response_budget::ResponseBudget;
+
+/// The lists that are being read and serialised. Each holds a copy of its tenant's state. The states of all tenants are
+/// bounded together, so a limit for each tenant bounds the copies.
+const ALERT_RESPONSES: QueueOptions = QueueOptions {
+    max_running_per_tenant: Bound::fixed(4),
+    max_waiting_per_tenant: Bound::fixed(256),
+    ..QueueOptions::new("alert_responses", "lists of rules, alerts and silences")
+};
 
 /// The limits and settings of this frontend.
 #[derive(Debug, Clone)]
@@ -92,8 +99,10 @@ pub struct App {
     pub(crate) web: Option<Arc<WebConfig>>,
     /// When the frontend started, in Unix milliseconds.
     pub started_ms: i64,
-    /// The memory of spans and lines that are being sent.
+    /// The memory of the responses that are being sent.
     pub responses: ResponseBudget,
+    /// The queue of requests for lists of rules, alerts and silences.
+    pub alert_responses: FairQueue,
 }
 
 impl App {
@@ -105,9 +114,12 @@ impl App {
         clock: Arc<dyn Clock>,
         access: Arc<AccessControl>,
     ) -> App {
+        let alert_responses = FairQueue::new(ALERT_RESPONSES);
+        metrics.observe_queues([&alert_responses]);
         App {
             backend,
-            responses: ResponseBudget::new(metrics.memory_budget_bytes()),
+            alert_responses,
+            responses: metrics.responses().clone(),
             metrics,
             limits,
             started_ms: clock.now_ms(),

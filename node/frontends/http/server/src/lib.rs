@@ -20,7 +20,6 @@ pub mod precondition;
 mod proxy;
 pub mod query_call;
 pub mod response;
-pub mod response_budget;
 mod router;
 pub mod routes;
 pub mod rpc;

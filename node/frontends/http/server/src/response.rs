@@ -4,9 +4,10 @@ use std::marker::PhantomData;
 
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, RETRY_AFTER, VARY};
 use http::{HeaderValue, StatusCode};
-use quorate_api::ApiError;
+use quorate_api::{ApiError, ResponseBudget};
 use quorate_proto::ErrorCode;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -20,8 +21,7 @@ pub type JsonResult<T> = Result<Envelope<T>, Failure>;
 
 /// A successful response with a `T` as its `data`.
 pub struct Envelope<T> {
-    data: String,
-    warnings: Vec<String>,
+    body: Bytes,
     /// It is contravariant, so a handler may write a borrowing `T<'a>` and return an `Envelope<T<'static>>`.
     kind: PhantomData<fn(T)>,
 }
@@ -35,8 +35,17 @@ impl<T: Serialize> Envelope<T> {
     /// Writes `data`, and the warnings after it.
     pub fn with_warnings(data: &T, warnings: Vec<String>) -> JsonResult<T> {
         Ok(Envelope {
-            data: to_json(data)?,
-            warnings,
+            body: enveloped(&to_json(data)?, &warnings),
+            kind: PhantomData,
+        })
+    }
+}
+
+impl<T> Envelope<T> {
+    /// Charges the response to `budget` until it is sent.
+    pub fn charged(self, budget: &ResponseBudget, tenant: &str) -> JsonResult<T> {
+        Ok(Envelope {
+            body: budget.charge_body(tenant, self.body)?,
             kind: PhantomData,
         })
     }
@@ -44,7 +53,7 @@ impl<T: Serialize> Envelope<T> {
 
 impl<T> IntoResponse for Envelope<T> {
     fn into_response(self) -> Response {
-        with_warnings(&self.data, &self.warnings)
+        json(self.body)
     }
 }
 
@@ -92,16 +101,29 @@ pub fn constant(data: impl AsRef<str>) -> Response {
 
 /// A successful response whose `data` is this JSON, with warnings.
 pub fn with_warnings(data: &str, warnings: &[String]) -> Response {
+    json(enveloped(data, warnings))
+}
+
+/// The body of a successful response whose `data` is this JSON.
+pub fn enveloped(data: &str, warnings: &[String]) -> Bytes {
     let warnings = match warnings {
         [] => String::new(),
         _ => format!(",\"warnings\":{}", serde_json::Value::from(warnings)),
     };
-    let text = format!("{{\"status\":\"success\",\"data\":{data}{warnings}}}");
-    write_json(std::iter::once(text), false)
+    let parts = ["{\"status\":\"success\",\"data\":", data, &warnings, "}"];
+    parts.concat().into()
+}
+
+/// A successful response with this JSON as its body.
+pub fn json(body: Bytes) -> Response {
+    write_json(std::iter::once(body), false)
 }
 
 /// A successful response of these pieces, which are compressed if `gzip`.
-pub fn write_json(pieces: impl Iterator<Item = String> + Send + 'static, gzip: bool) -> Response {
+pub fn write_json<P>(pieces: impl Iterator<Item = P> + Send + 'static, gzip: bool) -> Response
+where
+    P: AsRef<[u8]> + Into<Bytes> + Send + 'static,
+{
     let (body, compressed) = body::write(pieces, gzip);
     let mut response = Response::new(body);
     let headers = response.headers_mut();

@@ -5,13 +5,12 @@ use std::iter;
 use axum::response::Response;
 use http::HeaderValue;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, VARY};
-use quorate_api::ApiError;
+use quorate_api::{ApiError, ResponseCharge};
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::body;
 use crate::response::to_json;
-use crate::response_budget::ResponseCharge;
 
 /// The media type of JSON.
 pub const JSON: &str = "application/json";

@@ -293,7 +293,7 @@ fn too_many_bytes_of_lines_are_refused_with_their_limit() {
     let _others = [(); 2].map(|()| logs.server.app.responses.charge("default", 128 << 20).unwrap());
     let busy = logs.get("query_range", &[SHOP, ("start", "0")], &[]);
     assert_eq!((busy.status, busy.header("retry-after")), (503, "1"));
-    assert!(busy.text().contains("256 MiB of spans and lines"));
+    assert!(busy.text().contains("256 MiB of responses"));
 }
 
 #[test]

@@ -365,7 +365,7 @@ fn a_response_holds_a_bounded_amount_of_spans() {
     let others = [(); 2].map(|()| server.app.responses.charge("default", 128 << 20).unwrap());
     let refused = server.get("/tempo/api/traces/ab");
     assert_eq!(
-        (refused.status, refused.text().contains("256 MiB of spans")),
+        (refused.status, refused.text().contains("256 MiB of responses")),
         (503, true)
     );
     drop(others);

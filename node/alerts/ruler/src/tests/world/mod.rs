@@ -203,7 +203,7 @@ pub(super) fn options() -> RulerOptions {
         evaluation_interval_ms: INTERVAL_MS,
         query_offset_ms: 0,
         logql_query_offset_ms: 0,
-        memory_budget_bytes: 16 << 30,
+        memory: quorate_cluster::memory::MemoryBudget::new(16 << 30),
         max_rules: 10,
         max_alerts: 200,
         max_alerts_bytes: 300_000,

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::{Request, State};
 use axum::response::Response;
+use bytes::Bytes;
 use quorate_alerting::notify::all_match;
 use quorate_alerting::notify::posted::read_alerts;
 use quorate_api::ApiError;
@@ -144,14 +145,15 @@ async fn list(
     app: &App,
     request: Request,
     show: fn(&Filter, Vec<DispatchedAlert>, i64) -> Result<String, ApiError>,
-) -> Result<String, ApiError> {
-    let call = RulerCall::read(app, request).await?;
+) -> Result<Bytes, ApiError> {
+    let call = RulerCall::read_for_list(app, request).await?;
     let filter = Filter::of(app, &call).await?;
     let mut alerts = call.alerts(app).await?;
-    off_worker(true, move || {
+    let list = off_worker(true, move || {
         alerts.retain(|routed| filter.wants(routed));
         show(&filter, alerts, app.clock.now_ms())
-    })
+    })?;
+    call.charge_list(app, list)
 }
 
 pub(crate) async fn alerts(State(app): State<App>, request: Request) -> Response {

@@ -6,6 +6,7 @@ pub(crate) mod routes;
 pub(crate) mod silences;
 pub(crate) mod status;
 
+use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderValue, StatusCode};
@@ -17,9 +18,12 @@ use quorate_proto::ErrorCode;
 const SLOW_TO_PARSE_BYTES: usize = 64 << 10;
 
 /// Responds with JSON as Alertmanager does.
-fn respond(result: Result<String, ApiError>) -> Response {
+fn respond(result: Result<impl Into<Body>, ApiError>) -> Response {
     let headers = [(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-store")];
-    result.map_or_else(|error| failure(&error), |json| (headers, json).into_response())
+    result.map_or_else(
+        |error| failure(&error),
+        |json| (headers, json.into()).into_response(),
+    )
 }
 
 /// Responds to a change that has no result.

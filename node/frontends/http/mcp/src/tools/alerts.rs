@@ -77,11 +77,12 @@ impl Arguments for ListAlerts {
             parse_matchers(&text).map_err(|error| invalid("match", &error.to_string()))
         })
         .await?;
+        // The health may wait in a queue, so it is read before the large lists are held.
+        let health = ask(call, RulerRequest::Health).await?;
         let responses = try_join(ask(call, RulerRequest::Rules), ask(call, RulerRequest::Alerts)).await?;
         let (RulerResponse::Rules(groups), RulerResponse::Alerts(routed)) = responses else {
             return Err(unexpected());
         };
-        let health = ask(call, RulerRequest::Health).await?;
         Ok(off_worker(true, move || {
             let mut report = Report::default();
             if let RulerResponse::Health(Some(why)) = health {

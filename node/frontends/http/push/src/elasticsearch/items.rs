@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_http_server::response_budget::ResponseCharge;
+use quorate_api::ResponseCharge;
 use quorate_ingest::lines::{BulkAction, BulkItem};
 use schemars::JsonSchema;
 use serde::Serialize;

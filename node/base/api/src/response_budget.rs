@@ -1,18 +1,23 @@
-//! The memory that spans and lines hold while they are sent. A client that reads nothing keeps it until its timeout.
+//! The memory that spans, lines and lists of rules and alerts hold while they are sent. A client that reads nothing keeps it
+//! until its timeout.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
+use bytes::Bytes;
 use parking_lot::Mutex;
-use quorate_api::{ApiError, BytesInFlight, Charge};
+
+use crate::{ApiError, BytesInFlight, Charge};
 
 /// The responses of one tenant may take this part of the memory budget, up to [`MAX_TENANT_BYTES`].
 const BUDGET_PER_TENANT_BYTE: u64 = 16;
 const MAX_TENANT_BYTES: u64 = 256 << 20;
 /// Those of all tenants may take this many times as much.
 const SHARES: u64 = 2;
+/// A response up to this size mostly fits into the buffers of its socket, so it isn't held for long.
+const SMALL_RESPONSE_BYTES: usize = 256 << 10;
 
-/// The memory of spans and lines that are being sent. Clones share it.
+/// The memory of the responses that are being sent. Clones share it.
 #[derive(Debug, Clone)]
 pub struct ResponseBudget {
     node: BytesInFlight,
@@ -26,6 +31,18 @@ pub struct ResponseCharge {
     share: Arc<BytesInFlight>,
     of_tenant: Charge,
     of_node: Charge,
+}
+
+/// A body that keeps its charge until the connection has written all of it.
+struct ChargedBody {
+    body: Bytes,
+    _charge: ResponseCharge,
+}
+
+impl AsRef<[u8]> for ChargedBody {
+    fn as_ref(&self) -> &[u8] {
+        &self.body
+    }
 }
 
 impl ResponseBudget {
@@ -62,6 +79,23 @@ impl ResponseBudget {
         };
         charge.grow(bytes).map(|()| charge)
     }
+
+    /// Charges a response whose size is known. A small one needs no charge, so it is never refused.
+    pub fn charge_if_large(&self, tenant: &str, bytes: usize) -> Result<Option<ResponseCharge>, ApiError> {
+        if bytes <= SMALL_RESPONSE_BYTES {
+            return Ok(None);
+        }
+        self.charge(tenant, bytes as u64).map(Some)
+    }
+
+    /// Charges a large body until the returned bytes are dropped.
+    pub fn charge_body(&self, tenant: &str, body: impl Into<Bytes>) -> Result<Bytes, ApiError> {
+        let body = body.into();
+        Ok(match self.charge_if_large(tenant, body.len())? {
+            Some(_charge) => Bytes::from_owner(ChargedBody { body, _charge }),
+            None => body,
+        })
+    }
 }
 
 impl ResponseCharge {
@@ -69,7 +103,7 @@ impl ResponseCharge {
     pub fn grow(&mut self, bytes: u64) -> Result<(), ApiError> {
         let busy = |whose: &str, limit: u64, mut error: ApiError| {
             error.message = format!(
-                "this node is already sending {} MiB of spans and lines to {whose}, which follows from memory.budget_bytes; \
+                "this node is already sending {} MiB of responses to {whose}, which follows from memory.budget_bytes; \
                  retry, or use another node",
                 limit >> 20
             );
@@ -101,11 +135,23 @@ mod tests {
         let budget = ResponseBudget::new(256 * MIB);
         let refusal = |tenant| budget.charge(tenant, 1).unwrap_err().message;
         let first = [100 * MIB, 4 * MIB].map(|bytes| budget.charge("a", bytes).unwrap());
-        assert!(refusal("a").contains("16 MiB of spans and lines to clients of this tenant"));
+        assert!(refusal("a").contains("16 MiB of responses to clients of this tenant"));
         let _second = [(); 16].map(|()| budget.charge("b", MIB).unwrap());
-        assert!(refusal("c").contains("32 MiB of spans and lines to clients,"));
+        assert!(refusal("c").contains("32 MiB of responses to clients,"));
         drop(first);
         assert_eq!(budget.charge("c", 100 * MIB).unwrap().bytes(), 100 * MIB);
         assert!(!budget.tenants.lock().contains_key("a"));
+    }
+
+    #[test]
+    fn a_large_body_is_charged_until_its_last_part_is_dropped() {
+        let budget = ResponseBudget::new(256 * MIB);
+        let body = |bytes: usize| budget.charge_body("a", vec![0; bytes]);
+        let _first = body(8 << 20).unwrap();
+        let end_of_second = body(8 << 20).unwrap().slice(7 << 20..);
+        assert!(body(SMALL_RESPONSE_BYTES + 1).is_err());
+        assert!(body(SMALL_RESPONSE_BYTES).is_ok());
+        drop(end_of_second);
+        assert!(body(8 << 20).is_ok());
     }
 }
