@@ -106,6 +106,13 @@ fn leave_behind(site: &Site, flood: &mut Flood) -> Result<()> {
     Ok(())
 }
 
+/// Leaves node 3 behind with nothing to trim from its logs. Otherwise it would get room for a moment, and catch up.
+fn leave_behind_for_good(site: &Site, flood: &mut Flood) -> Result<()> {
+    fill_for_good(site, 3, RESERVE_BYTES - DEFICIT_BYTES)?;
+    leave_behind(site, flood)?;
+    fill_for_good(site, 3, RESERVE_BYTES - DEFICIT_BYTES)
+}
+
 /// The other nodes purge entries that the full node 3 lacks, as they would if it were dead.
 fn check_purges(site: &Site, flood: &mut Flood) -> Result<()> {
     let group = match flood.signal {
@@ -176,10 +183,7 @@ pub(super) fn some_are_full(judge: &mut Judge<'_>, flood: &mut Flood, count: u64
 pub(super) fn one_is_a_little_behind(judge: &mut Judge<'_>, flood: &mut Flood) -> Result<()> {
     let site = judge.site;
     flood_disks(site, flood, &[3])?;
-    // Otherwise the node would get room by trimming its logs, and catch up.
-    fill_for_good(site, 3, RESERVE_BYTES - DEFICIT_BYTES)?;
-    leave_behind(site, flood)?;
-    fill_for_good(site, 3, RESERVE_BYTES - DEFICIT_BYTES)?;
+    leave_behind_for_good(site, flood)?;
     if follow_runbook(judge) {
         judge.check_recovery(&DISK)?;
     }
@@ -190,7 +194,7 @@ pub(super) fn one_is_a_little_behind(judge: &mut Judge<'_>, flood: &mut Flood) -
 pub(super) fn one_is_full_and_one_dies(judge: &mut Judge<'_>, flood: &mut Flood) -> Result<()> {
     let site = judge.site;
     flood_disks(site, flood, &[3])?;
-    leave_behind(site, flood)?;
+    leave_behind_for_good(site, flood)?;
     site.testbed.kill(1)?;
     judge.check_while_full(&DISK, &mut || keep_full(site, &[3]));
     if !follow_runbook(judge) {
