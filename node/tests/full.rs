@@ -226,7 +226,8 @@ fn memory_mib(cluster: &Cluster, key: &str) -> usize {
     figure.trim().trim_end_matches(" kB").parse::<usize>().unwrap() / 1024
 }
 
-/// The budget doesn't count the pages of the binary, which are many in a build for tests.
+/// Bounds the peak without the pages of the binary, which are many in a build for tests. The node's own budget counts them,
+/// and lets lists exceed it as queries do.
 #[track_caller]
 fn assert_peak_within(cluster: &Cluster, budget_mib: usize) {
     let peak_mib = memory_mib(cluster, "VmHWM:") - memory_mib(cluster, "RssFile:");
