@@ -316,6 +316,11 @@ pub const TESTED: &[Tested] = &[
         "requests_wait_for_a_relay_only_while_a_majority_responds",
     ),
     (
+        "claim_ends_before_move",
+        "raft-log/src/log/journal/tests.rs",
+        "the_space_for_a_move_stays_claimed_until_the_entries_are_written",
+    ),
+    (
         "slow_relay_kept",
         "node/cluster/src/connectivity/tests.rs",
         "a_link_that_works_again_leaves_a_relay_that_has_become_slow",

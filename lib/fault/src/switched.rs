@@ -31,6 +31,7 @@ pub const MUTANTS: &[&str] = &[
     "broken_link_taken_for_dead_node",
     "campaigns_collide",
     "canonical_nan",
+    "claim_ends_before_move",
     "claim_ignored_with_peers",
     "cleaning_stays_ahead",
     "cluster_id_of_raw_subject",

@@ -36,6 +36,10 @@ impl Leftovers {
 
     /// Claims the space to write entries to the database, and then to flush and compact them with those that it has.
     fn claim_move(&self, moved_bytes: u64) -> io::Result<DiskClaim> {
+        // A segment without entries has to go even from a full disk.
+        if moved_bytes == 0 {
+            return Ok(DiskClaim::new(Arc::default(), 0));
+        }
         let unflushed_bytes = self.family_bytes(ENTRIES_CF, CUR_SIZE_ALL_MEM_TABLES)?;
         let flushed_bytes = self.family_bytes(ENTRIES_CF, TOTAL_SST_FILES_SIZE)?;
         let bytes = 2 * moved_bytes + unflushed_bytes + flushed_bytes;
@@ -50,8 +54,8 @@ impl LogSpace for Leftovers {
 
     fn remove_closed_segments(&self) -> io::Result<bool> {
         // A refused claim is logged, and the entries stay in the journal until there is space or they are purged.
-        let may_move = |bytes: u64| bytes == 0 || self.claim_move(bytes).is_ok();
-        self.journal.remove_closed_segments(&may_move)
+        self.journal
+            .remove_closed_segments(|bytes| self.claim_move(bytes).ok())
     }
 
     fn release(&self) -> io::Result<()> {
@@ -76,46 +80,13 @@ impl LogSpace for Leftovers {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::{AtomicU64, Ordering};
-
     use quorate_raft_log::{DeviceOp, EntryKind, LogDevice as _, LogKey, LogPosition, Record};
-    use quorate_replica::NoSpaceToFlush;
+    use quorate_replica::FakeDisk;
 
     use super::*;
 
     const MIB: u64 = 1 << 20;
     const LOG: LogKey = LogKey { group: 1, replica: 2 };
-
-    struct FreeBytes(AtomicU64);
-
-    impl Resources for FreeBytes {
-        fn claim_disk(&self, needed_bytes: u64) -> Result<DiskClaim, NoSpaceToFlush> {
-            let free_bytes = self.0.load(Ordering::Relaxed);
-            if needed_bytes > free_bytes {
-                return Err(NoSpaceToFlush {
-                    needed_bytes,
-                    free_bytes,
-                });
-            }
-            Ok(DiskClaim::new(Arc::default(), needed_bytes))
-        }
-
-        fn is_memory_tight(&self) -> bool {
-            false
-        }
-
-        fn max_log_bytes(&self) -> u64 {
-            u64::MAX
-        }
-
-        fn compaction_floor_bytes(&self) -> u64 {
-            0
-        }
-
-        fn has_less_disk_than(&self, bytes: u64) -> bool {
-            self.0.load(Ordering::Relaxed) < bytes
-        }
-    }
 
     /// The entry takes little in the journal, which compresses it, and a mebibyte in the database.
     fn append(journal: &JournalDevice, index: u64) {
@@ -139,7 +110,7 @@ mod tests {
         let db =
             Arc::new(quorate_raft_log::open_database(options, &dir.path().join("db"), families).unwrap());
         let journal = Arc::new(JournalDevice::open(db.clone(), 16 * MIB).unwrap());
-        let free = Arc::new(FreeBytes(AtomicU64::new(15 * MIB)));
+        let free = FakeDisk::with_free_bytes(15 * MIB);
         let leftovers = Leftovers {
             db,
             journal: journal.clone(),
@@ -155,14 +126,14 @@ mod tests {
 
         assert!(!leftovers.remove_closed_segments().unwrap());
         assert!(entries_bytes(CUR_SIZE_ALL_MEM_TABLES) < 2 * MIB);
-        free.0.store(20 * MIB, Ordering::Relaxed);
+        free.set_free_bytes(20 * MIB);
         assert!(leftovers.remove_closed_segments().unwrap());
 
-        free.0.store(7 * MIB, Ordering::Relaxed);
+        free.set_free_bytes(7 * MIB);
         let refusal = leftovers.release().unwrap_err().to_string();
         assert!(refusal.contains("7 MiB are free"), "{refusal}");
         assert_eq!(entries_bytes(TOTAL_SST_FILES_SIZE), 0);
-        free.0.store(20 * MIB, Ordering::Relaxed);
+        free.set_free_bytes(20 * MIB);
         leftovers.release().unwrap();
         assert!(entries_bytes(TOTAL_SST_FILES_SIZE) >= 8 * MIB);
         assert_eq!(journal.read(LOG, 0..9, usize::MAX).unwrap().len(), 9);

@@ -2,6 +2,7 @@
 //! merges and purges. The simulation runs the same code.
 
 mod cleanings;
+mod fake_disk;
 mod flush;
 mod log;
 mod machine;
@@ -14,6 +15,7 @@ mod schedule;
 mod shards;
 
 pub use cleanings::CleaningError;
+pub use fake_disk::FakeDisk;
 pub use flush::{KEEP_ENTRIES, flush, flush_replica, purge_after_flush, purge_through, swap};
 pub use log::{Group, RaftLog, open_log};
 pub use machine::{Observer, ShardMachine, Unflushed};

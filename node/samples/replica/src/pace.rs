@@ -92,48 +92,26 @@ impl Pace {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::AtomicU64;
-
     use super::*;
-    use crate::{DiskClaim, NoSpaceToFlush};
-
-    struct FreeBytes(AtomicU64);
-
-    impl Resources for FreeBytes {
-        fn is_memory_tight(&self) -> bool {
-            false
-        }
-
-        fn max_log_bytes(&self) -> u64 {
-            u64::MAX
-        }
-
-        fn claim_disk(&self, bytes: u64) -> Result<DiskClaim, NoSpaceToFlush> {
-            Ok(DiskClaim::new(Arc::default(), bytes))
-        }
-
-        fn compaction_floor_bytes(&self) -> u64 {
-            100
-        }
-
-        fn has_less_disk_than(&self, bytes: u64) -> bool {
-            self.0.load(Ordering::Relaxed) < bytes
-        }
-    }
+    use crate::FakeDisk;
 
     #[test]
     fn a_merge_stops_at_the_floor_of_the_disk() {
-        let free = Arc::new(FreeBytes(AtomicU64::new(100)));
+        let free = FakeDisk::with_free_bytes(FakeDisk::FLOOR_BYTES);
         let mut pace = Throttle::new(1 << 20, free.clone(), CancellationToken::new()).pace();
         assert!(pace.read(1).is_continue() && !pace.has_filled_disk);
-        free.0.store(99, Ordering::Relaxed);
+        free.set_free_bytes(FakeDisk::FLOOR_BYTES - 1);
         assert!(pace.read(1).is_break() && pace.has_filled_disk);
     }
 
     #[test]
     fn a_merge_keeps_its_rate_unless_it_is_lifted_and_stops() {
         let stop = CancellationToken::new();
-        let throttle = Throttle::new(1 << 20, Arc::new(FreeBytes(AtomicU64::new(100))), stop.clone());
+        let throttle = Throttle::new(
+            1 << 20,
+            FakeDisk::with_free_bytes(FakeDisk::FLOOR_BYTES),
+            stop.clone(),
+        );
         let mut pace = throttle.pace();
         for _ in 0..4 {
             assert!(pace.read(32 << 10).is_continue());

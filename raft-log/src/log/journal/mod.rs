@@ -130,9 +130,9 @@ impl JournalDevice {
     }
 
     /// Removes the segments that [`Self::close_segment`] has closed, however many of their entries must move to the database for
-    /// it, and deletes there what is purged. It returns false if a later segment is not synced yet, or if `may_move` refuses
-    /// the bytes that a segment's entries would take in the database.
-    pub fn remove_closed_segments(&self, may_move: &dyn Fn(u64) -> bool) -> io::Result<bool> {
+    /// it, and deletes there what is purged. It returns false if a later segment is not synced yet, or if `claim` refuses
+    /// the bytes that a segment's entries would take in the database. Each claim is held until they are written.
+    pub fn remove_closed_segments<Claim>(&self, claim: impl Fn(u64) -> Option<Claim>) -> io::Result<bool> {
         let last = self.close_up_to.load(SeqCst);
         if self.end.lock().segment <= last {
             return Ok(false);
@@ -141,7 +141,7 @@ impl JournalDevice {
         // Also if that one is gone: its entries may have moved before they were purged.
         closed.push(last);
         for segment in closed {
-            if !self.remove_up_to(segment, may_move)? {
+            if !self.remove_up_to(segment, &claim)? {
                 return Ok(false);
             }
         }
@@ -215,8 +215,12 @@ impl JournalDevice {
     }
 
     /// Moves what is left in the segments up to this one to the database, and removes them. It returns false, and does
-    /// nothing, while the journal is not synced or `may_move` refuses the size of what is left.
-    fn remove_up_to(&self, mut segment: u32, may_move: &dyn Fn(u64) -> bool) -> io::Result<bool> {
+    /// nothing, while the journal is not synced or `claim` refuses the size of what is left.
+    fn remove_up_to<Claim>(
+        &self,
+        mut segment: u32,
+        claim: impl Fn(u64) -> Option<Claim>,
+    ) -> io::Result<bool> {
         let alone = self.removal.write();
         let mut logs: Vec<(LogKey, Marks, Vec<Location>)> = Vec::new();
         {
@@ -248,10 +252,12 @@ impl JournalDevice {
                 ops.push(DeviceOp::Append(*log, entries));
             }
         }
-        if !may_move(moved_bytes as u64) {
+        let Some(claimed) = claim(moved_bytes as u64) else {
             return Ok(false);
-        }
+        };
+        let held = (!mutant!("claim_ends_before_move")).then_some(claimed);
         self.database.write(&ops, true)?;
+        drop(held);
         {
             let mut index = self.index.lock();
             index.sizes.retain(|number, _| *number > segment);
@@ -363,10 +369,10 @@ impl LogDevice for JournalDevice {
 
     fn reclaim(&self) -> io::Result<()> {
         let spent = self.index.lock().spent_segments(self.segment_bytes);
-        // One by one: what moves is in memory meanwhile.
+        // One by one: what moves is in memory meanwhile. This is how a full disk gets space back, so it waits for no claim.
         spent
             .into_iter()
-            .try_for_each(|segment| self.remove_up_to(segment, &|_| true).map(drop))?;
+            .try_for_each(|segment| self.remove_up_to(segment, Some).map(drop))?;
         {
             // Merges of the store rely on their rows too, and the journal doesn't hear of them.
             let end = &mut *self.end.lock();

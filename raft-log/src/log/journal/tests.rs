@@ -97,6 +97,23 @@ fn segments_that_are_closed_early_keep_no_preallocated_space() {
     assert!((1 << 20..2 << 20).contains(&bytes), "{bytes}");
 }
 
+#[test]
+fn the_space_for_a_move_stays_claimed_until_the_entries_are_written() {
+    struct Claim<'a>(&'a JournalDevice);
+    impl Drop for Claim<'_> {
+        fn drop(&mut self) {
+            assert_eq!(self.0.database.recover(LOG).unwrap().first, Some(0));
+        }
+    }
+    let dir = scratch();
+    let (device, _) = open(dir.path(), 1 << 20).unwrap();
+    device.begin();
+    device.write(&[append(0)], true).unwrap();
+    device.close_segment();
+    device.write(&[append(1)], true).unwrap();
+    assert!(device.remove_closed_segments(|_| Some(Claim(&device))).unwrap());
+}
+
 /// Entries that had moved to the database stayed there after their purge, until the next segment was removed.
 #[test]
 fn removing_closed_segments_also_deletes_what_was_purged_after_it_had_moved() {
@@ -105,13 +122,13 @@ fn removing_closed_segments_also_deletes_what_was_purged_after_it_had_moved() {
     device.begin();
     device.write(&[append(0)], true).unwrap();
     device.close_segment();
-    assert!(!device.remove_closed_segments(&|_| true).unwrap());
+    assert!(!device.remove_closed_segments(Some).unwrap());
     device.write(&[append(1)], true).unwrap();
-    assert!(device.remove_closed_segments(&|_| true).unwrap());
+    assert!(device.remove_closed_segments(Some).unwrap());
     assert_eq!(device.database.recover(LOG).unwrap().first, Some(0));
     let purge = DeviceOp::Purge(LOG, 0..1, LogPosition::new(1, 0));
     device.write(&[purge], true).unwrap();
-    assert!(device.remove_closed_segments(&|_| true).unwrap());
+    assert!(device.remove_closed_segments(Some).unwrap());
     assert_eq!(device.database.recover(LOG).unwrap().first, None);
     drop(device);
     let (device, _) = open(dir.path(), 1 << 20).unwrap();
@@ -198,7 +215,7 @@ proptest! {
                 11 => device.reclaim().unwrap(),
                 12 | 13 => {
                     let closed = device.index.lock().sizes.keys().rev().nth(count as usize + 1).copied();
-                    closed.into_iter().for_each(|segment| _ = device.remove_up_to(segment, &|_| true).unwrap());
+                    closed.into_iter().for_each(|segment| _ = device.remove_up_to(segment, Some).unwrap());
                 }
                 _ => {
                     drop((device, db));
