@@ -56,6 +56,7 @@ const MIN_BYTES: u64 = 64 << 20;
 pub struct MemoryBudget {
     budget: u64,
     resident: AtomicU64,
+    tight: AtomicBool,
     shedding: AtomicBool,
     exhausted: AtomicBool,
     /// What queries account for now.
@@ -95,6 +96,7 @@ impl MemoryBudget {
         Arc::new(MemoryBudget {
             budget,
             resident: AtomicU64::new(0),
+            tight: AtomicBool::new(false),
             shedding: AtomicBool::new(false),
             exhausted: AtomicBool::new(false),
             queries: AtomicU64::new(0),
@@ -186,7 +188,7 @@ impl MemoryBudget {
 
     /// Whether memory should be given back: shards flush early.
     pub fn is_tight(&self) -> bool {
-        self.resident_without_queries() >= self.budget / 100 * RELIEVE_PERCENT
+        self.tight.load(Ordering::Relaxed)
     }
 
     /// Whether the node has been so far above its budget that it stops following its leaders, and is still above it.
@@ -198,6 +200,8 @@ impl MemoryBudget {
     pub(crate) fn note(&self, resident: u64) -> bool {
         self.resident.store(resident, Ordering::Relaxed);
         let resident = self.resident_without_queries();
+        let is_tight = resident >= self.budget / 100 * RELIEVE_PERCENT;
+        self.tight.store(is_tight, Ordering::Relaxed);
         let exhausted_above = if self.is_exhausted() {
             self.budget
         } else {
