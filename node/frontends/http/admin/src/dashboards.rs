@@ -258,7 +258,7 @@ fn respond(app: &App, head: &Parts, result: Result<impl Serialize, ApiError>) ->
 pub(super) fn respond_with(app: &App, head: &Parts, json: Result<impl Into<Bytes>, ApiError>) -> Response {
     let response = json.and_then(|json| {
         let tenant = &grant(&head.extensions)?.tenant;
-        let mut rest = app.responses.charge_body(tenant, json)?;
+        let mut rest = app.metrics.responses().charge_body(tenant, json)?;
         let pieces = std::iter::from_fn(move || {
             let piece = rest.split_to(rest.len().min(PIECE_BYTES));
             (!piece.is_empty()).then_some(piece)

@@ -105,7 +105,7 @@ impl RulerCall {
 
     /// Charges the body of a list to the tenant until it is sent.
     pub(crate) fn charge_list(&self, app: &App, body: impl Into<Bytes>) -> Result<Bytes, ApiError> {
-        app.responses.charge_body(&self.grant.tenant, body)
+        app.metrics.responses().charge_body(&self.grant.tenant, body)
     }
 
     /// Records a change in the audit log, and then makes it.

@@ -79,7 +79,7 @@ async fn respond<T>(
     let mut groups = call.rules(app).await?;
     groups.retain(|loaded| language.is_none_or(|language| language == loaded.group.language));
     let list = off_worker(true, move || show(&params, &groups))?;
-    list.charged(&app.responses, &call.grant.tenant)
+    list.charged(app.metrics.responses(), &call.grant.tenant)
 }
 
 #[derive(Serialize, JsonSchema)]

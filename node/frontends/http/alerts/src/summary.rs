@@ -60,7 +60,7 @@ pub(crate) async fn summary(State(app): State<App>, request: Request) -> JsonRes
     let params = call.params()?;
     let (groups, routed) = tokio::try_join!(call.rules(&app), call.alerts(&app))?;
     let summary = off_worker(true, move || show(&params, &groups, &routed))?;
-    summary.charged(&app.responses, &call.grant.tenant)
+    summary.charged(app.metrics.responses(), &call.grant.tenant)
 }
 
 #[derive(Serialize, JsonSchema)]

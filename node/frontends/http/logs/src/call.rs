@@ -123,7 +123,7 @@ impl Call {
         let call = Call {
             read: params.read_options()?,
             now_ms: app.clock.now_ms(),
-            budget: app.responses.clone(),
+            budget: app.metrics.responses().clone(),
             apis,
             caller,
             params,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use http::Extensions;
 use quorate_access::{AccessControl, Descriptors, WebConfig};
-use quorate_api::{ApiError, Grant, ResponseBudget};
+use quorate_api::{ApiError, Grant};
 use quorate_config::{Config, effective};
 use quorate_ingest::push::Naming;
 use quorate_metrics::Metrics;
@@ -99,8 +99,6 @@ pub struct App {
     pub(crate) web: Option<Arc<WebConfig>>,
     /// When the frontend started, in Unix milliseconds.
     pub started_ms: i64,
-    /// The memory of the responses that are being sent.
-    pub responses: ResponseBudget,
     /// The queue of requests for lists of rules, alerts and silences.
     pub alert_responses: FairQueue,
 }
@@ -119,7 +117,6 @@ impl App {
         App {
             backend,
             alert_responses,
-            responses: metrics.responses().clone(),
             metrics,
             limits,
             started_ms: clock.now_ms(),

@@ -103,9 +103,9 @@ fn what_may_pass_is_a_503_for_the_whole_request() {
     assert_eq!(post(&server, BULK, &ONE.repeat(45)).status, 413);
     let cbor = [("content-type", "application/cbor")];
     assert_eq!(send(&server, ("POST", BULK), &cbor, b"").status, 415);
-    let responses = [1 << 40; 2].map(|bytes| server.app.responses.charge("default", bytes));
-    let rest =
-        std::iter::from_fn(|| server.app.responses.charge("default", 16 << 10).ok()).collect::<Vec<_>>();
+    let responses = [1 << 40; 2].map(|bytes| server.app.metrics.responses().charge("default", bytes));
+    let rest = std::iter::from_fn(|| server.app.metrics.responses().charge("default", 16 << 10).ok())
+        .collect::<Vec<_>>();
     assert_eq!(post(&server, BULK, ONE).status, 503);
     assert_eq!(stored.take(), []);
     drop((responses, rest));

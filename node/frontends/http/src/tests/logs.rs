@@ -290,7 +290,14 @@ fn too_many_bytes_of_lines_are_refused_with_their_limit() {
             .text()
             .contains("at most 64 MiB of lines, which are only 3 of these")
     );
-    let _others = [(); 2].map(|()| logs.server.app.responses.charge("default", 128 << 20).unwrap());
+    let _others = [(); 2].map(|()| {
+        logs.server
+            .app
+            .metrics
+            .responses()
+            .charge("default", 128 << 20)
+            .unwrap()
+    });
     let busy = logs.get("query_range", &[SHOP, ("start", "0")], &[]);
     assert_eq!((busy.status, busy.header("retry-after")), (503, "1"));
     assert!(busy.text().contains("256 MiB of responses"));
@@ -642,7 +649,7 @@ fn what_one_tenant_is_sent_leaves_room_for_another() {
         logs.get(route, &params, &[(quorate_proto::TENANT_HEADER, tenant)])
             .status
     };
-    let unread = || logs.server.app.responses.charge("a", 4 << 20).unwrap();
+    let unread = || logs.server.app.metrics.responses().charge("a", 4 << 20).unwrap();
     let first = unread();
     // The value of the field takes as much again as its line.
     assert_eq!(

@@ -362,7 +362,14 @@ fn a_response_holds_a_bounded_amount_of_spans() {
     );
 
     let (server, _) = serve_traces(false);
-    let others = [(); 2].map(|()| server.app.responses.charge("default", 128 << 20).unwrap());
+    let others = [(); 2].map(|()| {
+        server
+            .app
+            .metrics
+            .responses()
+            .charge("default", 128 << 20)
+            .unwrap()
+    });
     let refused = server.get("/tempo/api/traces/ab");
     assert_eq!(
         (refused.status, refused.text().contains("256 MiB of responses")),

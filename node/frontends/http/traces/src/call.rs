@@ -62,7 +62,7 @@ pub(super) async fn respond<R: Future<Output = Result<Success, ApiError>>>(
         let deadline = caller.deadline;
         let call = Call {
             read: params.read_options()?,
-            budget: app.responses.clone(),
+            budget: app.metrics.responses().clone(),
             is_of_web_ui,
             apis,
             caller,

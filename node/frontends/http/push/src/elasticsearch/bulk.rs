@@ -66,7 +66,10 @@ async fn store(app: &App, index: Option<String>, request: Request) -> Result<Res
     let caller = &request.caller;
     // This comes first, so that a request isn't refused after its lines are stored.
     let held_bytes = Pieces::BYTES + bulk.items.iter().map(BulkItem::memory_bytes).sum::<usize>();
-    let charge = app.responses.charge(&caller.tenant, held_bytes as u64)?;
+    let charge = app
+        .metrics
+        .responses()
+        .charge(&caller.tenant, held_bytes as u64)?;
     let stored = api.store(options.format.protocol(), caller, &bulk.lines);
     write::in_time(app, caller.deadline, stored).await?;
     let pieces = Pieces::new(bulk.items, started.elapsed(), &filter, charge);
