@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result, ensure};
+use quorate_test_support::process::status_bytes;
 
 /// Milliseconds since the Unix epoch.
 pub fn now_ms() -> i64 {
@@ -35,7 +36,7 @@ pub fn cpu_seconds(pid: u32) -> Result<f64> {
 
 /// The most resident memory that a process has had, in bytes.
 pub fn peak_memory_bytes(pid: u32) -> Result<u64> {
-    Ok(field(&format!("/proc/{pid}/status"), "VmHWM:")? * 1_024)
+    status_bytes(pid, "VmHWM")
 }
 
 /// Makes [`peak_memory_bytes`] count from now on.
@@ -46,25 +47,21 @@ pub fn reset_peak_memory(pid: u32) -> Result<()> {
 
 /// Resident memory of a process now, in bytes.
 pub fn memory_bytes(pid: u32) -> Result<u64> {
-    Ok(field(&format!("/proc/{pid}/status"), "VmRSS:")? * 1_024)
+    status_bytes(pid, "VmRSS")
 }
 
 /// The same without mapped files, which the kernel can drop at any time.
 pub fn anonymous_memory_bytes(pid: u32) -> Result<u64> {
-    Ok(field(&format!("/proc/{pid}/status"), "RssAnon:")? * 1_024)
+    status_bytes(pid, "RssAnon")
 }
 
 /// Bytes that a process has caused to be written to disk: whole pages, each time they became dirty.
 pub fn written_bytes(pid: u32) -> Result<u64> {
-    field(&format!("/proc/{pid}/io"), "write_bytes:")
-}
-
-/// The number behind `name` in a file of lines.
-fn field(path: &str, name: &str) -> Result<u64> {
-    let text = std::fs::read_to_string(path).with_context(|| path.to_owned())?;
-    let line = text.lines().find_map(|line| line.strip_prefix(name));
-    let number = line.and_then(|line| line.trim().trim_end_matches(" kB").parse().ok());
-    number.with_context(|| format!("{path} has no {name}"))
+    let path = format!("/proc/{pid}/io");
+    let text = std::fs::read_to_string(&path).with_context(|| path.clone())?;
+    let bytes = text.lines().find_map(|line| line.strip_prefix("write_bytes:"));
+    let bytes = bytes.and_then(|bytes| bytes.trim().parse().ok());
+    bytes.with_context(|| format!("{path} has no write_bytes"))
 }
 
 /// Disk space that everything below a directory takes. Files that vanish meanwhile count nothing.

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant, SystemTime};
 
-use quorate_test_support::process::Process;
+use quorate_test_support::process::{Process, status_bytes};
 use quorate_test_support::wait;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -90,9 +90,7 @@ fn requests(buffer: &Path) -> Vec<PathBuf> {
 }
 
 fn peak_memory_kib(pid: u32) -> u64 {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
-    let line = status.lines().find(|line| line.starts_with("VmHWM:")).unwrap();
-    line.split_whitespace().nth(1).unwrap().parse().unwrap()
+    status_bytes(pid, "VmHWM").unwrap() / 1_024
 }
 
 /// How often each id is stored.

@@ -7,6 +7,7 @@ use std::process::Command;
 
 use quorate_proto::v1::SearchAlertsRequest;
 use quorate_proto::v1::alerts_client::AlertsClient;
+use quorate_test_support::process::status_bytes;
 use quorate_test_support::runbook;
 use serde_json::{Value, json};
 
@@ -221,16 +222,14 @@ fn held_bytes(cluster: &Cluster, pool: &str, tenant: &str) -> f64 {
 
 /// A figure of the node's `/proc/PID/status`.
 fn memory_mib(cluster: &Cluster, key: &str) -> usize {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", cluster.nodes()[0].pid)).unwrap();
-    let figure = status.lines().find_map(|line| line.strip_prefix(key)).unwrap();
-    figure.trim().trim_end_matches(" kB").parse::<usize>().unwrap() / 1024
+    (status_bytes(cluster.nodes()[0].pid, key).unwrap() >> 20) as usize
 }
 
 /// Bounds the peak without the pages of the binary, which are many in a build for tests. The node's own budget counts them,
 /// and lets lists exceed it as queries do.
 #[track_caller]
 fn assert_peak_within(cluster: &Cluster, budget_mib: usize) {
-    let peak_mib = memory_mib(cluster, "VmHWM:") - memory_mib(cluster, "RssFile:");
+    let peak_mib = memory_mib(cluster, "VmHWM") - memory_mib(cluster, "RssFile");
     assert!(peak_mib < budget_mib, "{peak_mib} MiB");
 }
 
@@ -387,7 +386,7 @@ fn twenty_tenants_that_store_the_most_of_everything_stay_within_the_budget() {
     let before = evaluations();
     wait_until("an evaluation of all rules", || evaluations() > before + 10_000.0);
     assert_served(&tenant(&cluster, "quiet"));
-    let peak_mib = memory_mib(&cluster, "VmHWM:");
+    let peak_mib = memory_mib(&cluster, "VmHWM");
     say(format_args!(
         "20 tenants took a node with a budget of 512 MiB to {peak_mib} MiB"
     ));

@@ -221,6 +221,17 @@ pub fn is_alive(pid: u32) -> bool {
     ProcStat::of(pid).is_some_and(|stat| !stat.has_ended())
 }
 
+/// A size in the process's `/proc/PID/status`, such as `VmHWM`.
+pub fn status_bytes(pid: u32, name: &str) -> Result<u64> {
+    let path = format!("/proc/{pid}/status");
+    let status = std::fs::read_to_string(&path).with_context(|| path.clone())?;
+    let prefix = format!("{name}:");
+    let size = status.lines().find_map(|line| line.strip_prefix(&prefix));
+    let size = size.with_context(|| format!("{path} has no {name}"))?;
+    let kib: u64 = size.trim().trim_end_matches(" kB").parse()?;
+    Ok(kib * 1_024)
+}
+
 /// Processes with `text` on their command line, this one left out.
 pub fn mentioning(text: &str) -> Vec<u32> {
     let own = std::process::id();

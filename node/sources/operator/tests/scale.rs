@@ -15,12 +15,7 @@ const MAX_BYTES_PER_POD: usize = 24 << 10;
 const MAX_BYTES_PER_MONITOR: usize = 256 << 10;
 
 fn resident_bytes() -> usize {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap();
-    let line = status
-        .lines()
-        .find_map(|line| line.strip_prefix("VmRSS:"))
-        .unwrap();
-    line.trim_end_matches("kB").trim().parse::<usize>().unwrap() << 10
+    quorate_test_support::process::status_bytes(std::process::id(), "VmRSS").unwrap() as usize
 }
 
 fn name(app: usize) -> String {
