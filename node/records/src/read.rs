@@ -9,6 +9,7 @@ use futures_util::future::try_join_all;
 use quorate_api::{ApiError, Caller, ReadLevel, ReadOptions};
 use quorate_archive::ArchiveError;
 use quorate_attribute::Window;
+use quorate_cluster::groups::CatchUp;
 use quorate_fault::mutant;
 use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
@@ -26,10 +27,8 @@ use crate::node::{Node, stopping};
 use crate::placement::Placement;
 use crate::signal::GroupSignal;
 
-/// A replica that hasn't caught up after this time gives way to another.
-const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
-/// The same on a node that has no room for the entries that the replica lacks.
-const EXHAUSTED_TIMEOUT: Duration = Duration::from_millis(50);
+/// A replica that has no read index after this time gives way to another.
+const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(2);
 /// A search gets this share of the time that is left, so that what it has found can still be sent.
 const SEARCH_SHARE: f64 = 0.8;
 /// A read that still waits for the archive after this share fails, so that the client gets the reason and not a timeout.
@@ -59,6 +58,7 @@ pub(crate) struct Reads {
     replica_reads: FairQueue,
     /// Those that reach the archive. They keep their permits for as long as the store hangs.
     archive_reads: FairQueue,
+    catch_up: CatchUp,
 }
 
 impl Reads {
@@ -77,6 +77,7 @@ impl Reads {
             requests,
             replica_reads,
             archive_reads,
+            catch_up: CatchUp::default(),
         }
     }
 
@@ -196,7 +197,7 @@ impl Reads {
         };
         let response = services
             .router
-            .read(routed, holders, || ready(false), read_at)
+            .read(routed, holders, || ready(read.is_linearizable), read_at)
             .await;
         response.map_err(|error| self.node.explained(group, error))
     }
@@ -224,15 +225,14 @@ impl Reads {
             let named = |error: ApiError| {
                 ApiError::new(error.code, format!("{}: {}", replica.describe(), error.message))
             };
-            let catch_up_timeout = if services.gate.room().follows(group) {
-                CATCH_UP_TIMEOUT
-            } else {
-                EXHAUSTED_TIMEOUT
-            };
-            replica
-                .catch_up(catch_up_timeout.min(timeout))
-                .await
-                .map_err(named)?;
+            let index = replica.group().read_index(READ_INDEX_TIMEOUT.min(timeout)).await;
+            let index =
+                index.map_err(|error| named(ApiError::new(ErrorCode::NoQuorum, error.to_string())))?;
+            let remaining = timeout.saturating_sub(began.elapsed());
+            let waited = self
+                .catch_up
+                .wait(replica.group(), index, &services.peers, remaining);
+            waited.await.map_err(named)?;
         }
         drop(replica);
         let read = Arc::new(read);

@@ -10,14 +10,12 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use parking_lot::RwLock;
-use quorate_cluster::groups::ReadIndexes;
+use quorate_cluster::groups::{CatchUp, ReadIndexes};
 use quorate_replica::Shards;
 use quorate_runtime::next_tick;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
-
-use crate::catch_up::CatchUp;
 
 /// How often the leaders are asked.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

@@ -3,7 +3,6 @@
 mod activity;
 mod by_message;
 mod cache;
-mod catch_up;
 mod columns;
 mod extras;
 mod fits;

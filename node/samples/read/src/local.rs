@@ -42,32 +42,14 @@ pub(super) async fn fresh_enough(
     remaining: Duration,
 ) -> Result<(), ApiError> {
     match level {
-        Level::Linearizable
-            if replica
-                .group()
-                .applied()
-                .is_some_and(|at| at.index >= min_applied) =>
-        {
-            Ok(())
-        }
         Level::Linearizable => {
-            let round_trip = || {
-                let others = peers.others().into_iter();
-                others
-                    .filter_map(|node| peers.round_trip(node))
-                    .min()
-                    .unwrap_or_default()
+            let waited = freshness
+                .catch_up
+                .wait(replica.group(), min_applied, peers, remaining);
+            let named = |error: ApiError| {
+                ApiError::new(error.code, format!("shard {}: {}", replica.id(), error.message))
             };
-            let is_cut_off = replica.group().quorum_lost().is_some();
-            let wait = freshness.catch_up.timeout(is_cut_off, round_trip);
-            let waited = replica
-                .group()
-                .wait_applied(min_applied, wait.min(remaining))
-                .await;
-            if waited.is_err() && wait <= remaining {
-                freshness.catch_up.timed_out(wait);
-            }
-            waited.map_err(|e| ApiError::new(ErrorCode::TooStale, format!("shard {}: {e}", replica.id())))
+            waited.await.map_err(named)
         }
         Level::Bounded(bound) => match age(replica, freshness) {
             Some(age) if age <= bound => Ok(()),

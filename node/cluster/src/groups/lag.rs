@@ -3,7 +3,12 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use quorate_api::ApiError;
+use quorate_proto::ErrorCode;
+use quorate_replica::Group;
 use tokio::time::Instant;
+
+use crate::peers::Peers;
 
 /// A replica that is cut off, or out of space, may never catch up.
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -14,12 +19,39 @@ const SHORT_FOR: Duration = Duration::from_secs(5);
 
 /// Remembers when a replica of this node last failed to catch up.
 #[derive(Default)]
-pub(crate) struct CatchUp(Mutex<Option<Instant>>);
+pub struct CatchUp(Mutex<Option<Instant>>);
 
 impl CatchUp {
+    /// Waits until the local replica has applied `index`, for at most the time that is `remaining`. The error sends the read on
+    /// to another replica.
+    pub async fn wait(
+        &self,
+        group: &Group,
+        index: u64,
+        peers: &Peers,
+        remaining: Duration,
+    ) -> Result<(), ApiError> {
+        if group.applied().is_some_and(|at| at.index >= index) {
+            return Ok(());
+        }
+        let round_trip = || {
+            let round_trips = peers
+                .others()
+                .into_iter()
+                .filter_map(|node| peers.round_trip(node));
+            round_trips.min().unwrap_or_default()
+        };
+        let timeout = self.timeout(group.quorum_lost().is_some(), round_trip);
+        let waited = group.wait_applied(index, timeout.min(remaining)).await;
+        if waited.is_err() && timeout <= remaining {
+            self.timed_out(timeout);
+        }
+        waited.map_err(|error| ApiError::new(ErrorCode::TooStale, error.to_string()))
+    }
+
     /// How long to wait for a replica. One that `is_cut_off` from its group gets no entries. A read of another replica
     /// costs a `round_trip`, which is also how far a replica is behind a distant leader.
-    pub(crate) fn timeout(&self, is_cut_off: bool, round_trip: impl FnOnce() -> Duration) -> Duration {
+    fn timeout(&self, is_cut_off: bool, round_trip: impl FnOnce() -> Duration) -> Duration {
         let has_failed = self.0.lock().is_some_and(|at| at.elapsed() < SHORT_FOR);
         if is_cut_off {
             SHORT_TIMEOUT
@@ -31,7 +63,7 @@ impl CatchUp {
     }
 
     /// Notes that a replica has not caught up within `timeout`. A short one proves nothing, or the waits would stay short.
-    pub(crate) fn timed_out(&self, timeout: Duration) {
+    fn timed_out(&self, timeout: Duration) {
         if timeout == TIMEOUT {
             *self.0.lock() = Some(Instant::now());
         }
