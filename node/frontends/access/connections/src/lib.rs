@@ -5,6 +5,7 @@
 
 mod connections;
 mod listen_addrs;
+mod resolver;
 pub mod socket;
 pub mod subject;
 

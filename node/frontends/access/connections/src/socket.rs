@@ -5,7 +5,7 @@
 use std::io;
 use std::net::IpAddr;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -13,10 +13,11 @@ use quorate_api::Scope;
 use quorate_runtime::{Clock as _, SystemClock};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncBufRead as _, AsyncRead, AsyncWrite, BufReader, DuplexStream, ReadBuf};
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, ToSocketAddrs};
 use tokio_rustls::TlsStream;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
+use crate::resolver::{Resolver, look_up};
 use crate::subject::Subject;
 
 /// rustls asks for 4 KiB at a time. Without a buffer below it, each would be a system call.
@@ -102,7 +103,7 @@ impl AsyncWrite for Wire {
 }
 
 /// Makes a connection that sends small writes at once.
-pub async fn connect(address: &str) -> io::Result<TcpStream> {
+pub async fn connect(address: impl ToSocketAddrs) -> io::Result<TcpStream> {
     let stream = TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;
     Ok(stream)
@@ -110,7 +111,9 @@ pub async fn connect(address: &str) -> io::Result<TcpStream> {
 
 /// Makes a connection that fails soon after its peer or link has died, without waking this process while it is idle.
 pub async fn connect_to_peer(address: &str) -> io::Result<TcpStream> {
-    let stream = connect(address).await?;
+    static RESOLVER: LazyLock<Resolver> = LazyLock::new(Resolver::default);
+    let addresses = RESOLVER.resolve(address, look_up).await?;
+    let stream = connect(addresses.as_slice()).await?;
     let probes = TcpKeepalive::new()
         .with_time(PROBE_AFTER)
         .with_interval(PROBE_INTERVAL);

@@ -1,0 +1,242 @@
+//! Resolves the names of peers beside the dials, and keeps their last addresses (AVL-5).
+//!
+//! A dial has less time than a look-up may take, and nodes have to reach each other while the name server is down.
+
+use std::collections::HashMap;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+/// A name whose address is known waits this long for a newer answer, from the start of the look-up.
+const FRESH_WITHIN: Duration = Duration::from_millis(250);
+/// The names that are kept. Beyond that, the one that was asked for longest ago is forgotten.
+const MAX_NAMES: usize = 4_096;
+
+/// The answers for one name.
+#[derive(Debug, Default)]
+struct Answers {
+    /// Those of the last look-up that has found any.
+    addresses: Vec<SocketAddr>,
+    /// Why the last look-up has failed, if it has.
+    error: Option<String>,
+    is_looking_up: bool,
+}
+
+#[derive(Debug)]
+struct Name {
+    answers: Arc<watch::Sender<Answers>>,
+    look_up_began: Instant,
+}
+
+/// The addresses of names. Each name has at most one look-up under way, which outlasts its callers.
+#[derive(Debug, Default)]
+pub(crate) struct Resolver {
+    names: Mutex<HashMap<String, Name>>,
+}
+
+impl Resolver {
+    /// The addresses of `host:port`: those that `look_up` finds in time, or else the last known ones.
+    pub(crate) async fn resolve<F>(
+        &self,
+        name: &str,
+        look_up: impl FnOnce(String) -> F,
+    ) -> io::Result<Vec<SocketAddr>>
+    where
+        F: Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static,
+    {
+        if let Ok(address) = name.parse() {
+            return Ok(vec![address]);
+        }
+        let (mut answers, began) = self.begin_look_up(name, look_up);
+        let is_known = !answers.borrow().addresses.is_empty();
+        let has_ended = async {
+            // The look-up has a sender, so this fails only if the runtime has ended it.
+            let _ended = answers.wait_for(|answers| !answers.is_looking_up).await;
+        };
+        if is_known {
+            let _late = tokio::time::timeout_at(began + FRESH_WITHIN, has_ended).await;
+        } else {
+            has_ended.await;
+        }
+        let Answers { addresses, error, .. } = &*answers.borrow();
+        if addresses.is_empty() {
+            let why = error.as_deref().unwrap_or("the look-up was cancelled");
+            return Err(io::Error::other(format!("can't resolve {name}: {why}")));
+        }
+        Ok(addresses.clone())
+    }
+
+    /// Starts a look-up unless one is under way. Returns where its answer will be, and when it began.
+    fn begin_look_up<F>(
+        &self,
+        name: &str,
+        look_up: impl FnOnce(String) -> F,
+    ) -> (watch::Receiver<Answers>, Instant)
+    where
+        F: Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static,
+    {
+        let mut names = self.names.lock();
+        if names.len() >= MAX_NAMES && !names.contains_key(name) {
+            let oldest = names.iter().min_by_key(|(_, known)| known.look_up_began);
+            let oldest = oldest.map(|(name, _)| name.clone()).unwrap_or_default();
+            names.remove(&oldest);
+        }
+        let known = names.entry(name.to_owned()).or_insert_with(|| Name {
+            answers: Arc::default(),
+            look_up_began: Instant::now(),
+        });
+        // A look-up under way holds the other reference.
+        let is_under_way = known.answers.borrow().is_looking_up && Arc::strong_count(&known.answers) > 1;
+        if !is_under_way {
+            known.look_up_began = Instant::now();
+            known.answers.send_modify(|answers| answers.is_looking_up = true);
+            let found = look_up(name.to_owned());
+            tokio::spawn(store(name.to_owned(), found, known.answers.clone()));
+        }
+        (known.answers.subscribe(), known.look_up_began)
+    }
+}
+
+async fn store(
+    name: String,
+    found: impl Future<Output = io::Result<Vec<SocketAddr>>>,
+    answers: Arc<watch::Sender<Answers>>,
+) {
+    let found = match found.await {
+        Ok(addresses) if addresses.is_empty() => Err("it has no address".to_owned()),
+        found => found.map_err(|error| error.to_string()),
+    };
+    answers.send_modify(|answers| {
+        answers.is_looking_up = false;
+        match found {
+            Ok(addresses) => {
+                answers.addresses = addresses;
+                answers.error = None;
+            }
+            Err(error) => {
+                if answers.error.is_none() && !answers.addresses.is_empty() {
+                    tracing::warn!(
+                        name,
+                        error,
+                        "the name of a peer can't be resolved; its last address is used"
+                    );
+                }
+                answers.error = Some(error);
+            }
+        }
+    });
+}
+
+/// Asks the system's resolver.
+pub(crate) async fn look_up(name: String) -> io::Result<Vec<SocketAddr>> {
+    Ok(tokio::net::lookup_host(name).await?.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicU32, Ordering};
+
+    use super::*;
+
+    const NAME: &str = "peer:7401";
+    const SECOND: Duration = Duration::from_secs(1);
+
+    /// Resolves a name at a server that answers with this host, or fails, after `delay`. Returns the host and the time taken.
+    async fn resolve(
+        resolver: &Resolver,
+        name: &str,
+        delay: Duration,
+        host: Option<u8>,
+    ) -> (Result<u8, String>, Duration) {
+        let look_up = |_| async move {
+            tokio::time::sleep(delay).await;
+            let host = host.ok_or_else(|| io::Error::other("no name server responds"))?;
+            Ok(vec![SocketAddr::from(([192, 0, 2, host], 7401))])
+        };
+        let began = Instant::now();
+        let host = match resolver.resolve(name, look_up).await.as_deref() {
+            Ok([SocketAddr::V4(address)]) => Ok(address.ip().octets()[3]),
+            Ok(addresses) => panic!("{addresses:?}"),
+            Err(error) => Err(error.to_string()),
+        };
+        (host, began.elapsed())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_new_answer_is_used_at_once_and_the_last_one_outlasts_the_name_server() {
+        let resolver = Resolver::default();
+        let error = "can't resolve peer:7401: no name server responds".to_owned();
+        for (answer, used) in [
+            (None, Err(error)),
+            (Some(1), Ok(1)),
+            (Some(2), Ok(2)),
+            (None, Ok(2)),
+        ] {
+            assert_eq!(resolve(&resolver, NAME, Duration::ZERO, answer).await.0, used);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_answer_serves_the_dials_after_the_one_that_gave_up() {
+        let resolver = Resolver::default();
+        let first = tokio::time::timeout(SECOND, resolve(&resolver, NAME, 5 * SECOND, Some(1))).await;
+        assert!(first.is_err());
+        assert_eq!(
+            resolve(&resolver, NAME, 5 * SECOND, Some(9)).await,
+            (Ok(1), 4 * SECOND)
+        );
+        assert_eq!(
+            resolve(&resolver, NAME, 5 * SECOND, Some(2)).await,
+            (Ok(1), FRESH_WITHIN)
+        );
+        assert_eq!(
+            resolve(&resolver, NAME, 5 * SECOND, Some(9)).await,
+            (Ok(1), Duration::ZERO)
+        );
+        tokio::time::sleep(5 * SECOND).await;
+        assert_eq!(
+            resolve(&resolver, NAME, 5 * SECOND, Some(3)).await,
+            (Ok(2), FRESH_WITHIN)
+        );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_name_server_that_hangs_gets_one_look_up_for_a_name_and_none_for_an_address() {
+        let (resolver, look_ups) = (Resolver::default(), AtomicU32::new(0));
+        let hang = |_| {
+            look_ups.fetch_add(1, Ordering::Relaxed);
+            std::future::pending()
+        };
+        for _ in 0..100 {
+            assert!(
+                tokio::time::timeout(SECOND, resolver.resolve(NAME, hang))
+                    .await
+                    .is_err()
+            );
+        }
+        assert!(resolver.resolve("[::1]:7401", hang).await.is_ok());
+        assert_eq!(look_ups.into_inner(), 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn beyond_the_limit_the_name_that_was_asked_for_longest_ago_is_forgotten() {
+        let resolver = Resolver::default();
+        let tick = Duration::from_millis(1);
+        for number in (0..MAX_NAMES).chain([0, MAX_NAMES]) {
+            assert_eq!(
+                resolve(&resolver, &format!("peer-{number}:1"), tick, Some(1))
+                    .await
+                    .0,
+                Ok(1)
+            );
+        }
+        assert_eq!(resolve(&resolver, "peer-0:1", tick, None).await.0, Ok(1));
+        assert!(resolve(&resolver, "peer-1:1", tick, None).await.0.is_err());
+        assert_eq!(resolver.names.lock().len(), MAX_NAMES);
+    }
+}
