@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_raft_log::{AsyncRuntime, ReplicaId, Role};
+use quorate_raft_log::{AsyncRuntime, GroupMembership, MaxLag, MemberProgress, MembershipChange, ReplicaId};
 
 use crate::clients::Worker;
 use crate::moves::move_replica;
@@ -283,32 +283,55 @@ pub fn wanted(world: &World) -> BTreeSet<ReplicaId> {
         .collect()
 }
 
-/// Brings the group's members to those that are wanted, as the leader's node does.
+/// The next change from a membership to one in which `wanted` are the only members, and all vote.
+fn next_change(membership: &GroupMembership, wanted: &BTreeSet<ReplicaId>) -> Option<MembershipChange> {
+    let missing = &(wanted - &membership.voters) - &membership.learners;
+    if membership.is_joint {
+        Some(MembershipChange::LeaveJoint)
+    } else if !missing.is_empty() {
+        Some(MembershipChange::AddLearners(missing))
+    } else if membership.voters != *wanted {
+        Some(MembershipChange::SetVoters(wanted.clone()))
+    } else if !membership.learners.is_empty() {
+        Some(MembershipChange::RemoveLearners(membership.learners.clone()))
+    } else {
+        None
+    }
+}
+
+/// Replaces the replicas of wiped nodes, by the changes that a leader's node makes.
 pub async fn reconcile(world: Arc<World>) {
     let limit = Duration::from_secs(3);
+    let max_lag = MaxLag {
+        time: limit,
+        unapplied_entries: u64::MAX,
+    };
     loop {
         R::sleep(LOOK * 4).await;
         let wanted = wanted(&world);
         let Some(running) = world.leader().and_then(|leader| world.running(leader)) else {
             continue;
         };
-        let status = running.group.status();
-        let voters: BTreeSet<ReplicaId> = status.voters.iter().flatten().copied().collect();
-        if status.role != Role::Leader || (voters == wanted && !status.is_joint()) {
+        let group = running.group.clone();
+        if next_change(&group.membership(), &wanted).is_none() {
             continue;
         }
-        let group = running.group.clone();
         let change = running.life.spawn(async move {
-            if status.is_joint() {
-                return group.finish_joint(limit).await.map(drop);
-            }
-            for replica in wanted.difference(&voters) {
-                if !status.learners.contains(replica) {
-                    group.add_learner(*replica, limit).await?;
+            loop {
+                let noted = group.membership();
+                let Some(change) = next_change(&noted, &wanted) else {
+                    return Ok(());
+                };
+                if let MembershipChange::SetVoters(voters) = &change {
+                    for replica in voters.difference(&noted.voters) {
+                        if group.progress_of(*replica, max_lag).await != MemberProgress::CaughtUp {
+                            return Err(format!("replica {replica} is behind"));
+                        }
+                    }
                 }
+                let changed = group.change_membership_if(&noted, change, limit).await;
+                changed.map_err(|error| error.to_string())?;
             }
-            let voters: Vec<ReplicaId> = wanted.iter().copied().collect();
-            group.change_membership(&voters, limit).await
         });
         drop(running);
         if let Ok(changed) = change.await {

@@ -1,12 +1,11 @@
 //! Members and leader of a group.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, RaftError};
-use openraft::raft::{ClientWriteResponse, Precondition};
-use openraft::{AsyncRuntime, ChangeMembers, Instant};
+use openraft::raft::ClientWriteResponse;
+use openraft::{AsyncRuntime, Instant};
 use thiserror::Error;
 
 use super::{Group, GroupStatus, Role};
@@ -22,9 +21,6 @@ pub enum MembershipChangeError {
         /// The leader, if known.
         leader: Option<ReplicaId>,
     },
-    /// An earlier change left a joint configuration; [`Group::finish_joint`] completes it.
-    #[error("an earlier membership change is half way: {0:?}")]
-    Joint(Vec<Vec<ReplicaId>>),
     /// The change timed out. It may still complete, or stop at a joint configuration.
     #[error("not done within {0:?}, outcome unknown")]
     Timeout(Duration),
@@ -106,69 +102,6 @@ impl<R: AsyncRuntime> Group<R> {
         let committed = metrics.borrow_watched().committed_membership_config.clone();
         let sets = committed.membership().get_joint_config();
         matches!(sets.as_slice(), [voters] if voters.contains(&self.replica()))
-    }
-
-    /// Adds a member without a vote, and waits until it is close to the end of the log. On a timeout it
-    /// stays a member and goes on catching up.
-    pub async fn add_learner(
-        &self,
-        replica: ReplicaId,
-        timeout: Duration,
-    ) -> Result<(), MembershipChangeError> {
-        self.change(self.inner.raft.add_learner(replica, (), true), timeout)
-            .await
-    }
-
-    /// Makes `voters` the voters of the group, by a joint configuration. New ones must be learners
-    /// already; old ones that are not in the set leave the group. A leader that dies half way leaves
-    /// the joint configuration behind: see [`finish_joint`](Self::finish_joint).
-    pub async fn change_membership(
-        &self,
-        voters: &[ReplicaId],
-        timeout: Duration,
-    ) -> Result<(), MembershipChangeError> {
-        let current = self
-            .inner
-            .raft
-            .metrics()
-            .borrow_watched()
-            .membership_config
-            .clone();
-        let joint = current.membership().get_joint_config();
-        if joint.len() > 1 {
-            let joint = joint.iter().map(|c| c.iter().copied().collect()).collect();
-            return Err(MembershipChangeError::Joint(joint));
-        }
-        let wanted: BTreeSet<ReplicaId> = voters.iter().copied().collect();
-        if joint.first() == Some(&wanted) {
-            return Ok(());
-        }
-        // Two reconcilers that both read the old membership must not both succeed.
-        let unchanged = Precondition::LastMembershipLogId {
-            last_membership_log_id: *current.log_id(),
-        };
-        let change =
-            self.inner
-                .raft
-                .change_membership_if(ChangeMembers::ReplaceAllVoters(wanted), false, [unchanged]);
-        self.change(change, timeout).await
-    }
-
-    /// Completes a membership change whose leader died half way. Returns whether there was one.
-    pub async fn finish_joint(&self, timeout: Duration) -> Result<bool, MembershipChangeError> {
-        let status = self.status();
-        if status.role != Role::Leader {
-            return Err(MembershipChangeError::NotLeader {
-                leader: status.leader,
-            });
-        }
-        if !status.is_joint() {
-            return Ok(false);
-        }
-        let flatten = ChangeMembers::AddVoterIds(BTreeSet::new());
-        self.change(self.inner.raft.change_membership(flatten, false), timeout)
-            .await?;
-        Ok(true)
     }
 
     /// Makes one change and waits until [`status`](Self::status) shows it. openraft responds before it updates its

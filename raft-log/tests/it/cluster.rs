@@ -8,6 +8,7 @@ use bytes::Bytes;
 use quorate_raft_log::{LastVote, MembershipChangeError, ProposeError, ReadError, Role};
 
 use crate::support::cluster::LIMIT;
+use crate::support::members::{add_learner, remove_learner, set_voters};
 use crate::support::{Cluster, GROUP};
 use crate::{Rt, THREAD};
 
@@ -293,14 +294,14 @@ async fn a_node_is_replaced_under_new_replica_ids() {
     let group = cluster.group(leader);
     let kept = cluster.others(leader).into_iter().find(|n| *n != 4).unwrap();
     let voters = [cluster.replica(leader), cluster.replica(kept), 204];
-    let early = group.change_membership(&voters, LIMIT).await;
+    let early = set_voters(&group, &voters, LIMIT).await;
     assert!(
         matches!(early, Err(MembershipChangeError::Refused(_))),
         "a voter must be a learner first: {early:?}"
     );
-    group.add_learner(204, LIMIT).await.unwrap();
-    group.change_membership(&voters, LIMIT).await.unwrap();
-    group.change_membership(&voters, LIMIT).await.unwrap();
+    add_learner(&group, 204).await;
+    set_voters(&group, &voters, LIMIT).await.unwrap();
+    remove_learner(&group, cluster.replica(gone)).await;
     let status = group.status();
     let mut expected = voters.to_vec();
     expected.sort_unstable();
@@ -322,11 +323,13 @@ async fn the_status_shows_a_membership_as_soon_as_it_changed() {
     let leaving = cluster.replica(cluster.others(leader)[0]);
     let fewer: Vec<_> = all.into_iter().filter(|r| *r != leaving).collect();
     for _ in 0..50 {
-        group.change_membership(&fewer, LIMIT).await.unwrap();
+        set_voters(&group, &fewer, LIMIT).await.unwrap();
         assert_eq!(group.status().voters, std::slice::from_ref(&fewer));
-        group.add_learner(leaving, LIMIT).await.unwrap();
+        remove_learner(&group, leaving).await;
+        assert!(group.status().learners.is_empty());
+        add_learner(&group, leaving).await;
         assert_eq!(group.status().learners, [leaving]);
-        group.change_membership(&all, LIMIT).await.unwrap();
+        set_voters(&group, &all, LIMIT).await.unwrap();
         assert_eq!(group.status().voters, [all]);
     }
     cluster.shutdown().await;

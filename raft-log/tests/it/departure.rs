@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use quorate_raft_log::{Group, GroupStatus, MembershipChange, MembershipChangeError};
+use quorate_raft_log::GroupStatus;
 
 use crate::support::cluster::LIMIT;
+use crate::support::members::{add_learner, remove_learner, set_voters};
 use crate::support::network::{LEFT, Node};
 use crate::support::{Cluster, GROUP};
 use crate::{Rt, THREAD};
@@ -25,14 +26,8 @@ async fn with_a_learner() -> (Cluster<Rt>, Node) {
     let (node, replica) = FOURTH;
     cluster.add(node, replica);
     cluster.start(node).await;
-    cluster.group(leader).add_learner(replica, LIMIT).await.unwrap();
+    add_learner(&cluster.group(leader), replica).await;
     (cluster, leader)
-}
-
-async fn remove_learner(group: &Group<Rt>, replica: u64) -> Result<(), MembershipChangeError> {
-    let noted = group.membership();
-    let change = MembershipChange::RemoveLearners([replica].into());
-    group.change_membership_if(&noted, change, LIMIT).await
 }
 
 /// Asks on the node of the replica, within `limit`.
@@ -61,7 +56,7 @@ async fn a_replica_has_left_when_the_membership_without_it_is_committed() {
     assert!(!has_left(&cluster, replica, LIMIT).await, "this may be undone");
 
     cluster.hub.let_go();
-    removing.await.unwrap().unwrap();
+    removing.await.unwrap();
     assert!(has_left(&cluster, replica, LIMIT).await);
     cluster.shutdown().await;
 }
@@ -72,11 +67,9 @@ async fn a_replica_that_was_voted_out_has_left() {
     let leaving = cluster.replica(cluster.others(leader)[0]);
     assert!(!has_left(&cluster, leaving, LIMIT).await);
     let staying: Vec<u64> = [101, 102, 103].into_iter().filter(|r| *r != leaving).collect();
-    cluster
-        .group(leader)
-        .change_membership(&staying, LIMIT)
-        .await
-        .unwrap();
+    set_voters(&cluster.group(leader), &staying, LIMIT).await.unwrap();
+    assert!(!has_left(&cluster, leaving, LIMIT).await, "it is still a learner");
+    remove_learner(&cluster.group(leader), leaving).await;
     assert!(has_left(&cluster, leaving, LIMIT).await);
     // Versions that don't know the request refuse it.
     cluster.hub.refuse(&[LEFT]);
@@ -88,7 +81,7 @@ async fn a_replica_that_was_voted_out_has_left() {
 async fn a_leader_that_was_replaced_does_not_say_who_has_left() {
     let (cluster, old) = with_a_learner().await;
     let replica = FOURTH.1;
-    remove_learner(&cluster.group(old), replica).await.unwrap();
+    remove_learner(&cluster.group(old), replica).await;
     let others: Vec<Node> = cluster
         .others(old)
         .into_iter()
@@ -98,7 +91,7 @@ async fn a_leader_that_was_replaced_does_not_say_who_has_left() {
     let new = cluster.leader_among(&others).await;
     // A new leader changes no members before it has committed an entry.
     cluster.group(new).propose("new".into()).await.unwrap();
-    cluster.group(new).add_learner(replica, LIMIT).await.unwrap();
+    add_learner(&cluster.group(new), replica).await;
     let soon = Duration::from_secs(1);
     let (log, asked) = (cluster.log(old), [cluster.replica(old)]);
     let response = log.has_left(GROUP, replica, &asked, soon);

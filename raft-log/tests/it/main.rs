@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used)] // clippy knows test functions only, not what they call
 
+mod assumptions;
 mod bootstrap;
 mod cluster;
 mod departure;

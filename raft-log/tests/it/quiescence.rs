@@ -6,10 +6,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::Instant as _;
 use openraft_rt_sim::SimRuntime;
-use quorate_raft_log::{AsyncRuntime, DeviceOp, Group, LogDevice, LogKey, Role, WriterMode};
+use quorate_raft_log::{
+    AsyncRuntime, DeviceOp, Group, LogDevice, LogKey, MembershipChange, Role, WriterMode,
+};
 
 use crate::support::cluster::LIMIT;
 use crate::support::machine::{MachineDisk, TestMachine};
+use crate::support::members::{change, set_voters};
 use crate::support::network::{HEARTBEAT, NODE_HEARTBEAT, Node, PRE_VOTE};
 use crate::support::{Cluster, GROUP};
 
@@ -214,12 +217,11 @@ fn a_quiescent_group_changes_its_members_and_its_leader_at_once() {
         let group = cluster.group(leader);
         cluster.add(4, 104);
         cluster.start(4).await;
-        group.add_learner(104, 2 * BEAT).await.unwrap();
-        rest().await;
-        group
-            .change_membership(&[101, 102, 103, 104], BEAT)
+        change(&group, MembershipChange::AddLearners([104].into()), BEAT)
             .await
             .unwrap();
+        rest().await;
+        set_voters(&group, &[101, 102, 103, 104], BEAT).await.unwrap();
         rest().await;
         group.transfer_leader(104, BEAT).await.unwrap();
         cluster.commit("two").await;

@@ -7,6 +7,7 @@ use quorate_raft_log::{GroupStatus, LastVote};
 
 use crate::support::Cluster;
 use crate::support::cluster::LIMIT;
+use crate::support::members::{add_learner, set_voters};
 use crate::support::network::LAST_VOTE;
 use crate::{Rt, THREAD};
 
@@ -115,7 +116,7 @@ async fn while_voters_change_both_majorities_have_to_follow() {
     for (node, replica) in [(4, 204), (5, 205)] {
         cluster.add(node, replica);
         cluster.start(node).await;
-        group.add_learner(replica, LIMIT).await.unwrap();
+        add_learner(&group, replica).await;
     }
     let index = cluster.commit("one").await;
     // The new voters can't agree to the change, so it stays half way.
@@ -123,7 +124,7 @@ async fn while_voters_change_both_majorities_have_to_follow() {
     cluster.hub.isolate(5);
     let changing = tokio::spawn({
         let (group, voters) = (group.clone(), [cluster.replica(leader), 204, 205]);
-        async move { group.change_membership(&voters, LIMIT).await }
+        async move { set_voters(&group, &voters, LIMIT).await }
     });
     group
         .wait_for("half a change", LIMIT, GroupStatus::is_joint)
@@ -164,7 +165,7 @@ async fn a_learner_confirms_no_read() {
     let (group, voters) = (cluster.group(leader), cluster.others(leader));
     cluster.add(4, 204);
     cluster.start(4).await;
-    group.add_learner(204, LIMIT).await.unwrap();
+    add_learner(&group, 204).await;
     let index = cluster.commit("one").await;
     let own = group.last_vote().unwrap();
     let follows = |replica| [LastVote { replica, ..own }];

@@ -3,9 +3,12 @@
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use quorate_raft_log::{GroupStatus, NetworkError, Role, TransferError, describe_membership};
+use quorate_raft_log::{
+    GroupStatus, MembershipChange, NetworkError, Role, TransferError, describe_membership,
+};
 
 use crate::support::cluster::LIMIT;
+use crate::support::members::{add_learner, change, set_voters};
 use crate::support::network::{PRE_VOTE, VOTE};
 use crate::support::{Cluster, GROUP};
 use crate::{Rt, THREAD};
@@ -99,7 +102,7 @@ async fn a_joint_configuration_left_by_a_dead_leader_is_finished() {
     cluster.commit("one").await;
     cluster.add(4, 204);
     cluster.start(4).await;
-    cluster.group(leader).add_learner(204, LIMIT).await.unwrap();
+    add_learner(&cluster.group(leader), 204).await;
     // The leader is cut off as soon as it applied the joint configuration: the second half of the
     // change cannot leave it.
     let hub = cluster.hub.clone();
@@ -113,11 +116,8 @@ async fn a_joint_configuration_left_by_a_dead_leader_is_finished() {
         .into_iter()
         .map(|n| cluster.replica(n))
         .collect();
-    let change = cluster
-        .group(leader)
-        .change_membership(&voters, Duration::from_secs(2))
-        .await;
-    assert!(change.is_err(), "{change:?}");
+    let changed = set_voters(&cluster.group(leader), &voters, Duration::from_secs(2)).await;
+    assert!(changed.is_err(), "{changed:?}");
     cluster.power_cut(leader, 0).await;
     cluster.hub.heal();
     let rest = cluster.others(leader);
@@ -127,17 +127,13 @@ async fn a_joint_configuration_left_by_a_dead_leader_is_finished() {
         .wait_for("joint", LIMIT, GroupStatus::is_joint)
         .await
         .unwrap();
-    assert!(
-        group.change_membership(&voters, LIMIT).await.is_err(),
-        "a second change on top of a joint one"
-    );
-    assert!(group.finish_joint(LIMIT).await.unwrap());
+    group.propose("two".into()).await.unwrap();
+    change(&group, MembershipChange::LeaveJoint, LIMIT).await.unwrap();
     let mut expected = voters.clone();
     expected.sort_unstable();
     assert_eq!(group.status().voters, [expected]);
-    assert!(!group.finish_joint(LIMIT).await.unwrap());
-    cluster.commit("two").await;
-    assert_eq!(cluster.converge(&rest).await, ["one", "two"]);
+    cluster.commit("three").await;
+    assert_eq!(cluster.converge(&rest).await, ["one", "two", "three"]);
     cluster.shutdown().await;
 }
 

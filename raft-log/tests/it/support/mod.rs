@@ -4,6 +4,7 @@
 pub mod cluster;
 #[allow(dead_code)] // the crate's unit tests use another part of it
 pub mod machine;
+pub mod members;
 pub mod network;
 
 pub use cluster::{Cluster, GROUP};

@@ -48,6 +48,8 @@ struct State<R: AsyncRuntime> {
     /// How many AppendEntries were sent, held or not.
     appends: watch::Sender<BTreeMap<(Node, Node), u64>>,
     bulk_stalled: watch::Sender<bool>,
+    /// How long a control message and its response take.
+    round_trip: Duration,
     /// Snapshots stop before this frame.
     snapshot_gate: watch::Sender<Option<u64>>,
     recorded: Vec<(Target, u32, Bytes)>,
@@ -67,6 +69,7 @@ impl<R: AsyncRuntime> Hub<R> {
             held_responses: watch::channel(BTreeSet::new()).0,
             appends: watch::channel(BTreeMap::new()).0,
             bulk_stalled: watch::channel(false).0,
+            round_trip: Duration::ZERO,
             snapshot_gate: watch::channel(None).0,
             recorded: Vec::new(),
             begun: BTreeMap::new(),
@@ -159,6 +162,11 @@ impl<R: AsyncRuntime> Hub<R> {
     /// Keeps AppendEntries streams from delivering anything, without breaking them.
     pub fn stall_bulk(&self, stalled: bool) {
         self.state.lock().bulk_stalled.send_replace(stalled);
+    }
+
+    /// Delays the response to each control message.
+    pub fn set_round_trip(&self, round_trip: Duration) {
+        self.state.lock().round_trip = round_trip;
     }
 
     /// Lets only the given number of snapshot frames pass; `None` lets all pass.
@@ -292,6 +300,10 @@ impl<R: AsyncRuntime> Network for Link<R> {
             let response = log
                 .handle_control(target.group, target.replica, kind, payload)
                 .await;
+            let round_trip = hub.state.lock().round_trip;
+            if !round_trip.is_zero() {
+                R::sleep(round_trip).await;
+            }
             hub.passes(to, from).await;
             if !hub.connected(to, from) {
                 return Err(NetworkError::Unreachable("link cut".into()));
