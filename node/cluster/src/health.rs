@@ -212,6 +212,9 @@ async fn keep_probing(
         let shortage = gate.room.own_shortage();
         peers.set_fit(is_fit);
         peers.note_shortage(peers.own(), shortage);
+        if log.get().is_some_and(|log| log.stats().batches != last_batches) {
+            peers.connectivity().note_entries();
+        }
         // The clock is read once, before the probes: it could jump while they are under way.
         let reading = gate.read_clock();
         let calls = peers.greeted().into_iter().map(|node| {

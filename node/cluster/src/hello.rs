@@ -35,6 +35,7 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
     // A node that is too old for all other calls gets this one, so that its upgrade is noticed.
     let channel = peers.dial(node, Purpose::Read)?;
     let own = peers.own_address();
+    let is_padded = peers.connectivity().begin_probe(node, now());
     let request = HelloRequest {
         node_id: own.node_id,
         cluster_id: peers.cluster_id().unwrap_or_default().to_string(),
@@ -44,7 +45,7 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
         grpc: own.grpc,
         start_count: own.start_count,
         missing: peers.missing(),
-        connectivity: Some(peers.own_report()),
+        connectivity: Some(peers.own_report(is_padded)),
         shortage: shortage_to_proto(peers.shortage(peers.own())),
     };
     let (began, mut client) = (now(), PeerClient::new(channel));
@@ -81,11 +82,12 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
     peers.note_release(node, &reply.version, reply.highest_level.max(level::FIRST));
     peers.note_authority(node, reply.has_authority);
     if is_of_cluster {
+        // The report says how much of the response's time was due to the peer's CPUs.
+        peers.note_report(node, reply.connectivity.as_ref());
         peers.note_response(node, began);
         peers.note_led(node, reply.led.clone());
         peers.note_stalled(node, &reply.stalled);
         note_shortage(peers, node, reply.shortage());
-        peers.note_report(node, reply.connectivity.as_ref());
         peers.note_setup(node, reply.local_setup.clone().into_iter().collect());
         for address in &reply.addresses {
             peers.note_relayed_address(address);
@@ -124,6 +126,10 @@ pub fn serve_hello(binding: &Binding, peers: &Peers, request: &HelloRequest, now
     let newer = peers
         .member_list()
         .filter(|member_list| member_list.index > request.roster_index);
+    let is_padded = request
+        .connectivity
+        .as_ref()
+        .is_some_and(|report| !report.padding.is_empty());
     HelloResponse {
         roster: newer
             .map(|member_list| member_list.encode())
@@ -132,7 +138,7 @@ pub fn serve_hello(binding: &Binding, peers: &Peers, request: &HelloRequest, now
         has_authority: peers.has_authority(peers.own()),
         addresses: peers.advertised_addresses(&request.missing),
         local_setup: peers.own_setup().into_iter().collect(),
-        connectivity: Some(peers.own_report()),
+        connectivity: Some(peers.own_report(is_padded)),
         led: peers.own_led(),
         stalled: peers.own_stalled(),
         shortage: shortage_to_proto(peers.shortage(peers.own())),

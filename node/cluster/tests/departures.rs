@@ -18,8 +18,8 @@ use quorate_cluster::{
     CurrentView, Db, Gate, MetaKind, Peers, ShardKind, Supervisor, SupervisorContext, open_meta,
 };
 use quorate_raft_log::{
-    GroupConfig, GroupId, Hooks, Lane, LogKey, LogOptions, Network, NetworkError, ReplicaId, RocksDevice,
-    Target,
+    GroupConfig, GroupId, Hooks, Lane, LogKey, LogOptions, MembershipChange, Network, NetworkError,
+    ReplicaId, RocksDevice, Target,
 };
 use quorate_replica::{Group, RaftLog, Shards};
 use quorate_ring::{Ring, ShardWeight};
@@ -305,8 +305,16 @@ async fn until(what: &str, condition: impl Fn() -> bool) {
 
 /// What the leader does when the meta state wants the new replica instead of the old one.
 async fn replace(old: Group) {
-    old.add_learner(1_001, LIMIT).await.unwrap();
-    old.change_membership(&[1_001], LIMIT).await.unwrap();
+    let changes = [
+        MembershipChange::AddLearners([1_001].into()),
+        MembershipChange::SetVoters([1_001].into()),
+        MembershipChange::RemoveLearners([1_000].into()),
+    ];
+    for change in changes {
+        old.change_membership_if(&old.membership(), change, LIMIT)
+            .await
+            .unwrap();
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,22 +6,21 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use quorate_cluster::connectivity::{
-    Candidates, Connectivity, Handover, LeaderChoice, PING_TIMEOUT, Prober, SUSPECT_AFTER, check_link,
+    Candidates, Connection, Connectivity, Handover, LeaderChoice, PING_TIMEOUT, Prober, SUSPECT_AFTER,
+    Voters, check_link,
 };
 use quorate_raft_log::{AsyncRuntime, Group, Role, TransferError};
 
 use crate::impairments::Address;
 use crate::network::GROUP;
-use crate::network_case::{FIRST_LEADER, Remedies};
+use crate::network_case::{Case, FIRST_LEADER, Remedies};
 use crate::runtime::NodeRuntime as R;
 use crate::world::World;
 
 const ROUND: Duration = Duration::from_secs(1);
 const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
-/// The size of a probe and of its response.
-const PROBE_BYTES: usize = 4_000;
-/// Every this many rounds, a new connection is tried on a link that seems to work.
-const REDIAL_ROUNDS: u64 = 30;
+/// The size of a padded probe and of its response.
+const PADDED_BYTES: usize = 4_000;
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// A peer that has responded within this time may lead.
 const REACHABLE_WITHIN: Duration = Duration::from_secs(3);
@@ -41,7 +40,8 @@ pub(super) struct Agent {
 }
 
 /// Starts the agents of all nodes. They run until the world closes.
-pub(super) fn start(world: &Arc<World>, remedies: Remedies) -> Arc<Agents> {
+pub(super) fn start(world: &Arc<World>, case: &Case) -> Arc<Agents> {
+    let remedies = case.remedies;
     let agent = |node| Agent {
         world: world.clone(),
         node,
@@ -50,24 +50,22 @@ pub(super) fn start(world: &Arc<World>, remedies: Remedies) -> Arc<Agents> {
         suspects: Mutex::default(),
         uses_relays: remedies == Remedies::Relays,
     };
-    let agents: Agents = world
-        .nodes()
-        .into_iter()
+    let agents: Agents = (1..=case.nodes)
         .map(|node| (node, Arc::new(agent(node))))
         .collect();
-    for (node, agent) in &agents {
-        let Some(running) = world.running(*node) else {
-            continue;
-        };
-        for peer in agents.values().filter(|peer| peer.node != *node) {
-            drop(running.life.spawn(agent.clone().probe(peer.clone())));
-            drop(running.life.spawn(agent.clone().listen(peer.node)));
+    for agent in agents.values() {
+        for peer in agents.values().filter(|peer| peer.node != agent.node) {
+            drop(R::spawn(agent.clone().probe(peer.clone())));
+            drop(R::spawn(agent.clone().listen(peer.node)));
         }
-        drop(
-            running
-                .life
-                .spawn(agent.clone().place_leader(running.group.clone(), remedies)),
-        );
+    }
+    for node in world.nodes() {
+        if let Some(running) = world.running(node) {
+            let placing = agents[&node]
+                .clone()
+                .place_leader(running.group.clone(), remedies);
+            drop(running.life.spawn(placing));
+        }
     }
     Arc::new(agents)
 }
@@ -77,13 +75,24 @@ impl Prober for Agent {
         R::now()
     }
 
-    async fn ping(&self, node: u64, via: Option<u64>) -> bool {
-        let path: Vec<Address> = [Some(self.node), via, Some(node)].into_iter().flatten().collect();
+    async fn ping(&self, node: u64, connection: Connection) -> bool {
         let hub = &self.world.hub;
-        // The handshake takes a round trip of its own.
+        let relay = match connection {
+            Connection::Open => self.with_link(node, |links| links.relay(node)),
+            Connection::New => None,
+            Connection::Relayed(relay) => Some(relay),
+        };
+        let path: Vec<u64> = [Some(self.node), relay, Some(node)]
+            .into_iter()
+            .flatten()
+            .collect();
+        let is_new = connection != Connection::Open;
         let ping = async {
-            hub.call(&path, true, 0, || async {}).await?;
-            hub.call(&path, true, PROBE_BYTES, || async {}).await
+            if is_new {
+                // The handshake takes a round trip of its own.
+                hub.call(&path, true, 0, || async {}).await?;
+            }
+            hub.call(&path, is_new, PADDED_BYTES, || async {}).await
         };
         matches!(R::timeout(PING_TIMEOUT, Box::pin(ping)).await, Ok(Some(())))
     }
@@ -94,6 +103,10 @@ impl Prober for Agent {
         let (pair, round_trip) = ((self.node, node), table.round_trip(node, R::now()));
         self.world.hub.impair(|links| {
             links.round_trips.insert(pair, round_trip.unwrap_or_default());
+            links.shared.remove(&pair);
+            links
+                .shared
+                .extend(table.refuses_connections(node).then_some(pair));
             links.relays.remove(&pair);
             links.relays.extend(table.relay(node).map(|relay| (pair, relay)));
         });
@@ -105,16 +118,19 @@ impl Agent {
     /// Exchanges reports with `peer` every second, as `Hello` does.
     async fn probe(self: Arc<Self>, peer: Arc<Agent>) {
         let hub = &self.world.hub;
-        for round in 1.. {
+        loop {
             let (began, path) = (R::now(), hub.impair(|links| links.path(self.node, peer.node)));
             let report = self.table.lock().report(1, began);
-            let mut hello = Box::pin(hub.call(&path, false, PROBE_BYTES, || async {
+            let is_padded = self.table.lock().begin_probe(peer.node, began);
+            let bytes = if is_padded { PADDED_BYTES } else { 0 };
+            let mut hello = Box::pin(hub.call(&path, false, bytes, || async {
                 let mut table = peer.table.lock();
                 table.reported(self.node, &report, R::now());
                 table.report(1, R::now())
             }));
             let mut response = R::timeout(SUSPECT_AFTER, &mut hello).await;
-            if !matches!(response, Ok(Some(_))) || round % REDIAL_ROUNDS == 0 {
+            let has_failed_dial = hub.impair(|links| links.failed_dials.remove(&(self.node, peer.node)));
+            if !matches!(response, Ok(Some(_))) || has_failed_dial {
                 self.suspect(peer.node);
             }
             if response.is_err() {
@@ -123,8 +139,8 @@ impl Agent {
             if let Ok(Some(report)) = response {
                 self.responded.lock().insert(peer.node, R::now());
                 self.with_link(peer.node, |table| {
-                    table.responded(peer.node, began, R::now());
                     table.reported(peer.node, &report, R::now());
+                    table.responded(peer.node, began, R::now());
                 });
             }
             R::sleep((began + ROUND).saturating_sub(R::now())).await;
@@ -164,22 +180,29 @@ impl Agent {
 
     /// Gives the group away as the reconciler does. With elections alone, that is only before the first fault.
     async fn place_leader(self: Arc<Self>, group: Group<R>, remedies: Remedies) {
-        let (mut choice, nodes) = (LeaderChoice::default(), self.world.nodes());
+        let mut choice = LeaderChoice::default();
+        let voters = Voters {
+            nodes: self.world.nodes(),
+            max_round_trip: group.max_round_trip(),
+        };
+        let mut last_log = None;
         loop {
             R::sleep(ROUND).await;
+            if std::mem::replace(&mut last_log, group.status().last_log) != last_log {
+                self.table.lock().note_entries();
+            }
             let responded = self.responded.lock().clone();
             let may_lead = |node| {
                 responded
                     .get(&node)
                     .is_some_and(|at| R::now() - *at < REACHABLE_WITHIN)
             };
-            choice.update(&self.table.lock(), &nodes, may_lead, R::now());
+            choice.update(&self.table.lock(), &voters, may_lead, R::now());
             let candidates = Candidates {
                 group: GROUP,
-                voters: &nodes,
+                has_quorum: group.quorum_lost().is_none(),
                 last_resorts: &[],
                 preferred: Some(FIRST_LEADER),
-                max_round_trip: group.max_round_trip(),
             };
             let is_left_alone = remedies == Remedies::Elections && self.world.counts().partitions > 0;
             let leads = group.status().role == Role::Leader && !is_left_alone;
@@ -193,6 +216,7 @@ impl Agent {
             let transferred = group.transfer_leader(to, TRANSFER_TIMEOUT).await;
             if let (Err(TransferError::Lagging { .. }), Handover::GiveWay(_, drawback)) =
                 (&transferred, handover)
+                && drawback.is_of_links()
                 && let Some((to, _)) = group
                     .status()
                     .matched
@@ -200,8 +224,8 @@ impl Agent {
                     .filter(|(replica, _)| {
                         let is_on =
                             |node: &&u64| self.world.with_node(**node, |state| state.replica) == *replica;
-                        let node = nodes.iter().find(is_on);
-                        node.is_some_and(|node| choice.may_step_down_for(*node, drawback))
+                        let node = voters.nodes.iter().find(is_on);
+                        node.is_some_and(|node| choice.is_outdone_by(*node))
                     })
                     .max_by_key(|(_, matched)| *matched)
             {

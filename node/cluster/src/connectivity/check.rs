@@ -2,63 +2,137 @@
 
 use std::time::Duration;
 
+use super::link::Reach;
 use super::table::Connectivity;
 
 /// A link is checked if a probe on its open connection takes longer than this.
 pub const SUSPECT_AFTER: Duration = Duration::from_secs(1);
-/// The time for a new connection, its handshake and one request, with room for a lost packet.
-pub const PING_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The relays that one check tries.
 const MAX_RELAYS_TRIED: usize = 2;
+
+/// The connection that a ping takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Connection {
+    /// The one that carries the probes, which leads through the relay if the link has one.
+    Open,
+    /// A new and direct one.
+    New,
+    /// A new one through this node.
+    Relayed(u64),
+}
 
 /// What a check needs of its node. A simulation replaces it.
 pub trait Prober: Sync {
     /// The time of the node's [`Connectivity`].
     fn now(&self) -> Duration;
 
-    /// Whether `node` responds within [`PING_TIMEOUT`] on a new connection, directly or through a relay.
-    fn ping(&self, node: u64, via: Option<u64>) -> impl Future<Output = bool> + Send;
+    /// Whether `node` responds to a padded request within [`PING_TIMEOUT`](super::PING_TIMEOUT).
+    fn ping(&self, node: u64, connection: Connection) -> impl Future<Output = bool> + Send;
 
     /// Changes what is known of the link to `node`. Requests take its new route afterwards.
     fn with_link<T>(&self, node: u64, change: impl FnOnce(&mut Connectivity) -> T) -> T;
 }
 
-/// Tries a new connection to `node`, and looks for a relay if that fails. Returns whether the link needs no further check.
+/// Tries the link to `node`, and looks for a relay if it is down. Returns whether the link needs no further check.
 pub async fn check_link(prober: &impl Prober, node: u64, uses_relays: bool) -> bool {
     let began = prober.now();
-    let succeeded = prober.ping(node, None).await;
-    let (relay_before, mut is_down) = prober.with_link(node, |links| {
-        let (relay, now) = (links.relay(node), prober.now());
-        links.dialled(node, succeeded, began, now);
-        (relay, links.is_down(node))
-    });
-    let mut relay = None;
-    if is_down && uses_relays {
-        let candidates = prober.with_link(node, |links| links.relay_candidates(node, prober.now()));
-        // Traffic goes to a relay only after a request has got through it.
-        for via in candidates.into_iter().take(MAX_RELAYS_TRIED) {
-            if prober.ping(node, Some(via)).await {
-                relay = Some(via);
-                break;
-            }
+    let (was_down, has_relay) =
+        prober.with_link(node, |links| (links.is_down(node), links.relay(node).is_some()));
+    let ping_open = async { (!was_down || has_relay) && prober.ping(node, Connection::Open).await };
+    let (connects, open_responds) = futures_util::join!(prober.ping(node, Connection::New), ping_open);
+    let reach = if connects {
+        Reach::NewConnections
+    } else if open_responds && !was_down {
+        Reach::OpenConnection
+    } else {
+        Reach::Nothing
+    };
+    // A relay that carries traffic stays, even if busy nodes can't make a new connection through it in time.
+    let relay_works = has_relay && open_responds;
+    let is_down = prober.with_link(node, |links| {
+        if connects && !relay_works {
+            links.set_relay(node, None);
         }
-        is_down = prober.with_link(node, |links| {
-            links.set_relay(node, relay, prober.now());
-            links.is_down(node)
-        });
+        links.checked(node, reach, began, prober.now());
+        links.is_down(node)
+    });
+    if is_down && uses_relays && !relay_works {
+        let relay = find_relay(prober, node).await;
+        prober.with_link(node, |links| links.set_relay(node, relay));
     }
-    match relay {
-        _ if relay == relay_before => {}
-        Some(relay) => tracing::warn!(
-            node,
-            relay,
-            "the link to a peer is down; another node relays for it"
-        ),
-        None if is_down => tracing::warn!(
-            node,
-            "the link to a peer is down, and no node relays for it any more"
-        ),
-        None => tracing::info!(node, "the link to a peer works again, and needs no relay"),
+    connects && !is_down
+}
+
+/// Traffic goes to a relay only after a request has got through it.
+async fn find_relay(prober: &impl Prober, node: u64) -> Option<u64> {
+    let candidates = prober.with_link(node, |links| links.relay_candidates(node, prober.now()));
+    for relay in candidates.into_iter().take(MAX_RELAYS_TRIED) {
+        if prober.ping(node, Connection::Relayed(relay)).await {
+            return Some(relay);
+        }
     }
-    succeeded && !is_down
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use parking_lot::Mutex;
+
+    use super::*;
+
+    /// Node 1, on which only these connections work.
+    struct Node {
+        links: Mutex<Connectivity>,
+        working: Vec<Connection>,
+    }
+
+    impl Prober for Node {
+        fn now(&self) -> Duration {
+            Duration::from_secs(1 << 30)
+        }
+
+        async fn ping(&self, _: u64, connection: Connection) -> bool {
+            self.working.contains(&connection)
+        }
+
+        fn with_link<T>(&self, _: u64, change: impl FnOnce(&mut Connectivity) -> T) -> T {
+            change(&mut self.links.lock())
+        }
+    }
+
+    #[tokio::test]
+    async fn a_relay_stays_while_its_open_connection_works() {
+        let mut node = Node {
+            links: Mutex::new(Connectivity::new(1)),
+            working: Vec::new(),
+        };
+        assert!(!check_link(&node, 3, true).await);
+        node.links.lock().set_relay(3, Some(2));
+
+        node.working = vec![Connection::Open];
+        assert!(!check_link(&node, 3, true).await);
+        assert_eq!(node.links.lock().relay(3), Some(2));
+
+        node.working.clear();
+        assert!(!check_link(&node, 3, true).await);
+        assert_eq!(node.links.lock().relay(3), None);
+    }
+
+    #[tokio::test]
+    async fn a_link_that_works_again_is_used_at_once_only_if_its_relay_fails() {
+        let mut node = Node {
+            links: Mutex::new(Connectivity::new(1)),
+            working: Vec::new(),
+        };
+        assert!(!check_link(&node, 3, true).await);
+        node.links.lock().set_relay(3, Some(2));
+
+        node.working = vec![Connection::Open, Connection::New];
+        assert!(!check_link(&node, 3, true).await);
+        assert_eq!(node.links.lock().relay(3), Some(2));
+
+        node.working = vec![Connection::New];
+        assert!(check_link(&node, 3, true).await);
+        assert_eq!(node.links.lock().relay(3), None);
+    }
 }

@@ -4,6 +4,7 @@
 //! This module has no clock and no network, so the simulation runs it too. [`Peers`](crate::Peers) feeds it with probes.
 
 mod check;
+mod hold_down;
 mod leadership;
 mod link;
 mod rating;
@@ -12,8 +13,8 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-pub use check::{PING_TIMEOUT, Prober, SUSPECT_AFTER, check_link};
+pub use check::{Connection, Prober, SUSPECT_AFTER, check_link};
 pub use leadership::{Candidates, Handover, LeaderChoice};
-pub use link::LinkState;
-pub use rating::Drawback;
+pub use link::{LinkState, PING_TIMEOUT, Reach};
+pub use rating::{Drawback, Voters};
 pub use table::{Connectivity, LinkStatus};

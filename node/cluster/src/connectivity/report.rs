@@ -15,6 +15,7 @@ pub(super) struct Report {
     pub(super) links: BTreeMap<u64, Observation>,
     pub(super) failing_sources: u32,
     pub(super) incarnation: u64,
+    pub(super) cpu_delay: Duration,
 }
 
 impl Report {
@@ -32,6 +33,7 @@ impl Report {
                 probed: at(link.probed_ms_ago),
                 round_trip: link.round_trip_us.map(|us| Duration::from_micros(us.into())),
                 relay: link.relay,
+                refuses_connections: link.refuses_connections,
             };
             (link.to, seen)
         });
@@ -40,6 +42,7 @@ impl Report {
             links: links.collect(),
             failing_sources: report.failing_sources,
             incarnation: report.start_count,
+            cpu_delay: Duration::from_micros(report.cpu_delay_us.into()),
         }
     }
 }
@@ -52,7 +55,12 @@ pub(super) fn encode_link(to: u64, seen: &Observation, now: Duration) -> LinkRep
         is_slow: seen.state == LinkState::Slow,
         age_ms: age_ms(seen.since),
         probed_ms_ago: age_ms(seen.probed),
-        round_trip_us: (seen.round_trip).map(|time| u32::try_from(time.as_micros()).unwrap_or(u32::MAX)),
+        round_trip_us: seen.round_trip.map(micros),
         relay: seen.relay,
+        refuses_connections: seen.refuses_connections,
     }
+}
+
+pub(super) fn micros(time: Duration) -> u32 {
+    u32::try_from(time.as_micros()).unwrap_or(u32::MAX)
 }

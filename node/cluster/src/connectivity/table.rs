@@ -6,11 +6,14 @@ use std::time::Duration;
 use quorate_fault::mutant;
 use quorate_proto::internal::ConnectivityReport;
 
-use super::link::{Link, LinkState, Observation, is_much_longer};
-use super::report::{Report, encode_link};
+use super::link::{Link, LinkState, Observation, Reach, is_much_longer};
+use super::report::{Report, encode_link, micros};
 
 /// A report counts for this long. A node that waits for one peer probes the others only every three seconds.
 const REPORT_VALID_FOR: Duration = Duration::from_secs(6);
+
+/// A delay that this node has measured of itself counts for this long.
+const CPU_DELAY_VALID_FOR: Duration = Duration::from_secs(4);
 
 /// A link from one node to another, as that node sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,6 +32,8 @@ pub struct LinkStatus {
     pub relay: Option<u64>,
     /// The round trip by way of that node. A part that isn't measured yet counts as zero.
     pub relayed_round_trip: Option<Duration>,
+    /// Whether new connections fail while the link works.
+    pub refuses_connections: bool,
 }
 
 /// What one node knows of the links between all nodes. `now` is the time on any monotonic clock that began long ago.
@@ -39,6 +44,8 @@ pub struct Connectivity {
     reports: BTreeMap<u64, Report>,
     /// This node's failing sources by their kind.
     failing_sources: BTreeMap<&'static str, u32>,
+    /// This node's last round trips to itself, by the time at which they ended.
+    cpu_delays: BTreeMap<Duration, Duration>,
 }
 
 impl Connectivity {
@@ -49,6 +56,7 @@ impl Connectivity {
             links: BTreeMap::new(),
             reports: BTreeMap::new(),
             failing_sources: BTreeMap::new(),
+            cpu_delays: BTreeMap::new(),
         }
     }
 
@@ -56,21 +64,67 @@ impl Connectivity {
         self.links.entry(node).or_insert_with(|| Link::new(now))
     }
 
-    /// Notes that `node` has responded on an open connection to a probe that `began` then.
-    pub fn responded(&mut self, node: u64, began: Duration, now: Duration) {
-        self.link(node, began).responded(began, now);
+    /// This node, and those that it has a link to.
+    pub(super) fn nodes(&self) -> impl Iterator<Item = u64> {
+        self.links.keys().copied().chain([self.own])
     }
 
-    /// Notes whether a probe over a new, direct connection has `succeeded`. Only this makes a link down, and up again.
-    pub fn dialled(&mut self, node: u64, succeeded: bool, began: Duration, now: Duration) {
-        let relayed = self.relay(node).and_then(|_| self.round_trip(node, now));
-        self.link(node, began).dialled(succeeded, relayed, began, now);
+    /// Notes that `node` has responded on an open connection to a probe that `began` then.
+    pub fn responded(&mut self, node: u64, began: Duration, now: Duration) {
+        let of_peer = self.report_of(node, now).map(|report| report.cpu_delay);
+        let cpu_delay = self.cpu_delay(now) + of_peer.unwrap_or_default();
+        self.link(node, began).responded(began, cpu_delay, now);
+    }
+
+    /// Notes that this node has responded to its own probe. No network has a part in that time.
+    pub fn responded_to_itself(&mut self, began: Duration, now: Duration) {
+        self.cpu_delays = self
+            .cpu_delays
+            .split_off(&now.saturating_sub(CPU_DELAY_VALID_FOR));
+        self.cpu_delays.insert(now, now.saturating_sub(began));
+    }
+
+    /// The most that this node has lately delayed a probe, because its CPUs are busy.
+    fn cpu_delay(&self, now: Duration) -> Duration {
+        let valid = self.cpu_delays.range(now.saturating_sub(CPU_DELAY_VALID_FOR)..);
+        let longest = valid.map(|(_, delay)| *delay).max();
+        longest
+            .filter(|_| !mutant!("busy_cpu_counts_as_slow_link"))
+            .unwrap_or_default()
+    }
+
+    /// Notes the outcome of a check of the direct link to `node`. Only this makes a link down.
+    pub fn checked(&mut self, node: u64, reach: Reach, began: Duration, now: Duration) {
+        let relayed = self
+            .relay(node)
+            .map(|relay| self.round_trip_via(self.own, relay, node, now));
+        self.link(node, began).checked(reach, relayed, began, now);
+    }
+
+    /// Notes that this node sends `node` a request.
+    pub fn note_traffic(&self, node: u64) {
+        if let Some(link) = self.links.get(&node) {
+            link.note_traffic();
+        }
+    }
+
+    /// Notes that this node's log has grown. Entries go over streams that stay open, so they don't show as requests.
+    pub fn note_entries(&self) {
+        self.links.values().for_each(Link::note_traffic);
+    }
+
+    /// Whether the next probe of `node` has to be as large as an entry, so that it fares like one on a narrow link or with a
+    /// wrong MTU. Only an idle link that works both ways gets small probes.
+    pub fn begin_probe(&self, node: u64, now: Duration) -> bool {
+        let is_idle = self.links.get(&node).is_some_and(Link::take_idleness);
+        let incoming = self.observation(node, self.own, now);
+        !is_idle || incoming.is_some_and(|seen| seen.state != LinkState::Up)
     }
 
     /// Notes through which node `node` is reached while its link is down.
-    pub fn set_relay(&mut self, node: u64, relay: Option<u64>, now: Duration) {
-        if let Some(link) = self.links.get_mut(&node) {
-            link.set_relay(relay, now);
+    pub fn set_relay(&mut self, node: u64, relay: Option<u64>) {
+        if let Some(link) = self.links.get_mut(&node).filter(|link| link.is_down()) {
+            link.seen.relay = relay;
         }
     }
 
@@ -94,6 +148,7 @@ impl Connectivity {
                 .collect(),
             failing_sources: self.failing_sources(self.own, now).unwrap_or(0),
             start_count: incarnation,
+            cpu_delay_us: micros(self.cpu_delay(now)),
             ..ConnectivityReport::default()
         }
     }
@@ -132,7 +187,7 @@ impl Connectivity {
         self.report_of(from, now)?.links.get(&to)
     }
 
-    fn round_trip_via(&self, from: u64, via: u64, to: u64, now: Duration) -> Duration {
+    pub(super) fn round_trip_via(&self, from: u64, via: u64, to: u64, now: Duration) -> Duration {
         let part = |(from, to)| self.observation(from, to, now)?.round_trip;
         [(from, via), (via, to)].into_iter().filter_map(part).sum()
     }
@@ -152,6 +207,7 @@ impl Connectivity {
             age: now.saturating_sub(seen.since),
             relay: seen.relay,
             relayed_round_trip: seen.relay.map(|via| self.round_trip_via(from, via, to, now)),
+            refuses_connections: seen.refuses_connections,
         };
         let mut links: Vec<LinkStatus> = own.chain(reported).map(status).collect();
         links.sort_unstable_by_key(|link| (link.from, link.to));
@@ -160,7 +216,7 @@ impl Connectivity {
 
     /// Whether this node's link to `node` is down, with or without a relay.
     pub fn is_down(&self, node: u64) -> bool {
-        (self.links.get(&node)).is_some_and(|link| link.seen.state == LinkState::Down)
+        self.links.get(&node).is_some_and(Link::is_down)
     }
 
     /// Whether requests get to `node`, as far as is known.
@@ -168,9 +224,11 @@ impl Connectivity {
         self.links.get(&node).is_none_or(|link| link.seen.is_usable())
     }
 
-    /// Whether no probe gets to `node`, although smaller messages may.
-    pub(super) fn loses_probes(&self, node: u64, now: Duration) -> bool {
-        self.links.get(&node).is_some_and(|link| link.loses_probes(now))
+    /// Whether new connections to `node` fail while the open one works.
+    pub fn refuses_connections(&self, node: u64) -> bool {
+        self.links
+            .get(&node)
+            .is_some_and(|link| link.seen.refuses_connections)
     }
 
     /// The node through which this one reaches `node`, if it doesn't do so directly.
@@ -181,7 +239,7 @@ impl Connectivity {
     /// The round trip to `node`, by way of its relay if it has one. Timeouts depend on it, so this node's own part is
     /// known from the first probe on, earlier than that of a [`LinkStatus`].
     pub fn round_trip(&self, node: u64, now: Duration) -> Option<Duration> {
-        let direct = |node| self.links.get(&node)?.lowest_sample();
+        let direct = |node| self.links.get(&node)?.request_time();
         match self.relay(node) {
             Some(relay) => Some(direct(relay)? + self.observation(relay, node, now)?.round_trip?),
             None => direct(node),
@@ -205,7 +263,7 @@ impl Connectivity {
         let present = self.relay(node);
         let candidates = self.links.iter().filter_map(|(via, first)| {
             let second = self.observation(*via, node, now)?;
-            let works = first.seen.state != LinkState::Down && second.state != LinkState::Down;
+            let works = !first.is_down() && second.state != LinkState::Down;
             let round_trip = first.seen.round_trip.zip(second.round_trip).map(|(a, b)| a + b);
             works.then_some((present != Some(*via), round_trip.unwrap_or(Duration::MAX), *via))
         });

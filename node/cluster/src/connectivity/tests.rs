@@ -13,17 +13,24 @@ const fn ms(millis: u64) -> Duration {
 struct Cluster {
     now: Duration,
     nodes: Vec<u64>,
+    voters: Voters,
     tables: BTreeMap<u64, Connectivity>,
     choices: BTreeMap<u64, LeaderChoice>,
     /// The round trips that aren't 1 ms; `None` for a link that is cut.
     links: BTreeMap<(u64, u64), Option<Duration>>,
     /// A node that sends no reports.
     old_release: Option<u64>,
-    max_round_trip: Duration,
+    /// What the CPUs of a node add to each probe that it sends or answers.
+    cpu_delays: BTreeMap<u64, Duration>,
 }
 
 impl Cluster {
     fn new(size: u64) -> Cluster {
+        Cluster::with_voters(size, size)
+    }
+
+    /// Only the first `voters` nodes vote.
+    fn with_voters(size: u64, voters: u64) -> Cluster {
         let nodes: Vec<u64> = (1..=size).collect();
         let mut cluster = Cluster {
             now: Duration::from_secs(1 << 30),
@@ -31,13 +38,14 @@ impl Cluster {
                 .iter()
                 .map(|node| (*node, Connectivity::new(*node)))
                 .collect(),
-            choices: nodes
-                .iter()
-                .map(|node| (*node, LeaderChoice::default()))
-                .collect(),
+            choices: (1..=voters).map(|node| (node, LeaderChoice::default())).collect(),
             links: BTreeMap::new(),
             old_release: None,
-            max_round_trip: MAX_ROUND_TRIP,
+            cpu_delays: BTreeMap::new(),
+            voters: Voters {
+                nodes: (1..=voters).collect(),
+                max_round_trip: MAX_ROUND_TRIP,
+            },
             nodes,
         };
         cluster.run(10);
@@ -49,8 +57,7 @@ impl Cluster {
     }
 
     fn set_relay(&mut self, from: u64, to: u64, relay: Option<u64>) {
-        let now = self.now;
-        self.table(from).set_relay(to, relay, now);
+        self.table(from).set_relay(to, relay);
     }
 
     /// Cuts the link between nodes 1 and 2, and has node 3 relay for it.
@@ -67,7 +74,7 @@ impl Cluster {
             self.bridge();
             self.run(5);
             self.links.clear();
-            self.seconds_until(|now| now.handover(3, 1).is_some() && now.handover(3, 2).is_some());
+            self.seconds_until(|now| !now.tables[&1].is_down(2));
         }
         self.bridge();
         self.run(5);
@@ -85,10 +92,14 @@ impl Cluster {
     fn probe(&mut self, from: u64, to: u64) {
         let (now, link) = (self.now, self.links.get(&(from, to)).copied());
         let Some(round_trip) = link.unwrap_or(Some(ms(1))) else {
-            return self.table(from).dialled(to, false, now, now);
+            return self.table(from).checked(to, Reach::Nothing, now, now);
         };
-        self.table(from).dialled(to, true, now, now);
-        self.table(from).responded(to, now, now + round_trip);
+        let cpu_delay: Duration = [from, to]
+            .iter()
+            .filter_map(|node| self.cpu_delays.get(node))
+            .sum();
+        self.table(from).checked(to, Reach::NewConnections, now, now);
+        self.table(from).responded(to, now, now + round_trip + cpu_delay);
         for (sender, receiver) in [(from, to), (to, from)] {
             if self.old_release == Some(sender) {
                 continue;
@@ -100,7 +111,7 @@ impl Cluster {
 
     fn choose(&mut self) {
         for (node, choice) in &mut self.choices {
-            choice.update(&self.tables[node], &self.nodes, |_| true, self.now);
+            choice.update(&self.tables[node], &self.voters, |_| true, self.now);
         }
     }
 
@@ -110,6 +121,15 @@ impl Cluster {
             for from in self.nodes.clone() {
                 let others = self.nodes.clone().into_iter().filter(|to| *to != from);
                 others.for_each(|to| self.probe(from, to));
+                if let Some(delay) = self
+                    .cpu_delays
+                    .get(&from)
+                    .copied()
+                    .filter(|_| !self.tables[&from].is_settled())
+                {
+                    let now = self.now;
+                    self.table(from).responded_to_itself(now, now + 2 * delay);
+                }
             }
             self.choose();
         }
@@ -118,10 +138,9 @@ impl Cluster {
     fn handover(&self, leader: u64, preferred: u64) -> Option<Handover> {
         self.choices[&leader].choose(&Candidates {
             group: 0,
-            voters: &self.nodes,
+            has_quorum: true,
             last_resorts: &[],
             preferred: Some(preferred),
-            max_round_trip: self.max_round_trip,
         })
     }
 
@@ -135,27 +154,65 @@ impl Cluster {
 }
 
 #[test]
-fn a_link_that_is_just_above_the_limit_moves_no_leader() {
-    let mut cluster = Cluster::new(3);
-    for node in 1..=3 {
-        cluster.set_all(node, Some(ms(170)));
-    }
-    cluster.run(10);
-    let mut handover_at = |round_trip| {
-        let link = Some(ms(round_trip));
-        cluster.links.extend([((1, 2), link), ((2, 1), link)]);
+fn only_the_round_trip_to_a_majority_of_its_own_voters_counts_against_a_leader() {
+    for round_trip in [100, 400] {
+        let mut cluster = Cluster::with_voters(5, 3);
+        for (near, far) in [1, 2]
+            .into_iter()
+            .flat_map(|near| [(near, 3), (near, 4), (near, 5)])
+        {
+            let link = Some(ms(round_trip));
+            cluster.links.extend([((near, far), link), ((far, near), link)]);
+        }
         cluster.run(10);
-        cluster.handover(1, 1)
-    };
-    assert!(handover_at(230).is_none());
-    assert!(handover_at(500).is_some());
+        assert_eq!(cluster.handover(1, 3), None);
+        assert_eq!(
+            cluster.handover(3, 3),
+            Some(Handover::GiveWay(1, Drawback::SlowLinks))
+        );
+    }
+}
+
+#[test]
+fn a_busy_node_has_no_slow_links_and_keeps_its_groups() {
+    let mut cluster = Cluster::new(3);
+    cluster.cpu_delays.insert(1, ms(150));
+    for _ in 0..60 {
+        cluster.run(1);
+        let links = cluster.tables[&2].links(cluster.now);
+        assert!(links.iter().all(|link| link.state == LinkState::Up), "{links:?}");
+        assert_eq!(cluster.handover(1, 1), None);
+    }
+    // Timeouts still have to allow for it.
+    assert_eq!(cluster.tables[&2].round_trip(1, cluster.now), Some(ms(151)));
+    cluster.set_all(1, Some(ms(600)));
+    cluster.run(6);
+    assert_eq!(
+        cluster.handover(1, 1),
+        Some(Handover::GiveWay(2, Drawback::SlowLinks))
+    );
+}
+
+#[test]
+fn only_an_idle_link_that_works_both_ways_gets_small_probes() {
+    let mut cluster = Cluster::new(3);
+    let is_padded = |cluster: &Cluster| [2, 3].map(|node| cluster.tables[&1].begin_probe(node, cluster.now));
+    assert_eq!(is_padded(&cluster), [false, false]);
+    cluster.table(1).note_traffic(2);
+    assert_eq!(is_padded(&cluster), [true, false]);
+    cluster.table(1).note_entries();
+    assert_eq!(is_padded(&cluster), [true, true]);
+    assert_eq!(is_padded(&cluster), [false, false]);
+    cluster.links.insert((3, 1), None);
+    cluster.run(2);
+    assert_eq!(is_padded(&cluster), [false, true]);
 }
 
 #[test]
 fn a_leader_that_nobody_can_dial_gives_way() {
     let mut cluster = Cluster::new(3);
     cluster.links.extend([((2, 1), None), ((3, 1), None)]);
-    cluster.run(3);
+    cluster.run(4);
     assert_eq!(
         cluster.handover(1, 1),
         Some(Handover::GiveWay(2, Drawback::CutOff))
@@ -168,16 +225,12 @@ fn a_leader_that_nobody_can_dial_gives_way() {
 }
 
 #[test]
-fn leaders_move_to_the_node_that_all_reach() {
+fn a_link_with_a_relay_moves_no_leader() {
     let mut cluster = Cluster::new(3);
     cluster.bridge();
     assert_eq!(cluster.tables[&1].relay_candidates(2, cluster.now), [3]);
     cluster.run(4);
-    for leader in [1, 2] {
-        let expected = Handover::GiveWay(3, Drawback::BrokenLinks);
-        assert_eq!(cluster.handover(leader, leader), Some(expected));
-        assert_eq!(cluster.handover(3, leader), None);
-    }
+    assert!((1..=3).all(|leader| cluster.handover(leader, leader).is_none()));
     assert_eq!(cluster.tables[&1].round_trip(2, cluster.now), Some(ms(2)));
     // When the relay's report has expired, the own part still counts.
     let own = cluster.tables[&1].links(cluster.now + ms(60_000))[0];
@@ -278,24 +331,20 @@ fn only_a_node_with_more_failing_sources_than_others_gives_way() {
 
 #[test]
 fn a_node_that_would_have_no_quorum_gets_no_group() {
-    let mut cluster = Cluster::new(5);
-    cluster.set_all(1, Some(ms(100)));
-    cluster.set_all(4, None);
-    cluster.set_all(5, None);
-    cluster.run(10);
-    let of = |voters| Candidates {
-        group: 0,
-        voters,
-        last_resorts: &[],
-        preferred: Some(2),
-        max_round_trip: MAX_ROUND_TRIP,
-    };
-    let choice = &cluster.choices[&1];
-    assert_eq!(
-        choice.choose(&of(&[1, 2, 4])),
-        Some(Handover::GiveWay(2, Drawback::SlowLinks))
-    );
-    assert_eq!(choice.choose(&of(&[1, 2, 4, 5])), None);
+    let handovers = [3, 4].map(|voters| {
+        let mut cluster = Cluster::with_voters(5, voters);
+        cluster.set_all(1, Some(ms(100)));
+        cluster.set_all(4, None);
+        // Only node 1 reaches node 3, which the others need as the third of four voters.
+        cluster.links.extend(
+            [((2, 3), None), ((3, 2), None)]
+                .into_iter()
+                .filter(|_| voters == 4),
+        );
+        cluster.run(10);
+        cluster.handover(1, 2)
+    });
+    assert_eq!(handovers, [Some(Handover::GiveWay(2, Drawback::SlowLinks)), None]);
 }
 
 #[test]
@@ -321,16 +370,27 @@ fn a_link_that_flaps_keeps_its_relay() {
 }
 
 #[test]
-fn one_handshake_that_times_out_takes_no_link_down_while_open_connections_respond() {
+fn a_link_is_up_for_as_long_as_its_open_connection_works() {
     let mut cluster = Cluster::new(2);
-    let began = cluster.now;
+    let now = cluster.now;
     let table = cluster.table(1);
-    let downs = [0, 2_000, 4_000].map(|at| {
-        table.responded(2, began + ms(at + 500), began + ms(at + 650));
-        table.dialled(2, false, began + ms(at + 100), began + ms(at + 1_600));
-        table.is_down(2)
-    });
-    assert_eq!(downs, [false, false, true]);
+    let steps = [
+        (Reach::OpenConnection, LinkState::Up, true),
+        (Reach::NewConnections, LinkState::Up, false),
+        (Reach::Nothing, LinkState::Down, false),
+    ];
+    for (reach, state, refuses_connections) in steps {
+        table.checked(2, reach, now, now);
+        let link = table.links(now)[0];
+        assert_eq!(
+            (link.state, link.refuses_connections),
+            (state, refuses_connections)
+        );
+    }
+    table.responded(2, now, now + PING_TIMEOUT + ms(1));
+    assert!(table.is_down(2), "the next check would fail again");
+    table.responded(2, now, now + PING_TIMEOUT);
+    assert!(!table.is_down(2));
 }
 
 #[test]
@@ -346,7 +406,7 @@ fn a_slow_node_gives_way_also_to_nodes_that_it_has_often_lost() {
     cluster.run(2);
     cluster.set_all(1, Some(ms(100)));
     let gives_way = Some(Handover::GiveWay(2, Drawback::SlowLinks));
-    assert_eq!(cluster.seconds_until(|now| now.handover(1, 1) == gives_way), 6);
+    assert_eq!(cluster.seconds_until(|now| now.handover(1, 1) == gives_way), 4);
 }
 
 #[test]
@@ -356,7 +416,7 @@ fn nodes_that_recover_from_a_shared_outage_at_different_times_keep_their_groups(
     cluster.run(60);
     cluster.table(2).set_failing_sources("discovery", 0);
     let gives_way = Some(Handover::GiveWay(2, Drawback::FailingSources));
-    assert_eq!(cluster.seconds_until(|now| now.handover(1, 1) == gives_way), 35);
+    assert_eq!(cluster.seconds_until(|now| now.handover(1, 1) == gives_way), 36);
 }
 
 #[test]
@@ -380,20 +440,7 @@ fn a_link_that_works_again_leaves_a_relay_that_has_become_slow() {
         cluster.set_all(3, Some(ms(round_trip)));
         cluster.seconds_until(|now| !now.tables[&1].is_down(2))
     });
-    assert_eq!(waits, [161, 6, 4]);
-}
-
-#[test]
-fn a_link_that_works_again_is_used_when_its_relay_fails() {
-    let mut cluster = Cluster::new(3);
-    cluster.bridge();
-    cluster.set_relay(2, 1, None);
-    assert!(!cluster.tables[&2].is_usable(1));
-    cluster.links.clear();
-    cluster.run(1);
-    assert!(cluster.tables[&1].is_down(2));
-    cluster.set_relay(1, 2, None);
-    assert!(!cluster.tables[&1].is_down(2));
+    assert_eq!(waits, [161, 4, 4]);
 }
 
 #[test]
@@ -401,7 +448,7 @@ fn a_node_that_is_too_far_gives_way_to_nodes_whose_link_has_flapped() {
     let mut cluster = Cluster::new(3);
     cluster.flap_and_bridge();
     cluster.set_all(3, Some(ms(400)));
-    let gives_way = Some(Handover::GiveWay(1, Drawback::TooFar));
+    let gives_way = Some(Handover::GiveWay(1, Drawback::SlowLinks));
     assert!(cluster.seconds_until(|now| now.handover(3, 1) == gives_way) <= 8);
     cluster.run(60);
     assert_eq!(cluster.handover(1, 3), None);
@@ -420,18 +467,26 @@ fn a_node_without_its_sources_gives_way_to_nodes_that_need_a_relay() {
 }
 
 #[test]
-fn a_leader_whose_heartbeats_arrive_gives_way_only_if_no_probe_does() {
+fn a_leader_whose_majority_gets_only_its_heartbeats_gives_way() {
     let mut cluster = Cluster::new(3);
+    cluster
+        .links
+        .extend([((1, 2), None), ((2, 1), None), ((2, 3), None), ((3, 2), None)]);
+    cluster.run(20);
+    assert_eq!(cluster.handover(1, 1), None, "it commits with node 3");
+    cluster.links.clear();
     cluster.set_all(1, None);
-    for _ in 0..20 {
-        cluster.run(1);
-        let now = cluster.now;
-        cluster.table(1).responded(2, now, now);
-        assert_eq!(cluster.handover(1, 1), None, "an open connection to node 2 works");
-    }
-    let gives_way = Some(Handover::GiveWay(2, Drawback::BlackHole));
-    assert_eq!(cluster.seconds_until(|now| now.handover(1, 1) == gives_way), 6);
+    // The last report of node 3 says that it reaches a majority, and node 2 has sent none.
+    let gives_way = Some(Handover::GiveWay(3, Drawback::CannotCommit));
+    assert_eq!(cluster.seconds_until(|now| now.handover(1, 1) == gives_way), 3);
     assert_eq!(cluster.handover(2, 1), None);
+    let without_quorum = Candidates {
+        group: 0,
+        has_quorum: false,
+        last_resorts: &[],
+        preferred: None,
+    };
+    assert_eq!(cluster.choices[&1].choose(&without_quorum), None);
 }
 
 #[test]
@@ -457,13 +512,15 @@ fn a_leader_stays_if_the_only_other_node_is_too_far_for_an_election() {
     cluster.set_all(2, None);
     cluster.run(120);
     assert_eq!(cluster.handover(1, 3), None);
-    cluster.max_round_trip = ms(400);
+    cluster.voters.max_round_trip = ms(400);
+    cluster.run(20);
     assert_eq!(cluster.handover(1, 3), Some(Handover::Preferred(3)));
 
     cluster.table(1).set_failing_sources("kafka", 1);
     cluster.run(10);
     let gives_way = Some(Handover::GiveWay(3, Drawback::FailingSources));
     assert_eq!(cluster.handover(1, 1), gives_way);
-    cluster.max_round_trip = MAX_ROUND_TRIP;
+    cluster.voters.max_round_trip = MAX_ROUND_TRIP;
+    cluster.run(1);
     assert_eq!(cluster.handover(1, 1), None);
 }

@@ -72,10 +72,9 @@ impl Availability {
         let worked = self.worked.lock();
         shards.retain(|shard| worked.get(shard).is_none_or(|at| at.elapsed() >= GRACE));
         drop(worked);
-        let nodes: Vec<u64> = view.nodes.keys().copied().collect();
         (!shards.is_empty()).then(|| Unavailable {
             is_all: shards.len() == view.shards().count(),
-            is_cut_off: self.peers.connectivity().is_cut_off(&nodes, now()),
+            is_cut_off: self.peers.connectivity().is_cut_off(now()),
             shards,
         })
     }

@@ -232,6 +232,7 @@ mod tests {
     use tokio_util::sync::CancellationToken;
 
     use super::*;
+    use crate::connectivity::Reach;
     use crate::groups::{GroupKind, KindSpec, Loaded};
     use crate::meta::test_cluster;
     use crate::peers::now;
@@ -313,8 +314,8 @@ mod tests {
         let network = network_with_node_2_at(closed.local_addr().unwrap());
         assert!(network.is_gone(2).await);
         network.peers.change_link(2, |links| {
-            links.dialled(2, false, now(), now());
-            links.set_relay(2, Some(3), now());
+            links.checked(2, Reach::Nothing, now(), now());
+            links.set_relay(2, Some(3));
         });
         assert!(!network.is_gone(2).await);
     }

@@ -50,7 +50,7 @@ pub enum Purpose {
     Snapshot,
     /// Writes for the leader.
     Forward,
-    /// Read indexes, remote reads, cluster formation.
+    /// Probes, read indexes, remote reads, cluster formation.
     Read,
     /// Writes and reads for groups of the low lane.
     LowRequest,
@@ -130,12 +130,21 @@ impl Peers {
         };
         self.check_level(node, highest.unwrap_or(level::HIGHEST))?;
         self.check_admitted(node)?;
+        self.connectivity().note_traffic(node);
         self.dial(node, purpose)
     }
 
     /// As [`Self::channel`], whatever the node runs and whether or not it is admitted.
     pub(crate) fn dial(&self, node: u64, purpose: Purpose) -> Result<Channel, Status> {
-        let known = |table: &BTreeMap<u64, Peer>| table.get(&node)?.channels.get(&purpose).cloned();
+        let known = |table: &BTreeMap<u64, Peer>| {
+            let peer = table.get(&node)?;
+            let used = if peer.shares_connection {
+                Purpose::Read
+            } else {
+                purpose
+            };
+            peer.channels.get(&used).cloned()
+        };
         if let Some(channel) = known(&self.table.read()) {
             return Ok(channel);
         }

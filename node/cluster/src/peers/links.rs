@@ -12,9 +12,9 @@ use quorate_proto::internal::ConnectivityReport;
 use quorate_runtime::tick_time;
 
 use super::Peers;
-use crate::connectivity::{Connectivity, LeaderChoice, LinkStatus};
+use crate::connectivity::{Connectivity, LeaderChoice, LinkStatus, Voters};
 
-/// Probes carry this much each way, so that a narrow link shows as a slow one: 32 ms at 1 Mbit/s.
+/// The probes of a link with traffic carry this much each way, so that a narrow link shows as a slow one: 32 ms at 1 Mbit/s.
 const PADDING: &[u8] = &[0; 4_000];
 /// In a larger cluster the padding shrinks, so that its sum stays the same.
 const FULLY_PADDED_PEERS: usize = 16;
@@ -45,7 +45,7 @@ impl Peers {
         self.connectivity().is_distant(node)
     }
 
-    /// Whether new connections to `node` work, directly or through a relay, as far as is known.
+    /// Whether requests get to `node`, directly or through a relay, as far as is known.
     pub fn is_usable(&self, node: u64) -> bool {
         self.connectivity().is_usable(node)
     }
@@ -79,14 +79,11 @@ impl Peers {
         self.connectivity().round_trip(node, now())
     }
 
-    /// Lets `choice` compare this node with the other `nodes`, by what is known of their links now.
-    pub fn update_leader_choice(&self, choice: &mut LeaderChoice, nodes: &[u64]) {
-        let able: Vec<u64> = nodes
-            .iter()
-            .copied()
-            .filter(|node| self.may_lead(*node))
-            .collect();
-        choice.update(&self.connectivity(), nodes, |node| able.contains(&node), now());
+    /// Lets `choice` compare this node with the other `voters`, by what is known of their links now.
+    pub fn update_leader_choice(&self, choice: &mut LeaderChoice, voters: &Voters) {
+        let mut able = voters.nodes.clone();
+        able.retain(|node| self.may_lead(*node));
+        choice.update(&self.connectivity(), voters, |node| able.contains(&node), now());
     }
 
     /// Notes the `weight` of the sources of a `kind` that this node can't read, such as discovery providers. A node with a
@@ -107,9 +104,9 @@ impl Peers {
     }
 
     /// This node's report of its links.
-    pub(crate) fn own_report(&self) -> ConnectivityReport {
+    pub(crate) fn own_report(&self, is_padded: bool) -> ConnectivityReport {
         let incarnation = self.incarnation.get().copied().unwrap_or_default();
-        let padding = self.padding();
+        let padding = if is_padded { self.padding() } else { Bytes::new() };
         ConnectivityReport {
             padding,
             ..self.connectivity().report(incarnation, now())
@@ -134,19 +131,41 @@ impl Peers {
         self.connectivity.write().retain(|node| table.contains_key(&node));
     }
 
-    /// Changes what is known of the link to `node`. If that changes its route, the connections on the old one are closed.
+    /// Changes what is known of the link to `node`, and has requests take the route that follows from it.
     pub(crate) fn change_link<T>(&self, node: u64, change: impl FnOnce(&mut Connectivity) -> T) -> T {
         let mut table = self.table.write();
         let mut connectivity = self.connectivity.write();
-        let before = connectivity.relay(node);
+        let relay_before = connectivity.relay(node);
         let changed = change(&mut connectivity);
-        if let Some(peer) = table
-            .get_mut(&node)
-            .filter(|_| connectivity.relay(node) != before)
-        {
+        let Some(peer) = table.get_mut(&node) else {
+            return changed;
+        };
+        if connectivity.relay(node) != relay_before {
             peer.channels.clear();
             std::mem::take(&mut peer.route_closed).cancel();
+            match connectivity.relay(node) {
+                Some(relay) => tracing::warn!(
+                    node,
+                    relay,
+                    "the link to a peer is down; another node relays for it"
+                ),
+                None if connectivity.is_down(node) => {
+                    tracing::warn!(
+                        node,
+                        "the link to a peer is down, and no node relays for it any more"
+                    );
+                }
+                None => tracing::info!(node, "the link to a peer works again, and needs no relay"),
+            }
         }
+        let shares_connection = connectivity.refuses_connections(node);
+        if shares_connection && !peer.shares_connection {
+            tracing::warn!(
+                node,
+                "new connections to a peer fail, so its requests share an open one"
+            );
+        }
+        peer.shares_connection = shares_connection;
         changed
     }
 }

@@ -59,6 +59,8 @@ struct Peer {
     /// When it was last found to fit together with this node.
     admitted: Option<Instant>,
     channels: HashMap<Purpose, Channel>,
+    /// Whether all purposes use the connection of the probes, because no new one can be made.
+    shares_connection: bool,
     /// Closes the `channels` when the peer gets another route.
     route_closed: CancellationToken,
     answered: Option<Instant>,
@@ -100,6 +102,7 @@ impl Peer {
             leaving: false,
             admitted: None,
             channels: HashMap::new(),
+            shares_connection: false,
             route_closed: CancellationToken::new(),
             answered: None,
             release: None,
@@ -129,6 +132,7 @@ impl Peer {
         if self.info.grpc != grpc {
             self.info.grpc = grpc;
             self.channels.clear();
+            self.shares_connection = false;
             (self.answered, self.is_found) = (None, false);
         }
     }

@@ -6,6 +6,7 @@ use tonic::Status;
 use tonic::metadata::MetadataMap;
 
 use super::*;
+use crate::connectivity::Reach;
 
 fn info(id: u64, grpc: &str, weight: f64) -> NodeInfo {
     NodeInfo {
@@ -212,7 +213,7 @@ fn of_two_nodes_that_claim_a_group_the_later_reachable_one_counts() {
         peers.note_led(node, vec![7]);
         assert_eq!(leader(), Some(node));
     }
-    peers.change_link(2, |links| links.dialled(2, false, now(), now()));
+    peers.change_link(2, |links| links.checked(2, Reach::Nothing, now(), now()));
     assert_eq!(leader(), Some(3));
 }
 
@@ -221,7 +222,7 @@ fn the_links_to_a_removed_node_are_forgotten() {
     let peers = Peers::new(1, [1, 2, 3].map(|id| info(id, "a:1", 1.0)));
     peers.adopt(member_list(5, &[1, 3], &[2]));
     for node in [2, 3] {
-        peers.change_link(node, |links| links.dialled(node, false, now(), now()));
+        peers.change_link(node, |links| links.checked(node, Reach::Nothing, now(), now()));
     }
     peers.forget_former_links();
     assert_eq!(Vec::from_iter(peers.links().iter().map(|link| link.to)), [3]);

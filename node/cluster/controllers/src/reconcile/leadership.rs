@@ -1,22 +1,24 @@
 //! Gives the groups that this node leads to better leaders: to the preferred one, to one with better links, and to any
 //! other when this node can't lead.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
-use quorate_cluster::connectivity::{Candidates, Drawback, Handover, LeaderChoice};
+use quorate_cluster::connectivity::{Candidates, Drawback, Handover, LeaderChoice, Voters};
 use quorate_cluster::groups::{Replica, Replicas};
 use quorate_cluster::meta::{GroupInfo, NodeState};
 use quorate_cluster::{CurrentView, Peers, View};
-use quorate_raft_log::{GroupStatus, ReplicaId, Role, TransferError};
+use quorate_raft_log::{ReplicaId, Role, TransferError};
 
 /// Moves the leadership of this node's groups.
 pub(super) struct Handovers {
     view: Arc<CurrentView>,
     peers: Arc<Peers>,
     replicas: Arc<Replicas>,
-    choice: Mutex<LeaderChoice>,
+    /// One for the voters of each group that has a replica here.
+    choices: Mutex<BTreeMap<Voters, LeaderChoice>>,
 }
 
 impl Handovers {
@@ -25,14 +27,34 @@ impl Handovers {
             view,
             peers,
             replicas,
-            choice: Mutex::default(),
+            choices: Mutex::default(),
         }
     }
 
-    /// Compares this node with the others. It has to be called every second or so.
+    /// Compares this node with the other voters of its groups. It has to be called every second or so.
     pub(super) fn rate(&self, view: &View) {
-        let nodes: Vec<u64> = view.nodes.keys().copied().collect();
-        self.peers.update_leader_choice(&mut self.choice.lock(), &nodes);
+        let mut choices = self.choices.lock();
+        let mut before = std::mem::take(&mut *choices);
+        for replica in self.replicas.with_successors() {
+            let Some(info) = view.groups.get(&replica.id()) else {
+                continue;
+            };
+            choices
+                .entry(voters_of(&replica, info))
+                .or_insert_with_key(|voters| {
+                    let mut choice = before.remove(voters).unwrap_or_default();
+                    self.peers.update_leader_choice(&mut choice, voters);
+                    choice
+                });
+        }
+    }
+
+    /// Asks the choice of a group. Voters that haven't been rated yet count as equally good.
+    fn ask<T>(&self, replica: &Replica, info: &GroupInfo, ask: impl FnOnce(&LeaderChoice) -> T) -> T {
+        let choices = self.choices.lock();
+        ask(choices
+            .get(&voters_of(replica, info))
+            .unwrap_or(&LeaderChoice::default()))
     }
 
     /// Gives away all groups for which this node is a bad leader, or else one that has a better one.
@@ -47,9 +69,9 @@ impl Handovers {
             if is_damaged(replica.replica()) {
                 let keeps_it = |other| {
                     info.node_of(other)
-                        .is_some_and(|node| !self.choice.lock().would_give_back(node))
+                        .is_some_and(|node| !self.ask(&replica, info, |choice| choice.would_give_back(node)))
                 };
-                let other = self.best_among(&replica.group().status(), |_| true);
+                let other = self.best_among(&replica, |_, _| true);
                 others.extend(
                     other
                         .filter(|other| !is_damaged(*other) && keeps_it(*other))
@@ -87,30 +109,26 @@ impl Handovers {
     }
 
     fn choose(&self, view: &View, replica: &Replica, info: &GroupInfo) -> Option<Handover> {
-        let choice = self.choice.lock();
-        if info.preferred_leader == self.peers.own() && !choice.is_outdone() {
-            return None;
-        }
-        let voters: Vec<u64> = info.replicas.iter().map(|voter| voter.node).collect();
         // A new leader would send the snapshot of a move again from its beginning.
         let is_barred = |node: &u64| info.moving.is_some() || view.is_damaged(replica.id(), *node);
         let is_last_resort = |node: &u64| is_barred(node) || view.members.state(*node) != NodeState::Active;
-        let last_resorts: Vec<u64> = voters.iter().copied().filter(is_last_resort).collect();
-        choice.choose(&Candidates {
+        let voters = info.replicas.iter().map(|voter| voter.node);
+        let last_resorts: Vec<u64> = voters.filter(is_last_resort).collect();
+        let candidates = Candidates {
             group: replica.id(),
-            voters: &voters,
+            has_quorum: replica.group().quorum_lost().is_none(),
             last_resorts: &last_resorts,
             preferred: Some(info.preferred_leader).filter(|node| !is_barred(node)),
-            max_round_trip: replica.group().max_round_trip(),
-        })
+        };
+        self.ask(replica, info, |choice| choice.choose(&candidates))
     }
 
     /// A leader behind a narrow link may take entries faster than it can send them, so no follower would ever catch up.
     async fn give_way(&self, replica: &Replica, to: ReplicaId, drawback: Drawback) {
         let is_lagging = matches!(transfer(replica, to).await, Err(TransferError::Lagging { .. }));
-        let is_better = |node| self.choice.lock().may_step_down_for(node, drawback);
         if is_lagging
-            && let Some(to) = self.best_among(&replica.group().status(), is_better)
+            && drawback.is_of_links()
+            && let Some(to) = self.best_among(replica, LeaderChoice::is_outdone_by)
             && let Err(error) = replica.step_down(to).await
         {
             tracing::debug!(group = replica.id(), to, %error, "stepping down failed");
@@ -119,17 +137,20 @@ impl Handovers {
 
     /// The voter with the longest log among those whose nodes can lead and are allowed. One that is damaged, is leaving or has worse
     /// links is the last choice.
-    fn best_among(&self, status: &GroupStatus, is_allowed: impl Fn(u64) -> bool) -> Option<ReplicaId> {
+    fn best_among(&self, led: &Replica, is_allowed: fn(&LeaderChoice, u64) -> bool) -> Option<ReplicaId> {
+        let status = led.group().status();
         let view = self.view.get().filter(|_| status.role == Role::Leader)?;
         let info = view.groups.get(&status.group)?;
         let able = |replica: &ReplicaId| {
             let node = info.node_of(*replica)?;
-            (node != self.peers.own() && self.peers.may_lead(node) && is_allowed(node))
-                .then_some((*replica, node))
+            (node != self.peers.own()
+                && self.peers.may_lead(node)
+                && self.ask(led, info, |choice| is_allowed(choice, node)))
+            .then_some((*replica, node))
         };
         let voters: Vec<(ReplicaId, u64)> = status.voters.iter().flatten().filter_map(able).collect();
         let nodes: Vec<u64> = voters.iter().map(|(_, node)| *node).collect();
-        let best = self.choice.lock().best_of(&nodes);
+        let best = self.ask(led, info, |choice| choice.best_of(&nodes));
         let rank = |(replica, node): &(ReplicaId, u64)| {
             let is_intact = !view.members.scrubs.is_damaged(status.group, *replica);
             let stays = info.leaving().iter().all(|r| r.replica != *replica);
@@ -147,12 +168,21 @@ impl Handovers {
     pub(super) async fn hand_over(&self) {
         let all = self.replicas.with_successors();
         let transfers = all.iter().map(|replica| async move {
-            if let Some(to) = self.best_among(&replica.group().status(), |_| true) {
+            if let Some(to) = self.best_among(replica, |_, _| true) {
                 // The caller tries again, or stops and lets the others elect.
                 let _ = transfer(replica, to).await;
             }
         });
         join_all(transfers).await;
+    }
+}
+
+fn voters_of(replica: &Replica, info: &GroupInfo) -> Voters {
+    let mut nodes: Vec<u64> = info.replicas.iter().map(|voter| voter.node).collect();
+    nodes.sort_unstable();
+    Voters {
+        nodes,
+        max_round_trip: replica.group().max_round_trip(),
     }
 }
 

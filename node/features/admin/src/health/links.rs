@@ -44,7 +44,7 @@ pub(super) fn problem(link: &ImpairedLink) -> Problem {
     let (kind, advice) = match link.state() {
         State::Slow => (
             Kind::LinkSlow,
-            "Leaders move away from slow links. Check the network between these nodes, and whether one of them is overloaded.",
+            "Leaders move away from slow links. Check the network between these nodes.",
         ),
         State::Down | State::Unspecified => (
             Kind::LinkDown,
@@ -66,6 +66,33 @@ pub(super) fn problem(link: &ImpairedLink) -> Problem {
         detail: round_trip.into_iter().chain(relay).collect::<Vec<_>>().join(" "),
         ..problem::new(kind, Severity::Warning, summary, advice)
     }
+}
+
+/// A warning for each running node to which others can't make new connections, although their open ones work.
+pub(super) fn refused_connections(facts: &Facts<'_>, up: &BTreeSet<u64>) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for &node in up {
+        let refused = facts
+            .links
+            .iter()
+            .filter(|link| link.to == node && link.refuses_connections);
+        let callers: Vec<u64> = refused.map(|link| link.from).collect();
+        if callers.is_empty() {
+            continue;
+        }
+        let noun = inflected(callers.len(), "node", "nodes");
+        let summary = format!(
+            "New connections from {noun} {} to node {node} fail.",
+            listed(&callers)
+        );
+        let advice = "Before you restart any of these nodes, check the firewall, its table of connections, and the gRPC port.";
+        problems.push(Problem {
+            nodes: callers.into_iter().chain([node]).collect(),
+            detail: "Requests go on over the connections that are open.".to_owned(),
+            ..problem::new(Kind::LinkDown, Severity::Warning, summary, advice)
+        });
+    }
+    problems
 }
 
 /// A sentence on all links in this state, if there is one.

@@ -33,6 +33,7 @@ pub(crate) fn assess(facts: &Facts<'_>) -> ClusterHealth {
     problems.extend(nodes::problems(facts, &up, !leaderless.is_empty()));
     problems.extend(room::problems(facts));
     problems.extend(links.iter().map(links::problem));
+    problems.extend(links::refused_connections(facts, &up));
     problems.extend(maintenance::problems(facts));
     problems.order_by_key(|problem| (Reverse(problem.severity()), problem.kind()));
 

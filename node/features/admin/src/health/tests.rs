@@ -59,6 +59,7 @@ impl Fixture {
             age: Duration::from_secs(60),
             relay: None,
             relayed_round_trip: None,
+            refuses_connections: false,
         };
         let member = |id| Member {
             id,
@@ -214,6 +215,20 @@ fn the_last_report_of_a_node_that_has_just_died_is_no_sign_of_life() {
     fixture.link(1, 3).state = LinkState::Down;
     fixture.link(1, 3).age = Duration::from_secs(2);
     assert_eq!(summaries(&fixture.assess()), ["Node 3 (host-3) is unreachable."]);
+}
+
+#[test]
+fn new_connections_that_fail_are_a_warning_and_no_link_is_down() {
+    let mut fixture = Fixture::of(3);
+    fixture.link(1, 3).refuses_connections = true;
+    fixture.link(2, 3).refuses_connections = true;
+    let health = fixture.assess();
+    assert_eq!(
+        summaries(&health),
+        ["New connections from nodes 1 and 2 to node 3 fail."]
+    );
+    assert_eq!(health.problems[0].severity(), Severity::Warning);
+    assert_eq!(health.links, []);
 }
 
 #[test]

@@ -340,6 +340,7 @@ mod tests {
                 age: Duration::ZERO,
                 relay,
                 relayed_round_trip: None,
+                refuses_connections: false,
             };
             facts.links = [(2, 3), (3, 2)].map(link).into();
             assert_eq!(risk(&facts, &info), expected, "{relay:?}");
@@ -359,6 +360,7 @@ mod tests {
                 age: Duration::ZERO,
                 relay: None,
                 relayed_round_trip: None,
+                refuses_connections: false,
             };
             facts.links = [(2, 3), (3, 2), (1, 3), (3, 1)].map(link).into();
             assert_eq!(risk(&facts, &info), expected, "{round_trip_ms}");
@@ -380,6 +382,7 @@ mod tests {
                 age: Duration::ZERO,
                 relay: Some(4),
                 relayed_round_trip: Some(Duration::from_millis(round_trip_ms)),
+                refuses_connections: false,
             };
             facts.links = [(2, 3), (3, 2)].map(link).into();
             assert_eq!(risk(&facts, &info), expected, "{round_trip_ms}");
