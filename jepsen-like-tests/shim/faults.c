@@ -1,20 +1,24 @@
 /*
- * Preloaded into a node, so that its clock and its disk lie to it. What they say is in a small file that is
+ * Preloaded into a node, so that its clock, disk and resolver lie to it. What they say is in a small file that is
  * mapped into the node and written by the orchestrator at any time; src/testbed/shim.rs describes the same bytes.
  *
  *   QUORATE_SHIM_CONTROL   the file. Without it, nothing is changed.
+ *   QUORATE_SHIM_NETWORK   the first three numbers of the nodes' addresses. The shim itself resolves node-N.testbed.test.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/futex.h>
+#include <netdb.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -35,6 +39,7 @@ struct clock {
 
 enum sync_fault { SYNC_WORKS, SYNC_EIO, SYNC_EIO_ONCE, SYNC_HANGS, SYNC_LIES };
 enum write_fault { WRITE_WORKS, WRITE_ENOSPC, WRITE_EIO };
+enum resolver { RESOLVER_WORKS, RESOLVER_SLOW, RESOLVER_DEAD, RESOLVER_WRONG };
 
 struct control {
     /* Odd while the orchestrator writes. */
@@ -52,8 +57,7 @@ struct control {
     /* Of all calls that change the disk, counted in `calls`, this one fails; 0 if none does, and none is counted. */
     _Atomic uint64_t fail_at;
     _Atomic uint64_t fail_errno;
-    /* Padding up to what this side writes. */
-    _Atomic uint64_t unused[1];
+    _Atomic uint64_t resolver;
 
     /* The generation of which one sync has failed. */
     _Atomic uint64_t failed_once;
@@ -65,6 +69,7 @@ struct control {
     _Atomic uint64_t calls;
 };
 _Static_assert(offsetof(struct control, sync_fault) == 56, "src/testbed/shim.rs has it at 56");
+_Static_assert(offsetof(struct control, resolver) == 120, "src/testbed/shim.rs has it at 120");
 _Static_assert(offsetof(struct control, failed_once) == 128, "src/testbed/shim.rs has it at 128");
 _Static_assert(offsetof(struct control, fail_at) == 104, "sim/tests/disk_errors.rs has it at 104");
 _Static_assert(offsetof(struct control, calls) == 176, "sim/tests/disk_errors.rs has it at 176");
@@ -88,6 +93,7 @@ static int (*real_unlink)(const char *);
 static int (*real_cond_timedwait)(pthread_cond_t *, pthread_mutex_t *, const struct timespec *);
 static int (*real_cond_clockwait)(pthread_cond_t *, pthread_mutex_t *, clockid_t, const struct timespec *);
 static long (*real_syscall)(long, ...);
+static int (*real_getaddrinfo)(const char *, const char *, const struct addrinfo *, struct addrinfo **);
 
 #define FIND(name, symbol) (*(void **)&name = dlsym(RTLD_NEXT, symbol))
 
@@ -108,6 +114,7 @@ static void find_all(void) {
     FIND(real_cond_timedwait, "pthread_cond_timedwait");
     FIND(real_cond_clockwait, "pthread_cond_clockwait");
     FIND(real_syscall, "syscall");
+    FIND(real_getaddrinfo, "getaddrinfo");
 }
 
 /* Libraries may call what is replaced before the constructor below has run. */
@@ -448,4 +455,39 @@ int link(const char *from, const char *to) {
 int unlink(const char *path) {
     NEED(real_unlink);
     return is_the_one_at(path) ? -1 : real_unlink(path);
+}
+
+/* ---- resolver ---- */
+
+/* It is longer than a node waits for a new connection. */
+#define SLOW_LOOK_UP_MS 2000
+
+/* The id in the name of a node, or 0 for any other name. */
+static int node_of(const char *name) {
+    int is_node = name && strncmp(name, "node-", 5) == 0 && name[5] >= '1' && name[5] <= '9' &&
+                  strcmp(name + 6, ".testbed.test") == 0;
+    return is_node ? name[5] - '0' : 0;
+}
+
+int getaddrinfo(const char *restrict name, const char *restrict service, const struct addrinfo *restrict hints,
+                struct addrinfo **restrict found) {
+    NEED(real_getaddrinfo);
+    const char *network = getenv("QUORATE_SHIM_NETWORK");
+    int node = control && network ? node_of(name) : 0;
+    if (!node) {
+        return real_getaddrinfo(name, service, hints, found);
+    }
+    uint64_t resolver = get(&control->resolver);
+    if (resolver == RESOLVER_SLOW || resolver == RESOLVER_DEAD) {
+        sleep_ms(SLOW_LOOK_UP_MS);
+    }
+    if (resolver == RESOLVER_DEAD) {
+        return EAI_AGAIN;
+    }
+    if (resolver == RESOLVER_WRONG) {
+        node = node == 1 ? 2 : 1;
+    }
+    char address[32];
+    snprintf(address, sizeof address, "%s.%d", network, node);
+    return real_getaddrinfo(address, service, hints, found);
 }

@@ -122,3 +122,9 @@ fn three_regions_serve_with_default_settings() -> Result<()> {
 fn a_distant_node_does_not_stop_the_others() -> Result<()> {
     check("distant", |options| availability::distant(options, seconds(12)))
 }
+
+#[test]
+#[ignore = "long: make test-long"]
+fn five_nodes_with_three_replicas_serve_in_two_sites_and_without_new_connections() -> Result<()> {
+    check("larger", |options| availability::larger(options, 5, 1))
+}

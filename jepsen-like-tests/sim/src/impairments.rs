@@ -41,6 +41,10 @@ pub struct Impairments {
     pub refused: BTreeSet<Pair>,
     /// The same, but open connections live on.
     pub refused_if_new: BTreeSet<Pair>,
+    /// The first makes no new connection to the second, but uses an open one for everything.
+    pub shared: BTreeSet<Pair>,
+    /// The links on which Raft has failed to connect since the first last asked.
+    pub failed_dials: BTreeSet<Pair>,
     /// What a message takes longer one way.
     pub delays: BTreeMap<Pair, Duration>,
     /// The most that is added to such a delay at random.

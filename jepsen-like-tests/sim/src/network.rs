@@ -266,9 +266,14 @@ impl Hub {
 
     /// The way that a connection from one node to another takes now.
     fn connect(&self, from: Address, to: Address, is_new: bool) -> Result<Vec<Address>, NetworkError> {
-        let path =
-            self.impair(|links| Some(links.path(from, to)).filter(|path| !links.refuses(path, is_new)));
-        path.ok_or_else(|| NetworkError::Unreachable("connection refused".into()))
+        self.impair(|links| {
+            let path = links.path(from, to);
+            if links.refuses(&path, is_new && !links.shared.contains(&(from, to))) {
+                links.failed_dials.insert((from, to));
+                return Err(NetworkError::Unreachable("connection refused".into()));
+            }
+            Ok(path)
+        })
     }
 
     fn find(&self, target: Target) -> Result<(Address, Attached), NetworkError> {

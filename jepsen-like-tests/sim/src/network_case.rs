@@ -28,6 +28,10 @@ pub enum Trouble {
     Refused(Vec<Pair>),
     /// The leader's port refuses new connections, and open ones live on.
     ClosedPort,
+    /// No node can make a new connection, as without a name server or with a full table of connections. Open ones live on.
+    NoNewConnections,
+    /// These nodes are in a second site, at this round trip from the others.
+    Sites(Vec<Address>, Duration),
     /// The leader has this round trip to all others.
     Distant(Duration),
     /// The leader's links carry 1 Mbit/s, and it is sent more than that.
@@ -48,11 +52,22 @@ pub enum Trouble {
     NoDiscovery,
 }
 
+/// What a trouble means for the node that leads when it begins.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Fate {
+    /// Its majority is near and healthy, so not even its term may end.
+    Stays,
+    /// Another voter is clearly better.
+    GivesWay,
+}
+
 /// One run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Case {
-    /// How many nodes there are. All are voters.
+    /// How many nodes there are.
     pub nodes: u64,
+    /// The first this many nodes are the voters. The others hold no replica, but probe, relay and take requests.
+    pub voters: u64,
     /// What goes wrong.
     pub trouble: Trouble,
     /// What the nodes may do about it.
@@ -99,23 +114,71 @@ fn named() -> Vec<Case> {
     ];
     let case = |(nodes, trouble, remedies)| Case {
         nodes,
+        voters: nodes,
         trouble,
         remedies,
     };
-    cases.into_iter().map(case).collect()
+    let larger = [
+        (3, Trouble::NoNewConnections),
+        (5, Trouble::NoNewConnections),
+        (3, Trouble::Lost(both_ways(&[(1, 2)]))),
+        (5, Trouble::Lost(both_ways(&[(1, 4)]))),
+        (5, Trouble::Refused(vec![(2, 1), (3, 1), (4, 1), (5, 1)])),
+        // The leader and a second voter are in the smaller site.
+        (5, Trouble::Sites(vec![1, 2], ms(100))),
+        (5, Trouble::Sites(vec![1, 2], ms(400))),
+        // The leader is the only voter in the larger site.
+        (9, Trouble::Sites(vec![2, 3], ms(100))),
+        (7, Trouble::Sites(vec![2, 3], ms(400))),
+    ];
+    let larger = larger.map(|(nodes, trouble)| Case::of_three_voters(nodes, trouble));
+    cases.into_iter().map(case).chain(larger).collect()
+}
+
+/// Five to nine nodes with three voters: in two sites, or with some links cut.
+fn larger_than_its_group(number: u64) -> Case {
+    let mut random = Random::new(number).fork("larger", 0);
+    let nodes = random.between(5, 9);
+    if number.is_multiple_of(3) {
+        let round_trip = Duration::from_millis(random.between(80, 400));
+        let site = (1..=nodes).filter(|_| random.permille(400)).collect();
+        return Case::of_three_voters(nodes, Trouble::Sites(site, round_trip));
+    }
+    let share = random.between(20, 300);
+    let mut links = links_of(nodes);
+    links.retain(|_| random.permille(share));
+    let trouble = if number % 3 == 1 {
+        Trouble::Lost(links)
+    } else {
+        Trouble::Refused(links)
+    };
+    Case::of_three_voters(nodes, trouble)
 }
 
 impl Case {
     /// The named cases come first.
-    pub const NAMED: u64 = 19;
+    pub const NAMED: u64 = 28;
     /// Then come all 64 ways to cut the links of three nodes, as lost packets and as refused dials, with each remedy.
-    /// Higher numbers are random cuts of five nodes.
     pub const ALL_OF_THREE: u64 = Self::NAMED + 64 * 2 * 3;
+    /// Then come random cuts of five voters. All higher numbers have more nodes than voters.
+    pub const ALL_VOTE: u64 = Self::ALL_OF_THREE + 1_500;
+
+    fn of_three_voters(nodes: u64, trouble: Trouble) -> Case {
+        Case {
+            nodes,
+            voters: 3,
+            trouble,
+            remedies: Remedies::Relays,
+        }
+    }
 
     /// The case of this number.
     pub fn new(number: u64) -> Case {
         if let Some(case) = named().into_iter().nth(number as usize) {
             return case;
+        }
+        if number >= Self::ALL_VOTE {
+            return larger_than_its_group(number);
         }
         let rest = number - Self::NAMED;
         let (remedies, is_refused, cut) = (REMEDIES[(rest % 3) as usize], rest / 3 % 2 == 1, rest / 6);
@@ -133,6 +196,7 @@ impl Case {
         });
         Case {
             nodes,
+            voters: nodes,
             trouble: if is_refused {
                 Trouble::Refused(links)
             } else {
@@ -142,26 +206,75 @@ impl Case {
         }
     }
 
-    /// The nodes that belong to some majority whose members all talk to each other both ways.
-    pub fn connected_majorities(&self) -> Vec<Address> {
-        let cut = match &self.trouble {
-            Trouble::Lost(links) | Trouble::Refused(links) => links.clone(),
-            Trouble::Distant(_) | Trouble::Narrow | Trouble::BlackHole | Trouble::ClosedPort => {
-                (2..=self.nodes).map(|node| (FIRST_LEADER, node)).collect()
-            }
+    /// Whether the connections that one node makes to another are too bad to rely on.
+    fn is_broken(&self, (from, to): Pair) -> bool {
+        let touches = |node| from == node || to == node;
+        match &self.trouble {
+            Trouble::Lost(links) => links.contains(&(from, to)) || links.contains(&(to, from)),
+            Trouble::Refused(links) => links.contains(&(from, to)),
+            Trouble::Distant(_) | Trouble::Narrow | Trouble::BlackHole => touches(FIRST_LEADER),
             // No majority lasts, and each failover has a check of its own.
-            Trouble::RegionsWithFailovers => links_of(self.nodes),
-            Trouble::RegionsWithoutOne => vec![(3, 1), (3, 2)],
-            Trouble::Flapping(_) | Trouble::Regions | Trouble::RegionsWithBursts | Trouble::NoDiscovery => {
-                Vec::new()
-            }
-        };
+            Trouble::RegionsWithFailovers => true,
+            Trouble::RegionsWithoutOne => touches(3),
+            Trouble::ClosedPort
+            | Trouble::NoNewConnections
+            | Trouble::Sites(..)
+            | Trouble::Flapping(_)
+            | Trouble::Regions
+            | Trouble::RegionsWithBursts
+            | Trouble::NoDiscovery => false,
+        }
+    }
+
+    /// Whether one node reaches another, directly or through a third.
+    fn has_route(&self, from: Address, to: Address) -> bool {
+        let works = |from, to| from == to || !self.is_broken((from, to));
+        (1..=self.nodes).any(|relay| works(from, relay) && works(relay, to))
+    }
+
+    /// The voters that belong to some majority whose members all talk to each other both ways.
+    pub fn connected_majorities(&self) -> Vec<Address> {
+        let mut broken = links_of(self.voters);
+        broken.retain(|link| self.is_broken(*link));
         let has = |set: u64, node: Address| set >> (node - 1) & 1 == 1;
-        let is_majority = |set: &u64| u64::from(set.count_ones()) * 2 > self.nodes;
-        let is_connected = |set: &u64| !cut.iter().any(|(from, to)| has(*set, *from) && has(*set, *to));
-        let members = (0..1 << self.nodes).filter(is_majority).filter(is_connected);
+        let is_majority = |set: &u64| u64::from(set.count_ones()) * 2 > self.voters;
+        let is_connected = |set: &u64| !broken.iter().any(|(from, to)| has(*set, *from) && has(*set, *to));
+        let members = (0..1 << self.voters).filter(is_majority).filter(is_connected);
         let members = members.fold(0, |all, set| all | set);
-        (1..=self.nodes).filter(|node| has(members, *node)).collect()
+        (1..=self.voters).filter(|node| has(members, *node)).collect()
+    }
+
+    /// The nodes that have to serve if relays are allowed: the connected majorities, and the nodes without a replica that
+    /// reach every voter. There are none without such a majority.
+    pub fn serving_nodes(&self) -> Vec<Address> {
+        let mut serving = self.connected_majorities();
+        if !serving.is_empty() {
+            let reaches_all = |node: &Address| (1..=self.voters).all(|voter| self.has_route(*node, voter));
+            serving.extend((self.voters + 1..=self.nodes).filter(reaches_all));
+        }
+        serving
+    }
+
+    /// What has to become of the first leader, if the trouble leaves no doubt about it.
+    pub fn fate_of_leader(&self) -> Option<Fate> {
+        let is_one_link = |links: &[Pair]| {
+            links
+                .iter()
+                .all(|(from, to)| [(*from, *to), (*to, *from)].contains(&links[0]))
+        };
+        match &self.trouble {
+            Trouble::Distant(_) | Trouble::Narrow | Trouble::NoDiscovery => Some(Fate::GivesWay),
+            Trouble::Regions | Trouble::ClosedPort | Trouble::NoNewConnections => Some(Fate::Stays),
+            Trouble::Lost(links) | Trouble::Refused(links) => {
+                (self.remedies == Remedies::Relays && is_one_link(links)).then_some(Fate::Stays)
+            }
+            Trouble::Sites(site, _) => {
+                let is_near = |voter: &Address| site.contains(voter) == site.contains(&FIRST_LEADER);
+                let has_majority = (1..=self.voters).filter(is_near).count() as u64 * 2 > self.voters;
+                Some(if has_majority { Fate::Stays } else { Fate::GivesWay })
+            }
+            _ => None,
+        }
     }
 }
 
@@ -192,5 +305,15 @@ mod tests {
             ..Case::new(1)
         };
         assert!(ring.connected_majorities().is_empty());
+    }
+
+    #[test]
+    fn a_node_without_a_replica_has_to_serve_if_one_relay_gets_it_to_every_voter() {
+        let mut links = vec![(4, 1), (4, 2), (4, 3)];
+        links.extend([(6, 1), (6, 2), (6, 3), (6, 5)]);
+        assert_eq!(
+            Case::of_three_voters(6, Trouble::Refused(links)).serving_nodes(),
+            [1, 2, 3, 4, 5]
+        );
     }
 }

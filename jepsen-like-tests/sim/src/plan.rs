@@ -421,7 +421,7 @@ impl Plan {
         let (case, plan) = (Case::new(number), Plan::new(number));
         let us = Duration::from_micros;
         Self {
-            nodes: case.nodes,
+            nodes: case.voters,
             conditions: Conditions {
                 delay_min: us(100),
                 delay_max: us(400),

@@ -73,5 +73,11 @@ fn service_goes_on_in_the_named_cases_of_a_half_working_network() {
 #[test]
 #[ignore = "long: make test-long"]
 fn service_goes_on_with_every_cut_of_three_nodes_and_random_cuts_of_five() {
-    check_network_cases(Case::NAMED..Case::ALL_OF_THREE + 1_500);
+    check_network_cases(Case::NAMED..Case::ALL_VOTE);
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn service_goes_on_with_sites_and_cuts_in_clusters_that_are_larger_than_their_groups() {
+    check_network_cases(Case::ALL_VOTE..Case::ALL_VOTE + 500);
 }

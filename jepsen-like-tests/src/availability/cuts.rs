@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 
-use super::{Options, Report, measure};
+use super::{Options, Report, Shape, measure};
 use crate::history::{FaultKind, Impairment, Link};
 use crate::nemesis::random_cuts;
 use crate::testbed::Wire;
@@ -86,7 +86,7 @@ pub fn cuts(options: &Options, cuts: &[Cut], hold: Duration) -> Result<Report> {
     measure(
         options,
         &format!("cuts-{nodes}"),
-        (nodes, Wire::Bridge),
+        Shape::all_voting(nodes, Wire::Bridge),
         |experiment| {
             let mut cuts = cuts.iter().map(|cut| cut.impairments.clone());
             cuts.try_for_each(|cut| experiment.impair(FaultKind::DirectedCuts, cut, hold))

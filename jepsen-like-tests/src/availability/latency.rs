@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 
-use super::{Experiment, Figure, Options, Report, measure};
+use super::{Experiment, Figure, Options, Report, Shape, measure};
 use crate::checker::RECOVERY;
 use crate::history::{Action, FaultKind, Impairment, Latency, Link, Observation, Operation, Service, Stage};
 use crate::nemesis::context::FaultContext;
@@ -62,7 +62,13 @@ pub fn regions(options: &Options, measured: Duration) -> Result<Report> {
             figure(p50, p50_ms / REGIONS_ROUND_TRIP_MS as f64, 3.0),
         ]
     };
-    measure(options, "regions", (NODES.len(), Wire::Switch), faults, figures)
+    measure(
+        options,
+        "regions",
+        Shape::all_voting(NODES.len(), Wire::Switch),
+        faults,
+        figures,
+    )
 }
 
 /// One node is far away or has a narrow link. Each case is compared with a quiet time just before it, because the
@@ -99,7 +105,7 @@ pub fn distant(options: &Options, measured: Duration) -> Result<Report> {
     measure(
         options,
         "distant",
-        (NODES.len(), Wire::Switch),
+        Shape::all_voting(NODES.len(), Wire::Switch),
         faults,
         |cases, history| {
             let compare = |(name, others, quiet_us, impaired_us): (String, Vec<u64>, _, _)| {

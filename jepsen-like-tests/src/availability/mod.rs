@@ -4,6 +4,8 @@
 //! [`crate::workload::services`]. Faults follow each other, and in the end all checkers run.
 
 mod cuts;
+mod idle;
+mod larger;
 mod latency;
 
 use std::fmt;
@@ -14,6 +16,8 @@ use anyhow::{Context as _, Result, bail};
 use tokio::runtime::Runtime;
 
 pub use cuts::{Cut, cuts};
+pub use idle::idle_bytes_per_second;
+pub use larger::larger;
 pub use latency::{distant, regions};
 
 use crate::checker::{Availability, MAX_DELAY, RECOVERY, STARVED, Verdict, Violation, check_availability};
@@ -122,9 +126,20 @@ struct Experiment<'a> {
 impl Experiment<'_> {
     /// Lets a fault last, heals it, and waits until the cluster is whole again.
     fn impair(&self, kind: FaultKind, impairments: Vec<Impairment>, hold: Duration) -> Result<()> {
+        self.impair_and_restart(kind, impairments, None, hold)
+    }
+
+    /// The same, and the node `restarted` is killed and started at the beginning.
+    fn impair_and_restart(
+        &self,
+        kind: FaultKind,
+        impairments: Vec<Impairment>,
+        restarted: Option<u64>,
+        hold: Duration,
+    ) -> Result<()> {
         let context = &self.context;
         say(format_args!("{hold:?} of {}", Impairment::describe(&impairments)));
-        nemesis::impair(context, kind, impairments, hold, self.seed)?;
+        nemesis::impair_and_restart(context, kind, impairments, restarted, hold, self.seed)?;
         if let Some(dead) = context
             .ids()
             .into_iter()
@@ -136,22 +151,46 @@ impl Experiment<'_> {
     }
 }
 
-/// Starts a cluster in which every node votes in every group, runs `faults`, and checks it. `figures` gets the result of
+/// The cluster of a measurement.
+#[derive(Debug, Clone, Copy)]
+struct Shape {
+    nodes: usize,
+    /// The voters of each group.
+    replicas: usize,
+    network: Wire,
+    /// Whether nodes know each other by names.
+    has_names: bool,
+}
+
+impl Shape {
+    /// A cluster in which every node votes in every group.
+    fn all_voting(nodes: usize, network: Wire) -> Shape {
+        Shape {
+            nodes,
+            replicas: nodes,
+            network,
+            has_names: false,
+        }
+    }
+}
+
+/// Starts a cluster, runs `faults`, and checks it. `figures` gets the result of
 /// `faults`, and the history once every request has ended.
 fn measure<T>(
     options: &Options,
     name: &str,
-    (nodes, network): (usize, Wire),
+    shape: Shape,
     faults: impl FnOnce(&Experiment<'_>) -> Result<T>,
     figures: impl FnOnce(T, &[Operation]) -> Vec<Figure>,
 ) -> Result<Report> {
     let directory = options.out_dir.join(format!("{}-{name}", options.seed));
     std::fs::create_dir_all(&directory)?;
     // The testbed would otherwise change the default of `spread`.
-    let settings = [("replication_factor", nodes), ("spread", 1)];
+    let settings = [("replication_factor", shape.replicas), ("spread", 1)];
     let mut testbed = Testbed::prepare(&TestbedOptions {
-        nodes,
-        network,
+        nodes: shape.nodes,
+        network: shape.network,
+        named_peers: shape.has_names,
         binary: options.binary.clone(),
         settings: Vec::from(settings.map(|(key, value)| (key.to_owned(), value.to_string()))),
         seed: options.seed,

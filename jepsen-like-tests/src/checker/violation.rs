@@ -282,7 +282,7 @@ pub enum Violation {
 pub const STARVED: &str = "starved";
 
 /// Every name that [`Violation::checker`] gives.
-pub const CHECKERS: [&str; 57] = [
+pub const CHECKERS: [&str; 59] = [
     "lost",
     "invented",
     "altered",
@@ -338,6 +338,8 @@ pub const CHECKERS: [&str; 57] = [
     "ready_but_failing",
     "nobody_ready",
     "not_relayed",
+    "serving_but_unready",
+    "command_hangs",
     "work_stalled",
     "waits_for_store",
 ];

@@ -76,6 +76,8 @@ pub enum Service {
     Spans,
     /// A write of lines, and a linearizable search.
     Lines,
+    /// A change of a limit, which needs the meta group and all shards. It is retried as the command line does.
+    Command,
 }
 
 /// Background work that some node has to do about once a second.
@@ -135,6 +137,18 @@ pub struct Latency {
     pub loss_percent: u32,
 }
 
+/// What goes wrong when a node looks up the name of a peer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ResolverFault {
+    /// The answer takes longer than a node waits for a new connection.
+    Slow,
+    /// The look-up fails after that time.
+    Dead,
+    /// The answer is the address of another node.
+    Wrong,
+}
+
 /// One thing that a fault breaks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -153,6 +167,8 @@ pub enum Impairment {
     Slow(Link, Latency),
     /// A node has this bandwidth to other nodes, in kbit/s.
     Narrow(u64, u32),
+    /// A node's look-ups of its peers go wrong.
+    Resolver(u64, ResolverFault),
     /// A node can't reach the discovery server.
     NoDiscovery(u64),
     /// A node can't reach the Kafka brokers.
@@ -183,6 +199,9 @@ impl fmt::Display for Impairment {
                 latency.delay_ms, latency.jitter_ms, latency.loss_percent
             ),
             Impairment::Narrow(node, kbit_per_s) => write!(f, "node {node} at {kbit_per_s} kbit/s"),
+            Impairment::Resolver(node, ResolverFault::Slow) => write!(f, "node {node} with slow look-ups"),
+            Impairment::Resolver(node, ResolverFault::Dead) => write!(f, "node {node} without look-ups"),
+            Impairment::Resolver(node, ResolverFault::Wrong) => write!(f, "node {node} with wrong look-ups"),
             Impairment::NoDiscovery(node) => write!(f, "node {node} without discovery"),
             Impairment::NoKafka(node) => write!(f, "node {node} without Kafka"),
             Impairment::NoClients(node) => write!(f, "node {node} without clients"),

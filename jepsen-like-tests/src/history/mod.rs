@@ -20,7 +20,7 @@ mod recorder;
 mod records;
 mod zstd;
 
-pub use availability::{Impairment, Latency, Link, Observation, Service, Task};
+pub use availability::{Impairment, Latency, Link, Observation, ResolverFault, Service, Task};
 pub use cpu::CpuSample;
 pub use fault::{FaultKind, Phase};
 pub use file::{Recorded, read_file};

@@ -116,7 +116,7 @@ const SIMULATED: [Simulated; 31] = [
 
 /// The planted bugs that take availability away while the network half works. They are tried on the simulation's named
 /// network cases.
-const NETWORK_BUGS: [Simulated; 9] = [
+const NETWORK_BUGS: [Simulated; 11] = [
     // AVL-1: distant voters campaign with the timeouts of near ones, and split the vote again and again.
     bug("campaigns_collide", &["unavailable"]),
     // AVL-1: a leader without a quorum goes on sending heartbeats, so the follower that hears them votes for nobody.
@@ -130,6 +130,10 @@ const NETWORK_BUGS: [Simulated; 9] = [
         "leadership_swings_back",
         &["bad_leader", "leader_unseated", "unavailable"],
     ),
+    // AVL-2: a leader is rated by its distance from all nodes, and not from its voters.
+    bug("all_nodes_count_as_voters", &["leader_unseated", "bad_leader"]),
+    // AVL-5: a link counts as down because new connections fail, although the open ones work.
+    bug("new_connections_decide", &["unavailable", "leader_unseated"]),
     // AVL-3: no node relays for a broken link.
     bug("no_relay", &["unavailable"]),
     // AVL-2: a leader stays although its links are much slower than those of the others.

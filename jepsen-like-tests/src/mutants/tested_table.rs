@@ -321,6 +321,11 @@ pub const TESTED: &[Tested] = &[
         "the_space_for_a_move_stays_claimed_until_the_entries_are_written",
     ),
     (
+        "busy_cpu_counts_as_slow_link",
+        "node/cluster/src/connectivity/tests.rs",
+        "a_busy_node_has_no_slow_links_and_keeps_its_groups",
+    ),
+    (
         "slow_relay_kept",
         "node/cluster/src/connectivity/tests.rs",
         "a_link_that_works_again_leaves_a_relay_that_has_become_slow",

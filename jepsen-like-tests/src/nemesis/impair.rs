@@ -40,6 +40,14 @@ impl Impair {
         }
     }
 
+    /// Has `node` killed and started once the impairments are in place.
+    pub(super) fn restarting(self, node: Option<u64>) -> Impair {
+        Impair {
+            restarted: node,
+            ..self
+        }
+    }
+
     /// A leader has little bandwidth in both directions.
     pub(super) fn narrow_link(context: &FaultContext<'_>, rng: &mut StdRng) -> Impair {
         let narrow = Impairment::Narrow(context.some_leader(rng), NARROW_KBIT_PER_S);
@@ -169,6 +177,7 @@ fn apply(impairment: Impairment, context: &FaultContext<'_>) -> Result<()> {
             let mut others = others.into_iter();
             others.try_for_each(|other| testbed.cap_rate(other, &[Peer::Node(node)], share))
         }
+        Impairment::Resolver(node, fault) => testbed.resolver_fault(node, Some(fault)),
         Impairment::NoDiscovery(node) => testbed.refuse_server(node, DISCOVERY_PORT),
         Impairment::NoKafka(node) => BROKER_PORTS
             .into_iter()
@@ -191,6 +200,7 @@ fn undo(impairment: Impairment, context: &FaultContext<'_>) -> Result<()> {
             .ids()
             .into_iter()
             .try_for_each(|id| testbed.uncap_rate(id).map(drop)),
+        Impairment::Resolver(node, _) => testbed.resolver_fault(node, None),
         Impairment::NoDiscovery(node) | Impairment::NoKafka(node) => testbed.open_ports(node),
         Impairment::NoClients(_) | Impairment::Down(_) => Ok(()),
     }
@@ -206,6 +216,7 @@ impl Fault for Impair {
             | Impairment::Flapping(link)
             | Impairment::Slow(link, _) => [link.from, link.to],
             Impairment::Narrow(node, _)
+            | Impairment::Resolver(node, _)
             | Impairment::NoDiscovery(node)
             | Impairment::NoKafka(node)
             | Impairment::NoClients(node)
@@ -231,6 +242,7 @@ impl Fault for Impair {
             Impairment::Refused(_)
             | Impairment::Closed(_)
             | Impairment::BlackHole(_)
+            | Impairment::Resolver(..)
             | Impairment::NoDiscovery(_)
             | Impairment::NoKafka(_) => Claim::Firewall,
         };

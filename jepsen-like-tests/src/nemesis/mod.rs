@@ -269,6 +269,18 @@ pub fn impair(
     hold: Duration,
     seed: u64,
 ) -> Result<()> {
+    impair_and_restart(context, kind, impairments, None, hold, seed)
+}
+
+/// The same, and the node `restarted` is killed and started once the impairments are in place.
+pub fn impair_and_restart(
+    context: &FaultContext<'_>,
+    kind: FaultKind,
+    impairments: Vec<Impairment>,
+    restarted: Option<u64>,
+    hold: Duration,
+    seed: u64,
+) -> Result<()> {
     let planned = Planned {
         // No earlier fault has this number.
         number: context.recorder.len() as u64,
@@ -279,7 +291,8 @@ pub fn impair(
         seed,
         redraw: None,
     };
-    inject(context, &planned, &mut Impair::new(impairments, seed))
+    let mut fault = Impair::new(impairments, seed).restarting(restarted);
+    inject(context, &planned, &mut fault)
 }
 
 /// The elections while links were slow.

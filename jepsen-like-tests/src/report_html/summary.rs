@@ -103,7 +103,7 @@ pub struct Coverage {
 }
 
 /// Every checker, with what it verifies.
-pub const CHECKERS: [(&str, &str); 46] = [
+pub const CHECKERS: [(&str, &str); 48] = [
     ("lost", "Every acknowledged sample is returned by every node."),
     (
         "invented",
@@ -232,6 +232,14 @@ pub const CHECKERS: [(&str, &str); 46] = [
     (
         "not_relayed",
         "All nodes are ready if each can reach each other through a third.",
+    ),
+    (
+        "serving_but_unready",
+        "A node that serves every request over working connections is ready.",
+    ),
+    (
+        "command_hangs",
+        "A command that is under way when a link breaks ends soon after the recovery.",
     ),
     (
         "work_stalled",

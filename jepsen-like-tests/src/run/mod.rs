@@ -166,6 +166,7 @@ fn testbed_options(options: &RunOptions) -> TestbedOptions {
         binary: options.binary.clone(),
         settings,
         certificates: options.certificates,
+        named_peers: false,
         environment: options.environment.clone(),
         keep: false,
         seed: options.seed,

@@ -8,6 +8,7 @@ use super::{
     Clock, DiskFault, Disturbance, Faked, Peer, Refusal, Rot, Switched, Tear, Testbed, Wal, at_once, damage,
     firewall, sending,
 };
+use crate::history::ResolverFault;
 
 /// Resource limits.
 impl Testbed {
@@ -45,16 +46,31 @@ impl Testbed {
         Ok(std::fs::read_dir(format!("/proc/{pid}/fd"))?.count() as u64)
     }
 
+    /// The bytes that the node has sent to other hosts, with the headers of their packets.
+    pub fn sent_bytes(&self, id: u64) -> Result<u64> {
+        /// A device's line has its name, and eight columns on what it has received.
+        const SENT_BYTES_COLUMN: usize = 9;
+        let pid = self.host(id)?.lock().running_pid(id)?;
+        let devices = std::fs::read_to_string(format!("/proc/{pid}/net/dev"))?;
+        let mut sum = 0;
+        for line in devices.lines().skip(2) {
+            let columns: Vec<&str> = line.split([' ', ':']).filter(|text| !text.is_empty()).collect();
+            if columns.first() != Some(&"lo") {
+                let bytes = columns
+                    .get(SENT_BYTES_COLUMN)
+                    .context("too few columns in net/dev")?;
+                sum += bytes.parse::<u64>()?;
+            }
+        }
+        Ok(sum)
+    }
+
     /// Lets the process take `headroom_bytes` of address space more than it has, until it ends.
     pub fn limit_memory(&self, id: u64, headroom_bytes: u64) -> Result<()> {
         let mut state = self.host(id)?.lock();
         let pid = state.running_pid(id)?;
-        let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
-        let size = status
-            .lines()
-            .find_map(|line| line.strip_prefix("VmSize:")?.trim().strip_suffix(" kB"));
-        let kib: u64 = size.context("no VmSize")?.parse()?;
-        state.limit(id, Resource::As, Some(kib * 1024 + headroom_bytes))
+        let size_bytes = crate::process::status_bytes(pid, "VmSize")?;
+        state.limit(id, Resource::As, Some(size_bytes + headroom_bytes))
     }
 
     /// Ends [`Testbed::limit_memory`].
@@ -241,6 +257,11 @@ impl Testbed {
         let device = state.disk.number()?;
         state.control.set_device(device)?;
         state.control.set_disk(fault)
+    }
+
+    /// Sets what happens when a node looks up a peer, also after restarts. It needs [`super::TestbedOptions::named_peers`].
+    pub fn resolver_fault(&self, id: u64, fault: Option<ResolverFault>) -> Result<()> {
+        self.host(id)?.lock().control.set_resolver(fault)
     }
 
     /// What disk faults have really done to a node so far.

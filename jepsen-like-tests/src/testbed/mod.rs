@@ -310,6 +310,7 @@ fn host(
     let address = |port| format!("{}:{port}", names.node_address(id));
     let mut environment = options.environment.clone();
     environment.push(("LD_PRELOAD".to_owned(), library.display().to_string()));
+    environment.push(("QUORATE_SHIM_NETWORK".to_owned(), names.network()));
     // Checkers know every series and sample that is stored.
     environment.push(("QUORATE_OWN_METRICS_INTERVAL".to_owned(), "0".to_owned()));
     environment.push((
@@ -352,10 +353,14 @@ fn make_certificates(binary: &Path, ids: &[u64], names: &Names) -> Result<Login>
 
 fn arguments(id: u64, ids: &[u64], names: &Names, options: &TestbedOptions) -> Vec<String> {
     let at = |node, port| format!("{}:{port}", names.node_address(node));
-    let peers: Vec<String> = ids
-        .iter()
-        .map(|peer| format!("{peer}={}", at(*peer, GRPC_PORT)))
-        .collect();
+    let peer = |id: &u64| {
+        if options.named_peers {
+            format!("{id}=node-{id}.testbed.test:{GRPC_PORT}")
+        } else {
+            format!("{id}={}", at(*id, GRPC_PORT))
+        }
+    };
+    let peers: Vec<String> = ids.iter().map(peer).collect();
     let data = names.mountpoint(id).join("data");
     let mut settings = vec![
         ("node_id".to_owned(), id.to_string()),

@@ -70,7 +70,12 @@ impl Names {
     }
 
     fn address(&self, last: u64) -> String {
-        format!("10.{}.{}.{last}", 192 + (self.number >> 8), self.number & 0xff)
+        format!("{}.{last}", self.network())
+    }
+
+    /// The first three numbers of all addresses.
+    pub(super) fn network(&self) -> String {
+        format!("10.{}.{}", 192 + (self.number >> 8), self.number & 0xff)
     }
 
     pub(super) fn node_address(&self, node: u64) -> String {

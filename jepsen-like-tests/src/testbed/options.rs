@@ -21,6 +21,8 @@ pub struct TestbedOptions {
     pub settings: Vec<(String, String)>,
     /// Whether nodes and clients have certificates, and nothing goes without encryption.
     pub certificates: bool,
+    /// Whether nodes know each other by names, which the shim resolves, instead of by addresses.
+    pub named_peers: bool,
     /// Environment of the nodes.
     pub environment: Vec<(String, String)>,
     /// Leaves logs and the images of the disks behind.
@@ -39,6 +41,7 @@ impl Default for TestbedOptions {
             binary: PathBuf::new(),
             settings: Vec::new(),
             certificates: false,
+            named_peers: false,
             environment: Vec::new(),
             keep: false,
             seed: 1,
@@ -52,6 +55,10 @@ impl TestbedOptions {
             (1..=9).contains(&self.nodes),
             "{} nodes: a testbed has 1 to 9",
             self.nodes
+        );
+        ensure!(
+            !(self.named_peers && self.certificates),
+            "the certificates of a testbed have addresses, not names"
         );
         ensure!(self.disk_mib >= 64, "{} MiB is too small a disk", self.disk_mib);
         Ok(())

@@ -9,6 +9,7 @@ use rustix::time::{ClockId, clock_gettime};
 
 use super::{Clock, DiskFault, Faked};
 use crate::command;
+use crate::history::ResolverFault;
 
 const SOURCE: &str = include_str!("../../shim/faults.c");
 /// The file takes a page, of which most is unused.
@@ -23,6 +24,7 @@ mod at {
     pub(super) const FAULTS: u64 = 56;
     pub(super) const DEVICE: u64 = 88;
     pub(super) const GENERATION: u64 = 96;
+    pub(super) const RESOLVER: u64 = 120;
     /// Written by the shim: syncs failed and delayed, writes failed and delayed, syncs skipped.
     pub(super) const COUNTS: u64 = 136;
 }
@@ -152,6 +154,17 @@ impl Control {
             at::FAULTS,
             &[sync, sync_ms, write, write_ms].map(u64::to_ne_bytes).concat(),
         )
+    }
+
+    /// Sets what happens to look-ups of the nodes' names.
+    pub(super) fn set_resolver(&mut self, fault: Option<ResolverFault>) -> Result<()> {
+        let resolver: u64 = match fault {
+            None => 0,
+            Some(ResolverFault::Slow) => 1,
+            Some(ResolverFault::Dead) => 2,
+            Some(ResolverFault::Wrong) => 3,
+        };
+        self.write(at::RESOLVER, &resolver.to_ne_bytes())
     }
 
     /// What the shim has done to all the node's processes since the testbed began.

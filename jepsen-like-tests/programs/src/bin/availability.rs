@@ -13,11 +13,13 @@ use quorate_jepsen_like_tests::{process, turn};
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 
+const SECONDS_PER_DAY: f64 = 86_400.0;
+
 /// Cuts and slows the links of real nodes, and prints each figure beside its bar. The exit status is 1 if one is missed.
 #[derive(Debug, Parser)]
 struct Args {
     /// What to measure.
-    #[arg(value_enum, default_values_t = [Suite::Cuts, Suite::Regions, Suite::Distant])]
+    #[arg(value_enum, default_values_t = [Suite::Cuts, Suite::Regions, Suite::Distant, Suite::Larger])]
     parts: Vec<Suite>,
     /// The number of random cuts of three nodes. There are 127.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u8).range(..=127))]
@@ -37,6 +39,12 @@ struct Args {
     /// How long `distant` measures each case, and the quiet time before it, in seconds.
     #[arg(long, default_value_t = 60, value_parser = measured_seconds())]
     distant_seconds: u64,
+    /// The nodes of `larger`.
+    #[arg(long, default_value_t = 7, value_parser = clap::value_parser!(u8).range(5..=9))]
+    larger_nodes: u8,
+    /// The number of random cuts in `larger`.
+    #[arg(long, default_value_t = 5)]
+    larger_cuts: usize,
     /// The load beside the probes, in samples per second.
     #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u64).range(100..))]
     rate: u64,
@@ -62,6 +70,10 @@ enum Suite {
     Regions,
     /// One node is 100 ms, 400 ms or 2 s away, or has 1 Mbit/s.
     Distant,
+    /// More nodes than the three replicas of a group: in two sites, without new connections, and with cuts.
+    Larger,
+    /// The bytes between two nodes that no client uses. This figure has no bar.
+    Idle,
 }
 
 /// A shorter time would be too short for the checker.
@@ -112,6 +124,16 @@ fn run(args: &Args) -> Result<bool> {
             }
             Suite::Regions => print(availability::regions(&options, seconds(args.regions_seconds))?),
             Suite::Distant => print(availability::distant(&options, seconds(args.distant_seconds))?),
+            Suite::Larger => print(availability::larger(
+                &options,
+                args.larger_nodes.into(),
+                args.larger_cuts,
+            )?),
+            Suite::Idle => {
+                let rate = availability::idle_bytes_per_second(&options)?;
+                let mb_per_day = rate * SECONDS_PER_DAY / 1e6;
+                println!("two idle nodes exchange {rate:.0} bytes a second, or {mb_per_day:.0} MB a day\n");
+            }
         }
     }
     Ok(is_good)

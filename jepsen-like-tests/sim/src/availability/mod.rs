@@ -17,7 +17,7 @@ use self::agent::{Agent, Agents};
 use crate::clients::Worker;
 use crate::content::Order;
 use crate::impairments::{Address, Impairments, Pair};
-use crate::network_case::{Case, FIRST_LEADER, Remedies, Trouble, links_of};
+use crate::network_case::{Case, FIRST_LEADER, Fate, Remedies, Trouble, links_of};
 use crate::runtime::NodeRuntime as R;
 use crate::world::World;
 use crate::world::node::{self, WriteResponse};
@@ -37,7 +37,7 @@ const SETTLES_WITHIN: Duration = Duration::from_secs(30);
 
 /// Plays the case on a running group, and heals its trouble.
 pub(crate) async fn play(world: &Arc<World>, case: &Case) {
-    let agents = agent::start(world, case.remedies);
+    let agents = agent::start(world, case);
     R::sleep(WORKS_WITHIN).await;
     while world.leader() != Some(FIRST_LEADER) {
         if R::now() > SETTLES_WITHIN {
@@ -47,9 +47,12 @@ pub(crate) async fn play(world: &Arc<World>, case: &Case) {
     }
     let lasts = match case.trouble {
         Trouble::Regions | Trouble::RegionsWithFailovers => Duration::from_secs(600),
-        Trouble::Flapping(_) | Trouble::Distant(_) | Trouble::Narrow | Trouble::RegionsWithBursts => {
-            Duration::from_secs(60)
-        }
+        Trouble::Flapping(_)
+        | Trouble::Distant(_)
+        | Trouble::Sites(..)
+        | Trouble::NoNewConnections
+        | Trouble::Narrow
+        | Trouble::RegionsWithBursts => Duration::from_secs(60),
         _ => Duration::from_secs(20),
     };
     let until = R::now() + lasts;
@@ -64,16 +67,12 @@ pub(crate) async fn play(world: &Arc<World>, case: &Case) {
             world.violate(checker, format!("{case:?}: {detail}"));
         }
     };
-    futures_util::join!(
-        inflict(world, &agents, &case.trouble, until),
-        join_all(clients),
-        checked
-    );
+    futures_util::join!(inflict(world, &agents, case, until), join_all(clients), checked);
 }
 
-async fn inflict(world: &Arc<World>, agents: &Agents, trouble: &Trouble, until: Duration) {
-    let hub = &world.hub;
-    let all = links_of(world.plan.nodes);
+async fn inflict(world: &Arc<World>, agents: &Agents, case: &Case, until: Duration) {
+    let (hub, trouble) = (&world.hub, &case.trouble);
+    let all = links_of(case.nodes);
     let of = |node| {
         all.clone()
             .into_iter()
@@ -86,6 +85,13 @@ async fn inflict(world: &Arc<World>, agents: &Agents, trouble: &Trouble, until: 
         Trouble::ClosedPort => links
             .refused_if_new
             .extend(of(FIRST_LEADER).filter(|(_, to)| *to == FIRST_LEADER)),
+        Trouble::NoNewConnections => links.refused_if_new.extend(&all),
+        Trouble::Sites(site, round_trip) => {
+            let between = all
+                .iter()
+                .filter(|(from, to)| site.contains(from) != site.contains(to));
+            links.delays.extend(between.map(|pair| (*pair, *round_trip / 2)));
+        }
         Trouble::Distant(round_trip) => links
             .delays
             .extend(of(FIRST_LEADER).map(|pair| (pair, *round_trip / 2))),
@@ -183,16 +189,21 @@ fn write_at(world: &Arc<World>, node: Address, order: Order) -> impl Future<Outp
     }
 }
 
-/// Whether a request at `node` succeeds in time. The node asks its own replica first, and then where that leads it.
+/// Whether a request at `node` succeeds in time. The node asks its own replica first, if it has one, and then where that leads it.
 async fn serves(world: &Arc<World>, node: Address, agent: &Arc<Agent>) -> bool {
     let (deadline, nodes) = (R::now() + REQUEST_TIMEOUT, world.nodes());
     let is_usable = |other: Address| agent.table.lock().is_usable(other);
+    let first = if nodes.contains(&node) { node } else { FIRST_LEADER };
     let mut guesses = nodes.into_iter().cycle();
-    let mut target = node;
+    let mut target = first;
     while R::now() < deadline {
         let path = world.hub.impair(|links| links.path(node, target));
         let order = Order::Limits(world.plan.limits);
-        let call = world.hub.call(&path, true, 0, || write_at(world, target, order));
+        let is_new = !agent.table.lock().refuses_connections(target);
+        agent.table.lock().note_traffic(target);
+        let call = world
+            .hub
+            .call(&path, is_new, 0, || write_at(world, target, order));
         let response = R::timeout(ATTEMPT_TIMEOUT, Box::pin(call)).await;
         let leader = match response {
             Ok(Some(WriteResponse::Done(..))) => return true,
@@ -208,7 +219,7 @@ async fn serves(world: &Arc<World>, node: Address, agent: &Arc<Agent>) -> bool {
         let leader = leader.filter(|leader| *leader != target && is_usable(*leader));
         target = leader
             .or_else(|| guesses.find(|other| is_usable(*other)))
-            .unwrap_or(node);
+            .unwrap_or(first);
         R::sleep(Duration::from_millis(10)).await;
     }
     false
@@ -232,14 +243,14 @@ fn stale_leader(world: &World, case: &Case) -> Option<Address> {
 type Broken = (&'static str, String);
 
 async fn check(world: &Arc<World>, agents: &Agents, case: &Case, until: Duration) -> Result<(), Broken> {
-    let (began, connected) = (R::now(), case.connected_majorities());
+    let (began, connected) = (R::now(), case.serving_nodes());
     let term = || {
         world
             .leader()
             .and_then(|node| Some(world.running(node)?.group.status().term))
     };
-    // A WAN is no fault, so it gets no time to recover.
-    let mut settled_term = term().filter(|_| case.trouble == Trouble::Regions);
+    let fate = case.fate_of_leader();
+    let mut settled_term = term().filter(|_| fate == Some(Fate::Stays));
     let mut was_preferred = None;
     while !connected.is_empty() && R::now() + REQUEST_TIMEOUT < until {
         let (at, leader) = (R::now() - began, world.leader());
@@ -255,7 +266,8 @@ async fn check(world: &Arc<World>, agents: &Agents, case: &Case, until: Duration
             }));
         }
         let served: BTreeSet<Address> = join_all(requests).await.into_iter().flatten().flatten().collect();
-        if at < WORKS_WITHIN && settled_term.is_none() {
+        // A WAN is no fault, so it gets no time to recover.
+        if at < WORKS_WITHIN && case.trouble != Trouble::Regions {
             R::sleep(PAUSE.min(WORKS_WITHIN - at)).await;
             continue;
         }
@@ -274,17 +286,14 @@ async fn check(world: &Arc<World>, agents: &Agents, case: &Case, until: Duration
                 format!("{state}, but node {stale} still takes itself for the leader"),
             ));
         }
-        let has_to_give_way = matches!(
-            case.trouble,
-            Trouble::Distant(_) | Trouble::Narrow | Trouble::NoDiscovery
-        );
-        if has_to_give_way && leader == Some(FIRST_LEADER) {
+        if fate == Some(Fate::GivesWay) && leader == Some(FIRST_LEADER) {
             return Err(("bad_leader", state));
         }
         let settled = *settled_term.get_or_insert(term().unwrap_or(0));
         let is_preferred = world.leader() == Some(FIRST_LEADER);
         let has_returned = !*was_preferred.get_or_insert(is_preferred) && is_preferred;
         let later_terms = match case.trouble {
+            _ if fate == Some(Fate::Stays) => 0,
             Trouble::Flapping(_) => u64::MAX,
             // The leader that has ended the outage may still give way to a better one. That one hands over to the preferred
             // node if its links are as good.

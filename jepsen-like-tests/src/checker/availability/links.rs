@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::history::{Impairment, Latency, Link};
+use crate::history::{Impairment, Latency, Link, ResolverFault};
 
 /// The max round trip that the default settings support.
 const MAX_ROUND_TRIP_MS: u64 = 200;
@@ -48,6 +48,8 @@ impl Links<'_> {
             Impairment::Refused(other) | Impairment::Closed(other) => *other == link,
             Impairment::Slow(other, latency) => is_pair(other) && latency.loss_percent > MAX_LOSS_PERCENT,
             Impairment::Narrow(node, _) | Impairment::Down(node) => link.touches(*node),
+            // Without an answer in time, a node has the last address.
+            Impairment::Resolver(node, fault) => *node == link.from && *fault == ResolverFault::Wrong,
             Impairment::NoDiscovery(_) | Impairment::NoKafka(_) | Impairment::NoClients(_) => false,
         };
         !self.0.iter().any(breaks) && self.round_trip_ms(link) <= MAX_ROUND_TRIP_MS
@@ -84,6 +86,17 @@ impl Links<'_> {
             self.can_dial(link) || thirds.any(relays)
         };
         self.0.iter().all(is_cut) && Link::among(nodes).into_iter().all(has_route)
+    }
+
+    /// Whether every connection that is open works well, so that nothing keeps news from a node that serves.
+    pub(super) fn spare_open_connections(self) -> bool {
+        self.0.iter().all(|impairment| match impairment {
+            Impairment::Closed(_) | Impairment::Resolver(..) => true,
+            Impairment::Slow(link, latency) => {
+                latency.loss_percent <= MAX_LOSS_PERCENT && self.round_trip_ms(*link) <= MAX_ROUND_TRIP_MS
+            }
+            _ => false,
+        })
     }
 
     /// Whether clients can tell how a node is doing.

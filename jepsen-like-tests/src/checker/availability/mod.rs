@@ -1,6 +1,6 @@
 //! If a majority of a group's voters can talk to each other both ways, the group works within 10 s and keeps working.
 //! A node that says "ready" takes writes and answers linearizable queries. Work that one node can't do goes to a node
-//! that can (AVL-1 to AVL-4).
+//! that can. A node that serves over working connections is ready (AVL-1 to AVL-5).
 //!
 //! The history is divided into *periods* in which no fault begins or ends. Only periods with a known state of the links
 //! are checked, from [`RECOVERY`] after their start. A request that hangs counts as failed even if it succeeds once the
@@ -235,11 +235,14 @@ impl Check<'_> {
             violations.extend(self.serves_if_ready(node, Service::Write));
             violations.extend(self.serves_if_ready(node, Service::Query));
             // Readiness is about shards, so it promises nothing about record groups without a majority.
-            for service in [Service::Spans, Service::Lines] {
+            for service in [Service::Spans, Service::Lines, Service::Command] {
                 violations.extend(majority.and_then(|_| self.serves_if_ready(node, service)));
             }
+            violations.extend(majority.and_then(|_| self.commands_end(node)));
             if !self.period.impairments.is_empty() && self.links.can_relay_all(&nodes) {
                 violations.extend(self.one_is_ready("not_relayed", &[node]));
+            } else if self.links.spare_open_connections() && self.has_served(node) {
+                violations.extend(self.one_is_ready("serving_but_unready", &[node]));
             }
         }
         let Some(majority) = majority else {
@@ -301,6 +304,39 @@ impl Check<'_> {
         self.overrun(start, breach_us.saturating_sub(max_us)..breach_us, &what)
         });
         self.starvation.judge("ready_but_failing", overruns)
+    }
+
+    /// A command that is under way when the time of recovery ends has no longer than one that begins then.
+    fn commands_end(&self, node: u64) -> Option<Violation> {
+        let recovered_us = self.checked_us.start;
+        let due_us = recovered_us + self.max_delay_us(Some(node));
+        if due_us >= self.checked_us.end || !self.observed.was_ready(node, recovered_us) {
+            return None;
+        }
+        let commands = self.observed.requests.get(&(node, Service::Command))?.iter();
+        let hanging =
+            commands.filter(|command| command.span_us.start < recovered_us && command.span_us.end > due_us);
+        let overruns = hanging.map(|command| {
+            let Range { start, end } = command.span_us;
+            let what = format!(
+                "node {node} was ready, but a command that was under way ended only after {:.1} s: {}",
+                seconds(end - start),
+                command.error.unwrap_or("success")
+            );
+            self.overrun(start, recovered_us..due_us, &what)
+        });
+        self.starvation.judge("command_hangs", overruns)
+    }
+
+    /// Whether all writes and queries that a node got in the checked time have succeeded.
+    fn has_served(&self, node: u64) -> bool {
+        [Service::Write, Service::Query].into_iter().all(|service| {
+            let requests = self.observed.requests.get(&(node, service)).into_iter().flatten();
+            let mut checked = requests
+                .filter(|request| self.checked_us.contains(&request.span_us.start))
+                .peekable();
+            checked.peek().is_some() && checked.all(|request| request.error.is_none())
+        })
     }
 
     /// At any time, at least one of these nodes has to be ready.

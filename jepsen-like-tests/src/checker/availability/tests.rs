@@ -2,7 +2,7 @@ use super::*;
 use crate::checker::testing::{BESIDE_COMPILER, SPINNING};
 use crate::checker::{CHECKERS, check_history};
 use crate::history::Impairment::{Closed, Down, Flapping, Lost, NoClients, NoDiscovery, Refused};
-use crate::history::{CpuSample, FaultKind, Latency, Link, Stage, read_lines, write_lines};
+use crate::history::{CpuSample, FaultKind, Latency, Link, ResolverFault, Stage, read_lines, write_lines};
 
 const SECOND_US: u64 = 1_000_000;
 const TASKS: [Task; 4] = [
@@ -10,6 +10,13 @@ const TASKS: [Task; 4] = [
     Task::Notifications,
     Task::Target(7),
     Task::Partition(2),
+];
+const SERVICES: [Service; 5] = [
+    Service::Write,
+    Service::Query,
+    Service::Spans,
+    Service::Lines,
+    Service::Command,
 ];
 const NEVER: Range<u64> = 0..0;
 const ALWAYS: Range<u64> = 0..60;
@@ -96,7 +103,7 @@ impl Run {
             let is_unready = self.unready.0.contains(&node) && self.unready.1.contains(&second);
             let error = is_unready.then(|| "no leader".to_owned());
             all.push((now_us, Observation::Readiness { node, error }));
-            for service in [Service::Write, Service::Query, Service::Spans, Service::Lines] {
+            for service in SERVICES {
                 let (nodes, failing, seconds) = &self.failing;
                 let fails = nodes.contains(&node) && *failing == service && seconds.contains(&second);
                 let is_slow = node == 1 && self.slow.0.contains(&second);
@@ -177,7 +184,7 @@ fn a_cluster_that_recovers_within_ten_seconds_passes() {
 
 #[test]
 fn a_ready_node_has_to_serve_every_kind_of_request() {
-    for service in [Service::Write, Service::Query, Service::Spans, Service::Lines] {
+    for service in SERVICES {
         // These are the first second that counts, a relapse, and a failure after the healing.
         for seconds in [0..11, 25..26, 45..46] {
             let run = isolated().failing(&[1], service, seconds.clone());
@@ -190,20 +197,28 @@ fn a_ready_node_has_to_serve_every_kind_of_request() {
 
 #[test]
 fn a_request_that_hangs_until_the_healing_has_failed() {
-    assert_eq!(isolated().slow(22..23, 9).broken(), ["ready_but_failing"; 4]);
+    assert_eq!(isolated().slow(22..23, 9).broken(), ["ready_but_failing"; 5]);
     assert!(isolated().slow(22..23, 4).broken().is_empty());
     assert!(isolated().slow(27..28, 9).broken().is_empty());
     let distant = run(&Impairment::distant(1, &[1, 2, 3], 2_000));
     assert!(distant.clone().slow(12..13, 9).broken().is_empty());
-    assert_eq!(distant.slow(12..13, 11).broken(), ["ready_but_failing"; 4]);
+    assert_eq!(distant.slow(12..13, 11).broken(), ["ready_but_failing"; 5]);
 }
 
 #[test]
 fn a_connected_majority_needs_a_ready_node() {
     assert_eq!(isolated().unready(&[2, 3], 0..20).broken(), ["nobody_ready"]);
     assert!(isolated().unready(&[1, 2], 0..30).broken().is_empty());
-    let undialled = run(&[Closed(link(2, 1)), Closed(link(3, 1))]);
+    let undialled = run(&[Refused(link(2, 1)), Refused(link(3, 1))]);
     assert_eq!(undialled.unready(&[2, 3], 0..30).broken(), ["nobody_ready"]);
+}
+
+#[test]
+fn a_node_that_serves_over_open_connections_has_to_be_ready() {
+    let closed: Vec<_> = Link::among(&[1, 2, 3]).into_iter().map(Closed).collect();
+    let unready = run(&closed).unready(&[2], 0..30);
+    assert_eq!(unready.clone().broken(), ["serving_but_unready"]);
+    assert!(unready.failing(&[2], Service::Write, 20..21).broken().is_empty());
 }
 
 #[test]
@@ -293,6 +308,21 @@ fn a_breach_states_the_starvation_also_from_a_file() {
         let shown = format!("{:?}", verdict.shown);
         assert!(shown.contains(&format!("lost {percent} % of")), "{shown}");
         assert!(verdict.into_result().is_err());
+    }
+}
+
+#[test]
+fn a_command_that_is_under_way_ends_soon_after_the_recovery() {
+    assert!(isolated().slow(3..4, 11).broken().is_empty());
+    assert_eq!(isolated().slow(3..4, 13).broken(), ["command_hangs"]);
+    assert!(isolated().slow(3..4, 13).unready(&[1], 2..30).broken().is_empty());
+}
+
+#[test]
+fn a_node_that_serves_is_ready_whatever_its_resolver_does() {
+    for fault in [ResolverFault::Slow, ResolverFault::Dead, ResolverFault::Wrong] {
+        let unready = run(&[Impairment::Resolver(1, fault)]).unready(&[1], 0..30);
+        assert_eq!(unready.broken(), ["serving_but_unready"], "{fault:?}");
     }
 }
 

@@ -1,5 +1,5 @@
 //! A little of everything that a cluster is used for, to check its availability. Each node is asked whether it is ready,
-//! and gets writes, queries, spans and lines. Meanwhile the cluster evaluates a rule, sends notifications, scrapes discovered
+//! and gets writes, queries, spans, lines and commands. Meanwhile the cluster evaluates a rule, sends notifications, scrapes discovered
 //! targets and consumes from Kafka.
 
 mod kafka;
@@ -42,11 +42,12 @@ const CONSUMED: &str = "consumed";
 const TARGETS: u32 = 16;
 const TASK_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval of each kind of request at each node.
-const INTERVALS: [(Service, Duration); 4] = [
+const INTERVALS: [(Service, Duration); 5] = [
     (Service::Write, Duration::from_millis(200)),
     (Service::Query, Duration::from_millis(500)),
     (Service::Spans, Duration::from_secs(1)),
     (Service::Lines, Duration::from_secs(1)),
+    (Service::Command, Duration::from_secs(3)),
 ];
 /// How long the services may take to start on a healthy cluster.
 const START: Duration = Duration::from_secs(60);

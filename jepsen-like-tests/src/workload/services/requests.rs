@@ -1,4 +1,4 @@
-//! The requests that probe one node. Each is a single attempt, so no other node hides a failure.
+//! The requests that probe one node. Each but a command is a single attempt, and none goes to another node, which would hide a failure.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,6 +22,8 @@ use crate::workload::now_ms;
 
 /// With this many series, a write reaches each of eight shards.
 const SERIES: u32 = 64;
+/// It is so long that a command which hangs outlasts the bound of the checker.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 const READINESS_INTERVAL: Duration = Duration::from_millis(250);
 /// A node that takes longer counts as not ready, as it does for a load balancer.
 const READINESS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -34,6 +36,8 @@ pub(super) type Newest = Arc<Mutex<BTreeMap<Task, i64>>>;
 pub(super) struct Prober {
     node: u64,
     client: Client,
+    /// It repeats a call that has failed.
+    operator: Client,
     http: Http,
     readiness: Http,
     newest: Newest,
@@ -47,6 +51,7 @@ impl Prober {
         Ok(Prober {
             node: node.id,
             client: client.connect()?,
+            operator: node.client().timeout(COMMAND_TIMEOUT).connect()?,
             http: node.http_client(REQUEST_TIMEOUT),
             readiness: node.http_client(READINESS_TIMEOUT),
             newest: newest.clone(),
@@ -109,7 +114,16 @@ impl Prober {
             Service::Query => self.query().await,
             Service::Spans => self.store_spans(number).await,
             Service::Lines => self.store_lines(number).await,
+            Service::Command => self.set_limit(number).await,
         }
+    }
+
+    /// Changes a limit of a tenant that stores nothing.
+    async fn set_limit(&self, number: u32) -> Result<()> {
+        let tenant = format!("commands-{}", self.node);
+        let changes = [("max_series".to_owned(), Some(u64::from(number) + 1))];
+        self.operator.set_limits(Some(&tenant), &changes).await?;
+        Ok(())
     }
 
     async fn write(&self) -> Result<()> {
