@@ -4,6 +4,7 @@
 //! that only this crate has to be optimised.
 
 mod connections;
+mod first_connection;
 mod listen_addrs;
 mod resolver;
 pub mod socket;

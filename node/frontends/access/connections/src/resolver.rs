@@ -14,6 +14,8 @@ use tokio::time::Instant;
 
 /// A name whose address is known waits this long for a newer answer, from the start of the look-up.
 const FRESH_WITHIN: Duration = Duration::from_millis(250);
+/// A look-up that fails is repeated no sooner than this after its start.
+const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// The names that are kept. Beyond that, the one that was asked for longest ago is forgotten.
 const MAX_NAMES: usize = 4_096;
 
@@ -71,7 +73,7 @@ impl Resolver {
         Ok(addresses.clone())
     }
 
-    /// Starts a look-up unless one is under way. Returns where its answer will be, and when it began.
+    /// Starts a look-up unless one is under way or has just failed. Returns where its answer will be, and when it began.
     fn begin_look_up<F>(
         &self,
         name: &str,
@@ -92,7 +94,9 @@ impl Resolver {
         });
         // A look-up under way holds the other reference.
         let is_under_way = known.answers.borrow().is_looking_up && Arc::strong_count(&known.answers) > 1;
-        if !is_under_way {
+        let has_just_failed =
+            known.answers.borrow().error.is_some() && known.look_up_began.elapsed() < RETRY_AFTER;
+        if !is_under_way && !has_just_failed {
             known.look_up_began = Instant::now();
             known.answers.send_modify(|answers| answers.is_looking_up = true);
             let found = look_up(name.to_owned());
@@ -115,15 +119,21 @@ async fn store(
         answers.is_looking_up = false;
         match found {
             Ok(addresses) => {
+                let is_known = |address| answers.addresses.contains(address);
+                if !answers.addresses.is_empty() && !addresses.iter().any(is_known) {
+                    tracing::info!(name, ?addresses, "the name of a peer has a new address");
+                }
                 answers.addresses = addresses;
                 answers.error = None;
             }
             Err(error) => {
-                if answers.error.is_none() && !answers.addresses.is_empty() {
+                if answers.error.is_none() {
+                    let last_addresses = &answers.addresses;
                     tracing::warn!(
                         name,
                         error,
-                        "the name of a peer can't be resolved; its last address is used"
+                        ?last_addresses,
+                        "the name of a peer can't be resolved"
                     );
                 }
                 answers.error = Some(error);
@@ -178,7 +188,17 @@ mod tests {
             (None, Ok(2)),
         ] {
             assert_eq!(resolve(&resolver, NAME, Duration::ZERO, answer).await.0, used);
+            tokio::time::advance(RETRY_AFTER).await;
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_name_that_is_missing_is_not_asked_for_by_every_dial() {
+        let resolver = Resolver::default();
+        assert!(resolve(&resolver, NAME, Duration::ZERO, None).await.0.is_err());
+        assert!(resolve(&resolver, NAME, Duration::ZERO, Some(1)).await.0.is_err());
+        tokio::time::advance(RETRY_AFTER).await;
+        assert_eq!(resolve(&resolver, NAME, Duration::ZERO, Some(1)).await.0, Ok(1));
     }
 
     #[tokio::test(start_paused = true)]

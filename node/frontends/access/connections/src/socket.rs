@@ -17,6 +17,7 @@ use tokio::net::{TcpStream, ToSocketAddrs};
 use tokio_rustls::TlsStream;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
+use crate::first_connection::first_connection;
 use crate::resolver::{Resolver, look_up};
 use crate::subject::Subject;
 
@@ -113,7 +114,7 @@ pub async fn connect(address: impl ToSocketAddrs) -> io::Result<TcpStream> {
 pub async fn connect_to_peer(address: &str) -> io::Result<TcpStream> {
     static RESOLVER: LazyLock<Resolver> = LazyLock::new(Resolver::default);
     let addresses = RESOLVER.resolve(address, look_up).await?;
-    let stream = connect(addresses.as_slice()).await?;
+    let stream = first_connection(&addresses, connect).await?;
     let probes = TcpKeepalive::new()
         .with_time(PROBE_AFTER)
         .with_interval(PROBE_INTERVAL);
