@@ -9,7 +9,7 @@ use futures_util::future::try_join_all;
 use quorate_api::{ApiError, Caller, ReadLevel, ReadOptions};
 use quorate_archive::ArchiveError;
 use quorate_attribute::Window;
-use quorate_cluster::groups::CatchUp;
+use quorate_cluster::groups::LaggingReplicas;
 use quorate_fault::mutant;
 use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
@@ -29,6 +29,8 @@ use crate::signal::GroupSignal;
 
 /// A replica that has no read index after this time gives way to another.
 const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(2);
+/// The wait for a replica on a node that has no room for the entries that it lacks.
+const EXHAUSTED_TIMEOUT: Duration = Duration::from_millis(50);
 /// A search gets this share of the time that is left, so that what it has found can still be sent.
 const SEARCH_SHARE: f64 = 0.8;
 /// A read that still waits for the archive after this share fails, so that the client gets the reason and not a timeout.
@@ -58,7 +60,7 @@ pub(crate) struct Reads {
     replica_reads: FairQueue,
     /// Those that reach the archive. They keep their permits for as long as the store hangs.
     archive_reads: FairQueue,
-    catch_up: CatchUp,
+    lagging: LaggingReplicas,
 }
 
 impl Reads {
@@ -77,7 +79,7 @@ impl Reads {
             requests,
             replica_reads,
             archive_reads,
-            catch_up: CatchUp::default(),
+            lagging: LaggingReplicas::default(),
         }
     }
 
@@ -228,9 +230,12 @@ impl Reads {
             let index = replica.group().read_index(READ_INDEX_TIMEOUT.min(timeout)).await;
             let index =
                 index.map_err(|error| named(ApiError::new(ErrorCode::NoQuorum, error.to_string())))?;
-            let remaining = timeout.saturating_sub(began.elapsed());
+            let mut remaining = timeout.saturating_sub(began.elapsed());
+            if !services.gate.room().follows(group) {
+                remaining = remaining.min(EXHAUSTED_TIMEOUT);
+            }
             let waited = self
-                .catch_up
+                .lagging
                 .wait(replica.group(), index, &services.peers, remaining);
             waited.await.map_err(named)?;
         }

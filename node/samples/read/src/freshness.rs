@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use parking_lot::RwLock;
-use quorate_cluster::groups::{CatchUp, ReadIndexes};
+use quorate_cluster::groups::{LaggingReplicas, ReadIndexes};
 use quorate_replica::Shards;
 use quorate_runtime::next_tick;
 use rustix::time::{ClockId, clock_gettime};
@@ -83,7 +83,7 @@ pub struct Freshness {
     asked: RwLock<Duration>,
     /// Notified when a query asks again after [`IDLE_AFTER`].
     asked_again: Notify,
-    pub(crate) catch_up: CatchUp,
+    pub(crate) lagging: LaggingReplicas,
 }
 
 impl Freshness {

@@ -44,7 +44,7 @@ pub(super) async fn fresh_enough(
     match level {
         Level::Linearizable => {
             let waited = freshness
-                .catch_up
+                .lagging
                 .wait(replica.group(), min_applied, peers, remaining);
             let named = |error: ApiError| {
                 ApiError::new(error.code, format!("shard {}: {}", replica.id(), error.message))

@@ -19,9 +19,9 @@ const SHORT_FOR: Duration = Duration::from_secs(5);
 
 /// Remembers when a replica of this node last failed to catch up.
 #[derive(Default)]
-pub struct CatchUp(Mutex<Option<Instant>>);
+pub struct LaggingReplicas(Mutex<Option<Instant>>);
 
-impl CatchUp {
+impl LaggingReplicas {
     /// Waits until the local replica has applied `index`, for at most the time that is `remaining`. The error sends the read on
     /// to another replica.
     pub async fn wait(
@@ -76,7 +76,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_query_waits_long_for_one_shard_at_most() {
-        let catch_up = CatchUp::default();
+        let catch_up = LaggingReplicas::default();
         assert_eq!(catch_up.timeout(true, Duration::default), SHORT_TIMEOUT);
         let began = Instant::now();
         for _ in 0..128 {
@@ -91,7 +91,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_distant_node_waits_for_its_replica_as_long_as_another_one_would_take() {
-        let (catch_up, round_trip) = (CatchUp::default(), Duration::from_millis(400));
+        let (catch_up, round_trip) = (LaggingReplicas::default(), Duration::from_millis(400));
         catch_up.timed_out(TIMEOUT);
         assert_eq!(catch_up.timeout(false, || round_trip), round_trip + SHORT_TIMEOUT);
         assert_eq!(catch_up.timeout(true, || round_trip), SHORT_TIMEOUT);
