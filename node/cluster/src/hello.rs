@@ -35,7 +35,7 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
     // A node that is too old for all other calls gets this one, so that its upgrade is noticed.
     let channel = peers.dial(node, Purpose::Read)?;
     let own = peers.own_address();
-    let is_padded = peers.connectivity().begin_probe(node, now());
+    let is_padded = peers.connectivity().take_need_for_padding(node, now());
     let request = HelloRequest {
         node_id: own.node_id,
         cluster_id: peers.cluster_id().unwrap_or_default().to_string(),
@@ -65,12 +65,17 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
         peers.note_refusal(refusal);
         peers.inbound().note_refusal(refusal);
         peers.note_found(node, false);
+        // Every release has this method.
+        if refusal.code() == tonic::Code::Unimplemented {
+            peers.note_responder(node, false);
+        }
     })?;
     let reply = reply.into_inner();
     peers.inbound().note_response();
     let is_of_cluster = peers.cluster_id().is_some() && peers.may_belong_to(&reply.cluster_id, &reply.origin);
     peers.note_found(node, is_of_cluster && reply.node_id == node);
     // Another node may have taken over the address.
+    peers.note_responder(node, reply.node_id == node);
     if reply.node_id != node {
         peers.suspects().add(node);
         return Ok(reply);

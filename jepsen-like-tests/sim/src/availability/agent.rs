@@ -121,7 +121,7 @@ impl Agent {
         loop {
             let (began, path) = (R::now(), hub.impair(|links| links.path(self.node, peer.node)));
             let report = self.table.lock().report(1, began);
-            let is_padded = self.table.lock().begin_probe(peer.node, began);
+            let is_padded = self.table.lock().take_need_for_padding(peer.node, began);
             let bytes = if is_padded { PADDED_BYTES } else { 0 };
             let mut hello = Box::pin(hub.call(&path, false, bytes, || async {
                 let mut table = peer.table.lock();

@@ -70,12 +70,15 @@ impl Links<'_> {
         majorities.filter(is_connected).flatten().collect()
     }
 
-    /// Whether links are only cut, and each node can dial each other one directly or through a third.
+    /// Whether links are only cut or slow to be looked up, and each node can dial each other one directly or through a third.
     pub(super) fn can_relay_all(self, nodes: &[u64]) -> bool {
         let is_cut = |impairment: &Impairment| {
             matches!(
                 impairment,
-                Impairment::Lost(_) | Impairment::Refused(_) | Impairment::Closed(_)
+                Impairment::Lost(_)
+                    | Impairment::Refused(_)
+                    | Impairment::Closed(_)
+                    | Impairment::Resolver(_, ResolverFault::Slow)
             )
         };
         let has_route = |link: Link| {

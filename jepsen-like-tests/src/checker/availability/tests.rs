@@ -319,11 +319,18 @@ fn a_command_that_is_under_way_ends_soon_after_the_recovery() {
 }
 
 #[test]
-fn a_node_that_serves_is_ready_whatever_its_resolver_does() {
-    for fault in [ResolverFault::Slow, ResolverFault::Dead, ResolverFault::Wrong] {
+fn a_node_that_serves_is_ready_although_its_look_ups_fail() {
+    for fault in [ResolverFault::Dead, ResolverFault::Wrong] {
         let unready = run(&[Impairment::Resolver(1, fault)]).unready(&[1], 0..30);
         assert_eq!(unready.broken(), ["serving_but_unready"], "{fault:?}");
     }
+}
+
+#[test]
+fn a_node_with_slow_look_ups_has_to_be_ready_even_if_it_serves_nothing() {
+    let slow = run(&[Impairment::Resolver(1, ResolverFault::Slow)]);
+    let kept_out = slow.unready(&[1], 0..30).failing(&[1], Service::Write, 0..30);
+    assert_eq!(kept_out.broken(), ["not_relayed"]);
 }
 
 #[test]

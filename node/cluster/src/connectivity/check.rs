@@ -36,13 +36,14 @@ pub trait Prober: Sync {
 /// Tries the link to `node`, and looks for a relay if it is down. Returns whether the link needs no further check.
 pub async fn check_link(prober: &impl Prober, node: u64, uses_relays: bool) -> bool {
     let began = prober.now();
-    let (was_down, has_relay) =
-        prober.with_link(node, |links| (links.is_down(node), links.relay(node).is_some()));
-    let ping_open = async { (!was_down || has_relay) && prober.ping(node, Connection::Open).await };
-    let (connects, open_responds) = futures_util::join!(prober.ping(node, Connection::New), ping_open);
+    let has_relay = prober.with_link(node, |links| links.relay(node).is_some());
+    let (connects, open_responds) = futures_util::join!(
+        prober.ping(node, Connection::New),
+        prober.ping(node, Connection::Open)
+    );
     let reach = if connects {
         Reach::NewConnections
-    } else if open_responds && !was_down {
+    } else if open_responds && !has_relay {
         Reach::OpenConnection
     } else {
         Reach::Nothing
@@ -116,6 +117,21 @@ mod tests {
         node.working.clear();
         assert!(!check_link(&node, 3, true).await);
         assert_eq!(node.links.lock().relay(3), None);
+    }
+
+    #[tokio::test]
+    async fn a_link_that_was_down_is_up_again_once_its_open_connection_responds() {
+        let mut node = Node {
+            links: Mutex::new(Connectivity::new(1)),
+            working: Vec::new(),
+        };
+        check_link(&node, 3, false).await;
+        assert!(node.links.lock().is_down(3));
+
+        node.working = vec![Connection::Open];
+        check_link(&node, 3, false).await;
+        assert!(!node.links.lock().is_down(3));
+        assert!(node.links.lock().refuses_connections(3));
     }
 
     #[tokio::test]

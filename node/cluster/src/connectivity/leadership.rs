@@ -48,6 +48,7 @@ pub struct Candidates<'a> {
 struct Rival {
     rating: Rating,
     incarnation: Option<u64>,
+    has_same_rules: bool,
     hold_down: HoldDown,
     /// When one of its sources last began to work again.
     source_recovered: Option<Duration>,
@@ -94,6 +95,7 @@ impl LeaderChoice {
                 rival.source_recovered = Some(now);
             }
             rival.rating = rating;
+            rival.has_same_rules = links.has_same_rules(node);
             let is_able = may_lead(node) && links.is_usable(node) && rival.rating.has_majority;
             let drawback = if cannot_commit {
                 gets_only_heartbeats(node).then_some(Drawback::CannotCommit)
@@ -146,10 +148,8 @@ impl LeaderChoice {
             return Some(Handover::GiveWay(node, self.rivals[&node].outdoes_by?));
         }
         let preferred = group.preferred?;
-        self.rivals
-            .get(&preferred)?
-            .is_steady
-            .then_some(Handover::Preferred(preferred))
+        let rival = self.rivals.get(&preferred)?;
+        (rival.is_steady && rival.has_same_rules).then_some(Handover::Preferred(preferred))
     }
 }
 
@@ -171,8 +171,7 @@ impl Rival {
         let counts = |drawback: Drawback| match drawback {
             Drawback::CannotCommit | Drawback::CutOff => true,
             Drawback::FailingSources => self.is_steady && !has_just_recovered,
-            // A release that reports no links would give the groups back at once.
-            Drawback::SlowLinks => self.incarnation.is_some(),
+            Drawback::SlowLinks => self.has_same_rules,
         };
         self.outdoes_by =
             drawback.filter(|drawback| better_for >= min_duration(*drawback) && counts(*drawback));

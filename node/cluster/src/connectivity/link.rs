@@ -51,7 +51,7 @@ pub enum Reach {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Observation {
     pub(super) state: LinkState,
-    /// When it got this state. For a link that is down, that is when the first failed check began.
+    /// When it got this state, or new connections began or ceased to fail. For a link that is down, that is when the first failed check began.
     pub(super) since: Duration,
     /// When the last probe that succeeded began, or the last check that failed if the link is down.
     pub(super) probed: Duration,
@@ -120,16 +120,17 @@ impl Link {
             return;
         }
         self.hold_down.observe(true, now);
-        let on_network = total.saturating_sub(cpu_delay);
-        self.samples.push_front(Sample { total, on_network });
-        self.samples.truncate(SLOW_SAMPLES);
-        self.seen.probed = began;
-        self.seen.round_trip = self.lowest_on_network(SAMPLES);
         if now.saturating_sub(self.period_began) >= USUAL_PERIOD {
             self.lowest = [Duration::MAX, self.lowest[0]];
             self.period_began = now;
         }
-        self.lowest[0] = self.lowest[0].min(self.seen.round_trip.unwrap_or(Duration::MAX));
+        self.lowest[0] = self.lowest[0].min(total);
+        // The delay is an upper bound, so a busy node would otherwise seem nearer than it is.
+        let on_network = total.saturating_sub(cpu_delay).max(self.usual());
+        self.samples.push_front(Sample { total, on_network });
+        self.samples.truncate(SLOW_SAMPLES);
+        self.seen.probed = began;
+        self.seen.round_trip = self.lowest_on_network(SAMPLES);
         let is_slow = self
             .lowest_on_network(SLOW_SAMPLES)
             .is_some_and(|time| self.is_slow(time));
@@ -147,8 +148,11 @@ impl Link {
     }
 
     fn is_unusually_long(&self, round_trip: Duration) -> bool {
-        let usual = self.lowest[0].min(self.lowest[1]);
-        usual != Duration::MAX && is_much_longer(round_trip, usual)
+        self.usual() != Duration::MAX && is_much_longer(round_trip, self.usual())
+    }
+
+    fn usual(&self) -> Duration {
+        self.lowest[0].min(self.lowest[1])
     }
 
     /// Notes the outcome of a check. `relayed` is the round trip through the relay, if the link has one.
@@ -164,7 +168,11 @@ impl Link {
             Reach::OpenConnection => !mutant!("new_connections_decide"),
             Reach::Nothing => false,
         };
-        self.seen.refuses_connections = works && reach == Reach::OpenConnection;
+        let refuses_connections = works && reach == Reach::OpenConnection;
+        if refuses_connections != self.seen.refuses_connections {
+            self.seen.refuses_connections = refuses_connections;
+            self.seen.since = began;
+        }
         let is_trusted = self.hold_down.observe(works, now);
         let is_relay_slow =
             relayed.is_some_and(|time| self.is_unusually_long(time) && !mutant!("slow_relay_kept"));

@@ -15,7 +15,8 @@ pub(super) struct Report {
     pub(super) links: BTreeMap<u64, Observation>,
     pub(super) failing_sources: u32,
     pub(super) incarnation: u64,
-    pub(super) cpu_delay: Duration,
+    /// `None` from a node of 0.7.0.
+    pub(super) cpu_delay: Option<Duration>,
 }
 
 impl Report {
@@ -42,7 +43,7 @@ impl Report {
             links: links.collect(),
             failing_sources: report.failing_sources,
             incarnation: report.start_count,
-            cpu_delay: Duration::from_micros(report.cpu_delay_us.into()),
+            cpu_delay: report.cpu_delay_us.map(|us| Duration::from_micros(us.into())),
         }
     }
 }

@@ -71,7 +71,7 @@ impl Connectivity {
 
     /// Notes that `node` has responded on an open connection to a probe that `began` then.
     pub fn responded(&mut self, node: u64, began: Duration, now: Duration) {
-        let of_peer = self.report_of(node, now).map(|report| report.cpu_delay);
+        let of_peer = self.report_of(node, now).and_then(|report| report.cpu_delay);
         let cpu_delay = self.cpu_delay(now) + of_peer.unwrap_or_default();
         self.link(node, began).responded(began, cpu_delay, now);
     }
@@ -114,8 +114,8 @@ impl Connectivity {
     }
 
     /// Whether the next probe of `node` has to be as large as an entry, so that it fares like one on a narrow link or with a
-    /// wrong MTU. Only an idle link that works both ways gets small probes.
-    pub fn begin_probe(&self, node: u64, now: Duration) -> bool {
+    /// wrong MTU. Only a link that works both ways, and has been idle since the last call, gets small probes.
+    pub fn take_need_for_padding(&self, node: u64, now: Duration) -> bool {
         let is_idle = self.links.get(&node).is_some_and(Link::take_idleness);
         let incoming = self.observation(node, self.own, now);
         !is_idle || incoming.is_some_and(|seen| seen.state != LinkState::Up)
@@ -148,7 +148,7 @@ impl Connectivity {
                 .collect(),
             failing_sources: self.failing_sources(self.own, now).unwrap_or(0),
             start_count: incarnation,
-            cpu_delay_us: micros(self.cpu_delay(now)),
+            cpu_delay_us: Some(micros(self.cpu_delay(now))),
             ..ConnectivityReport::default()
         }
     }
@@ -166,6 +166,12 @@ impl Connectivity {
     /// The start of `node` that its last report came from.
     pub(super) fn incarnation(&self, node: u64) -> Option<u64> {
         self.reports.get(&node).map(|report| report.incarnation)
+    }
+
+    /// Whether `node` chooses leaders as this node does. Releases up to 0.7.0 don't, and may give a group back at once.
+    pub(super) fn has_same_rules(&self, node: u64) -> bool {
+        let report = self.reports.get(&node);
+        report.is_some_and(|report| report.cpu_delay.is_some())
     }
 
     /// The weight of the discovery and Kafka sources that `node` can't read, if it has reported that lately.

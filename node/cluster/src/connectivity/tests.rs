@@ -20,6 +20,8 @@ struct Cluster {
     links: BTreeMap<(u64, u64), Option<Duration>>,
     /// A node that sends no reports.
     old_release: Option<u64>,
+    /// A node of 0.7.0.
+    other_rules: Option<u64>,
     /// What the CPUs of a node add to each probe that it sends or answers.
     cpu_delays: BTreeMap<u64, Duration>,
 }
@@ -41,6 +43,7 @@ impl Cluster {
             choices: (1..=voters).map(|node| (node, LeaderChoice::default())).collect(),
             links: BTreeMap::new(),
             old_release: None,
+            other_rules: None,
             cpu_delays: BTreeMap::new(),
             voters: Voters {
                 nodes: (1..=voters).collect(),
@@ -104,7 +107,10 @@ impl Cluster {
             if self.old_release == Some(sender) {
                 continue;
             }
-            let report = self.table(sender).report(1, now);
+            let mut report = self.table(sender).report(1, now);
+            if self.other_rules == Some(sender) {
+                report.cpu_delay_us = None;
+            }
             self.table(receiver).reported(sender, &report, now);
         }
     }
@@ -194,9 +200,40 @@ fn a_busy_node_has_no_slow_links_and_keeps_its_groups() {
 }
 
 #[test]
+fn a_spike_of_cpu_delay_changes_neither_the_round_trip_nor_the_state_of_a_long_link() {
+    let mut cluster = Cluster::new(2);
+    cluster.tables = (1..=2).map(|node| (node, Connectivity::new(node))).collect();
+    cluster.set_all(1, Some(ms(70)));
+    cluster.run(10);
+    let now = cluster.now;
+    cluster.table(1).responded_to_itself(now, now + ms(200));
+    for _ in 0..20 {
+        cluster.run(1);
+        let link = cluster.tables[&1].links(cluster.now)[0];
+        assert_eq!((link.state, link.round_trip), (LinkState::Up, Some(ms(70))));
+    }
+}
+
+#[test]
+fn a_node_of_the_last_release_gets_no_group_for_speed_or_balance() {
+    let mut cluster = Cluster::new(3);
+    cluster.other_rules = Some(2);
+    cluster.run(20);
+    assert_eq!(cluster.handover(1, 2), None);
+    assert_eq!(cluster.handover(1, 3), Some(Handover::Preferred(3)));
+    cluster.set_all(1, Some(ms(100)));
+    cluster.run(20);
+    assert_eq!(
+        cluster.handover(1, 2),
+        Some(Handover::GiveWay(3, Drawback::SlowLinks))
+    );
+}
+
+#[test]
 fn only_an_idle_link_that_works_both_ways_gets_small_probes() {
     let mut cluster = Cluster::new(3);
-    let is_padded = |cluster: &Cluster| [2, 3].map(|node| cluster.tables[&1].begin_probe(node, cluster.now));
+    let is_padded =
+        |cluster: &Cluster| [2, 3].map(|node| cluster.tables[&1].take_need_for_padding(node, cluster.now));
     assert_eq!(is_padded(&cluster), [false, false]);
     cluster.table(1).note_traffic(2);
     assert_eq!(is_padded(&cluster), [true, false]);

@@ -93,7 +93,9 @@ enum Refusal {
     SecondCluster,
     #[error("a peer and this node differ by a recovery; if that lasts, run `quorate cluster recover` again")]
     Recovering,
-    #[error("node {0} answers at the address of a peer; correct the peers list")]
+    #[error(
+        "node {0} answers at the address of a peer; correct the peers list, or the DNS record of that peer"
+    )]
     OtherNode(u64),
     #[error(
         "the data directory of a peer is older than what this node has seen of it; its log says what to do"

@@ -102,6 +102,17 @@ impl Peers {
         }
     }
 
+    /// Notes whether it was `node` that has responded at its address. A connection to anything else would stay open for
+    /// ever, so all are made again until the name is right, and once more then for those that were made meanwhile.
+    pub(crate) fn note_responder(&self, node: u64, is_right: bool) {
+        if let Some(peer) = self.table.write().get_mut(&node) {
+            if !is_right || peer.was_mistaken {
+                peer.close_connections();
+            }
+            peer.was_mistaken = !is_right;
+        }
+    }
+
     /// Whether `node` is this one, or has responded to the last `Hello` as a node of this cluster instance.
     pub(crate) fn is_found(&self, node: u64) -> bool {
         node == self.own || self.table.read().get(&node).is_some_and(|peer| peer.is_found)

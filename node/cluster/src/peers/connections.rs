@@ -136,15 +136,10 @@ impl Peers {
 
     /// As [`Self::channel`], whatever the node runs and whether or not it is admitted.
     pub(crate) fn dial(&self, node: u64, purpose: Purpose) -> Result<Channel, Status> {
-        let known = |table: &BTreeMap<u64, Peer>| {
-            let peer = table.get(&node)?;
-            let used = if peer.shares_connection {
-                Purpose::Read
-            } else {
-                purpose
-            };
-            peer.channels.get(&used).cloned()
-        };
+        // While no new connection can be made, all purposes use that of the probes, which is known to work.
+        let is_shared = self.connectivity().refuses_connections(node);
+        let purpose = if is_shared { Purpose::Read } else { purpose };
+        let known = |table: &BTreeMap<u64, Peer>| table.get(&node)?.channels.get(&purpose).cloned();
         if let Some(channel) = known(&self.table.read()) {
             return Ok(channel);
         }

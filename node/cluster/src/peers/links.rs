@@ -11,7 +11,7 @@ use quorate_proto::ErrorCode;
 use quorate_proto::internal::ConnectivityReport;
 use quorate_runtime::tick_time;
 
-use super::Peers;
+use super::{Peers, Purpose};
 use crate::connectivity::{Connectivity, LeaderChoice, LinkStatus, Voters};
 
 /// The probes of a link with traffic carry this much each way, so that a narrow link shows as a slow one: 32 ms at 1 Mbit/s.
@@ -136,13 +136,13 @@ impl Peers {
         let mut table = self.table.write();
         let mut connectivity = self.connectivity.write();
         let relay_before = connectivity.relay(node);
+        let refused_before = connectivity.refuses_connections(node);
         let changed = change(&mut connectivity);
         let Some(peer) = table.get_mut(&node) else {
             return changed;
         };
         if connectivity.relay(node) != relay_before {
-            peer.channels.clear();
-            std::mem::take(&mut peer.route_closed).cancel();
+            peer.close_connections();
             match connectivity.relay(node) {
                 Some(relay) => tracing::warn!(
                     node,
@@ -158,14 +158,15 @@ impl Peers {
                 None => tracing::info!(node, "the link to a peer works again, and needs no relay"),
             }
         }
-        let shares_connection = connectivity.refuses_connections(node);
-        if shares_connection && !peer.shares_connection {
-            tracing::warn!(
+        match (refused_before, connectivity.refuses_connections(node)) {
+            (false, true) => tracing::warn!(
                 node,
                 "new connections to a peer fail, so its requests share an open one"
-            );
+            ),
+            // Streams that have begun on the shared connection stay there, so reads get a new one.
+            (true, false) if !connectivity.is_down(node) => drop(peer.channels.remove(&Purpose::Read)),
+            _ => {}
         }
-        peer.shares_connection = shares_connection;
         changed
     }
 }

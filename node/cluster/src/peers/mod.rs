@@ -59,10 +59,10 @@ struct Peer {
     /// When it was last found to fit together with this node.
     admitted: Option<Instant>,
     channels: HashMap<Purpose, Channel>,
-    /// Whether all purposes use the connection of the probes, because no new one can be made.
-    shares_connection: bool,
     /// Closes the `channels` when the peer gets another route.
     route_closed: CancellationToken,
+    /// Whether something else has responded at its address since it last did, as when its name was stale.
+    was_mistaken: bool,
     answered: Option<Instant>,
     release: Option<Release>,
     setup: LocalSetup,
@@ -102,8 +102,8 @@ impl Peer {
             leaving: false,
             admitted: None,
             channels: HashMap::new(),
-            shares_connection: false,
             route_closed: CancellationToken::new(),
+            was_mistaken: false,
             answered: None,
             release: None,
             setup: LocalSetup::new(),
@@ -128,11 +128,16 @@ impl Peer {
         (self.info.zone, self.info.weight) = (info.zone, info.weight);
     }
 
+    /// Ends all connections, also those that are in use. The next request dials again.
+    fn close_connections(&mut self) {
+        self.channels.clear();
+        std::mem::take(&mut self.route_closed).cancel();
+    }
+
     fn move_to(&mut self, grpc: String) {
         if self.info.grpc != grpc {
             self.info.grpc = grpc;
             self.channels.clear();
-            self.shares_connection = false;
             (self.answered, self.is_found) = (None, false);
         }
     }

@@ -243,3 +243,27 @@ fn requests_wait_for_a_relay_only_while_a_majority_responds() {
     peers.set_uses_relays(false);
     assert!(!expects(&[1, 2, 3], 5_000));
 }
+
+#[tokio::test]
+async fn all_purposes_share_one_connection_only_while_new_ones_fail() {
+    let peers = Peers::new(1, [1, 2].map(|id| info(id, "a:1", 1.0)));
+    let check = |reach| peers.change_link(2, |links| links.checked(2, reach, now(), now()));
+    let dialled = || [Purpose::Read, Purpose::Forward].map(|purpose| peers.has_channel(2, purpose));
+    check(Reach::OpenConnection);
+    peers.dial(2, Purpose::Forward).unwrap();
+    assert_eq!(dialled(), [true, false]);
+    check(Reach::NewConnections);
+    peers.dial(2, Purpose::Forward).unwrap();
+    assert_eq!(dialled(), [false, true]);
+}
+
+#[tokio::test]
+async fn connections_that_may_lead_to_another_node_are_made_again() {
+    let peers = Peers::new(1, [1, 2].map(|id| info(id, "a:1", 1.0)));
+    let is_kept = [true, false, false, true, true].map(|is_right| {
+        peers.dial(2, Purpose::Log).unwrap();
+        peers.note_responder(2, is_right);
+        peers.has_channel(2, Purpose::Log)
+    });
+    assert_eq!(is_kept, [true, false, false, false, true]);
+}

@@ -151,7 +151,7 @@ fn own_links(node: &Node) -> Vec<LinkMetrics> {
     own.map(|link| LinkMetrics {
         from: link.from,
         to: link.to,
-        is_up: link.state != LinkState::Down,
+        is_up: link.state != LinkState::Down && !link.refuses_connections,
         is_slow: link.state == LinkState::Slow,
         is_relayed: link.relay.is_some(),
         round_trip_seconds: link.round_trip.map(|time| time.as_secs_f64()),

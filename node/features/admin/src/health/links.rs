@@ -85,7 +85,7 @@ pub(super) fn refused_connections(facts: &Facts<'_>, up: &BTreeSet<u64>) -> Vec<
             "New connections from {noun} {} to node {node} fail.",
             listed(&callers)
         );
-        let advice = "Before you restart any of these nodes, check the firewall, its table of connections, and the gRPC port.";
+        let advice = "Before you restart any of these nodes, check the name of the node that is called, the firewall, and its table of connections. The logs of the callers have the cause.";
         problems.push(Problem {
             nodes: callers.into_iter().chain([node]).collect(),
             detail: "Requests go on over the connections that are open.".to_owned(),
