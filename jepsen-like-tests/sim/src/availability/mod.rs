@@ -194,7 +194,7 @@ async fn serves(world: &Arc<World>, node: Address, agent: &Arc<Agent>) -> bool {
     let (deadline, nodes) = (R::now() + REQUEST_TIMEOUT, world.nodes());
     let is_usable = |other: Address| agent.table.lock().is_usable(other);
     let first = if nodes.contains(&node) { node } else { FIRST_LEADER };
-    let mut guesses = nodes.into_iter().cycle();
+    let mut guesses = nodes.iter().copied().cycle();
     let mut target = first;
     while R::now() < deadline {
         let path = world.hub.impair(|links| links.path(node, target));
@@ -218,7 +218,7 @@ async fn serves(world: &Arc<World>, node: Address, agent: &Arc<Agent>) -> bool {
         };
         let leader = leader.filter(|leader| *leader != target && is_usable(*leader));
         target = leader
-            .or_else(|| guesses.find(|other| is_usable(*other)))
+            .or_else(|| guesses.by_ref().take(nodes.len()).find(|other| is_usable(*other)))
             .unwrap_or(first);
         R::sleep(Duration::from_millis(10)).await;
     }
