@@ -65,10 +65,7 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
         peers.note_refusal(refusal);
         peers.inbound().note_refusal(refusal);
         peers.note_found(node, false);
-        // Every release has this method.
-        if refusal.code() == tonic::Code::Unimplemented {
-            peers.note_responder(node, false);
-        }
+        peers.note_refused_hello(node, refusal);
     })?;
     let reply = reply.into_inner();
     peers.inbound().note_response();

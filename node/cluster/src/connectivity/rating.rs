@@ -19,11 +19,18 @@ pub struct Voters {
     pub max_round_trip: Duration,
 }
 
+/// The links to and from a node that are down through its own fault, and have no relay. Those of voters weigh most, because
+/// a replica that can't reach its leader falls behind.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct CutLinks {
+    with_voters: usize,
+    with_any_nodes: usize,
+}
+
 /// What speaks against a voter as the leader.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Rating {
-    /// Its links to and from any nodes that are down through its own fault, and have no relay.
-    pub(super) cut_links: usize,
+    pub(super) cut_links: CutLinks,
     /// Whether it can exchange requests with a majority of the voters both ways.
     pub(super) has_majority: bool,
     /// Its round trip to that majority, which a commit takes.
@@ -98,7 +105,7 @@ impl Rating {
 impl Connectivity {
     /// Whether this node is to blame for a link that is down, and that no relay replaces.
     pub(crate) fn is_cut_off(&self, now: Duration) -> bool {
-        self.cut_links(self.own, now) > 0
+        self.cut_links(self.own, self.nodes(), now) > 0
     }
 
     /// Rates `node` as the leader of these voters.
@@ -117,7 +124,10 @@ impl Connectivity {
         round_trips.sort_unstable();
         let round_trip = round_trips.get(followers_needed.saturating_sub(1)).copied();
         Rating {
-            cut_links: self.cut_links(node, now),
+            cut_links: CutLinks {
+                with_voters: self.cut_links(node, voters.nodes.iter().copied(), now),
+                with_any_nodes: self.cut_links(node, self.nodes(), now),
+            },
             has_majority: reached.len() >= followers_needed,
             round_trip,
             is_too_far: round_trip > Some(voters.max_round_trip),
@@ -137,13 +147,10 @@ impl Connectivity {
 
     /// A link counts against `node` only if its other end does with a third node what it can't do with `node`. So a dead or
     /// isolated node counts against nobody.
-    fn cut_links(&self, node: u64, now: Duration) -> usize {
+    fn cut_links(&self, node: u64, others: impl Iterator<Item = u64>, now: Duration) -> usize {
         let link = |from, to| self.observation(from, to, now);
         let mut count = 0;
-        for other in self
-            .nodes()
-            .filter(|other| *other != node && !mutant!("unreachable_leader_stays"))
-        {
+        for other in others.filter(|other| *other != node && !mutant!("unreachable_leader_stays")) {
             let thirds = || self.nodes().filter(move |third| ![node, other].contains(third));
             let to_other = thirds().filter_map(|third| link(third, other));
             let from_other = thirds().filter_map(|third| link(other, third));

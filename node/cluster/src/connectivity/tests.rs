@@ -262,6 +262,20 @@ fn a_leader_that_nobody_can_dial_gives_way() {
 }
 
 #[test]
+fn a_leader_that_all_voters_reach_stays_although_more_nodes_reach_another() {
+    let mut cluster = Cluster::with_voters(6, 3);
+    for (a, b) in [(1, 5), (1, 6), (2, 5), (2, 6), (2, 3)] {
+        cluster.links.extend([((a, b), None), ((b, a), None)]);
+    }
+    cluster.run(10);
+    assert_eq!(cluster.handover(1, 1), None);
+    assert_eq!(
+        cluster.handover(3, 3),
+        Some(Handover::GiveWay(1, Drawback::CutOff))
+    );
+}
+
+#[test]
 fn a_link_with_a_relay_moves_no_leader() {
     let mut cluster = Cluster::new(3);
     cluster.bridge();

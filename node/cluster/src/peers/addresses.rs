@@ -6,6 +6,8 @@
 use std::time::{Duration, Instant};
 
 use quorate_proto::internal::NodeAddress;
+use quorate_proto::{ErrorCode, code_of};
+use tonic::{Code, Status};
 
 use super::{Peer, Peers};
 use crate::instance::ClusterInstance;
@@ -110,6 +112,20 @@ impl Peers {
                 peer.close_connections();
             }
             peer.was_mistaken = !is_right;
+        }
+    }
+
+    /// Notes that `node`, or whatever responds at its address, has refused a `Hello`.
+    pub(crate) fn note_refused_hello(&self, node: u64, refusal: &Status) {
+        // Every release has this method.
+        if refusal.code() == Code::Unimplemented {
+            self.note_responder(node, false);
+        }
+        // A node that can't call this one back doesn't say who it is, and may be the wrong one.
+        if code_of(refusal) == ErrorCode::UnknownCaller
+            && let Some(peer) = self.table.write().get_mut(&node)
+        {
+            peer.channels.clear();
         }
     }
 

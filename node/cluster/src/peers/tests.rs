@@ -267,3 +267,14 @@ async fn connections_that_may_lead_to_another_node_are_made_again() {
     });
     assert_eq!(is_kept, [true, false, false, false, true]);
 }
+
+#[tokio::test]
+async fn a_peer_that_does_not_know_the_caller_is_dialled_again() {
+    let peers = Peers::new(1, [1, 2].map(|id| info(id, "a:1", 1.0)));
+    let is_kept = [ErrorCode::Overloaded, ErrorCode::UnknownCaller].map(|code| {
+        peers.dial(2, Purpose::Read).unwrap();
+        peers.note_refused_hello(2, &quorate_proto::status(code, String::new()));
+        peers.has_channel(2, Purpose::Read)
+    });
+    assert_eq!(is_kept, [true, false]);
+}
