@@ -370,6 +370,33 @@ fn the_summary_counts_each_alert_once_and_a_storm_hides_no_other() {
 }
 
 #[test]
+fn a_large_summary_is_refused_while_its_tenant_is_being_sent_too_much() {
+    for (limit, status) in [(3, 200), (1_000, 503)] {
+        let server = storm();
+        let budget = server.metrics.responses();
+        let _large = [1 << 40; 2].map(|bytes| budget.charge("default", bytes));
+        let _rest = Vec::from_iter(std::iter::from_fn(|| budget.charge("default", 16 << 10).ok()));
+        let reply = server.get(&format!("/api/v1/alert_summary?limit_alerts={limit}"));
+        assert_eq!(reply.status, status, "{} bytes", reply.body.len());
+    }
+}
+
+#[test]
+fn a_list_gives_up_while_four_others_of_its_tenant_are_being_built() {
+    let server = storm();
+    let acquire = || {
+        server
+            .runtime
+            .block_on(server.app.alert_responses.acquire("default", None))
+    };
+    let mut permits = Vec::from([(); 4].map(|()| acquire().unwrap()));
+    let refused = server.get("/api/v1/alert_summary");
+    assert_eq!(refused.status, 503, "{}", refused.text());
+    permits.pop();
+    assert_eq!(server.get("/api/v1/alert_summary").status, 200);
+}
+
+#[test]
 fn the_summary_sorts_by_severity_and_groups_by_a_label() {
     let alert = |(age_ms, (name, severity)): (i64, (&str, &str))| {
         let host = age_ms.to_string();
