@@ -74,12 +74,6 @@ impl Failures {
         }
     }
 
-    /// Whether a replica has to catch up, and no other has failed in a way that asking again at once would make worse.
-    fn is_only_lagging(&self) -> bool {
-        let first_code = self.first.as_ref().map(|error| error.code);
-        self.lagging && !self.overloaded && first_code != Some(ErrorCode::ArchiveUnavailable)
-    }
-
     /// Until when all replicas are asked again, for a read that began at `began` and first failed at `failed`.
     fn retry_until(&self, kind: ReadKind, began: Instant, failed: Instant) -> Option<Instant> {
         if self.moved {
@@ -168,7 +162,7 @@ impl Router {
             {
                 return Ok(found);
             }
-            if holders()? != asked || (failures.is_only_lagging() && may_catch_up().await) {
+            if holders()? != asked || (failures.lagging && may_catch_up().await) {
                 continue;
             }
             let (now, pause) = (Instant::now(), retries.next_pause());

@@ -292,32 +292,3 @@ async fn a_hedge_that_fails_doesnt_fail_the_read() {
         assert_eq!((router.hedges.get(), requests.get()), (1, requests_made));
     }
 }
-
-#[tokio::test(start_paused = true)]
-async fn a_lagging_replica_is_not_waited_for_beside_one_that_is_overloaded_or_lacks_the_archive() {
-    let cases = [
-        (ErrorCode::TooStale, Ok(2)),
-        (ErrorCode::Overloaded, Err(ErrorCode::TooStale)),
-        (ErrorCode::ArchiveUnavailable, Err(ErrorCode::ArchiveUnavailable)),
-    ];
-    for (second_failure, expected) in cases {
-        let router = Router::new(OWN, ROUND_ROBIN, false, 1);
-        let calls = Cell::new(0);
-        let read_at = |_| {
-            ready(match calls.replace(calls.get() + 1) {
-                0 => failed(ErrorCode::TooStale),
-                1 => failed(second_failure),
-                call => Ok(call),
-            })
-        };
-        let read = GroupRead {
-            group: 1,
-            kind: ReadKind::Series,
-            deadline: Instant::now() + ms(10_000),
-        };
-        let result = router
-            .read(read, || Ok(on(&[1, 2])), || ready(true), read_at)
-            .await;
-        assert_eq!(result.map_err(|error| error.code), expected);
-    }
-}

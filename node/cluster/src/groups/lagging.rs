@@ -76,25 +76,25 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_query_waits_long_for_one_shard_at_most() {
-        let catch_up = LaggingReplicas::default();
-        assert_eq!(catch_up.timeout(true, Duration::default), SHORT_TIMEOUT);
+        let lagging = LaggingReplicas::default();
+        assert_eq!(lagging.timeout(true, Duration::default), SHORT_TIMEOUT);
         let began = Instant::now();
         for _ in 0..128 {
-            let timeout = catch_up.timeout(false, Duration::default);
+            let timeout = lagging.timeout(false, Duration::default);
             tokio::time::advance(timeout).await;
-            catch_up.timed_out(timeout);
+            lagging.timed_out(timeout);
         }
         assert_eq!(began.elapsed(), TIMEOUT + 127 * SHORT_TIMEOUT);
         tokio::time::advance(SHORT_FOR - 127 * SHORT_TIMEOUT).await;
-        assert_eq!(catch_up.timeout(false, Duration::default), TIMEOUT);
+        assert_eq!(lagging.timeout(false, Duration::default), TIMEOUT);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_distant_node_waits_for_its_replica_as_long_as_another_one_would_take() {
-        let (catch_up, round_trip) = (LaggingReplicas::default(), Duration::from_millis(400));
-        catch_up.timed_out(TIMEOUT);
-        assert_eq!(catch_up.timeout(false, || round_trip), round_trip + SHORT_TIMEOUT);
-        assert_eq!(catch_up.timeout(true, || round_trip), SHORT_TIMEOUT);
-        assert!(catch_up.timeout(false, || 10 * round_trip) < TIMEOUT);
+        let (lagging, round_trip) = (LaggingReplicas::default(), Duration::from_millis(400));
+        lagging.timed_out(TIMEOUT);
+        assert_eq!(lagging.timeout(false, || round_trip), round_trip + SHORT_TIMEOUT);
+        assert_eq!(lagging.timeout(true, || round_trip), SHORT_TIMEOUT);
+        assert!(lagging.timeout(false, || 10 * round_trip) < TIMEOUT);
     }
 }
