@@ -279,6 +279,7 @@ mod tests {
             origin: String::new(),
             founder: 1,
             meta_replicas,
+            first_level: None,
         }
     }
 

@@ -52,8 +52,8 @@ pub(crate) async fn bootstrap(
 /// A new cluster begins with the newest formats, unless an initial node is older or hasn't said what it knows.
 fn instance(cluster: Cluster, peers: &Peers) -> Command {
     let cluster = Box::new(cluster);
-    match peers.common_level() {
-        Ok(level) if level > level::FIRST => Command::Found { cluster, level },
+    match peers.first_level() {
+        Some(level) if level > level::FIRST => Command::Found { cluster, level },
         _ => Command::Bootstrap(cluster),
     }
 }

@@ -74,6 +74,7 @@ async fn bind_peer(peers: &Peers, identity: &Identity, node: u64) -> Result<(), 
                 replica: *replica,
             })
             .collect(),
+        first_level: peers.first_level(),
     };
     let reply = peers.call(
         node,
@@ -107,8 +108,12 @@ pub(super) fn new_identity(binding: &Binding, peers: &Peers) -> Identity {
         .zip(first..)
         .map(|(node, replica)| (node.id, replica))
         .collect();
+    let common_level = peers.common_level().ok();
+    if let Some(level) = common_level {
+        peers.note_bootstrap_level(level);
+    }
     // An older version would be bound without the origin.
-    let all_know_origins = peers.common_level().is_ok_and(|common| common >= level::ORIGIN);
+    let all_know_origins = common_level.is_some_and(|common| common >= level::ORIGIN);
     let origin = (all_know_origins && !mutant!("origin_ignored")).then_some(instance.origin);
     Identity {
         cluster_id: instance.cluster_id,

@@ -61,7 +61,7 @@ struct Peer {
     channels: HashMap<Purpose, Channel>,
     /// Closes the `channels` when the peer gets another route.
     route_closed: CancellationToken,
-    /// Whether something else has responded at its address since it last did, as when its name was stale.
+    /// Whether something else may have responded at its address since it last did, as when its name was stale.
     was_mistaken: bool,
     answered: Option<Instant>,
     release: Option<Release>,
@@ -169,6 +169,8 @@ pub struct Peers {
     /// The groups whose leaders have reported that they commit nothing, each with that node and the time of the report.
     stalls: RwLock<BTreeMap<GroupId, (u64, Instant)>>,
     level: AtomicU32,
+    /// The common level that the bootstrapping node has found.
+    bootstrap_level: OnceLock<u32>,
     table: RwLock<BTreeMap<u64, Peer>>,
     /// It may be locked while `table` is, and not the other way round.
     connectivity: RwLock<Connectivity>,
@@ -210,6 +212,7 @@ impl Peers {
             own_header: AsciiMetadataValue::from(own),
             level_header: AsciiMetadataValue::from(level::HIGHEST),
             cluster: OnceLock::new(),
+            bootstrap_level: OnceLock::new(),
             admits: AtomicBool::new(false),
             unadmitted_call: Notify::new(),
             missed: Notify::new(),
@@ -324,6 +327,24 @@ impl Peers {
             common = common.min(release.highest_level);
         }
         Ok(common)
+    }
+
+    /// The level at which a new cluster begins, if it is known. Only the bootstrapping node is sure to have reached all others.
+    pub fn first_level(&self) -> Option<u32> {
+        if let Ok(common) = self.common_level() {
+            return Some(common);
+        }
+        // A node may have been rolled back since the bootstrap.
+        let mut first = level::HIGHEST.min(*self.bootstrap_level.get()?);
+        for release in self.others().into_iter().filter_map(|node| self.release(node)) {
+            first = first.min(release.highest_level);
+        }
+        Some(first)
+    }
+
+    /// Notes the common level that the bootstrapping node has found. Only the first call counts.
+    pub fn note_bootstrap_level(&self, level: u32) {
+        self.bootstrap_level.get_or_init(|| level);
     }
 
     /// Notes that `node` answered.

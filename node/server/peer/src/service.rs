@@ -89,12 +89,14 @@ impl Peer for PeerService {
     }
 
     async fn found(&self, request: Request<FoundRequest>) -> Result<Response<FoundResponse>, Status> {
-        let refused = self
-            .cells
-            .binding
-            .found(request.get_ref())
-            .err()
-            .unwrap_or_default();
+        let request = request.into_inner();
+        let bound = self.cells.binding.found(&request);
+        if bound.is_ok()
+            && let Some(level) = request.first_level
+        {
+            self.cells.peers.note_bootstrap_level(level);
+        }
+        let refused = bound.err().unwrap_or_default();
         Ok(Response::new(FoundResponse { refused }))
     }
 

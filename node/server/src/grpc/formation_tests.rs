@@ -27,6 +27,7 @@ fn found(cluster: &str) -> FoundRequest {
         origin: String::new(),
         founder: 1,
         meta_replicas,
+        first_level: None,
     }
 }
 
@@ -165,6 +166,26 @@ async fn three_empty_nodes_become_one_cluster_and_remember_it() {
     assert!(!formers[0].binding.hello(&from(3), 0).awaiting_caller);
     for former in &formers {
         former.stop.cancel();
+    }
+}
+
+/// Any node may be the first leader of the meta group, also one whose name server doesn't know all peers yet.
+#[tokio::test]
+async fn every_initial_node_knows_the_first_level_without_hearing_from_its_peers() {
+    let tmp = tempfile::tempdir().unwrap();
+    let (listeners, nodes) = listeners(3).await;
+    let start =
+        |(listener, id): (_, u64)| Former::start(&tmp.path().join(id.to_string()), id, listener, &nodes);
+    let formers: Vec<Former> = listeners.into_iter().zip(1..).map(start).collect();
+    futures_util::future::join_all(formers.iter().map(Former::form)).await;
+    for former in &formers {
+        former.stop.cancel();
+    }
+    for former in &formers {
+        while former.peers.common_level().is_ok() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        assert_eq!(former.peers.first_level(), Some(quorate_cluster::level::HIGHEST));
     }
 }
 
