@@ -91,6 +91,8 @@ pub const ON_CALL: u32 = 7;
 pub const FRAGMENTS: u32 = 7;
 /// From here on, the meta state holds the sessions of people who have signed in.
 pub const SESSIONS: u32 = 7;
+/// Nodes answer the pings that check their links.
+pub const PINGS: u32 = 7;
 
 /// `Err` if this version can't take part in a cluster at `level`.
 pub fn check(level: u32) -> Result<(), String> {

@@ -18,14 +18,13 @@ use tonic::Code;
 use tonic::transport::Channel;
 
 use crate::connectivity::{Connection, Connectivity, PING_TIMEOUT, Prober, check_link};
+use crate::level;
 use crate::peers::{Peers, Purpose, now, response_within};
 
 /// How often a link that is down or suspect is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The cause is logged after this many failed checks, and whenever their number has doubled. A quick restart causes fewer.
 const FAILURES_BEFORE_LOG: u64 = 4;
-/// The format level of the first release that answers pings.
-const PING_LEVEL: u32 = 7;
 
 /// Checks this node's links, and sets their relays if it `uses_relays`. It never returns.
 pub fn monitor_links(peers: Arc<Peers>, uses_relays: bool) -> BoxFuture<'static, ()> {
@@ -117,7 +116,7 @@ async fn ping_over(peers: &Peers, node: u64, channel: Channel) -> Result<(), Str
     let has_method = || {
         peers
             .release(node)
-            .is_some_and(|release| release.highest_level >= PING_LEVEL)
+            .is_some_and(|release| release.highest_level >= level::PINGS)
     };
     match response.map(|response| response.get_ref().node_id) {
         Ok(responder) if responder == node => Ok(()),

@@ -238,7 +238,7 @@ const LINK_GAUGES: [LinkGauge; 5] = [
     ),
     (
         "quorate_link_round_trip_seconds",
-        "Round trip of probes to the other node, without the time that busy nodes waited for a CPU; absent while the link is down",
+        "Round trip of probes to the other node, without the time that busy nodes waited for a CPU; absent while this node can't connect directly",
         |link| link.round_trip_seconds.filter(|_| link.is_up),
     ),
     (

@@ -15,7 +15,7 @@ pub const PING_TIMEOUT: Duration = Duration::from_millis(1_500);
 const SAMPLES: usize = 3;
 /// A link is reported as slow after this many slow probes in a row. A lossy link has three now and then.
 const SLOW_SAMPLES: usize = 5;
-/// A link's usual round trip is the lowest that it had in this period or in the one before.
+/// A link's usual round trip is the lowest that it had between nodes that weren't busy, in this period or in the one before.
 const USUAL_PERIOD: Duration = Duration::from_secs(3_600);
 /// Round trips that differ by less than this, beyond a factor of two, count as equal.
 const NOISE: Duration = Duration::from_millis(30);
@@ -124,9 +124,15 @@ impl Link {
             self.lowest = [Duration::MAX, self.lowest[0]];
             self.period_began = now;
         }
-        self.lowest[0] = self.lowest[0].min(total);
+        // The delay of the first probes isn't measured yet.
+        if cpu_delay < NOISE && self.samples.len() >= SAMPLES {
+            self.lowest[0] = self.lowest[0].min(total);
+        }
         // The delay is an upper bound, so a busy node would otherwise seem nearer than it is.
-        let on_network = total.saturating_sub(cpu_delay).max(self.usual());
+        let on_network = total
+            .saturating_sub(cpu_delay)
+            .max(self.usual().unwrap_or_default())
+            .min(total);
         self.samples.push_front(Sample { total, on_network });
         self.samples.truncate(SLOW_SAMPLES);
         self.seen.probed = began;
@@ -148,11 +154,13 @@ impl Link {
     }
 
     fn is_unusually_long(&self, round_trip: Duration) -> bool {
-        self.usual() != Duration::MAX && is_much_longer(round_trip, self.usual())
+        self.usual()
+            .is_some_and(|usual| is_much_longer(round_trip, usual))
     }
 
-    fn usual(&self) -> Duration {
-        self.lowest[0].min(self.lowest[1])
+    fn usual(&self) -> Option<Duration> {
+        let lowest = self.lowest[0].min(self.lowest[1]);
+        (lowest != Duration::MAX).then_some(lowest)
     }
 
     /// Notes the outcome of a check. `relayed` is the round trip through the relay, if the link has one.

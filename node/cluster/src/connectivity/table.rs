@@ -26,7 +26,7 @@ pub struct LinkStatus {
     pub state: LinkState,
     /// `None` while the link is down, and for its first seconds.
     pub round_trip: Option<Duration>,
-    /// For how long it has been in this state.
+    /// For how long `state` and `refuses_connections` have been as they are.
     pub age: Duration,
     /// The node through which `from` reaches `to` while the link is down.
     pub relay: Option<u64>,
@@ -169,6 +169,7 @@ impl Connectivity {
     }
 
     /// Whether `node` chooses leaders as this node does. Releases up to 0.7.0 don't, and may give a group back at once.
+    /// Only later ones report their CPU delay.
     pub(super) fn has_same_rules(&self, node: u64) -> bool {
         let report = self.reports.get(&node);
         report.is_some_and(|report| report.cpu_delay.is_some())

@@ -200,6 +200,19 @@ fn a_busy_node_has_no_slow_links_and_keeps_its_groups() {
 }
 
 #[test]
+fn a_node_that_is_busy_from_its_start_has_no_slow_links() {
+    let mut cluster = Cluster::new(3);
+    cluster.tables = (1..=3).map(|node| (node, Connectivity::new(node))).collect();
+    cluster.cpu_delays.insert(1, ms(300));
+    for _ in 0..60 {
+        cluster.run(1);
+        let links = cluster.tables[&2].links(cluster.now);
+        assert!(links.iter().all(|link| link.state == LinkState::Up), "{links:?}");
+        assert_eq!(cluster.handover(1, 1), None);
+    }
+}
+
+#[test]
 fn a_spike_of_cpu_delay_changes_neither_the_round_trip_nor_the_state_of_a_long_link() {
     let mut cluster = Cluster::new(2);
     cluster.tables = (1..=2).map(|node| (node, Connectivity::new(node))).collect();

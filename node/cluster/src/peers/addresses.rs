@@ -126,6 +126,7 @@ impl Peers {
             && let Some(peer) = self.table.write().get_mut(&node)
         {
             peer.channels.clear();
+            peer.was_mistaken = true;
         }
     }
 

@@ -11,7 +11,7 @@ use quorate_proto::ErrorCode;
 use quorate_proto::internal::ConnectivityReport;
 use quorate_runtime::tick_time;
 
-use super::{Peers, Purpose};
+use super::Peers;
 use crate::connectivity::{Connectivity, LeaderChoice, LinkStatus, Voters};
 
 /// The probes of a link with traffic carry this much each way, so that a narrow link shows as a slow one: 32 ms at 1 Mbit/s.
@@ -158,14 +158,11 @@ impl Peers {
                 None => tracing::info!(node, "the link to a peer works again, and needs no relay"),
             }
         }
-        match (refused_before, connectivity.refuses_connections(node)) {
-            (false, true) => tracing::warn!(
+        if !refused_before && connectivity.refuses_connections(node) {
+            tracing::warn!(
                 node,
                 "new connections to a peer fail, so its requests share an open one"
-            ),
-            // Streams that have begun on the shared connection stay there, so reads get a new one.
-            (true, false) if !connectivity.is_down(node) => drop(peer.channels.remove(&Purpose::Read)),
-            _ => {}
+            );
         }
         changed
     }

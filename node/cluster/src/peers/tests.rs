@@ -254,7 +254,7 @@ async fn all_purposes_share_one_connection_only_while_new_ones_fail() {
     assert_eq!(dialled(), [true, false]);
     check(Reach::NewConnections);
     peers.dial(2, Purpose::Forward).unwrap();
-    assert_eq!(dialled(), [false, true]);
+    assert_eq!(dialled(), [true, true]);
 }
 
 #[tokio::test]
@@ -277,4 +277,18 @@ async fn a_peer_that_does_not_know_the_caller_is_dialled_again() {
         peers.has_channel(2, Purpose::Read)
     });
     assert_eq!(is_kept, [true, false]);
+
+    peers.dial(2, Purpose::Log).unwrap();
+    peers.note_responder(2, true);
+    assert!(!peers.has_channel(2, Purpose::Log));
+}
+
+#[test]
+fn a_new_cluster_begins_at_no_level_that_a_node_is_known_to_lack() {
+    let peers = Peers::new(1, [1, 2, 3].map(|id| info(id, "a:1", 1.0)));
+    assert_eq!(peers.first_level(), None);
+    peers.note_bootstrap_level(level::HIGHEST + 1);
+    assert_eq!(peers.first_level(), Some(level::HIGHEST));
+    peers.note_release(2, "0.6.0", 6);
+    assert_eq!(peers.first_level(), Some(6));
 }
