@@ -396,18 +396,22 @@ fn complete(statuses: &[StatusResponse], goal: &BTreeMap<u32, u64>) -> Result<()
         for status in statuses {
             let own: Option<&GroupStatus> = status.groups.iter().find(|own| own.group == *group);
             let own = own.with_context(|| format!("node {} knows no group {group}", status.node))?;
-            ensure!(
-                own.applied_index >= *goal,
-                "group {group} on node {}: {} of {goal}",
-                status.node,
-                own.applied_index
-            );
             if let Some(replica) = own.replicas.iter().find(|replica| !replica.voter) {
                 bail!(
                     "group {group}: the replica on node {} has no vote yet",
                     replica.node
                 );
             }
+            // In a cluster that is larger than its groups, a node also lists those that it doesn't hold.
+            if !own.replicas.is_empty() && own.replicas.iter().all(|replica| replica.node != status.node) {
+                continue;
+            }
+            ensure!(
+                own.applied_index >= *goal,
+                "group {group} on node {}: {} of {goal}",
+                status.node,
+                own.applied_index
+            );
             let leader = own
                 .leader_node
                 .with_context(|| format!("group {group} has no leader"))?;
