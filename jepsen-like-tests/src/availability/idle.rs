@@ -13,7 +13,7 @@ const PAIRS: usize = NODES * (NODES - 1) / 2;
 const SETTLING: Duration = Duration::from_secs(25);
 const MEASURED: Duration = Duration::from_secs(60);
 
-/// The bytes a second between two of three nodes that store only their own metrics, in both directions together.
+/// The bytes a second between two of three nodes, in both directions together. The testbed turns their own metrics off.
 pub fn idle_bytes_per_second(options: &Options) -> Result<f64> {
     let testbed = Testbed::start(TestbedOptions {
         nodes: NODES,
