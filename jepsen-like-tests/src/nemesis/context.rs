@@ -322,9 +322,9 @@ impl<'a> FaultContext<'a> {
         wait::until_every(Duration::from_millis(2), what, BACK, check)
     }
 
-    /// Waits until these nodes have applied everything that any of them knew to be committed, all name the same leader
-    /// among them for each group, and all replicas are voters. Then losing every other disk loses no data, and each
-    /// group keeps a majority with one more node down.
+    /// Waits until, in each group, those of these nodes that hold a replica have applied everything that any of them knew
+    /// to be committed and name the same leader, and all replicas are voters. Then each group keeps a majority with one
+    /// more node down. If every node holds every group, losing all other disks loses no data either.
     pub fn await_complete(&self, ids: &[u64]) -> Result<()> {
         // The status doesn't show the groups of spans and lines. A node is ready only once it votes in them too, and has
         // caught up (IDS-6).

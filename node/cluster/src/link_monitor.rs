@@ -4,6 +4,7 @@
 //! failed. It also measures what a busy CPU adds to a probe.
 
 use std::collections::BTreeSet;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,10 +15,10 @@ use quorate_proto::append_causes;
 use quorate_proto::internal::PingRequest;
 use quorate_proto::internal::locator_client::LocatorClient;
 use quorate_runtime::next_tick;
-use tonic::Code;
 use tonic::transport::Channel;
+use tonic::{Code, Status};
 
-use crate::connectivity::{Connection, Connectivity, PING_TIMEOUT, Prober, check_link};
+use crate::connectivity::{Checked, Connection, Connectivity, PING_TIMEOUT, Prober, check_link};
 use crate::level;
 use crate::peers::{Peers, Purpose, now, response_within};
 
@@ -26,11 +27,15 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The cause is logged after this many failed checks, and whenever their number has doubled. A quick restart causes fewer.
 const FAILURES_BEFORE_LOG: u64 = 4;
 
-/// Checks this node's links, and sets their relays if it `uses_relays`. It never returns.
-pub fn monitor_links(peers: Arc<Peers>, uses_relays: bool) -> BoxFuture<'static, ()> {
+/// Checks this node's links, and sets their relays if it `uses_relays`. `listener` is where it listens for gRPC.
+/// It never returns.
+pub fn monitor_links(peers: Arc<Peers>, listener: SocketAddr, uses_relays: bool) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         peers.set_uses_relays(uses_relays);
-        tokio::join!(check_suspects(&peers, uses_relays), measure_cpu_delay(&peers));
+        tokio::join!(
+            check_suspects(&peers, uses_relays),
+            measure_cpu_delay(&peers, listener)
+        );
     })
 }
 
@@ -55,18 +60,35 @@ async fn check_suspects(peers: &Peers, uses_relays: bool) {
 }
 
 /// While round trips change, probes this node itself beside its peers. A busy CPU delays those probes alike.
-async fn measure_cpu_delay(peers: &Peers) {
+///
+/// The probes go to the `listener`, because the address that peers use may lead over a network, as that of a proxy does.
+async fn measure_cpu_delay(peers: &Peers, mut listener: SocketAddr) {
+    if listener.ip().is_unspecified() {
+        listener.set_ip(Ipv4Addr::LOCALHOST.into());
+    }
     let own = peers.own();
-    // An address that can't be dialled is reported by the peers, which need it.
-    let Ok(channel) = peers.connect_anew(own, None, Purpose::Forward) else {
-        return;
-    };
+    let channel = peers.connect_to(own, &listener.to_string(), Purpose::Forward);
+    let ping_itself = || async { ping_over(peers, own, channel.clone().map_err(PingError::Failed)?).await };
+    let mut has_warned = false;
     loop {
         next_tick(CHECK_INTERVAL).await;
+        if peers.connectivity().is_settled() {
+            continue;
+        }
         let began = now();
-        let is_settled = peers.connectivity().is_settled();
-        if !is_settled && ping_over(peers, own, channel.clone()).await.is_ok() {
-            peers.change_link(own, |links| links.responded_to_itself(began, now()));
+        match ping_itself().await {
+            Ok(()) => peers.change_link(own, |links| links.responded_to_itself(began, now())),
+            // A node that is this busy misses its peers' probes too, and they report that.
+            Err(PingError::TimedOut) => {}
+            Err(_) if has_warned => {}
+            Err(cause) => {
+                has_warned = true;
+                tracing::warn!(
+                    %listener,
+                    %cause,
+                    "this node can't reach its own gRPC port, so it may take busy CPUs for slow links"
+                );
+            }
         }
     }
 }
@@ -76,39 +98,42 @@ async fn check_until_up(peers: &Peers, node: u64, uses_relays: bool) -> u64 {
     let mut failures: u64 = 0;
     loop {
         let next = next_tick(CHECK_INTERVAL);
-        let log_cause = async {
-            let is_due = failures >= FAILURES_BEFORE_LOG && failures.is_power_of_two();
-            if is_due && let Err(cause) = ping(peers, node, Connection::New).await {
+        let checked = check_link(peers, node, uses_relays).await;
+        if let Checked::Failing(cause) = &checked {
+            failures += 1;
+            if failures >= FAILURES_BEFORE_LOG && failures.is_power_of_two() {
                 let address = peers.info(node).map(|info| info.grpc);
-                tracing::warn!(node, address, cause, "new connections to a peer fail");
+                tracing::warn!(node, address, %cause, "new connections to a peer fail");
             }
-        };
-        let (works, ()) = tokio::join!(check_link(peers, node, uses_relays), log_cause);
+        }
         // This also bounds the checks of a peer whose link works, and whose requests fail for another reason.
         next.await;
-        if works || peers.info(node).is_none() {
+        if matches!(checked, Checked::Up) || peers.info(node).is_none() {
             return node;
         }
-        failures += 1;
     }
 }
 
-/// Sends `node` a padded request. The error is a sentence for the log.
-async fn ping(peers: &Peers, node: u64, connection: Connection) -> Result<(), String> {
-    let channel = match connection {
-        Connection::Open => peers.dial(node, Purpose::Read),
-        Connection::New => peers.connect_anew(node, None, Purpose::Probe),
-        Connection::Relayed(relay) => peers.connect_anew(node, Some(relay), Purpose::Probe),
-    };
-    ping_over(
-        peers,
-        node,
-        channel.map_err(|status| status.message().to_owned())?,
-    )
-    .await
+/// Why a peer hasn't responded to a ping.
+#[derive(Debug, thiserror::Error)]
+pub enum PingError {
+    /// Another node has responded.
+    #[error("node {0} responds at its address")]
+    OtherNode(u64),
+    /// A server has responded that lacks a method which the peer has.
+    #[error("another program responds at its address")]
+    OtherProgram,
+    /// Nothing has responded in time.
+    #[error(
+        "no response within {PING_TIMEOUT:?}; check the name server, the firewall, the route and its MTU"
+    )]
+    TimedOut,
+    /// The connection or the request has failed.
+    #[error("{}", append_causes(.0.message().to_owned(), .0))]
+    Failed(Status),
 }
 
-async fn ping_over(peers: &Peers, node: u64, channel: Channel) -> Result<(), String> {
+async fn ping_over(peers: &Peers, node: u64, channel: Channel) -> Result<(), PingError> {
     let request = PingRequest {
         padding: peers.padding(),
     };
@@ -120,26 +145,31 @@ async fn ping_over(peers: &Peers, node: u64, channel: Channel) -> Result<(), Str
     };
     match response.map(|response| response.get_ref().node_id) {
         Ok(responder) if responder == node => Ok(()),
-        Ok(responder) => Err(format!("node {responder} responds at its address")),
+        Ok(responder) => Err(PingError::OtherNode(responder)),
         Err(status) => match status.code() {
-            Code::Unimplemented if has_method() => Err("another program responds at its address".to_owned()),
+            Code::Unimplemented if has_method() => Err(PingError::OtherProgram),
             // Only a server can say that it lacks the method.
             Code::Unimplemented => Ok(()),
-            Code::DeadlineExceeded => Err(format!(
-                "no response within {PING_TIMEOUT:?}; check the name server, the firewall, the route and its MTU"
-            )),
-            _ => Err(append_causes(status.message().to_owned(), &status)),
+            Code::DeadlineExceeded => Err(PingError::TimedOut),
+            _ => Err(PingError::Failed(status)),
         },
     }
 }
 
 impl Prober for Peers {
+    type Error = PingError;
+
     fn now(&self) -> Duration {
         now()
     }
 
-    async fn ping(&self, node: u64, connection: Connection) -> bool {
-        ping(self, node, connection).await.is_ok()
+    async fn ping(&self, node: u64, connection: Connection) -> Result<(), PingError> {
+        let channel = match connection {
+            Connection::Open => self.dial(node, Purpose::Read),
+            Connection::New => self.connect_anew(node, None, Purpose::Probe),
+            Connection::Relayed(relay) => self.connect_anew(node, Some(relay), Purpose::Probe),
+        };
+        ping_over(self, node, channel.map_err(PingError::Failed)?).await
     }
 
     fn with_link<T>(&self, node: u64, change: impl FnOnce(&mut Connectivity) -> T) -> T {
@@ -164,9 +194,9 @@ mod tests {
         let peers = Peers::new(1, [node]);
 
         peers.note_release(2, "0.6.0", 6);
-        assert!(peers.ping(2, Connection::New).await);
+        peers.ping(2, Connection::New).await.unwrap();
         peers.note_release(2, "0.7.0", 7);
-        let cause = ping(&peers, 2, Connection::New).await.unwrap_err();
-        assert_eq!(cause, "another program responds at its address");
+        let cause = peers.ping(2, Connection::New).await.unwrap_err();
+        assert_eq!(cause.to_string(), "another program responds at its address");
     }
 }

@@ -130,9 +130,13 @@ fn run(args: &Args) -> Result<bool> {
                 args.larger_cuts,
             )?),
             Suite::Idle => {
-                let rate = availability::idle_bytes_per_second(&options)?;
-                let mb_per_day = rate * SECONDS_PER_DAY / 1e6;
-                println!("two idle nodes exchange {rate:.0} bytes a second, or {mb_per_day:.0} MB a day\n");
+                for interval in ["15s", "0s"] {
+                    let rate = availability::idle_bytes_per_second(&options, interval)?;
+                    let mb_per_day = rate * SECONDS_PER_DAY / 1e6;
+                    println!(
+                        "with own_metrics_interval: {interval}, two idle nodes exchange {rate:.0} bytes a second, or {mb_per_day:.0} MB a day"
+                    );
+                }
             }
         }
     }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use quorate_cluster::connectivity::{
-    Candidates, Connection, Connectivity, Handover, LeaderChoice, PING_TIMEOUT, Prober, SUSPECT_AFTER,
-    Voters, check_link,
+    Candidates, Checked, Connection, Connectivity, Handover, LeaderChoice, PING_TIMEOUT, Prober,
+    SUSPECT_AFTER, Voters, check_link,
 };
 use quorate_raft_log::{AsyncRuntime, Group, Role, TransferError};
 
@@ -71,11 +71,13 @@ pub(super) fn start(world: &Arc<World>, case: &Case) -> Arc<Agents> {
 }
 
 impl Prober for Agent {
+    type Error = ();
+
     fn now(&self) -> Duration {
         R::now()
     }
 
-    async fn ping(&self, node: u64, connection: Connection) -> bool {
+    async fn ping(&self, node: u64, connection: Connection) -> Result<(), ()> {
         let hub = &self.world.hub;
         let relay = match connection {
             Connection::Open => self.with_link(node, |links| links.relay(node)),
@@ -94,7 +96,10 @@ impl Prober for Agent {
             }
             hub.call(&path, is_new, PADDED_BYTES, || async {}).await
         };
-        matches!(R::timeout(PING_TIMEOUT, Box::pin(ping)).await, Ok(Some(())))
+        match R::timeout(PING_TIMEOUT, Box::pin(ping)).await {
+            Ok(Some(())) => Ok(()),
+            Ok(None) | Err(_) => Err(()),
+        }
     }
 
     fn with_link<T>(&self, node: u64, change: impl FnOnce(&mut Connectivity) -> T) -> T {
@@ -169,7 +174,7 @@ impl Agent {
         drop(R::spawn(async move {
             loop {
                 let began = R::now();
-                if check_link(&*agent, node, agent.uses_relays).await {
+                if check_link(&*agent, node, agent.uses_relays).await == Checked::Up {
                     agent.suspects.lock().remove(&node);
                     return;
                 }

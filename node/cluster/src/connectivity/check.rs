@@ -23,24 +23,41 @@ pub enum Connection {
 
 /// What a check needs of its node. A simulation replaces it.
 pub trait Prober: Sync {
+    /// Why a ping has failed.
+    type Error: Send;
+
     /// The time of the node's [`Connectivity`].
     fn now(&self) -> Duration;
 
-    /// Whether `node` responds to a padded request within [`PING_TIMEOUT`](super::PING_TIMEOUT).
-    fn ping(&self, node: u64, connection: Connection) -> impl Future<Output = bool> + Send;
+    /// Succeeds if `node` responds to a padded request within [`PING_TIMEOUT`](super::PING_TIMEOUT).
+    fn ping(&self, node: u64, connection: Connection)
+    -> impl Future<Output = Result<(), Self::Error>> + Send;
 
     /// Changes what is known of the link to `node`. Requests take its new route afterwards.
     fn with_link<T>(&self, node: u64, change: impl FnOnce(&mut Connectivity) -> T) -> T;
 }
 
-/// Tries the link to `node`, and looks for a relay if it is down. Returns whether the link needs no further check.
-pub async fn check_link(prober: &impl Prober, node: u64, uses_relays: bool) -> bool {
+/// What a check has found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Checked<E> {
+    /// The link is up, and needs no further check.
+    Up,
+    /// The link works again, but keeps its relay until it has worked for long enough.
+    Recovering,
+    /// A new connection has failed for this cause.
+    Failing(E),
+}
+
+/// Tries the link to `node`, and looks for a relay if it is down.
+pub async fn check_link<P: Prober>(prober: &P, node: u64, uses_relays: bool) -> Checked<P::Error> {
     let began = prober.now();
     let has_relay = prober.with_link(node, |links| links.relay(node).is_some());
-    let (connects, open_responds) = futures_util::join!(
+    let (on_new, on_open) = futures_util::join!(
         prober.ping(node, Connection::New),
         prober.ping(node, Connection::Open)
     );
+    let connects = on_new.is_ok();
+    let open_responds = on_open.is_ok();
     let reach = if connects {
         Reach::NewConnections
     } else if open_responds && !has_relay {
@@ -61,14 +78,18 @@ pub async fn check_link(prober: &impl Prober, node: u64, uses_relays: bool) -> b
         let relay = find_relay(prober, node).await;
         prober.with_link(node, |links| links.set_relay(node, relay));
     }
-    connects && !is_down
+    match on_new {
+        Err(cause) => Checked::Failing(cause),
+        Ok(()) if is_down => Checked::Recovering,
+        Ok(()) => Checked::Up,
+    }
 }
 
 /// Traffic goes to a relay only after a request has got through it.
 async fn find_relay(prober: &impl Prober, node: u64) -> Option<u64> {
     let candidates = prober.with_link(node, |links| links.relay_candidates(node, prober.now()));
     for relay in candidates.into_iter().take(MAX_RELAYS_TRIED) {
-        if prober.ping(node, Connection::Relayed(relay)).await {
+        if prober.ping(node, Connection::Relayed(relay)).await.is_ok() {
             return Some(relay);
         }
     }
@@ -88,12 +109,19 @@ mod tests {
     }
 
     impl Prober for Node {
+        /// The connection that has failed.
+        type Error = Connection;
+
         fn now(&self) -> Duration {
             Duration::from_secs(1 << 30)
         }
 
-        async fn ping(&self, _: u64, connection: Connection) -> bool {
-            self.working.contains(&connection)
+        async fn ping(&self, _: u64, connection: Connection) -> Result<(), Connection> {
+            if self.working.contains(&connection) {
+                Ok(())
+            } else {
+                Err(connection)
+            }
         }
 
         fn with_link<T>(&self, _: u64, change: impl FnOnce(&mut Connectivity) -> T) -> T {
@@ -101,54 +129,53 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn a_relay_stays_while_its_open_connection_works() {
-        let mut node = Node {
+    const FAILING: Checked<Connection> = Checked::Failing(Connection::New);
+
+    /// Returns a node whose link to node 3 is down.
+    async fn cut_off(relay: Option<u64>) -> Node {
+        let node = Node {
             links: Mutex::new(Connectivity::new(1)),
             working: Vec::new(),
         };
-        assert!(!check_link(&node, 3, true).await);
-        node.links.lock().set_relay(3, Some(2));
+        assert_eq!(check_link(&node, 3, true).await, FAILING);
+        assert!(node.links.lock().is_down(3));
+        node.links.lock().set_relay(3, relay);
+        node
+    }
+
+    #[tokio::test]
+    async fn a_relay_stays_while_its_open_connection_works() {
+        let mut node = cut_off(Some(2)).await;
 
         node.working = vec![Connection::Open];
-        assert!(!check_link(&node, 3, true).await);
+        assert_eq!(check_link(&node, 3, true).await, FAILING);
         assert_eq!(node.links.lock().relay(3), Some(2));
 
         node.working.clear();
-        assert!(!check_link(&node, 3, true).await);
+        assert_eq!(check_link(&node, 3, true).await, FAILING);
         assert_eq!(node.links.lock().relay(3), None);
     }
 
     #[tokio::test]
     async fn a_link_that_was_down_is_up_again_once_its_open_connection_responds() {
-        let mut node = Node {
-            links: Mutex::new(Connectivity::new(1)),
-            working: Vec::new(),
-        };
-        check_link(&node, 3, false).await;
-        assert!(node.links.lock().is_down(3));
+        let mut node = cut_off(None).await;
 
         node.working = vec![Connection::Open];
-        check_link(&node, 3, false).await;
+        assert_eq!(check_link(&node, 3, false).await, FAILING);
         assert!(!node.links.lock().is_down(3));
         assert!(node.links.lock().refuses_connections(3));
     }
 
     #[tokio::test]
     async fn a_link_that_works_again_is_used_at_once_only_if_its_relay_fails() {
-        let mut node = Node {
-            links: Mutex::new(Connectivity::new(1)),
-            working: Vec::new(),
-        };
-        assert!(!check_link(&node, 3, true).await);
-        node.links.lock().set_relay(3, Some(2));
+        let mut node = cut_off(Some(2)).await;
 
         node.working = vec![Connection::Open, Connection::New];
-        assert!(!check_link(&node, 3, true).await);
+        assert_eq!(check_link(&node, 3, true).await, Checked::Recovering);
         assert_eq!(node.links.lock().relay(3), Some(2));
 
         node.working = vec![Connection::New];
-        assert!(check_link(&node, 3, true).await);
+        assert_eq!(check_link(&node, 3, true).await, Checked::Up);
         assert_eq!(node.links.lock().relay(3), None);
     }
 }

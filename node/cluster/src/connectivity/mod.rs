@@ -13,7 +13,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-pub use check::{Connection, Prober, SUSPECT_AFTER, check_link};
+pub use check::{Checked, Connection, Prober, SUSPECT_AFTER, check_link};
 pub use leadership::{Candidates, Handover, LeaderChoice};
 pub use link::{LinkState, PING_TIMEOUT, Reach};
 pub use rating::{Drawback, Voters};

@@ -121,7 +121,8 @@ impl Peers {
         if refusal.code() == Code::Unimplemented {
             self.note_responder(node, false);
         }
-        // A node that can't call this one back doesn't say who it is, and may be the wrong one.
+        // A node that can't call this one back doesn't say who it is. It may well be the right one, so the connections
+        // that are in use stay open, unlike above.
         if code_of(refusal) == ErrorCode::UnknownCaller
             && let Some(peer) = self.table.write().get_mut(&node)
         {

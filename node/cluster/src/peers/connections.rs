@@ -130,15 +130,17 @@ impl Peers {
         };
         self.check_level(node, highest.unwrap_or(level::HIGHEST))?;
         self.check_admitted(node)?;
-        self.connectivity().note_traffic(node);
-        self.dial(node, purpose)
+        let is_shared = {
+            let links = self.connectivity();
+            links.note_traffic(node);
+            links.refuses_connections(node)
+        };
+        // While no new connection can be made, all purposes use that of the probes, which is known to work.
+        self.dial(node, if is_shared { Purpose::Read } else { purpose })
     }
 
-    /// As [`Self::channel`], whatever the node runs and whether or not it is admitted.
+    /// The connection that has exactly this `purpose`, whatever `node` runs and whether or not it is admitted.
     pub(crate) fn dial(&self, node: u64, purpose: Purpose) -> Result<Channel, Status> {
-        // While no new connection can be made, all purposes use that of the probes, which is known to work.
-        let is_shared = self.connectivity().refuses_connections(node);
-        let purpose = if is_shared { Purpose::Read } else { purpose };
         let known = |table: &BTreeMap<u64, Peer>| table.get(&node)?.channels.get(&purpose).cloned();
         if let Some(channel) = known(&self.table.read()) {
             return Ok(channel);

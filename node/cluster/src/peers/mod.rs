@@ -320,13 +320,20 @@ impl Peers {
 
     /// The newest formats that every node knows. An error names who doesn't respond.
     pub fn common_level(&self) -> Result<u32, String> {
-        let mut common = level::HIGHEST;
-        for node in self.others() {
-            let release = self.release(node).filter(|_| self.reachable(node));
-            let release = release.ok_or_else(|| unknown_version(node))?;
-            common = common.min(release.highest_level);
+        let others = self.others();
+        for &node in &others {
+            if self.release(node).is_none() || !self.reachable(node) {
+                return Err(unknown_version(node));
+            }
         }
-        Ok(common)
+        Ok(self.lowest_level(&others))
+    }
+
+    /// The lowest of the highest levels of this node and of those `others` whose release is known.
+    fn lowest_level(&self, others: &[u64]) -> u32 {
+        let releases = others.iter().filter_map(|node| self.release(*node));
+        let levels = releases.map(|release| release.highest_level);
+        levels.fold(level::HIGHEST, u32::min)
     }
 
     /// The level at which a new cluster begins, if it is known. Only the bootstrapping node is sure to have reached all others.
@@ -335,11 +342,10 @@ impl Peers {
             return Some(common);
         }
         // A node may have been rolled back since the bootstrap.
-        let mut first = level::HIGHEST.min(*self.bootstrap_level.get()?);
-        for release in self.others().into_iter().filter_map(|node| self.release(node)) {
-            first = first.min(release.highest_level);
-        }
-        Some(first)
+        Some(
+            self.lowest_level(&self.others())
+                .min(*self.bootstrap_level.get()?),
+        )
     }
 
     /// Notes the common level that the bootstrapping node has found. Only the first call counts.

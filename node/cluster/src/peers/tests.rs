@@ -250,10 +250,10 @@ async fn all_purposes_share_one_connection_only_while_new_ones_fail() {
     let check = |reach| peers.change_link(2, |links| links.checked(2, reach, now(), now()));
     let dialled = || [Purpose::Read, Purpose::Forward].map(|purpose| peers.has_channel(2, purpose));
     check(Reach::OpenConnection);
-    peers.dial(2, Purpose::Forward).unwrap();
+    peers.channel(2, Purpose::Forward).unwrap();
     assert_eq!(dialled(), [true, false]);
     check(Reach::NewConnections);
-    peers.dial(2, Purpose::Forward).unwrap();
+    peers.channel(2, Purpose::Forward).unwrap();
     assert_eq!(dialled(), [true, true]);
 }
 

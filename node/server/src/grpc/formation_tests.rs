@@ -1,5 +1,6 @@
 //! Nodes become a cluster through each other's real servers.
 
+use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,6 +9,9 @@ use quorate_access::{AccessControl, Tls};
 use quorate_api::Readiness;
 use quorate_cluster::{Binding, DataDir, Identity, NodeInfo, Peers, bind_peers, form};
 use quorate_proto::internal::{FoundRequest, HelloRequest, MetaReplica};
+use quorate_test_support::wait;
+
+pub(super) const LIMIT: Duration = Duration::from_secs(60);
 
 fn binding(dir: &Path, own: u64) -> Arc<Binding> {
     Binding::open(DataDir::open(dir).unwrap(), own).unwrap()
@@ -34,6 +38,7 @@ fn found(cluster: &str) -> FoundRequest {
 /// A node as far as formation goes: a listening server and a data directory.
 pub(super) struct Former {
     own: NodeInfo,
+    pub(super) listener: SocketAddr,
     pub(super) peers: Arc<Peers>,
     binding: Arc<Binding>,
     readiness: Arc<Readiness>,
@@ -82,6 +87,7 @@ impl Former {
         let binding = binding(dir, id);
         let config = quorate_config::Config::default();
         let metrics = quorate_metrics::Metrics::new(&config);
+        let address = listener.local_addr().unwrap();
         let port = quorate_access::GrpcPort::new(listener, tls, &config, &metrics);
         let cells = crate::grpc::Cells {
             relays: true,
@@ -114,6 +120,7 @@ impl Former {
         let own = nodes.iter().find(|n| n.id == id).unwrap().clone();
         Former {
             own,
+            listener: address,
             peers,
             binding,
             readiness: Arc::default(),
@@ -182,9 +189,16 @@ async fn every_initial_node_knows_the_first_level_without_hearing_from_its_peers
         former.stop.cancel();
     }
     for former in &formers {
-        while former.peers.common_level().is_ok() {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        let has_lost_peers = async || {
+            anyhow::ensure!(
+                former.peers.common_level().is_err(),
+                "they still count as reachable"
+            );
+            Ok(())
+        };
+        wait::until_async("the peers to be unreachable", LIMIT, has_lost_peers)
+            .await
+            .unwrap();
         assert_eq!(former.peers.first_level(), Some(quorate_cluster::level::HIGHEST));
     }
 }

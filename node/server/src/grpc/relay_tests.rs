@@ -1,4 +1,4 @@
-//! Connections through a third node (AVL-3).
+//! The link monitor, and connections through a third node (AVL-3).
 
 use std::path::Path;
 use std::sync::Arc;
@@ -9,6 +9,7 @@ use quorate_cluster::{LinkState, Purpose, hello, monitor_links};
 use quorate_proto::internal::TunnelFrame;
 use quorate_proto::internal::relay_client::RelayClient;
 use quorate_proto::{ErrorCode, code_of};
+use quorate_test_support::wait;
 use quorate_transport::MAX_TUNNELS;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::Sender;
@@ -16,10 +17,8 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
-use super::formation_tests::{Former, listeners};
+use super::formation_tests::{Former, LIMIT, listeners};
 use super::guard_tests::{CLUSTER, tls};
-
-const LIMIT: Duration = Duration::from_secs(60);
 
 /// Three nodes, of which the first reaches the second through a proxy. Aborting its task cuts that link.
 async fn cluster(dir: &Path, tls: impl Fn(u64) -> Arc<Tls>) -> (Vec<Former>, JoinHandle<()>) {
@@ -49,7 +48,7 @@ async fn cluster(dir: &Path, tls: impl Fn(u64) -> Arc<Tls>) -> (Vec<Former>, Joi
 async fn a_cut_link_gets_a_relay(dir: &Path, tls: impl Fn(u64) -> Arc<Tls>) {
     let (nodes, proxy) = cluster(dir, tls).await;
     let (one, three) = (&nodes[0].peers, &nodes[2].peers);
-    tokio::spawn(monitor_links(one.clone(), true));
+    tokio::spawn(monitor_links(one.clone(), nodes[0].listener, true));
     proxy.abort();
     assert!(proxy.await.is_err());
     let relayed = async {
@@ -83,6 +82,33 @@ async fn a_cut_link_gets_a_relay_and_its_ends_show_their_own_certificates() {
         authority.save_issued(&issued, &folder(node)).unwrap();
     }
     a_cut_link_gets_a_relay(tmp.path(), |node| tls(&folder(node), node)).await;
+}
+
+#[tokio::test]
+async fn a_node_measures_its_cpu_delay_at_its_listener_and_not_at_the_address_for_peers() {
+    let tmp = tempfile::tempdir().unwrap();
+    let (mut listeners, nodes) = listeners(2).await;
+    // Nothing accepts connections at the address that node 1 has for itself.
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut behind_proxy = nodes.clone();
+    behind_proxy[0].grpc = silent.local_addr().unwrap().to_string();
+    let two = Former::start(&tmp.path().join("2"), 2, listeners.remove(1), &nodes);
+    let one = Former::start(&tmp.path().join("1"), 1, listeners.remove(0), &behind_proxy);
+    tokio::join!(one.form(), two.form());
+    tokio::spawn(monitor_links(one.peers.clone(), one.listener, true));
+    // A link with a single probe isn't settled.
+    hello(&one.peers, 2).await.unwrap();
+
+    let has_measured = async || {
+        let report = hello(&two.peers, 1).await?.connectivity.unwrap();
+        anyhow::ensure!(report.cpu_delay_us > Some(0), "it reports no delay");
+        Ok(())
+    };
+    wait::until_async("node 1 to probe itself", LIMIT, has_measured)
+        .await
+        .unwrap();
+    one.stop.cancel();
+    two.stop.cancel();
 }
 
 /// Opens a tunnel from `node` through node 3. It lasts as long as the sender.

@@ -136,7 +136,8 @@ fn start_tasks(
     tasks.essential("local setup", local_setup::follow_setup(config.clone(), peers()));
     let renewing = renewal::renew_certificate(tls.clone(), peers(), metrics.clone());
     tasks.essential("certificate renewal", renewing);
-    tasks.essential("link monitor", cluster::monitor_links(peers(), config.peer_relay));
+    let monitoring = cluster::monitor_links(peers(), config.grpc_listen, config.peer_relay);
+    tasks.essential("link monitor", monitoring);
     tasks.essential("locator", cells.peer_discovery().run());
     if !config.join.0.is_empty() {
         let dialer = match tls.cluster() {
