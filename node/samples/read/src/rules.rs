@@ -118,8 +118,10 @@ fn evaluate(
 ) -> Result<Result<Value, ApiError>, ApiError> {
     let is_late = || Instant::now() >= source.session.deadline;
     let abort = || abort().or_else(|| is_late().then_some(Abort::Timeout));
-    let evaluated = eval_instant(&rule.query.expr, source, rule.time_ms, &limits.options(1, &abort));
-    match evaluated.map_err(eval_error) {
+    let options = limits.options(1, &abort);
+    let evaluated = source
+        .or_at_others(|| eval_instant(&rule.query.expr, source, rule.time_ms, &options).map_err(eval_error));
+    match evaluated {
         Ok(evaluated) => Ok(Ok(evaluated.value)),
         Err(error) if error.code == ErrorCode::Canceled => Err(error),
         // A retry would hold up the other rules of its group for as long as the store is away.

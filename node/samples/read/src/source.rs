@@ -63,9 +63,30 @@ impl ClusterSource {
         shards
     }
 
+    /// Runs `read`. If it fails because this node can't read the archive, it runs again on the replicas of other nodes. The
+    /// error is this node's in any case.
+    pub(super) fn or_at_others<T>(
+        &self,
+        mut read: impl FnMut() -> Result<T, ApiError>,
+    ) -> Result<T, ApiError> {
+        match read() {
+            Err(error) if self.reader.turns_to_others(&self.session, &error) => read().map_err(|_| error),
+            read => read,
+        }
+    }
+
     /// The series that a selector finds, shard by shard.
     pub(super) fn select_by_shard(
         &self,
+        request: &SelectRequest<'_>,
+    ) -> impl Iterator<Item = Result<Vec<Box<dyn SeriesCursor>>, ApiError>> {
+        self.select_in(self.shards_of(request.matchers), request)
+    }
+
+    /// The same in these shards.
+    pub(super) fn select_in(
+        &self,
+        shards: Vec<u32>,
         request: &SelectRequest<'_>,
     ) -> impl Iterator<Item = Result<Vec<Box<dyn SeriesCursor>>, ApiError>> {
         let read = move |shard| {
@@ -80,7 +101,6 @@ impl ClusterSource {
             };
             self.reader.read(&self.session, query)
         };
-        let shards = self.shards_of(request.matchers);
         read_shards(
             (&self.runtime, self.threads),
             (self.reader.memory(), &self.session),

@@ -310,12 +310,8 @@ impl Queries {
             };
             let prepared = arrived.elapsed().saturating_sub(queued);
             let started = Instant::now();
-            let evaluated = match evaluate(&query, &source, &options).map_err(eval_error) {
-                Err(error) if source.reader.turns_to_others(&source.session, &error) => {
-                    evaluate(&query, &source, &options).map_err(|_| error)?
-                }
-                evaluated => evaluated?,
-            };
+            let evaluated =
+                source.or_at_others(|| evaluate(&query, &source, &options).map_err(eval_error))?;
             source
                 .memory
                 .keep_for_response(evaluated.value.memory_bytes() as u64);

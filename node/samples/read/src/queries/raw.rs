@@ -1,6 +1,6 @@
 //! Samples as they are stored, for remote read, federation and gRPC: as one response, or as a stream of parts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -11,7 +11,7 @@ use quorate_api::{
 };
 use quorate_proto::ErrorCode;
 use quorate_query::SourceError;
-use quorate_query::source::{SampleColumns, SelectHints, SelectRequest, cursors_bytes};
+use quorate_query::source::{SampleColumns, SelectHints, SelectRequest, SeriesCursor, cursors_bytes};
 use quorate_query::value::{Abort, EvalError};
 use quorate_runtime::{Clock as _, SystemClock};
 use quorate_series::{Labels, Matcher};
@@ -165,24 +165,54 @@ fn each_series(
             matchers,
             hints: SelectHints::default(),
         };
-        for cursors in source.select_by_shard(&request) {
-            let cursors = cursors?;
-            source.memory.grow_to(cursors_bytes(&cursors) as u64)?;
-            for mut cursor in cursors {
-                if let Some(abort) = abort() {
-                    return Err(aborted(abort, "reading samples"));
+        let shards = source.shards_of(matchers);
+        for (shard, cursors) in shards.iter().zip(source.select_in(shards.clone(), &request)) {
+            let mut first = Some(cursors?);
+            // The series of this shard that are still to be read, after a failure.
+            let mut left = BTreeSet::new();
+            source.or_at_others(|| {
+                let cursors = match first.take() {
+                    Some(cursors) => cursors,
+                    None => select_again(source, *shard, &request, &left)?,
+                };
+                source.memory.grow_to(cursors_bytes(&cursors) as u64)?;
+                let mut cursors = cursors.into_iter();
+                while let Some(mut cursor) = cursors.next() {
+                    if let Some(abort) = abort() {
+                        return Err(aborted(abort, "reading samples"));
+                    }
+                    let labels = cursor.labels().clone();
+                    if params.matchers[..at].iter().any(|set| selects(set, &labels)) {
+                        continue;
+                    }
+                    let mut samples = SampleColumns::new();
+                    if let Err(error) = cursor.samples(&mut samples) {
+                        left.insert(labels);
+                        left.extend(cursors.map(|cursor| cursor.labels().clone()));
+                        return Err(source_error(error));
+                    }
+                    take(RawSeries { labels, samples })?;
                 }
-                let labels = cursor.labels().clone();
-                if params.matchers[..at].iter().any(|set| selects(set, &labels)) {
-                    continue;
-                }
-                let mut samples = SampleColumns::new();
-                cursor.samples(&mut samples).map_err(source_error)?;
-                take(RawSeries { labels, samples })?;
-            }
+                Ok(())
+            })?;
         }
     }
     Ok(())
+}
+
+/// The `wanted` ones among the series that `request` selects in a shard.
+fn select_again(
+    source: &ClusterSource,
+    shard: u32,
+    request: &SelectRequest<'_>,
+    wanted: &BTreeSet<Labels>,
+) -> Result<Vec<Box<dyn SeriesCursor>>, ApiError> {
+    let mut cursors = Vec::new();
+    for found in source.select_in(vec![shard], request) {
+        cursors.extend(found?);
+    }
+    cursors.retain(|cursor| wanted.contains(cursor.labels()));
+    Ok(cursors)
 }
 
 fn selects(matchers: &[Matcher], labels: &Labels) -> bool {
