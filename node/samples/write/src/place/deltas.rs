@@ -108,6 +108,10 @@ mod tests {
     fn counts(tag: &str, points: &str) -> Batch {
         let body =
             format!(r#"{{"series":[{{"metric":"a","type":"count","points":[{points}],"tags":["{tag}"]}}]}}"#);
+        decoded(&body)
+    }
+
+    fn decoded(body: &str) -> Batch {
         let context = Context {
             now_ms: 0,
             limits: &DecodeLimits::DEFAULT,
@@ -128,6 +132,23 @@ mod tests {
             placed.parts.into_iter().next().unwrap().builder.finish()
         };
         assert_eq!(part("[3,4],[1,2],[2,3]"), part("[1,2],[2,3],[3,4]"));
+    }
+
+    #[test]
+    fn the_deltas_of_a_backfill_get_a_part_of_their_own() {
+        let body = r#"{"series":[{"metric":"a","type":"count","points":[[1,2]]},
+                                 {"metric":"a","type":"gauge","points":[[1,2]]}]}"#;
+        let mut batch = decoded(body);
+        let bench = Bench::new();
+        let placer = bench.placer("t");
+        let parts = |batch: &Batch| {
+            let placed = placer.place(batch).parts;
+            Vec::from_iter(placed.iter().map(|part| (part.shard, part.series.len())))
+        };
+        let shard = parts(&batch)[0].0;
+        assert_eq!(parts(&batch), [(shard, 3)]);
+        batch.set_backfill(true);
+        assert_eq!(parts(&batch), [(shard, 1), (shard, 2)]);
     }
 
     #[test]

@@ -122,6 +122,8 @@ impl Placer<'_> {
     pub fn place(&self, batch: &Batch) -> PlacedRequest {
         let mut request = PlacedRequest::default();
         let mut parts = PartSplitter::new(self.tenant, self.ring.epoch(), false);
+        // A shard refuses archived days to a part with deltas, so those of a backfill get parts of their own.
+        let mut delta_parts = PartSplitter::new(self.tenant, self.ring.epoch(), false);
         let mut cached = self.cache.look_up();
         let salt = self.salt();
         let mut canonical = Vec::new();
@@ -165,7 +167,12 @@ impl Placer<'_> {
                 if samples + exemplars == 0 {
                     continue;
                 }
-                match self.add(&source, known, &mut cached, &mut canonical, &mut parts) {
+                let parts = if source.is_delta && batch.is_backfill() {
+                    &mut delta_parts
+                } else {
+                    &mut parts
+                };
+                match self.add(&source, known, &mut cached, &mut canonical, parts) {
                     Ok(()) => request.exemplars += exemplars,
                     Err(BadLabels(reason, detail)) => {
                         request.invalid.exemplars += exemplars;
@@ -180,6 +187,7 @@ impl Placer<'_> {
         self.cache.insert(learnt);
         self.place_metadata(batch, salt, &mut request, &mut parts);
         request.parts = parts.all;
+        request.parts.append(&mut delta_parts.all);
         request
             .parts
             .iter_mut()
