@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use quorate_archive::{ArchiveError, Digest, ItemRef};
-use quorate_attribute::{Text, Window};
+use quorate_attribute::Text;
 use quorate_series::varint::put_u64;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -16,6 +16,7 @@ use crate::block::{Block, Holding, Interval, NO_GAP, Summary};
 use crate::compaction::joinable;
 use crate::error::{Result, StoreError};
 use crate::extent::Services;
+use crate::gap::Times;
 use crate::index::lookup_of;
 use crate::keys::Lookup;
 use crate::manifest::{Listed, Manifest};
@@ -30,8 +31,6 @@ use crate::text;
 const JOINED_PER_MIN_BYTE: u64 = 8;
 /// An item keeps this many intervals in memory, so retention is exact to an hour in a block of a day.
 const MAX_INTERVALS: i128 = 24;
-/// A record that starts this long after the last arrival of its block comes from a clock that is ahead.
-const AHEAD_MS: i64 = 60 * 60 * 1_000;
 /// One draft looks for deleted records in at most this many items, with about this many bytes.
 const MAX_CHECKED: (usize, u64) = (64, 1 << 30);
 /// An item is downloaded in steps of this size.
@@ -295,10 +294,7 @@ impl Drafter<'_> {
 
     /// What stays in memory of the scanner's only block.
     fn outline(&self, scanner: &Scanner, block: &Block) -> Result<Summary> {
-        let last_ms = block.extent.arrival_ms.max.saturating_add(AHEAD_MS);
-        let ahead_ns = u64::try_from(last_ms).unwrap_or(0).saturating_mul(1_000_000);
-        // For each tenant, the first time after its usual records, and the last one before those from ahead.
-        let mut gaps: BTreeMap<Text, (u128, u64)> = BTreeMap::new();
+        let mut times: BTreeMap<Text, Times> = BTreeMap::new();
         let mut longest_id = 0;
         let add = |source: Source| {
             StoreError::unless(self.stop)?;
@@ -306,22 +302,17 @@ impl Drafter<'_> {
             if table.signal.has_text {
                 longest_id = longest_id.max(text::longest_id(table.texts()?));
             }
-            let (first_ns, last_ns) = gaps.entry(source.tenant().clone()).or_insert((0, u64::MAX));
+            let times = times.entry(source.tenant().clone());
+            let times = times.or_insert_with(|| Times::new(block.extent.arrival_ms.max));
             for (start_ns, duration_ns) in table.starts()?.iter().zip(table.durations()?) {
-                if *start_ns > ahead_ns {
-                    *last_ns = (*last_ns).min(start_ns - 1);
-                } else {
-                    *first_ns = (*first_ns).max(u128::from(*start_ns) + u128::from(*duration_ns) + 1);
-                }
+                times.add(*start_ns, *duration_ns);
             }
             Ok(())
         };
         scanner.each_source(|_| true, add)?;
         let tenants = block.summary.tenants.iter().map(|(tenant, holding)| {
-            let gap = gaps.get(tenant).and_then(|&(first_ns, end_ns)| {
-                let start_ns = u64::try_from(first_ns).ok()?;
-                Some(Window { start_ns, end_ns })
-            });
+            let now_ms = self.manifest.progress.now_ms;
+            let gap = times.get(tenant).map(|times| times.best_gap(now_ms));
             let holding = Holding {
                 services: Services(None),
                 gap: gap.unwrap_or(NO_GAP),
@@ -399,6 +390,7 @@ fn few_intervals(block: &Block) -> Vec<Interval> {
         let last_index = interval.last_index.min(block.extent.index.max);
         let mut next = Interval {
             last_index,
+            last_ms: interval.last_ms.min(times.max),
             ..*interval
         };
         let joined = few.pop_if(|(last, _)| *last >= step);

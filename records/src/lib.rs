@@ -29,6 +29,7 @@ pub mod field;
 mod files;
 mod fingerprints;
 mod flush;
+mod gap;
 mod head;
 mod index;
 mod install;

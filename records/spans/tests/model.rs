@@ -577,6 +577,12 @@ fn run(seed: u64, has_archive: bool) {
     }
 }
 
+/// With this seed, the last spans of an archived block are erased, and have arrived hours after the others.
+#[test]
+fn erased_spans_do_not_delay_the_expiry_of_their_archived_block() {
+    run(14_420_265_036_129_870_784, true);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 16, max_shrink_iters: 0, ..ProptestConfig::default() })]
 
