@@ -563,6 +563,9 @@ store:
   # A directory that all nodes share, or a bucket: `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or
   # `azure://CONTAINER/PREFIX`. It must exist. If empty, the cluster makes no backups on its own.
   url: ""
+  # A store from which archived data is read, and to which nothing is written. It is for a node without
+  # `url`, such as one that reads a copy of a data directory.
+  read_only_url: ""
   # A file with the key that encrypts the backups: a line of at least 32 random characters, as
   # `openssl rand -base64 32` prints it. Without this key, no backup can be restored. To change the
   # key, put the new one in a line above it.

@@ -68,6 +68,8 @@ enum ClusterCommand {
     /// Each such group goes on from its newest surviving replica, or else from the newest backup. Acknowledged writes may
     /// be missing afterwards, so the command first shows which, and asks. It calls every survivor at the address that the
     /// cluster has for it, and each restarts. If it is interrupted, run it again.
+    ///
+    /// If the survivors have a store.url, their next backup takes that store over from the lost nodes.
     Recover(RecoverArgs),
     /// Transfer a shard's leadership to another node.
     TransferLeader {

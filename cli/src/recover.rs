@@ -94,7 +94,7 @@ pub(crate) async fn run(args: RecoverArgs) -> anyhow::Result<()> {
         return print::line("This was a dry run, so nothing was changed.");
     }
     if !args.yes && !plan.has_begun {
-        confirm()?;
+        prompt::confirm_change("Recover? It can't be undone.")?;
     }
     for node in &plan.nodes {
         let failed = || format!("node {node} has not taken the plan; run the same command again");
@@ -161,18 +161,6 @@ fn lack(group: &RecoveredGroup) -> String {
         (None, Some(_)) => "the changes that this node had not received".into(),
         (None, None) => "ALL ITS DATA: no replica has survived, and no backup is used".into(),
     }
-}
-
-fn confirm() -> anyhow::Result<()> {
-    ensure!(
-        prompt::can_ask(),
-        "nothing was changed; to go on without being asked, add --yes"
-    );
-    ensure!(
-        prompt::agrees("Recover? It can't be undone.")?,
-        "nothing was changed"
-    );
-    Ok(())
 }
 
 async fn await_leaders(client: &Client, lost: &[u64]) -> anyhow::Result<()> {

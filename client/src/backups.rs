@@ -26,6 +26,24 @@ impl Client {
         .await
     }
 
+    /// Makes the cluster the owner of a store, which is `store.url` if `store` is empty. The former owner can't write to it
+    /// any more.
+    pub async fn take_over_store(&self, store: &str) -> Result<(), ClientError> {
+        let send = async |at: Attempt, request| at.backups().take_over_store(request).await;
+        let request = v1::TakeOverStoreRequest {
+            store: store.to_owned(),
+        };
+        self.unary(AttemptLimit::WholeCall, request, send).await.map(drop)
+    }
+
+    /// Asks for a backup to `store.url`, although that lacks the cluster's backups or archived data. An empty place becomes a
+    /// new store. `request` is a random number, by which [`backup_status`](Self::backup_status) shows the outcome.
+    pub async fn accept_store(&self, request: u64) -> Result<(), ClientError> {
+        let send = async |at: Attempt, request| at.backups().accept_store(request).await;
+        let request = v1::AcceptStoreRequest { request };
+        self.unary(AttemptLimit::WholeCall, request, send).await.map(drop)
+    }
+
     /// Confirms that backups have stopped on purpose. Returns whether their end was being reported.
     pub async fn disable_backups(&self) -> Result<bool, ClientError> {
         let send = async |at: Attempt, request| at.backups().disable_backups(request).await;

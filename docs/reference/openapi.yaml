@@ -25963,7 +25963,9 @@ components:
           description: What messages call the item, such as `2026-03-01 of shard 3`.
           type: string
         problem:
-          description: What is wrong with which object.
+          description: >-
+            What is wrong with which object, and which backup still has the data, if one
+            does.
           type: string
       required:
       - group

@@ -106,10 +106,16 @@ impl Store {
 
     /// Gives the key file the keys with these numbers, the current one first.
     pub fn set_keys(&self, keys: &[u32]) -> Result<()> {
+        self.write_keys("key", keys).map(drop)
+    }
+
+    /// The same for a key file with this name. Returns its path.
+    pub fn write_keys(&self, name: &str, keys: &[u32]) -> Result<String> {
         let line = |key: &u32| format!("only for tests: 0123456789abcdefghij-{key}\n");
         std::fs::write(self.path("draft"), String::from_iter(keys.iter().map(line)))?;
         // No node may read half a file.
-        Ok(std::fs::rename(self.path("draft"), self.path("key"))?)
+        std::fs::rename(self.path("draft"), self.path(name))?;
+        Ok(self.path(name).display().to_string())
     }
 
     /// The configuration with which a node or a command uses the store at `url`. That is in the bucket, or a directory.

@@ -11,6 +11,9 @@ const UNUSED: &str = "This cluster has no archive: all data stays on the nodes' 
                       To move older data to the store of backups, set local_retention, span_local_retention or\n\
                       line_local_retention with `quorate cluster limits set`.";
 
+const FALLBACKS: &str =
+    "A backup that is named here is held. The manual says under \"If archived data is lost\" how to write its data back.";
+
 /// The whole status.
 pub(super) fn status(status: &ArchiveStatus) -> String {
     if !status.is_used {
@@ -58,6 +61,7 @@ pub(super) fn lost(status: &ArchiveStatus) -> String {
     }));
     let more = status.lost_items.saturating_sub(status.lost.len() as u64);
     lines.extend((more > 0).then(|| format!("  and {more} more")));
+    lines.push(FALLBACKS.to_owned());
     lines.join("\n")
 }
 

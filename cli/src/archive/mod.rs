@@ -2,7 +2,7 @@
 
 mod describe;
 
-use anyhow::ensure;
+use anyhow::{bail, ensure};
 use clap::Subcommand;
 use quorate_client::{ArchiveStatus, BackupStatus, Client};
 use serde_json::json;
@@ -15,7 +15,7 @@ use crate::prompt;
 #[derive(Debug, Subcommand)]
 pub enum ArchiveCommand {
     /// Show the local and archived bytes of each signal, and what the nodes read from the store. Fails if archived data is
-    /// lost, if archiving is behind, or if a group doesn't respond.
+    /// lost, if backups fail or have stopped, if they can't move data that is due, or if a group doesn't respond.
     Status {
         /// Print JSON.
         #[arg(long)]
@@ -56,17 +56,39 @@ async fn status(client: &Client, json: bool) -> anyhow::Result<()> {
     } else {
         print::line(describe::status(&status))?;
     }
+    if !status.is_used {
+        return Ok(());
+    }
+    check(&status, &client.backup_status(0).await?)
+}
+
+/// Fails if somebody has to act. Data that only waits for the next backup, as after a shorter local retention, needs nobody.
+fn check(status: &ArchiveStatus, backups: &BackupStatus) -> anyhow::Result<()> {
     ensure!(status.lost_items == 0, "archived data is lost");
+    if let Some(failed) = &backups.failed {
+        bail!("the last backup has failed: {}", failed.error);
+    }
+    ensure!(
+        backups.stopped.is_empty(),
+        "backups have stopped: {}",
+        backups.stopped
+    );
+    let warning = backups.newest.iter().flat_map(|newest| &newest.warnings).next();
     for signal in &status.signals {
         let name = &signal.signal;
         ensure!(
-            !signal.is_behind,
-            "the archiving of {name} is behind. After an import or a shorter local retention, that lasts until backups \
-             have moved the old data; otherwise `quorate backup status` says why"
-        );
-        ensure!(
             signal.missing_groups.is_empty(),
             "the figures of {name} are incomplete"
+        );
+        if !signal.is_behind {
+            continue;
+        }
+        if let Some(warning) = warning {
+            bail!("the archiving of {name} is behind, and the last backup has warned: {warning}");
+        }
+        ensure!(
+            status.interval_ms > 0,
+            "the archiving of {name} is behind, and no backup is scheduled; set backup.interval on all nodes"
         );
     }
     Ok(())
@@ -122,5 +144,36 @@ pub(crate) async fn note_deletion(client: &Client) {
         Err(error) => print::warnings(&[format!(
             "can't ask whether the archive still holds the data: {error}"
         )]),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_client::ArchivedSignal;
+
+    use super::*;
+
+    #[test]
+    fn the_status_fails_if_backups_do_and_not_while_data_waits_for_one() {
+        let status = ArchiveStatus {
+            interval_ms: 3_600_000,
+            signals: vec![ArchivedSignal {
+                is_behind: true,
+                ..ArchivedSignal::default()
+            }],
+            ..ArchiveStatus::default()
+        };
+        let mut backups = BackupStatus::default();
+        check(&status, &backups).unwrap();
+
+        backups.newest.get_or_insert_default().warnings = vec!["node 2 doesn't respond".into()];
+        let error = check(&status, &backups).unwrap_err().to_string();
+        assert!(error.ends_with("node 2 doesn't respond"), "{error}");
+
+        backups.failed.get_or_insert_default().error = "no key opens it".into();
+        let error = check(&ArchiveStatus::default(), &backups)
+            .unwrap_err()
+            .to_string();
+        assert!(error.ends_with("no key opens it"), "{error}");
     }
 }

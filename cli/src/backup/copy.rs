@@ -4,11 +4,12 @@ use std::path::PathBuf;
 
 use anyhow::bail;
 use clap::Args;
-use quorate_backup_store::{Choice, Copied, Inventory, Recheck};
+use quorate_backup_store::{BackupId, Choice, Copied, CopyProgress, Followed, Problem, Recheck};
 use quorate_config::StoreConfig;
 use quorate_terminal::progress::Progress;
 
 use super::store::{StoreArgs, chosen, local_url, parse_choice};
+use super::verify::print_problems;
 use crate::membership::show_bytes;
 use crate::print::{self, counted};
 
@@ -34,6 +35,10 @@ pub struct CopyArgs {
     /// Also read the objects that the target has, and send damaged ones again.
     #[arg(long)]
     repair: bool,
+    /// Afterwards, delete the backups and objects in the target that the source no longer has, so that deleted and expired
+    /// data leaves the copy too. Backups that are held in the target stay. Nothing is deleted if the source is damaged.
+    #[arg(long, conflicts_with = "at")]
+    delete: bool,
     #[command(flatten)]
     store: StoreArgs,
 }
@@ -56,41 +61,90 @@ pub(super) async fn run(args: CopyArgs) -> anyhow::Result<()> {
         encrypt: source.key_file.is_some(),
         ..source
     };
-    let mut backups = chosen(&store, args.at).await?;
-    let Inventory {
-        mut objects,
-        problems,
-        ..
-    } = store.inventory(&backups).await?;
-    let is_damaged = |backup: &mut _| problems.iter().any(|problem| problem.backups.contains(backup));
-    let damaged = backups.extract_if(.., is_damaged).count() as u64;
-    objects.retain(|_, needed_by| backups.iter().any(|backup| needed_by.contains(backup)));
-    let (mut progress, objects) = (Progress::default(), objects.into_keys().collect());
-    let show = |now: Copied| {
+    let backups = chosen(&store, args.at).await?;
+    let mut inventory = store.inventory(&backups).await?;
+    let mut copy = store.open_copy(&target, &url).await?;
+    if args.delete {
+        store.check_follower(&copy).await?;
+    }
+    let mut progress = Progress::default();
+    let show = |now: CopyProgress| {
         let share = now.copied_bytes as f64 / now.missing_bytes as f64;
         progress.show_text(Some(share), &format!("{} copied", show_bytes(now.copied_bytes)));
     };
     let recheck = if args.repair { Recheck::ALL } else { Recheck::NONE };
-    let copied = store
-        .copy_to((&target, &url), (&backups, objects), recheck, show)
-        .await;
+    let objects = inventory.objects.keys().copied().collect();
+    let copied = store.copy_to(&mut copy, (&backups, objects), recheck, show).await;
     progress.end();
-    let (sent, backups) = (
-        show_bytes(copied?.copied_bytes),
-        counted(backups.len() as u64, "backup"),
-    );
-    print::line(format_args!("Copied {backups} to {url}, which lacked {sent}."))?;
-    match problems.iter().min_by_key(|problem| problem.backups.is_empty()) {
-        None => Ok(()),
-        Some(problem) if damaged == 0 => bail!(
-            "the source has lost archived data, because {}. The copy has it only if an earlier run has sent it; \
-             run `quorate backup verify` on each of them to see what they lack",
-            problem.what
-        ),
-        Some(problem) => bail!(
-            "left out {}, because {}; `quorate backup verify` lists all damage",
-            counted(damaged, "backup"),
-            problem.what
-        ),
+    let copied = copied?;
+    print::line(format_args!(
+        "Copied {} to {url}, which lacked {}.",
+        counted(copied.backups.len() as u64, "backup"),
+        show_bytes(copied.bytes)
+    ))?;
+    if copy.has_another_key() {
+        print::warnings(&[format!(
+            "{url} keeps a key that isn't the first one of the key file, because only the cluster that owns a store changes \
+             its key. To change it, run `quorate backup create --to {url}` in that cluster"
+        )]);
     }
+    for (object, error) in &copied.unreadable {
+        let problem = inventory.problem(object, &inventory.objects[object], error);
+        inventory.problems.push(problem);
+    }
+    report_damage(&inventory.problems, &backups, &copied, args.delete)?;
+    if args.delete {
+        report_deletions(&store.pass_deletions_on(&copy).await?, copy.url())?;
+    }
+    Ok(())
+}
+
+/// Names all that the source couldn't give, and fails if there is any.
+fn report_damage(
+    problems: &[Problem],
+    chosen: &[BackupId],
+    copied: &Copied,
+    was_to_delete: bool,
+) -> anyhow::Result<()> {
+    let left_out = chosen.len() - copied.backups.len();
+    if problems.is_empty() && left_out == 0 {
+        return Ok(());
+    }
+    print_problems(problems)?;
+    let mut what = match left_out {
+        0 => format!(
+            "{} of the source can't be read",
+            counted(problems.len() as u64, "object")
+        ),
+        _ => format!(
+            "left out {} without a readable manifest",
+            counted(left_out as u64, "backup")
+        ),
+    };
+    what.push_str(". All else was copied");
+    if was_to_delete {
+        what.push_str(
+            ", and nothing is deleted until the source's damaged backups are repaired, thinned or deleted",
+        );
+    }
+    bail!(
+        "{what}. The copy may have these objects from an earlier run; `quorate backup verify` on it shows what it lacks"
+    )
+}
+
+fn report_deletions(followed: &Followed, url: &str) -> anyhow::Result<()> {
+    print::line(format_args!(
+        "Deleted {} and {} ({}) there, which the source no longer has.",
+        counted(followed.deleted.len() as u64, "backup"),
+        counted(followed.collected.objects, "object"),
+        show_bytes(followed.collected.bytes)
+    ))?;
+    let held = followed.held.iter().map(|backup| {
+        format!("backup {backup} stays with its data, because it is held there; to let it go, run `quorate backup release {backup} {url}`")
+    });
+    let immutable = followed.immutable.iter().map(|backup| {
+        format!("backup {backup} stays with its data until the bucket allows a later run to delete it")
+    });
+    print::warnings(&Vec::from_iter(held.chain(immutable)));
+    Ok(())
 }

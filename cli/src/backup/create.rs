@@ -26,8 +26,7 @@ pub struct CreateArgs {
     /// credentials for it, and never remove backups from it.
     #[arg(long, value_name = "STORE")]
     to: Option<String>,
-    /// Write to the store even if it belongs to another cluster, or has lost this one's backups. The other cluster can't
-    /// write to it any more, and its last backup is held until `quorate backup release BACKUP`.
+    /// Do what both `quorate backup take-over` and `quorate backup accept-store` do, without asking.
     #[arg(long)]
     take_over: bool,
     /// Read all objects that the backup reuses, and upload damaged ones again.
@@ -38,21 +37,39 @@ pub struct CreateArgs {
 }
 
 pub(super) async fn run(args: CreateArgs) -> anyhow::Result<()> {
-    ensure!(
-        args.to.as_deref() != Some(""),
-        "--to is empty; name a store, or leave the flag out"
-    );
-    let client = args.nodes.client().await?;
     let request = StartBackupRequest {
-        request: rand::random_range(1..=u64::MAX),
-        store: args.to.unwrap_or_default(),
+        request: request_number(),
+        store: other_store(args.to)?,
         take_over: args.take_over,
         repair: args.repair,
     };
+    back_up(&args.nodes.client().await?, request).await
+}
+
+/// The value of `--to` as requests have it, in which an empty one stands for `store.url`.
+pub(super) fn other_store(to: Option<String>) -> anyhow::Result<String> {
+    ensure!(
+        to.as_deref() != Some(""),
+        "--to is empty; name a store, or leave the flag out"
+    );
+    Ok(to.unwrap_or_default())
+}
+
+pub(super) fn request_number() -> u64 {
+    rand::random_range(1..=u64::MAX)
+}
+
+/// Sends a request, and waits for its backup.
+pub(super) async fn back_up(client: &Client, request: StartBackupRequest) -> anyhow::Result<()> {
     let started = client.start_backup(&request).await;
     started.map_err(|error| needs_newer_node(error, "make backups"))?;
+    report(client, request.request, request.store.is_empty()).await
+}
+
+/// Waits for the backup of a request, and prints its outcome.
+pub(super) async fn report(client: &Client, request: u64, is_own_store: bool) -> anyhow::Result<()> {
     let mut progress = Progress::default();
-    let outcome = follow(&client, request.request, &mut progress).await;
+    let outcome = follow(client, request, &mut progress).await;
     progress.end();
     let (outcome, held) =
         outcome.context("can't follow the backup; `quorate backup status` shows how it goes on")?;
@@ -64,7 +81,7 @@ pub(super) async fn run(args: CreateArgs) -> anyhow::Result<()> {
     print::warnings(&outcome.warnings);
     print::line(format_args!("Made backup {}", describe(&outcome)))?;
     // The list is that of the cluster's own store.
-    let mut held = held.iter().filter(|_| request.store.is_empty());
+    let mut held = held.iter().filter(|_| is_own_store);
     held.try_for_each(|backup| print::line(end_of_history(backup)))
 }
 
@@ -237,7 +254,7 @@ pub(crate) async fn resume(client: &Client) -> anyhow::Result<()> {
          Tokens, users, sessions and calendar links that were revoked after the backup are valid again; \
          `quorate access token list`, \
          `quorate access user list`, `quorate access session list` and the view On call show them.\n\
-         To go on with the store of the former cluster, run `quorate backup create --take-over`. That \
+         To go on with the store of the former cluster, run `quorate backup take-over`. That \
          cluster's last backup is then held until `quorate backup release BACKUP`.",
     )?;
     // The cluster is resumed, whether or not this can be asked.

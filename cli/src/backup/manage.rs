@@ -141,8 +141,13 @@ pub(super) async fn delete(args: DeleteArgs) -> anyhow::Result<()> {
         ))?;
     }
     if immutable.len() < backups.len() {
+        let space = if store.has_owner().await? {
+            "A cluster that has this store as its store.url frees the space within two days. Nothing else does."
+        } else {
+            "No cluster owns this store, so the data stays until a copy with --delete finds it gone from the source."
+        };
         print::line(format_args!(
-            "Deleted {}. The cluster that owns the store frees the space within two days.",
+            "Deleted {}. {space}",
             counted((backups.len() - immutable.len()) as u64, "backup")
         ))?;
     }

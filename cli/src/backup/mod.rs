@@ -1,10 +1,11 @@
-//! `quorate backup`. `create`, `status` and `disable` ask the cluster; the other commands open the store themselves.
+//! `quorate backup`. `create`, `status`, `disable`, `take-over` and `accept-store` ask the cluster; the other commands open the store themselves.
 
 mod copy;
 mod create;
 pub(crate) mod export;
 mod list;
 mod manage;
+mod ownership;
 mod preview;
 pub(crate) mod restore;
 pub(crate) mod store;
@@ -29,6 +30,14 @@ pub enum BackupCommand {
     /// A cluster that has made backups reports their end until you run this. First remove store.url on all nodes, or set
     /// backup.interval to 0. The store isn't touched. A cluster with archived data refuses this.
     Disable(NodesArgs),
+    /// Make this cluster the owner of another cluster's store, and make a backup there.
+    ///
+    /// The other cluster can't write to the store any more, so the command asks first.
+    TakeOver(ownership::TakeOverArgs),
+    /// Go on with a store.url that has lost this cluster's backups or archive, and make a backup there.
+    ///
+    /// An empty place becomes a new store. The command says how much archived data is at stake, and asks.
+    AcceptStore(ownership::AcceptArgs),
     /// List the backups in a store.
     List(list::ListArgs),
     /// Keep backups until they are released. This also brings back a backup that was thinned within the last day.
@@ -47,7 +56,8 @@ pub enum BackupCommand {
     Verify(verify::VerifyArgs),
     /// Copy backups to another store.
     ///
-    /// Only what the target lacks is sent, so an interrupted copy resumes. Nothing is ever deleted there.
+    /// Only what the target lacks is sent, so an interrupted copy resumes. If objects can't be read, all others are copied,
+    /// and the command names those and fails. Nothing is deleted in the target without --delete.
     Copy(copy::CopyArgs),
     /// Read series from a backup, into a file or back into a cluster.
     ///
@@ -81,6 +91,8 @@ pub(crate) async fn run(
         BackupCommand::Status(args) => create::status(&args.nodes.client().await?, args.json).await,
         BackupCommand::List(args) => list::run(args).await,
         BackupCommand::Disable(nodes) => create::disable(&nodes.client().await?).await,
+        BackupCommand::TakeOver(args) => ownership::take_over(args).await,
+        BackupCommand::AcceptStore(args) => ownership::accept(args).await,
         BackupCommand::Hold(args) => manage::hold(args).await,
         BackupCommand::Release(args) => manage::release(args).await,
         BackupCommand::Label(args) => manage::label(args).await,

@@ -73,7 +73,30 @@ pub(super) async fn run(args: VerifyArgs) -> anyhow::Result<()> {
         };
         return print::line(format_args!("Checked {all}. All {objects} ({size}) {finding}."));
     }
-    for problem in &problems {
+    print_problems(&problems)?;
+    let is_concerned = |backup: &BackupId| {
+        let mut problems = problems.iter();
+        problems.any(|problem| problem.backups.contains(backup) || problem.archived_in.contains(backup))
+    };
+    match backups.iter().rfind(|backup| !is_concerned(backup)) {
+        Some(newest) => print::line(format_args!("The newest backup without a problem is {newest}."))?,
+        None => print::line("None of the checked backups is whole.")?,
+    }
+    if problems.iter().any(|problem| !problem.archived_in.is_empty()) {
+        print::line(
+            "The nodes have no copy of archived data. Bring its objects back from a copy of the store.",
+        )?;
+    }
+    bail!(
+        "found {}; while the cluster runs, `quorate backup create --repair` makes a whole backup. To mend a \
+         copy, copy again with --repair",
+        counted(problems.len() as u64, "problem")
+    )
+}
+
+/// Prints the objects that can't be read, and what that means for each backup.
+pub(super) fn print_problems(problems: &[Problem]) -> anyhow::Result<()> {
+    for problem in problems {
         print::line(&problem.what)?;
     }
     let spoiled: BTreeSet<&BackupId> = problems.iter().flat_map(|problem| &problem.backups).collect();
@@ -86,23 +109,7 @@ pub(super) async fn run(args: VerifyArgs) -> anyhow::Result<()> {
             "Backup {backup} can be restored, but lacks archived data."
         ))?;
     }
-    match backups
-        .iter()
-        .rfind(|backup| !spoiled.contains(backup) && !lacking.contains(backup))
-    {
-        Some(newest) => print::line(format_args!("The newest backup without a problem is {newest}."))?,
-        None => print::line("None of the checked backups is whole.")?,
-    }
-    if !lacking.is_empty() {
-        print::line(
-            "The nodes have no copy of archived data. Bring its objects back from a copy of the store.",
-        )?;
-    }
-    bail!(
-        "found {}; while the cluster runs, `quorate backup create --repair` makes a whole backup. To mend a \
-         copy, copy again with --repair",
-        counted(problems.len() as u64, "problem")
-    )
+    Ok(())
 }
 
 async fn read_all(
@@ -147,7 +154,7 @@ async fn read_all(
         (reads.buffered(CONCURRENT_READS), Instant::now(), Vec::new());
     while let Some((object, needing, read)) = reads.next().await {
         match read {
-            Err(error) if error.is_damage() => {
+            Err(error) if error.is_unreadable() => {
                 state.damaged.insert(*object);
                 problems.push(inventory.problem(object, needing, &error));
             }

@@ -20,6 +20,16 @@ pub fn agrees(question: impl Display) -> anyhow::Result<bool> {
     Ok(matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes"))
 }
 
+/// Fails unless the user answers `question` with yes.
+pub fn confirm_change(question: &str) -> anyhow::Result<()> {
+    ensure!(
+        can_ask(),
+        "nothing was changed; to go on without being asked, add --yes"
+    );
+    ensure!(agrees(question)?, "nothing was changed");
+    Ok(())
+}
+
 /// Fails unless the user agrees to delete `what`.
 pub fn confirm_deletion(what: &str) -> anyhow::Result<()> {
     ensure!(can_ask(), "nothing was deleted; to delete {what}, add --yes");

@@ -50,6 +50,10 @@ pub const OPERATED: &[Operated] = &[
         "archive-backup-deleted",
         &["locked_out"],
     ),
+    // A cluster wraps the headers of a store with its key before it has claimed that store.
+    ("key_changed_before_claim", "archive-neighbours", &["locked_out"]),
+    // A cluster that was recovered without a store gets that of the original.
+    ("old_directory_inherits_store", "archive-neighbours", &["taken"]),
     // A full node gives no entry a time, so it proposes no deletion.
     ("full_disk_refuses_stamps", "disks-3-lines", &["remedy_refused"]),
     // A full node stores nothing, even if its group has no majority without it.

@@ -376,6 +376,31 @@ pub const TESTED: &[Tested] = &[
         "an_immutable_store_works_and_is_cleaned_up_when_it_allows_that",
     ),
     (
+        "document_decides_archive",
+        "node/tests/backup/archive_rules.rs",
+        "a_survivor_that_missed_the_start_of_archiving_keeps_the_archive",
+    ),
+    (
+        "listed_before_all_have_read",
+        "node/tests/backup/archive_rules.rs",
+        "nothing_is_archived_until_every_replica_has_read_it",
+    ),
+    (
+        "key_changed_for_some_nodes",
+        "node/features/backup/store/src/tests/encryption.rs",
+        "opening_changes_no_key_and_a_partial_change_locks_nobody_out",
+    ),
+    (
+        "damage_ends_copy",
+        "node/features/backup/store/src/tests/copy.rs",
+        "a_copy_takes_all_but_the_object_that_is_damaged",
+    ),
+    (
+        "fallback_not_held",
+        "node/tests/backup/archive_rules.rs",
+        "a_lost_day_is_written_back_from_the_backup_that_is_named_and_held",
+    ),
+    (
         "google_credential_type_ignored",
         "node/features/backup/store/src/bucket.rs",
         "a_google_credentials_file_is_used_or_refused_by_its_type",

@@ -37,6 +37,8 @@ pub enum Script {
     ManifestRefused,
     /// An older backup is restored and then deleted, and the restored cluster's backups fail for days.
     RestoredBackupDeleted,
+    /// A rehearsal and a copy of a data directory use the store too, and the nodes differ in their keys and stores.
+    Neighbours,
 }
 
 /// Which images are restored, and how.
@@ -145,6 +147,7 @@ impl Scenario {
                 Script::Random,
                 Script::ManifestRefused,
                 Script::RestoredBackupDeleted,
+                Script::Neighbours,
             ]
             .map(Scenario::Archive)
             .to_vec(),
@@ -226,6 +229,7 @@ impl fmt::Display for Scenario {
                 Script::Random => "archive-steps",
                 Script::ManifestRefused => "archive-manifest-refused",
                 Script::RestoredBackupDeleted => "archive-backup-deleted",
+                Script::Neighbours => "archive-neighbours",
             }),
         }
     }

@@ -4,7 +4,7 @@
 //!
 //! 1. The leader commits the [opening entry](Archivable::opening_entry).
 //! 2. One replica is flushed and [prepares](Archivable::prepare) items, which are uploaded and read back.
-//! 3. The other replicas [digest](Archivable::digest) their own copies of that data. An item that differs is left out.
+//! 3. The other replicas read the items too, and [digest](Archivable::digest) their own copies of that data. An item that differs is left out.
 //! 4. The backup's manifest names the items.
 //! 5. The leader commits the [entry that lists them](Archivable::listing_entry). Every replica then drops its copy.
 //!

@@ -383,13 +383,8 @@ pub fn read_error(signal: &Signal, error: &StoreError) -> ApiError {
 
 /// The error of a request that has waited for the archive for as long as the key `timeout` allows.
 pub(crate) fn archive_hangs(node: &Node, timeout: &str) -> ApiError {
-    let store = node
-        .services
-        .config
-        .store
-        .url
-        .as_ref()
-        .map_or("restore_from".into(), ToString::to_string);
+    let places = node.services.config.archive_places();
+    let store = places.first().map_or("none".into(), ToString::to_string);
     let what = format!(
         "archived {} were not read within {timeout}; check that the store ({store}) responds, and retry",
         node.records()

@@ -182,6 +182,14 @@ fn a_node_that_cannot_read_the_store_asks_other_replicas() {
     nodes.add_flag(1, format!("--store-url={}", store.path("unmounted").display()));
     nodes.restart(1);
     assert_eq!(total(&nodes), 120.0);
+    let file = store.path("export");
+    let endpoint = format!("--endpoint={}", nodes.grpc(1));
+    nodes.run(&format!(
+        "export --match old --openmetrics {} {endpoint}",
+        file.display()
+    ));
+    let exported = std::fs::read_to_string(file).unwrap();
+    assert_eq!(exported.matches("old{").count() as u64, 120 * SERIES);
     assert!(metric(&nodes, 1, "quorate_archive_failed_requests_total") > 0.0);
 }
 

@@ -2,6 +2,7 @@
 
 mod added_groups;
 mod archive;
+mod archive_rules;
 mod archive_status;
 mod archived_records;
 mod bucket_faults;

@@ -257,7 +257,7 @@ fn a_lost_site_is_restored_from_a_scheduled_backup() {
     let mut nodes = Nodes::new(&flags).bootstrapped(3, 3);
     assert_contains!(nodes.run(&runbook.next()), "is quiet");
     nodes.run(&runbook.next());
-    nodes.assert_refused("backup create", "--take-over");
+    nodes.assert_refused("backup create", "backup take-over");
     runbook.run_rest(&nodes);
     write(&nodes, 1, "later", 10);
     // The flag does no harm at the next start.

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use quorate_test_support::Server;
 use tokio::runtime::Runtime;
 
@@ -30,6 +30,8 @@ pub(super) struct Site {
     flags: Vec<String>,
     /// The number of the store in `store.url`.
     pub(super) own: usize,
+    /// The settings in which a node differs from the others.
+    pub(super) differences: BTreeMap<u64, (&'static str, String)>,
     pub(super) store: Store,
     pub(super) has_bucket: bool,
     pub(super) runtime: Runtime,
@@ -47,6 +49,7 @@ impl Site {
             servers: Vec::new(),
             flags: Vec::new(),
             own: 0,
+            differences: BTreeMap::new(),
             store: runtime.block_on(Store::start("127.0.0.1", options.seed))?,
             has_bucket,
             runtime,
@@ -115,23 +118,57 @@ impl Site {
         let (starts, nodes) = (self.starts, self.members());
         self.note(format_args!("start {starts} of {nodes} nodes {once:?}"));
         self.running.clear();
-        for mut server in self.servers.clone() {
-            let name = format!("start-{:02}-node-{}.log", self.starts, server.id);
-            server.log = self.options.out_dir.join(name);
-            let mut program = Command::new(&self.options.binary);
-            program.envs(self.options.environment.clone()).envs([
-                ("QUORATE_OWN_METRICS_INTERVAL", "0"),
-                ("QUORATE_ENABLE_ADMIN_API", "true"),
-                ("QUORATE_DISK_RESERVE_BYTES", "1MiB"),
-                ("QUORATE_BACKUP_INTERVAL", "0s"),
-                ("QUORATE_TRACES_GROUPS", "1"),
-                ("QUORATE_LOGS_GROUPS", "1"),
-            ]);
-            let mut flags = [&self.flags, &self.store_flags(self.own), once].concat();
-            flags.push(format!("--node-id={}", server.id));
-            self.running.insert(server.id, server.start(program, &flags)?);
+        for server in self.servers.clone() {
+            let difference = self.differences.get(&server.id).cloned();
+            let flags = [&self.flags, &self.store_flags_with(self.own, difference), once].concat();
+            let process = self.start(server.clone(), "node", flags)?;
+            self.running.insert(server.id, process);
         }
         self.await_ready()
+    }
+
+    /// Starts a process, whose log is named after its `role`.
+    fn start(&self, mut server: Server, role: &str, mut flags: Vec<String>) -> Result<Process> {
+        let name = format!("start-{:02}-{role}-{}.log", self.starts, server.id);
+        server.log = self.options.out_dir.join(name);
+        let mut program = Command::new(&self.options.binary);
+        program.envs(self.options.environment.clone()).envs([
+            ("QUORATE_OWN_METRICS_INTERVAL", "0"),
+            ("QUORATE_ENABLE_ADMIN_API", "true"),
+            ("QUORATE_DISK_RESERVE_BYTES", "1MiB"),
+            ("QUORATE_BACKUP_INTERVAL", "0s"),
+            ("QUORATE_TRACES_GROUPS", "1"),
+            ("QUORATE_LOGS_GROUPS", "1"),
+        ]);
+        flags.push(format!("--node-id={}", server.id));
+        server.start(program, &flags)
+    }
+
+    /// A node with the id of the first member, which is not a part of the cluster. Its disk is empty.
+    pub(super) fn new_neighbour(&mut self) -> Result<Server> {
+        self.starts += 1;
+        let directory = self.store.directory().join(format!("neighbour-{}", self.starts));
+        fs::create_dir(&directory)?;
+        Server::new(&directory, FIRST)
+    }
+
+    /// Kills all nodes, and returns a neighbour with a copy of the first one's disk.
+    pub(super) fn copy_first_disk(&mut self) -> Result<Server> {
+        self.running.clear();
+        let neighbour = self.new_neighbour()?;
+        let mut copy = Command::new("cp");
+        copy.arg("--archive")
+            .arg(&self.servers[0].data_dir)
+            .arg(&neighbour.data_dir);
+        ensure!(copy.status()?.success(), "the data directory can't be copied");
+        Ok(neighbour)
+    }
+
+    /// Starts a neighbour as a cluster of its own.
+    pub(super) fn start_neighbour(&mut self, neighbour: &Server, mut flags: Vec<String>) -> Result<Process> {
+        self.starts += 1;
+        flags.push("--replication-factor=1".to_owned());
+        self.start(neighbour.clone(), "neighbour", flags)
     }
 
     pub(super) fn await_ready(&mut self) -> Result<()> {
@@ -157,13 +194,30 @@ impl Site {
         Http::new(&self.servers[0].http, LIMIT)
     }
 
-    fn store_flags(&self, store: usize) -> Vec<String> {
-        self.store.settings(&self.url(store)).iter().map(flag).collect()
+    /// The flags for a store, of which the first is `store.url`.
+    pub(super) fn store_flags(&self, store: usize) -> Vec<String> {
+        self.store_flags_with(store, None)
+    }
+
+    /// The same, with another value for one key.
+    pub(super) fn store_flags_with(&self, store: usize, difference: Option<(&str, String)>) -> Vec<String> {
+        let mut settings = self.store.settings(&self.url(store));
+        if let Some((key, value)) = difference
+            && let Some(setting) = settings.iter_mut().find(|setting| setting.0 == key)
+        {
+            setting.1 = value;
+        }
+        settings.iter().map(flag).collect()
     }
 
     /// Runs a command of `quorate` against the cluster. Its refusal is the error.
     pub(super) fn run(&self, line: &str) -> Result<String> {
-        self.run_with(line, &[format!("--endpoint={}", self.servers[0].grpc)])
+        self.run_at(&self.servers[0], line)
+    }
+
+    /// The same at any node.
+    pub(super) fn run_at(&self, server: &Server, line: &str) -> Result<String> {
+        self.run_with(line, &[format!("--endpoint={}", server.grpc)])
     }
 
     /// The same for a command that works on a store.

@@ -63,6 +63,14 @@ pub(super) enum Step {
     },
     /// All nodes but the first are lost.
     Recover,
+    /// A second cluster with a newer key is restored from the store, and tries to make a backup there.
+    Rehearse,
+    /// Backups are made while one node lacks the new key that the others have.
+    MixKeys,
+    /// Data becomes due while the first node uses the store, and the others use a copy of it.
+    SplitStores,
+    /// A copy of a data directory is read as the manual says, and then gets the cluster's `store.url`.
+    ReadOldDirectory,
 }
 
 #[derive(Debug)]
@@ -102,6 +110,7 @@ impl Sequence {
                 Step::ReadWithoutStore,
                 Step::Archive,
             ],
+            Script::Neighbours => return Sequence::with_neighbours(),
             // No backup names the days that the restored cluster lists, because the later ones have rewritten them.
             Script::RestoredBackupDeleted => vec![
                 Step::Write,
@@ -121,6 +130,22 @@ impl Sequence {
             nodes: 1,
             has_bucket: true,
             steps,
+        }
+    }
+
+    fn with_neighbours() -> Sequence {
+        Sequence {
+            nodes: 3,
+            has_bucket: false,
+            steps: vec![
+                Step::Write,
+                SET_ALL,
+                Step::Archive,
+                Step::Rehearse,
+                Step::MixKeys,
+                Step::SplitStores,
+                Step::ReadOldDirectory,
+            ],
         }
     }
 
@@ -148,7 +173,7 @@ fn step(rng: &mut StdRng, nodes: u64) -> Step {
         takes_over: rng.random_ratio(2, 3),
         obstacle: obstacles.get(rng.random_range(0..8)).copied(),
     };
-    match rng.random_range(0..if nodes > 1 { 27 } else { 24 }) {
+    match rng.random_range(0..if nodes > 1 { 34 } else { 25 }) {
         0..2 => Step::Write,
         2..5 => Step::Delete {
             backs_up: rng.random_ratio(1, 3),
@@ -173,6 +198,10 @@ fn step(rng: &mut StdRng, nodes: u64) -> Step {
             age: rng.random_range(0..3),
             doubles_shards: rng.random_ratio(1, 3),
         },
+        24 => Step::Rehearse,
+        25..27 => Step::MixKeys,
+        27..29 => Step::SplitStores,
+        29..31 => Step::ReadOldDirectory,
         _ => Step::Recover,
     }
 }

@@ -17,6 +17,12 @@ pub trait BackupApi: Send + Sync {
     /// Stores a request for a backup with its audit record.
     fn start(&self, request: StartBackupRequest, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
 
+    /// Makes the cluster the owner of a store, which is `store.url` if `store` is empty.
+    fn take_over(&self, store: String, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
+
+    /// Stores a request for a backup to `store.url`, although that lacks the cluster's backups or archived data.
+    fn accept_store(&self, request: u64, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
+
     /// Makes a backup before a change that deletes samples, if the cluster has a store. `change` describes it. After an
     /// error, the change must not be made.
     fn before(&self, change: String) -> BoxFuture<'_, Result<(), ApiError>>;
@@ -70,6 +76,14 @@ impl BackupApi for NoBackups {
     }
 
     fn start(&self, _: StartBackupRequest, _: Change) -> BoxFuture<'_, Result<(), ApiError>> {
+        Box::pin(async { disabled() })
+    }
+
+    fn take_over(&self, _: String, _: Change) -> BoxFuture<'_, Result<(), ApiError>> {
+        Box::pin(async { disabled() })
+    }
+
+    fn accept_store(&self, _: u64, _: Change) -> BoxFuture<'_, Result<(), ApiError>> {
         Box::pin(async { disabled() })
     }
 

@@ -586,3 +586,14 @@ impl Config {
         }
     }
 }
+
+impl Config {
+    /// Where archived data is read from, the best first. A restored cluster finds it where its backup was, until `store.url`
+    /// has a copy.
+    pub fn archive_places(&self) -> Vec<&StoreUrl> {
+        let places = [&self.store.url, &self.store.read_only_url, &self.restore_from];
+        let mut urls = Vec::from_iter(places.into_iter().flatten());
+        urls.dedup();
+        urls
+    }
+}

@@ -18,6 +18,9 @@ section! {
         /// A directory that all nodes share, or a bucket: `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or
         /// `azure://CONTAINER/PREFIX`. It must exist. If empty, the cluster makes no backups on its own.
         pub url: Option<StoreUrl> = None,
+        /// A store from which archived data is read, and to which nothing is written. It is for a node without
+        /// `url`, such as one that reads a copy of a data directory.
+        pub read_only_url: Option<StoreUrl> = None,
         /// A file with the key that encrypts the backups: a line of at least 32 random characters, as
         /// `openssl rand -base64 32` prints it. Without this key, no backup can be restored. To change the
         /// key, put the new one in a line above it.

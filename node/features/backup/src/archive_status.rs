@@ -15,14 +15,20 @@ const INTERVALS_UNTIL_BEHIND: u64 = 2;
 /// With a short interval, a backup may take longer than that.
 const MIN_BEHIND_MS: u64 = 600_000;
 
-/// Whether a local retention is set, or the cluster has archived data.
+/// Whether a local retention is set, or this node [knows](has_items) of archived data.
 pub(crate) fn is_used(node: &Node) -> Result<bool, ApiError> {
     let view = node.services.view.known()?;
     let mut limits = local_retention::ALL.iter().map(|local| local.limit);
-    Ok(
-        limits.any(|limit| view.tenants.limit(limit, None, &view.limits) > 0)
-            || ArchiveState::read(&view.documents)?.is_some_and(|state| state.has_items()),
-    )
+    Ok(limits.any(|limit| view.tenants.limit(limit, None, &view.limits) > 0) || has_items(node)?)
+}
+
+/// Whether this node knows of archived data without asking others: from its replicas, or from the last backup.
+pub(crate) fn has_items(node: &Node) -> Result<bool, ApiError> {
+    let replicas = node.services.replicas.with_successors();
+    let mut states = replicas.iter().filter_map(|replica| replica.archivable());
+    let noted = ArchiveState::read(&node.context.documents.local())?;
+    Ok(noted.is_some_and(|state| state.has_items())
+        || states.any(|state| state.archived_until_ms().is_some()))
 }
 
 /// The status of a cluster that uses the archive.
@@ -46,7 +52,7 @@ pub(crate) fn status(node: &Node, usage: Vec<SignalUsage>, lost: &[Lost]) -> Arc
         bytes: one.item.bytes,
         problem: one.problem.clone(),
     };
-    let store = config.store.url.as_ref().or(config.restore_from.as_ref());
+    let store = config.archive_places().into_iter().next();
     ArchiveStatus {
         is_used: true,
         store: store.map(ToString::to_string).unwrap_or_default(),

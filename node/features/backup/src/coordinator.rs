@@ -7,24 +7,24 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use parking_lot::Mutex;
 use quorate_api::ApiError;
-use quorate_backup_store::{
-    BackupId, BackupStore, Choice, GroupEntry, Manifest, Reason, Recheck, StoreError,
-};
+use quorate_backup_store::{BackupId, BackupStore, GroupEntry, Manifest, Reason};
 use quorate_cluster::groups::GroupClient;
+use quorate_cluster::level;
 use quorate_cluster::meta::{META_GROUP, is_record_group, is_shard};
-use quorate_cluster::{is_recovered_from, level};
-use quorate_config::StoreUrl;
 use quorate_fault::{crash_point, mutant};
 use quorate_raft_log::GroupId;
 use quorate_sorting::Order as _;
 use tokio::time::{Instant, sleep};
 
-use crate::archive::{ArchiveState, Archiving, Outcome, Refusal, check_own, open_copy};
+use crate::archive::{Archiving, Outcome, Refusal};
 use crate::background;
 use crate::documents::{Document as _, Progress};
+use crate::error::BackupError;
 use crate::jobs::{self, Status as _};
 use crate::node::Node;
-use crate::outage::{self, Fault, MAX_OUTAGE};
+use crate::opening::{Opened, open};
+use crate::order::Order;
+use crate::outage::{self, Fault};
 use crate::pinned::UploadError;
 use crate::uploads::{UploadRequest, UploadStatus, Uploaded, Uploads};
 
@@ -34,55 +34,6 @@ const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
 const NODE_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY: Duration = Duration::from_millis(500);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
-
-/// Why there is no backup.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum BackupError {
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    #[error("{}", .0.message)]
-    Cluster(#[from] ApiError),
-    #[error(
-        "{0} had backups of this cluster and has none now; check that it is mounted. To begin anew there, run \
-         `quorate backup create --take-over`"
-    )]
-    Emptied(String),
-    #[error("no replica of {group} was uploaded: {reasons}")]
-    Group { group: String, reasons: String },
-    #[error("{0}")]
-    NoQuorum(String),
-    #[error("{0}")]
-    SecondCluster(String),
-    #[error(transparent)]
-    Archive(#[from] Refusal),
-}
-
-/// A backup that is to be made.
-#[derive(Debug, Clone)]
-pub(crate) struct Order {
-    pub(crate) store: String,
-    pub(crate) reason: Reason,
-    pub(crate) take_over: bool,
-    /// Whether the cluster has had a backup in this store.
-    pub(crate) was_used: bool,
-    pub(crate) recheck: Recheck,
-}
-
-impl Order {
-    /// Whether a client's change waits for the backup.
-    fn is_urgent(&self) -> bool {
-        matches!(self.reason, Reason::Before(_))
-    }
-
-    /// For how long the backup waits for a store that is unavailable.
-    fn max_outage(&self) -> Duration {
-        if self.is_urgent() {
-            Duration::ZERO
-        } else {
-            MAX_OUTAGE
-        }
-    }
-}
 
 pub(crate) struct Finished {
     pub(crate) manifest: Manifest,
@@ -119,7 +70,7 @@ pub(crate) async fn back_up(node: &Node, local: &Uploads, order: &Order) -> Resu
         return Err(BackupError::SecondCluster(why));
     }
     let opened = tokio::select! {
-        opened = open(node, order) => opened?,
+        opened = open(local.calls(), order) => opened?,
         never = report_progress(node, || Progress { started_ms, ..Progress::default() }) => match never {},
     };
     let view = node.services.view.known()?;
@@ -169,13 +120,7 @@ pub(crate) async fn back_up(node: &Node, local: &Uploads, order: &Order) -> Resu
     }
     let mut warnings = coordinator.warnings.into_inner();
     warnings.extend(archiving.take_warnings());
-    if opened.had_lost_header {
-        warnings.insert(format!(
-            "the objects `store` and `store.copy` of {} were missing, and were written again; check that no lifecycle \
-             rule deletes its objects",
-            order.store
-        ));
-    }
+    warnings.extend(opened.warnings);
     Ok(Finished {
         manifest,
         held,
@@ -205,81 +150,6 @@ async fn commit(
     .await
 }
 
-/// The store of a backup, which the cluster has claimed.
-struct Opened {
-    store: BackupStore,
-    is_own: bool,
-    /// Another store with the archive, from which this one gets what it lacks.
-    source: Option<BackupStore>,
-    /// Its newest manifest, unless that is damaged.
-    previous: Option<Manifest>,
-    /// The name of that one.
-    newest: Option<BackupId>,
-    had_lost_header: bool,
-}
-
-async fn open(node: &Node, order: &Order) -> Result<Opened, BackupError> {
-    let (config, own, order) = (
-        node.context.config.clone(),
-        node.services.founding.clone(),
-        order.clone(),
-    );
-    let is_own = node.own_store().as_ref() == Some(&order.store);
-    let archive =
-        ArchiveState::read(&*node.context.documents.latest().await?)?.filter(ArchiveState::has_items);
-    background::run(async move {
-        let url: StoreUrl = order.store.parse().map_err(StoreError::Config)?;
-        let open = || async {
-            let may_create = order.take_over || !order.was_used;
-            let plain = || BackupStore::open_for_writing(&config.store, &url, may_create);
-            let mut had_lost_header = false;
-            let opened = match &archive {
-                Some(archive) if is_own => {
-                    let check = || check_own(&config, &url, archive, order.take_over);
-                    let mut checked = check().await;
-                    if matches!(checked, Err(StoreError::KeyLost(_)))
-                        && BackupStore::restore_header(&config.store, &url, &archive.header).await?
-                    {
-                        (had_lost_header, checked) = (true, check().await);
-                    }
-                    match checked? {
-                        Ok(source) => Ok((plain().await?, source)),
-                        Err(refusal) => Err(refusal),
-                    }
-                }
-                Some(archive) => open_copy(&config, &url, archive).await?,
-                None => Ok((plain().await?, None)),
-            };
-            let (store, source) = match opened {
-                Ok(stores) => stores,
-                Err(refusal) => return Ok(Err(refusal)),
-            };
-            store
-                .claim(&own, |owner| order.take_over || is_recovered_from(&own, owner))
-                .await?;
-            let newest = store.backups().await?.pop();
-            let previous = match store.find(Choice::Newest).await {
-                Err(StoreError::NoBackup { .. }) => None,
-                Err(error) if error.is_damage() => None,
-                previous => Some(previous?),
-            };
-            Ok(Ok(Opened {
-                store,
-                is_own,
-                source,
-                previous,
-                newest,
-                had_lost_header,
-            }))
-        };
-        match outage::retry(order.max_outage(), outage::is_busy, open).await {
-            Err(StoreError::Empty(url)) => Err(BackupError::Emptied(url)),
-            opened => Ok(opened??),
-        }
-    })
-    .await
-}
-
 impl Coordinator<'_> {
     /// Writes all objects of the backup, and returns the entries of its manifest.
     async fn upload_and_archive(
@@ -288,13 +158,13 @@ impl Coordinator<'_> {
         archiving: &mut Archiving<'_>,
     ) -> Result<(Vec<GroupEntry>, Outcome), BackupError> {
         let (documents, order, store) = (&self.node.context.documents, self.order, self.store);
-        let state = ArchiveState::read(&documents.local())?;
+        let state = opened.archive.as_ref();
         let archives = opened.is_own
             && !order.is_urgent()
             && documents.supports(level::ARCHIVE)
-            && state.as_ref().is_none_or(|state| state.takes_more(store));
+            && state.is_none_or(|state| state.takes_more(store));
         if archives {
-            archiving.open(state.as_ref()).await?;
+            archiving.open(state.is_some()).await?;
         }
         let uploaded = self.upload_all().await?;
         let repaired: u64 = uploaded.iter().map(|group| group.repaired).sum();
@@ -307,24 +177,24 @@ impl Coordinator<'_> {
         let mut groups = Vec::from_iter(uploaded.into_iter().map(|group| group.entry));
         groups.order_by_key(|entry| entry.group);
         archiving.prepare(&groups, store, &order.reason).await;
-        // If a group that was uploaded lists an item, this has the document.
-        let state = ArchiveState::read(&*documents.latest().await?)?;
         let stores = (store, opened.source.as_ref());
         let named = archiving.name_items(
             stores,
             (&mut groups, self.previous),
             (order.recheck, order.max_outage()),
-            state.as_ref(),
+            state,
         );
         let outcome = named.await?;
-        if let Some(state) =
-            state.filter(|state| opened.is_own && state.store != order.store && !order.take_over)
+        if let Some(state) = state
+            && opened.is_own
+            && !order.take_over
+            && !state.is_in(&order.store, opened.newest)
             && outcome
                 .lost
                 .iter()
                 .any(|lost| state.lost.iter().all(|known| known.item != lost.item))
         {
-            return Err(Refusal::of_own(&order.store, &state).into());
+            return Err(Refusal::of_own(&order.store, state).into());
         }
         Ok((groups, outcome))
     }

@@ -255,7 +255,7 @@ impl Document for Quiet {
 pub(crate) struct Seeds {
     /// The cluster's id and origin from which on they may be opened.
     pub(crate) founding: String,
-    /// Whether the backups are in `store.url`, and not in `restore_from`.
+    /// Whether the backups are in `store.url`, and not in `restore_from`. It is false after a recovery without `store.url`.
     pub(crate) is_in_own_store: bool,
     /// Until then, samples that pass their retention are only hidden.
     pub(crate) held_until_ms: i64,

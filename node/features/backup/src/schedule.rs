@@ -9,11 +9,13 @@ use quorate_cluster::{WorkKey, level};
 use quorate_fault::mutant;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::archive::ArchiveState;
+use crate::archive::Listing;
 use crate::background;
-use crate::coordinator::{BackupError, Order, back_up};
+use crate::coordinator::back_up;
 use crate::documents::{Document as _, Held, Outcome, Progress, Queue, Schedule, shortened};
+use crate::error::BackupError;
 use crate::node::Node;
+use crate::order::Order;
 use crate::uploads::Uploads;
 
 /// The longest pause after a scheduled backup has failed.
@@ -116,15 +118,8 @@ async fn step(
     // Also after a failure, which may be that the store is full.
     if may_thin && is_store_open {
         let elapsed = std::mem::replace(counted_until, Instant::now()).elapsed();
-        let archive = ArchiveState::read(&*documents.latest().await?)?;
-        match remove_old(
-            node,
-            elapsed,
-            unwritten.clone(),
-            archive.and_then(|archive| archive.named_by),
-        )
-        .await
-        {
+        let listing = local.calls().listing().await?;
+        match remove_old(node, elapsed, unwritten.clone(), listing).await {
             Ok(held) => note_held(node, held).await?,
             Err(error) => note_unremoved(node, outcome, &error).await?,
         }
@@ -277,7 +272,7 @@ async fn remove_old(
     node: &Node,
     elapsed: Duration,
     unwritten: Unwritten,
-    archive_named_by: Option<BackupId>,
+    listing: Listing,
 ) -> Result<Vec<BackupId>, StoreError> {
     let (config, own, now_ms) = (
         node.context.config.clone(),
@@ -295,8 +290,10 @@ async fn remove_old(
         for backup in thinned.removed {
             tracing::info!(%backup, "removed an old backup");
         }
-        if !names_archive(&store, &own, archive_named_by).await? && !mutant!("collector_trusts_old_backup") {
-            tracing::warn!("no objects are deleted until a backup names all archived data again");
+        if !names_archive(&store, &listing).await? && !mutant!("collector_trusts_old_backup") {
+            tracing::warn!(
+                "no objects are deleted until all groups respond, and a backup names all their archived data"
+            );
             return Ok(thinned.ends_of_histories);
         }
         let collected = store.collect().await?;
@@ -314,18 +311,8 @@ async fn remove_old(
 
 /// Whether the store's newest backup names all archived data (ARC-6). After a failed backup it may not: somebody may have
 /// removed manifests, or the newest is of the cluster from whose older backup this one was restored.
-async fn names_archive(
-    store: &BackupStore,
-    own: &str,
-    named_by: Option<BackupId>,
-) -> Result<bool, StoreError> {
-    let Some(named_by) = named_by else {
-        return Ok(true);
-    };
-    match store.backups().await?.pop() {
-        Some(newest) if newest >= named_by => Ok(store.manifest(newest).await?.cluster == own),
-        _ => Ok(false),
-    }
+async fn names_archive(store: &BackupStore, listing: &Listing) -> Result<bool, StoreError> {
+    Ok(listing.silent.is_empty() && store.newest_names(&listing.items).await?)
 }
 
 #[cfg(test)]

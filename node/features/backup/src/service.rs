@@ -24,7 +24,7 @@ use crate::documents::{Document as _, Held, Outcome, Progress, Queue, Quiet, Req
 use crate::metrics::BackupMetrics;
 use crate::node::{Node, NodeServices};
 use crate::uploads::Uploads;
-use crate::{archive_status, schedule, stopped};
+use crate::{archive_status, ownership, schedule, stopped};
 
 /// The name under which nodes compare their configuration of backups.
 pub const STORE_SETUP: &str = "store.url or the keys of backup";
@@ -130,6 +130,46 @@ impl Backups {
         Ok(stopped::reason(&queue, Schedule::read(documents)?, interval_ms))
     }
 
+    async fn groups_list_items(&self) -> Result<bool, ApiError> {
+        Ok(!self.uploads.calls().listing().await?.items.is_empty())
+    }
+
+    /// The store that a request names, or `store.url` if it names none. It is an error if the cluster may not write now.
+    fn writable_store(&self, given: &str) -> Result<StoreUrl, ApiError> {
+        let config = &self.node.context.config;
+        let bad = |what: String| ApiError::new(ErrorCode::BadData, what);
+        let url = match given {
+            "" => config.store.url.clone().ok_or_else(|| {
+                let what = "this node has no store; set store.url on all nodes, or name a store with --to";
+                ApiError::new(ErrorCode::Disabled, what)
+            })?,
+            given => given.parse().map_err(bad)?,
+        };
+        if !given.is_empty() && url.is_inside(&config.data_dir) {
+            return Err(bad(format!(
+                "{url} would be lost with the node's data; use a store outside data_dir"
+            )));
+        }
+        if self.node.services.view.known()?.is_quiet() {
+            let what =
+                "a restored cluster makes no backups while it is quiet; run `quorate cluster resume` first";
+            return Err(ApiError::new(ErrorCode::Disabled, what));
+        }
+        self.node
+            .context
+            .documents
+            .require_level(level::BACKUPS, "a backup")?;
+        Ok(url)
+    }
+
+    /// Refuses to change a store in a second cluster, which would take it from the first.
+    fn check_first_cluster(&self) -> Result<(), ApiError> {
+        match self.node.services.gate.second_cluster() {
+            Some(why) => Err(ApiError::new(ErrorCode::Disabled, why)),
+            None => Ok(()),
+        }
+    }
+
     fn age(&self, outcome: &Outcome) -> Duration {
         Duration::from_millis(self.node.now_ms().abs_diff(outcome.finished_ms))
     }
@@ -220,25 +260,7 @@ impl BackupApi for Backups {
             if params.request == 0 {
                 return Err(bad("expected a random number as `request`, found 0".into()));
             }
-            let store = match params.store.as_str() {
-                "" => self.node.own_store().ok_or_else(|| {
-                    let what =
-                        "this node has no store; set store.url on all nodes, or name a store with --to";
-                    ApiError::new(ErrorCode::Disabled, what)
-                })?,
-                given => match given.parse::<StoreUrl>().map_err(bad)? {
-                    url if url.is_inside(&self.node.context.config.data_dir) => {
-                        return Err(bad(format!(
-                            "{url} would be lost with the node's data; use a store outside data_dir"
-                        )));
-                    }
-                    url => url.to_string(),
-                },
-            };
-            if self.node.services.view.known()?.is_quiet() {
-                let what = "a restored cluster makes no backups while it is quiet; run `quorate cluster resume` first";
-                return Err(ApiError::new(ErrorCode::Disabled, what));
-            }
+            let store = self.writable_store(&params.store)?.to_string();
             let request = Request {
                 number: params.request,
                 store,
@@ -247,8 +269,29 @@ impl BackupApi for Backups {
                 repair: params.repair,
             };
             let documents = &self.node.context.documents;
-            documents.require_level(level::BACKUPS, "a backup")?;
             Queue::update(documents, Some(record), |queue| queue.add(&request)).await
+        })
+    }
+
+    fn take_over(&self, store: String, record: Change) -> BoxFuture<'_, Result<(), ApiError>> {
+        Box::pin(async move {
+            let url = self.writable_store(&store)?;
+            self.check_first_cluster()?;
+            Ok(ownership::take_over(&self.node, url, record).await?)
+        })
+    }
+
+    fn accept_store(&self, request: u64, record: Change) -> BoxFuture<'_, Result<(), ApiError>> {
+        Box::pin(async move {
+            let url = self.writable_store("")?;
+            self.check_first_cluster()?;
+            ownership::check_not_foreign(&self.node, url).await?;
+            let backup = StartBackupRequest {
+                request,
+                take_over: true,
+                ..StartBackupRequest::default()
+            };
+            self.start(backup, record).await
         })
     }
 
@@ -291,7 +334,7 @@ impl BackupApi for Backups {
 
     fn disable(&self, record: Change) -> BoxFuture<'_, Result<bool, ApiError>> {
         Box::pin(async move {
-            if self.has_archive()? {
+            if self.has_archive()? || self.groups_list_items().await? {
                 let what = "the store has the only copy of archived data, and only backups check, rewrite and expire \
                             it; keep the sections store and backup on all nodes until that data has expired";
                 return Err(ApiError::new(ErrorCode::Disabled, what));
@@ -334,13 +377,12 @@ impl BackupApi for Backups {
     }
 
     fn has_archive(&self) -> Result<bool, ApiError> {
-        let state = ArchiveState::read(&self.node.context.documents.local())?;
-        Ok(state.is_some_and(|state| state.has_items()))
+        archive_status::has_items(&self.node)
     }
 
     fn archive_status(&self) -> BoxFuture<'_, Result<ArchiveStatus, ApiError>> {
         Box::pin(async move {
-            if !archive_status::is_used(&self.node)? {
+            if !archive_status::is_used(&self.node)? && !self.groups_list_items().await? {
                 return Ok(ArchiveStatus::default());
             }
             let usage = archive::cluster_usage(self.uploads.calls()).await?;

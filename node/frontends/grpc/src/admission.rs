@@ -75,7 +75,8 @@ fn need(path: &str) -> Option<Need> {
         ("quorate.v1.Backups", "GetBackupStatus" | "GetArchiveStatus") => Need::Cluster(Role::Read),
         // The administrator of a tenant has to know whether deleted data stays in the store for a while.
         ("quorate.v1.Backups", "HasArchive") => Need::Login,
-        ("quorate.v1.Backups", "StartBackup" | "DisableBackups" | "ResumeCluster" | "DiscardLostItems")
+        ("quorate.v1.Backups", "StartBackup" | "TakeOverStore" | "AcceptStore" | "DisableBackups")
+        | ("quorate.v1.Backups", "ResumeCluster" | "DiscardLostItems")
         | ("quorate.v1.Recovery", "Survey" | "PlanRecovery" | "ApplyRecovery") => Need::Cluster(Role::Admin),
         ("quorate.v1.Cleaning", "GetCleaning") => Need::Tenant(Role::Admin),
         // Rules spend the time and memory of nodes, which all tenants share.

@@ -3,11 +3,12 @@
 use quorate_proto::v1::backups_server::Backups;
 use quorate_proto::v1::recovery_server::Recovery;
 use quorate_proto::v1::{
-    ApplyRecoveryRequest, ApplyRecoveryResponse, ArchiveStatus, BackupStatus, DisableBackupsRequest,
-    DisableBackupsResponse, DiscardLostItemsRequest, DiscardLostItemsResponse, GetArchiveStatusRequest,
-    GetBackupStatusRequest, HasArchiveRequest, HasArchiveResponse, PlanRecoveryRequest, RecoveryPlan,
-    ResumeClusterRequest, ResumeClusterResponse, StartBackupRequest, StartBackupResponse, SurveyRequest,
-    SurveyResponse,
+    AcceptStoreRequest, AcceptStoreResponse, ApplyRecoveryRequest, ApplyRecoveryResponse, ArchiveStatus,
+    BackupStatus, DisableBackupsRequest, DisableBackupsResponse, DiscardLostItemsRequest,
+    DiscardLostItemsResponse, GetArchiveStatusRequest, GetBackupStatusRequest, HasArchiveRequest,
+    HasArchiveResponse, PlanRecoveryRequest, RecoveryPlan, ResumeClusterRequest, ResumeClusterResponse,
+    StartBackupRequest, StartBackupResponse, SurveyRequest, SurveyResponse, TakeOverStoreRequest,
+    TakeOverStoreResponse,
 };
 use tonic::{Request, Response, Status};
 
@@ -47,6 +48,29 @@ impl Backups for BackupService {
         Ok(Response::new(
             self.0.apis()?.backups.status(request.get_ref().request)?,
         ))
+    }
+
+    async fn take_over_store(
+        &self,
+        request: Request<TakeOverStoreRequest>,
+    ) -> Result<Response<TakeOverStoreResponse>, Status> {
+        let store = request.get_ref().store.clone();
+        let record = grant(&request)?.asks(match store.as_str() {
+            "" => "take the store over".to_owned(),
+            store => format!("take {store} over"),
+        });
+        self.0.apis()?.backups.take_over(store, record).await?;
+        Ok(Response::new(TakeOverStoreResponse {}))
+    }
+
+    async fn accept_store(
+        &self,
+        request: Request<AcceptStoreRequest>,
+    ) -> Result<Response<AcceptStoreResponse>, Status> {
+        let record = grant(&request)?.asks("accept the store as it is".into());
+        let number = request.get_ref().request;
+        self.0.apis()?.backups.accept_store(number, record).await?;
+        Ok(Response::new(AcceptStoreResponse {}))
     }
 
     async fn disable_backups(

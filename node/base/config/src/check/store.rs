@@ -35,6 +35,10 @@ impl Checker<'_> {
              To do without one, set store.encrypt to false"
                 .into()
         });
+        let has_one = store.url.is_none() || store.read_only_url.is_none();
+        self.require(&["store.read_only_url", "store.url"], has_one, || {
+            "expected store.url or store.read_only_url, found both: a node with store.url writes to that store".into()
+        });
         let is_apart = store
             .url
             .as_ref()

@@ -1,13 +1,15 @@
 //! Sends the requests of the archive to the nodes of a group.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use quorate_api::ApiError;
 use quorate_archive::ItemRef;
 use quorate_cluster::groups::{GroupClient, GroupNetwork};
+use quorate_cluster::level;
 use quorate_cluster::meta::META_GROUP;
 use quorate_proto::internal::WatchCallResponse;
 use quorate_raft_log::GroupId;
@@ -50,6 +52,14 @@ impl GroupNetwork for ThroughMeta {
     }
 }
 
+/// What the groups list. That is the archive, whatever a document says (ARC-8).
+#[derive(Debug, Default)]
+pub(crate) struct Listing {
+    pub(crate) items: BTreeSet<ItemRef>,
+    /// The groups of which no replica has responded.
+    pub(crate) silent: Vec<GroupId>,
+}
+
 #[derive(Clone, Copy)]
 pub(crate) struct Calls<'a> {
     pub(crate) node: &'a Node,
@@ -76,6 +86,51 @@ impl Calls<'_> {
             Ok(Reply::Items(items)) => Some(items),
             _ => None,
         }
+    }
+
+    /// The items of all groups.
+    pub(crate) async fn listing(&self) -> Result<Listing, ApiError> {
+        let mut listing = Listing::default();
+        if !self.node.context.documents.supports(level::ARCHIVE) {
+            return Ok(listing);
+        }
+        let groups = self.node.archivable_groups()?;
+        let replies = join_all(groups.iter().map(|group| self.items(*group))).await;
+        for (group, items) in groups.into_iter().zip(replies) {
+            match items {
+                Some(items) => listing.items.extend(items.into_iter().map(|(item, _)| item)),
+                None => listing.silent.push(group),
+            }
+        }
+        Ok(listing)
+    }
+
+    /// Has each of these nodes do the same work. The error is that of the first one that hasn't.
+    pub(super) async fn run_on_all(
+        &self,
+        nodes: &[u64],
+        group: GroupId,
+        work: Work,
+        timeout: Duration,
+    ) -> Result<(), String> {
+        let peers = &self.node.context.peers;
+        if let Some(node) = nodes.iter().find(|node| !peers.reachable(**node)) {
+            return Err(format!("node {node} doesn't respond"));
+        }
+        let runs = nodes
+            .iter()
+            .map(|node| self.run(*node, group, work.clone(), timeout));
+        join_all(runs)
+            .await
+            .into_iter()
+            .try_for_each(|ended| ended.map(drop))
+    }
+
+    /// Succeeds if the key files of all other nodes open a header of a store.
+    pub(crate) async fn unwrap_on_others(&self, header: Vec<u8>) -> Result<(), String> {
+        let others = self.node.context.peers.others();
+        self.run_on_all(&others, META_GROUP, Work::Unwrap(header), CALL_TIMEOUT)
+            .await
     }
 
     /// Has the leader of a group commit an entry. Returns an index at or after it; `None` if the group needed none.

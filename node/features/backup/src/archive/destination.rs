@@ -1,19 +1,30 @@
 //! Which stores can take a backup of a cluster that has an archive.
 
-use quorate_backup_store::{BackupStore, StoreError};
+use quorate_api::ApiError;
+use quorate_archive::ItemRef;
+use quorate_backup_store::{BackupId, BackupStore, StoreError};
 use quorate_config::{Config, StoreUrl};
+use quorate_fault::mutant;
 
+use super::calls::Calls;
 use super::document::ArchiveState;
+use crate::background;
+use crate::documents::Document as _;
 use crate::outage::is_busy;
 use crate::stores::find_store;
+
+/// A store that has none of this many items is not the one with the archive.
+const ITEMS_SOUGHT: usize = 16;
+/// No store has this id.
+const NO_STORE: u128 = 0;
 
 /// Why a backup can't go to a store.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Refusal {
     #[error(
         "{url} doesn't have the cluster's archive, which is in {archive}; run `quorate backup copy {archive} --to \
-         {url}` into an empty place, or set store.url back. If the archive is gone for good, run `quorate backup create \
-         --take-over`"
+         {url}` into an empty place, or set store.url back. If the archive is gone for good, run `quorate backup \
+         accept-store`"
     )]
     LacksArchive { url: String, archive: String },
     #[error(
@@ -22,9 +33,9 @@ pub(crate) enum Refusal {
     )]
     ArchiveExists { url: String, archive: String },
     #[error(
-        "{0} had the cluster's archive, and is empty or another store now; check that it is mounted, or bring it back \
-         from a copy. If the archive is gone for good, or if this is its store again after a take-over, run \
-         `quorate backup create --take-over`"
+        "{0} had the cluster's archive, and is empty, an older copy or another store now; check that it is mounted and that \
+         store.endpoint is right, or bring the archive back from a copy. If the archive is gone for good, or if this store \
+         has just come back, run `quorate backup accept-store`"
     )]
     LostArchive(String),
     #[error(
@@ -46,12 +57,50 @@ impl Refusal {
     }
 }
 
-/// Where the archive may be, besides the URL that the last backup has noted. A restored cluster finds it where its backup
-/// was, until `store.url` has a copy.
-pub(crate) fn configured_places(config: &Config) -> Vec<&StoreUrl> {
-    let mut urls = Vec::from_iter(config.store.url.iter().chain(&config.restore_from));
-    urls.dedup();
-    urls
+/// Where the archive is, or `None` if there is no item. If the document knows of none, the groups are asked.
+pub(crate) async fn locate<E>(calls: Calls<'_>) -> Result<Option<ArchiveState>, E>
+where
+    E: From<ApiError> + From<StoreError>,
+{
+    let context = &calls.node.context;
+    let noted = ArchiveState::read(&*context.documents.latest().await?)?.filter(ArchiveState::has_items);
+    if noted.is_some() || mutant!("document_decides_archive") {
+        return Ok(noted);
+    }
+    // The items of a group that doesn't respond are not lost by this, because the backup names all that a group uploads.
+    let items = Vec::from_iter(calls.listing().await?.items.into_iter().take(ITEMS_SOUGHT));
+    if items.is_empty() {
+        return Ok(None);
+    }
+    let config = context.config.clone();
+    let found = background::run(async move { find_items(&config, &items).await });
+    Ok(Some(found.await?))
+}
+
+/// The state of an archive of which only some items are known.
+async fn find_items(config: &Config, items: &[ItemRef]) -> Result<ArchiveState, StoreError> {
+    let places = config.archive_places();
+    for url in &places {
+        let store = match BackupStore::open(&config.store, url).await {
+            Err(StoreError::Empty(_)) => continue,
+            store => store?,
+        };
+        for item in items {
+            if store.has_item(item).await? {
+                return Ok(ArchiveState::at(&store));
+            }
+        }
+    }
+    let unset =
+        "the cluster has archived data, and this node has no store.url; set it to the store with the archive";
+    let url = places.first().ok_or_else(|| StoreError::Config(unset.into()))?;
+    Ok(ArchiveState {
+        store: url.to_string(),
+        store_id: NO_STORE,
+        named_by: Some(BackupId(0)),
+        lost: Vec::new(),
+        header: Vec::new(),
+    })
 }
 
 /// A store with the archive other than `except`. It is an error if none is found and one can't be asked.
@@ -61,7 +110,7 @@ async fn find_source(
     except: &StoreUrl,
 ) -> Result<Option<BackupStore>, StoreError> {
     let noted: StoreUrl = state.store.parse().map_err(StoreError::Config)?;
-    let mut places = configured_places(config);
+    let mut places = config.archive_places();
     if !places.contains(&&noted) {
         places.push(&noted);
     }
@@ -76,16 +125,16 @@ async fn find_source(
     errors.into_iter().max_by_key(is_busy).map_or(Ok(None), Err)
 }
 
-/// Refuses an own store that isn't one with the archive, before anything is written there (ARC-7). A store that is taken
-/// over may be an older copy, so this returns another one from which to fetch what it lacks.
+/// Refuses an own store that isn't one with the archive, before anything is written there (ARC-7). A store that an
+/// administrator has accepted may be an older copy, so this returns another one from which to fetch what it lacks.
 pub(crate) async fn check_own(
     config: &Config,
     url: &StoreUrl,
     state: &ArchiveState,
-    take_over: bool,
+    is_accepted: bool,
 ) -> Result<Result<Option<BackupStore>, Refusal>, StoreError> {
     let has_archive = find_store(config, url, state.store_id).await?.is_some();
-    if !take_over {
+    if !is_accepted {
         let refusal = || Refusal::of_own(&url.to_string(), state);
         return Ok(has_archive.then_some(None).ok_or_else(refusal));
     }

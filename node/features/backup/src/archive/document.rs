@@ -24,7 +24,8 @@ pub struct Lost {
     pub problem: String,
 }
 
-/// It is stored before any group lists an item, and never removed: without it, backups wouldn't name the items' objects.
+/// Where the archive is. It is stored before any group lists an item, and never removed. After a recovery it may still be
+/// missing or outdated, so it never decides whether there are items.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ArchiveState {
     /// The URL of the store that has the items.
@@ -43,6 +44,23 @@ impl Document for ArchiveState {
 }
 
 impl ArchiveState {
+    /// The state of an archive that is in `store`, where no backup is known to name it yet.
+    pub(crate) fn at(store: &BackupStore) -> ArchiveState {
+        ArchiveState {
+            store: store.url().into(),
+            store_id: store.id(),
+            named_by: Some(BackupId(0)),
+            lost: Vec::new(),
+            header: store.header().into(),
+        }
+    }
+
+    /// Whether a store with this URL and this newest backup is the very one that has the archive, and no copy of it. The URL
+    /// alone doesn't say that, because it lacks the server of a bucket.
+    pub(crate) fn is_in(&self, url: &str, newest: Option<BackupId>) -> bool {
+        self.store == url && Some(newest.unwrap_or(BackupId(0))) >= self.named_by
+    }
+
     pub(crate) fn has_items(&self) -> bool {
         self.named_by.is_some()
     }

@@ -49,6 +49,10 @@ pub(super) enum Work {
         store: (String, u128),
     },
     Digest(Draft),
+    /// Reads all of an item from the node's own `store.url`, which has to be the store with this id. 0.7.0 refuses it.
+    Read(u128, ItemRef),
+    /// Opens a header of a store with the node's key file. 0.7.0 refuses it.
+    Unwrap(Vec<u8>),
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -64,6 +68,7 @@ pub(super) enum Reply {
     Usage(ArchiveUsage, bool),
     /// With what messages call them.
     Items(Vec<(ItemRef, String)>),
+    Done,
 }
 
 impl GroupRequest for Request {

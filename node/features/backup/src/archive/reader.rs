@@ -7,7 +7,6 @@ use quorate_backup_store::{ArchiveReader, ArchiveStore, BackupStore, CacheSpace}
 use quorate_cluster::Gate;
 use quorate_config::Config;
 
-use super::destination::configured_places;
 use crate::background;
 
 /// By default, the cache may take this part of the disk.
@@ -19,7 +18,7 @@ const COMMAND_CACHE_BYTES: u64 = 1 << 30;
 
 /// The reader of a node.
 pub fn archive_reader(config: &Config, gate: Arc<Gate>) -> Arc<ArchiveReader> {
-    let urls = configured_places(config);
+    let urls = config.archive_places();
     let of_disk = || {
         // The disk monitor reports the error.
         let disk = rustix::fs::statvfs(&config.data_dir);

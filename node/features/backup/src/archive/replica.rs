@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_api::ApiError;
-use quorate_archive::{Archivable, Draft, ItemWriter, Prepared, Row};
-use quorate_backup_store::{ItemUpload, Rows, StoreError};
+use quorate_archive::{Archivable, Draft, ItemRef, ItemWriter, Prepared, Row};
+use quorate_backup_store::{ItemUpload, Rows, StoreError, opens_header};
 use quorate_cluster::groups::{CallError, Replica};
 use quorate_cluster::{framed, propose_error};
+use quorate_config::Config;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::{GroupId, TokenBucket, TokioRuntime};
 use tokio::sync::{Semaphore, mpsc};
@@ -93,17 +94,20 @@ impl Replicas {
     }
 
     pub(super) async fn respond(&self, Request { group, step }: &Request) -> Result<Reply, CallError> {
-        let (replica, state) = self.open(*group)?;
         Ok(match step {
-            Step::Commit(entry) => Reply::Committed(self.commit(&replica, &*state, entry).await?),
-            Step::Usage => Reply::Usage(
-                state.usage(self.node.archived_before_ms(replica.spec())),
-                state.items().iter().any(|(item, _)| item.group != *group),
-            ),
-            Step::Items => Reply::Items(state.items()),
+            Step::Commit(entry) => {
+                let (replica, state) = self.open(*group)?;
+                Reply::Committed(self.commit(&replica, &*state, entry).await?)
+            }
+            Step::Usage => {
+                let (replica, state) = self.open(*group)?;
+                let usage = state.usage(self.node.archived_before_ms(replica.spec()));
+                let shares_items = state.items().iter().any(|(item, _)| item.group != *group);
+                Reply::Usage(usage, shares_items)
+            }
+            Step::Items => Reply::Items(self.open(*group)?.1.items()),
             Step::Job(number, work) => {
-                let (replicas, work) = (self.clone(), work.clone());
-                let ended = async move { replicas.work(replica, state, work).await };
+                let ended = self.clone().work(*group, work.clone());
                 let reply = |_| async { ended.await.unwrap_or_else(|why| Reply::Failed(why.to_string())) };
                 self.jobs.poll(*number, reply).await
             }
@@ -140,28 +144,36 @@ impl Replicas {
         Ok(replica.group().applied().map(|position| position.index))
     }
 
-    async fn work(
+    async fn work(self, group: GroupId, work: Work) -> Result<Reply, UploadError> {
+        let config = self.node.context.config.clone();
+        match work {
+            Work::Prepare { opened, after, store } => {
+                let _permit = self.permits.acquire().await;
+                let flushed = self.flushed_through(group, opened).await?;
+                let replicas = self.clone();
+                background::run(async move { replicas.prepare(flushed, after, store).await }).await
+            }
+            Work::Digest(draft) => {
+                let _permit = self.permits.acquire().await;
+                let (replica, state) = self.flushed_through(group, draft.as_of).await?;
+                background::run(digest(replica, state, draft)).await
+            }
+            Work::Read(store_id, item) => background::run(read_item(config, store_id, item)).await,
+            Work::Unwrap(header) => unwrap(config, header).await,
+        }
+    }
+
+    /// This node's replica of a group, once its flushed state has the entry at `index`.
+    async fn flushed_through(
         &self,
-        replica: Arc<Replica>,
-        state: Arc<dyn Archivable>,
-        work: Work,
-    ) -> Result<Reply, UploadError> {
-        let _permit = self.permits.acquire().await;
-        let needed = match &work {
-            Work::Prepare { opened, .. } => *opened,
-            Work::Digest(draft) => draft.as_of,
-        };
-        if state.durable_index() < needed {
+        group: GroupId,
+        index: u64,
+    ) -> Result<(Arc<Replica>, Arc<dyn Archivable>), UploadError> {
+        let (replica, state) = self.open(group).map_err(|error| failed(error.message))?;
+        if state.durable_index() < index {
             pinned::catch_up_and_flush(&self.node.services, &replica).await?;
         }
-        let replicas = self.clone();
-        background::run(async move {
-            match work {
-                Work::Prepare { after, store, .. } => replicas.prepare((replica, state), after, store).await,
-                Work::Digest(draft) => digest(replica, state, draft).await,
-            }
-        })
-        .await
+        Ok((replica, state))
     }
 
     async fn prepare(
@@ -171,6 +183,10 @@ impl Replicas {
         (url, store_id): (String, u128),
     ) -> Result<Reply, UploadError> {
         let (node, group) = (&self.node, replica.id());
+        // Queries would look for the item in another store than the one from which it is read back here.
+        if node.own_store().as_ref() != Some(&url) {
+            return Err(failed(format!("its store.url is not {url}")));
+        }
         let before_ms = node.archived_before_ms(replica.spec());
         let mut upload = ItemUpload::new(&open_store(&node.context.config, &url, store_id).await?, group);
         let (full, mut objects) = mpsc::channel(1);
@@ -210,4 +226,24 @@ async fn digest(
     Ok(Reply::Digest(
         digest.await.map_err(StoreError::from)?.map_err(failed)?,
     ))
+}
+
+async fn read_item(config: Arc<Config>, store_id: u128, item: ItemRef) -> Result<Reply, UploadError> {
+    let url = config.store.url.as_ref();
+    let url = url.ok_or_else(|| failed("it has no store.url"))?;
+    let store = open_store(&config, &url.to_string(), store_id).await?;
+    if store.is_lost(item).await? {
+        return Err(failed(format!(
+            "its {url} lacks what another node has just written there; give all nodes the same store"
+        )));
+    }
+    Ok(Reply::Done)
+}
+
+async fn unwrap(config: Arc<Config>, header: Vec<u8>) -> Result<Reply, UploadError> {
+    let opens = spawn_blocking(move || opens_header(&config.store, &header)).await;
+    if !opens.map_err(StoreError::from)?? {
+        return Err(failed("its store.key_file lacks the new key"));
+    }
+    Ok(Reply::Done)
 }

@@ -6,11 +6,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use quorate_api::ApiError;
-use quorate_archive::{Draft, Prepared};
+use quorate_archive::{Draft, ItemRef, Prepared};
 use quorate_backup_store::{
-    BackupId, BackupStore, GroupEntry, ItemCheck, LostItem, Manifest, Reason, Recheck, StoreError,
+    BackupId, BackupStore, Fallback, GroupEntry, ItemCheck, LostItem, Manifest, Reason, Recheck, StoreError,
 };
-use quorate_fault::crash_point;
+use quorate_fault::{crash_point, mutant};
 use quorate_raft_log::GroupId;
 use tokio::time::Instant;
 
@@ -29,6 +29,7 @@ const DIGEST_TIMEOUT: Duration = Duration::from_secs(60);
 const DIGEST_SLOWNESS: u32 = 4;
 /// An entry lists at most this many items.
 const ITEMS_PER_ENTRY: usize = 64;
+const NO_OTHER_REPLICA: &str = "no other replica responds";
 
 /// What a backup has found and prepared.
 #[derive(Debug, Default)]
@@ -78,10 +79,11 @@ impl<'a> Archiving<'a> {
     }
 
     /// Has every group that uses the archive commit its opening entry.
-    pub(crate) async fn open(&mut self, state: Option<&ArchiveState>) -> Result<(), ApiError> {
+    pub(crate) async fn open(&mut self, has_items: bool) -> Result<(), ApiError> {
         let (calls, node) = (self.calls, self.calls.node);
         let mut kinds = node.services.replicas.kinds().iter();
-        if state.is_none() && !kinds.any(|kind| node.archived_before_ms(kind.spec()).is_some()) {
+        let was_used = has_items || ArchiveState::read(&node.context.documents.local())?.is_some();
+        if !was_used && !kinds.any(|kind| node.archived_before_ms(kind.spec()).is_some()) {
             return Ok(());
         }
         let open = |group| async move { (group, calls.commit(group, Entry::Opening).await) };
@@ -137,9 +139,17 @@ impl<'a> Archiving<'a> {
                     continue;
                 }
             };
-            turns.push_back((group, Some(prepared.draft.cursor)));
             *self.uploaded_bytes.lock().entry(group).or_default() += uploaded_bytes;
             let timeout = DIGEST_TIMEOUT + DIGEST_SLOWNESS * began.elapsed();
+            if let Err(why) = self
+                .read_on_others((node, group), store, &prepared, timeout)
+                .await
+            {
+                // The group's further items would fare no better.
+                self.warn(group, &why);
+                continue;
+            }
+            turns.push_back((group, Some(prepared.draft.cursor)));
             match self.confirm((node, group), &prepared.draft, timeout).await {
                 Ok(true) => self.prepared.lock().entry(group).or_default().push(prepared),
                 Ok(false) => {}
@@ -159,6 +169,39 @@ impl<'a> Archiving<'a> {
                 .iter()
                 .any(|request| matches!(request.reason, Reason::Before(_)))
         })
+    }
+
+    /// Has every other node with a replica read an item from its own store, because each drops its copy once the item is
+    /// listed (ARC-9). A node that is down doesn't hold archiving up, as long as two nodes show that the store is shared.
+    async fn read_on_others(
+        &self,
+        (uploader, group): (u64, GroupId),
+        store: &BackupStore,
+        prepared: &Prepared,
+        timeout: Duration,
+    ) -> Result<(), String> {
+        let Some(item) = prepared.item.filter(|_| !mutant!("listed_before_all_have_read")) else {
+            return Ok(());
+        };
+        let view = self.calls.node.services.view.known();
+        let view = view.map_err(|error| error.message)?;
+        let members = view
+            .groups
+            .get(&group)
+            .into_iter()
+            .flat_map(|info| info.members());
+        let mut others = BTreeSet::from_iter(members.map(|(replica, _)| replica.node));
+        others.remove(&uploader);
+        let peers = &self.calls.node.context.peers;
+        let running = Vec::from_iter(others.iter().copied().filter(|node| peers.reachable(*node)));
+        if running.is_empty() && !others.is_empty() {
+            return Err(NO_OTHER_REPLICA.to_owned());
+        }
+        let read = self
+            .calls
+            .run_on_all(&running, group, Work::Read(store.id(), item), timeout);
+        read.await
+            .map_err(|why| format!("each replica has to read its data from the store first, but {why}"))
     }
 
     /// Whether another replica has the same data, and none has other data (ARC-5). It is false if the data has changed since.
@@ -190,7 +233,7 @@ impl<'a> Archiving<'a> {
         let mut verdict = if others.is_empty() {
             Ok(true)
         } else {
-            Err("no other replica responds".to_owned())
+            Err(NO_OTHER_REPLICA.to_owned())
         };
         for (other, reply) in join_all(Vec::from_iter(others.iter().filter(can_respond).map(ask))).await {
             verdict = match reply {
@@ -221,7 +264,7 @@ impl<'a> Archiving<'a> {
             prepared: self.prepared.lock().clone(),
             ..Outcome::default()
         };
-        if state.is_none() && outcome.prepared.is_empty() {
+        if state.is_none() && outcome.prepared.is_empty() && mutant!("document_decides_archive") {
             return Ok(outcome);
         }
         let suspects = BTreeSet::from_iter(state.iter().flat_map(|state| &state.lost).map(|lost| lost.item));
@@ -235,8 +278,10 @@ impl<'a> Archiving<'a> {
             let previous = previous
                 .and_then(|manifest| manifest.group(group))
                 .map(|entry| entry.index);
-            let (store, source, suspects, mut uploaded) =
-                (store.clone(), source.cloned(), suspects.clone(), entry.clone());
+            let target = store.clone();
+            let source = source.cloned();
+            let suspects = suspects.clone();
+            let mut uploaded = entry.clone();
             uploaded.uploaded_bytes += self.uploaded_bytes.lock().get(&group).copied().unwrap_or(0);
             let naming = background::run(async move {
                 let check = ItemCheck {
@@ -246,7 +291,7 @@ impl<'a> Archiving<'a> {
                 };
                 let name = || async {
                     let mut named = uploaded.clone();
-                    let found = store.name_items(&mut named, previous, &prepared, &check).await;
+                    let found = target.name_items(&mut named, previous, &prepared, &check).await;
                     found.map(|found| (named, found))
                 };
                 outage::retry(max_outage, outage::is_unavailable, name).await
@@ -267,7 +312,8 @@ impl<'a> Archiving<'a> {
                 prepared.retain(|one| failed.iter().all(|lost| Some(lost.item) != one.item));
                 failed.iter().for_each(|lost| self.warn(group, &lost.problem));
             }
-            outcome.lost.extend(self.named(group, lost).await);
+            let fallbacks = self.keep_fallbacks(store, &lost).await;
+            outcome.lost.extend(self.named(group, lost, &fallbacks).await);
         }
         if let Some(first) = outcome.lost.first() {
             self.warnings.lock().insert(format!(
@@ -280,20 +326,47 @@ impl<'a> Archiving<'a> {
         Ok(outcome)
     }
 
-    async fn named(&self, group: GroupId, lost: Vec<LostItem>) -> Vec<Lost> {
+    /// Finds and holds the backups that still have the data of lost items, before thinning can remove them (ARC-12).
+    async fn keep_fallbacks(&self, store: &BackupStore, lost: &[LostItem]) -> BTreeMap<ItemRef, Fallback> {
+        if lost.is_empty() {
+            return BTreeMap::new();
+        }
+        let store = store.clone();
+        let lost = lost.to_vec();
+        let kept = background::run(async move {
+            let fallbacks = store.fallbacks(&lost).await?;
+            let backups = BTreeSet::from_iter(fallbacks.values().map(|fallback| fallback.backup));
+            if !mutant!("fallback_not_held") {
+                store.hold_fallbacks(&backups).await?;
+            }
+            Ok::<_, StoreError>(fallbacks)
+        });
+        kept.await.unwrap_or_else(|error| {
+            let warning = format!("an older backup may still have the lost data, and is not held: {error}");
+            self.warnings.lock().insert(warning);
+            BTreeMap::new()
+        })
+    }
+
+    async fn named(
+        &self,
+        group: GroupId,
+        lost: Vec<LostItem>,
+        fallbacks: &BTreeMap<ItemRef, Fallback>,
+    ) -> Vec<Lost> {
         if lost.is_empty() {
             return Vec::new();
         }
         let names = BTreeMap::from_iter(self.calls.items(group).await.unwrap_or_default());
         let of_group = self.calls.node.services.replicas.describe(group);
-        let named = |LostItem { item, problem }| Lost {
+        let named = |LostItem { item, problem, .. }| Lost {
             group,
             item,
             name: format!(
                 "{} of {of_group}",
                 names.get(&item).map_or("a part", String::as_str)
             ),
-            problem: problem.chars().take(MAX_PROBLEM_CHARS).collect(),
+            problem: with_fallback(&problem, fallbacks.get(&item)),
         };
         lost.into_iter().map(named).collect()
     }
@@ -301,21 +374,25 @@ impl<'a> Archiving<'a> {
     /// Has the groups list what was prepared. A finished backup in the cluster's own store must name it (ARC-5).
     pub(crate) async fn list(&self, outcome: &Outcome, store: &BackupStore, backup: BackupId) {
         let node = self.calls.node;
-        if !outcome.has_prepared() && matches!(ArchiveState::read(&node.context.documents.local()), Ok(None))
+        if outcome.items == 0
+            && !outcome.has_prepared()
+            && matches!(ArchiveState::read(&node.context.documents.local()), Ok(None))
         {
             return;
         }
         let next = ArchiveState {
-            store: store.url().into(),
-            store_id: store.id(),
             named_by: Some(backup).filter(|_| outcome.items > 0),
             lost: outcome.lost.iter().take(MAX_LOST).cloned().collect(),
-            header: store.header().into(),
+            ..ArchiveState::at(store)
         };
         if let Err(error) = node.store(Some(next), None).await {
             self.warnings
                 .lock()
                 .insert(format!("archiving waits for the next backup: {}", error.message));
+            return;
+        }
+        // A store that has lost items gets no other only copy.
+        if !outcome.lost.is_empty() {
             return;
         }
         if outcome.has_prepared() {
@@ -340,4 +417,18 @@ impl<'a> Archiving<'a> {
             tracing::info!(group, items = items.len(), rewritten, "archived");
         }
     }
+}
+
+/// What is wrong with an item, and where its data still is, within what the document may hold.
+fn with_fallback(problem: &str, fallback: Option<&Fallback>) -> String {
+    let hint = match fallback {
+        Some(Fallback {
+            backup,
+            is_whole: true,
+        }) => format!("; backup {backup} still has this data"),
+        Some(Fallback { backup, .. }) => format!("; backup {backup} may have this data"),
+        None => String::new(),
+    };
+    let start = problem.chars().take(MAX_PROBLEM_CHARS - hint.len());
+    start.chain(hint.chars()).collect()
 }

@@ -225,6 +225,7 @@ impl<'a> Assessment<'a> {
     /// `nonce` makes the new origin. Groups without a survivor are restored from `backup`.
     pub(super) fn plan(
         &self,
+        has_store: bool,
         backup: Option<&Manifest>,
         record: StoredChange,
         nonce: u64,
@@ -244,7 +245,7 @@ impl<'a> Assessment<'a> {
         };
         let seeds = Seeds {
             founding: instance_name(cluster_id, &origin),
-            is_in_own_store: true,
+            is_in_own_store: has_store,
             held_until_ms: record.time_ms + HOLD_MS,
             groups: self
                 .lost_groups()

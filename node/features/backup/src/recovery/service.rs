@@ -222,7 +222,12 @@ impl Recovery {
             what,
         };
         let plan = assessment
-            .plan(backup.as_ref(), record, rand::random())
+            .plan(
+                self.config.store.url.is_some(),
+                backup.as_ref(),
+                record,
+                rand::random(),
+            )
             .map_err(refused)?;
         let mut groups = assessment.describe(backup.as_ref());
         for group in &mut groups {

@@ -58,6 +58,7 @@ fn survey(node: u64, (term, index): (u64, u64)) -> Survey {
 
 fn plan(lost: &[u64], surveys: &[Survey]) -> Result<(Plan, Recovery), PlanError> {
     let plan = Assessment::new(&lost.iter().copied().collect(), surveys)?.plan(
+        true,
         None,
         StoredChange::default(),
         0xab,

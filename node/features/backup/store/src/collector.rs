@@ -18,12 +18,15 @@ const FORMER_LIST: &str = "garbage";
 /// More wait for a later pass, so that the list fits into an object.
 const MAX_MARKED: usize = 1_000_000;
 
+/// The group and the name of an object.
+pub(crate) type ObjectName = (u32, Name);
+
 /// The objects that no backup named at the last pass.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Unused {
     /// The catalog's `elapsed_ms` at that pass.
     pub(crate) marked_ms: u64,
-    pub(crate) objects: BTreeSet<(u32, Name)>,
+    pub(crate) objects: BTreeSet<ObjectName>,
 }
 
 /// What a pass has deleted.
@@ -55,46 +58,11 @@ impl BackupStore {
             return Ok(Collected::default());
         }
         let last = last.unwrap_or_default();
-        let mut unnamed = self.backend.list(OBJECTS).await?;
-        let mut manifests = self.manifests().await?;
-        if mutant!("live_object_collected") {
-            manifests.drain(..manifests.len().saturating_sub(1));
-        }
-        let mut indexes = BTreeSet::new();
-        for (_, manifest) in manifests {
-            indexes.extend(manifest?.groups.into_iter().map(|entry| entry.index));
-        }
-        let reads = stream::iter(indexes)
-            .map(|object| async move { self.index(&object).await.map(|index| (object, index)) });
-        let mut reads = reads.buffer_unordered(2);
-        while let Some((object, index)) = reads.try_next().await? {
-            for object in index.objects().chain([&object]) {
-                unnamed.remove(&object.path());
-            }
-        }
-        // What no writer has put there stays.
-        let unnamed = unnamed
-            .iter()
-            .filter_map(|(path, bytes)| Some((object_at(path)?, *bytes)));
+        let unnamed = self.unnamed_objects().await?.into_iter();
         let (expired, new): (Vec<_>, Vec<_>) = unnamed.partition(|(object, _)| last.objects.contains(object));
-        let mut objects: Vec<(u32, Name)> = new.into_iter().map(|(object, _)| object).collect();
-        let deletions = stream::iter(expired).map(|((group, name), bytes)| async move {
-            let is_gone = self.backend.delete_if_mutable(&path_of(group, name)).await?;
-            Ok::<_, StoreError>(((group, name), bytes, is_gone))
-        });
-        let (mut deletions, mut collected) = (
-            deletions.buffer_unordered(CONCURRENT_REQUESTS),
-            Collected::default(),
-        );
-        while let Some((object, bytes, is_gone)) = deletions.try_next().await? {
-            if is_gone {
-                collected.objects += 1;
-                collected.bytes += bytes;
-                crash_point!("collector_half_done");
-            } else {
-                objects.push(object);
-            }
-        }
+        let mut objects: Vec<ObjectName> = new.into_iter().map(|(object, _)| object).collect();
+        let (collected, immutable) = self.delete_objects(expired).await?;
+        objects.extend(immutable);
         let next = Unused {
             marked_ms: elapsed_ms,
             objects: objects.into_iter().take(MAX_MARKED).collect(),
@@ -105,5 +73,55 @@ impl BackupStore {
             self.backend.delete_if_mutable(FORMER_LIST).await?;
         }
         Ok(collected)
+    }
+
+    /// Deletes objects with these sizes. Returns what is gone, and those that are still immutable.
+    pub(crate) async fn delete_objects(
+        &self,
+        objects: Vec<(ObjectName, u64)>,
+    ) -> Result<(Collected, Vec<ObjectName>), StoreError> {
+        let deletions = stream::iter(objects).map(|((group, name), bytes)| async move {
+            let is_gone = self.backend.delete_if_mutable(&path_of(group, name)).await?;
+            Ok::<_, StoreError>(((group, name), bytes, is_gone))
+        });
+        let mut deletions = deletions.buffer_unordered(CONCURRENT_REQUESTS);
+        let mut collected = Collected::default();
+        let mut immutable = Vec::new();
+        while let Some((object, bytes, is_gone)) = deletions.try_next().await? {
+            if is_gone {
+                collected.objects += 1;
+                collected.bytes += bytes;
+                crash_point!("collector_half_done");
+            } else {
+                immutable.push(object);
+            }
+        }
+        Ok((collected, immutable))
+    }
+
+    /// The objects that no backup names, with their sizes. It fails unless it can read every manifest and index.
+    pub(crate) async fn unnamed_objects(&self) -> Result<Vec<(ObjectName, u64)>, StoreError> {
+        let mut unnamed = self.backend.list(OBJECTS).await?;
+        let mut manifests = self.manifests().await?;
+        if mutant!("live_object_collected") {
+            manifests.drain(..manifests.len().saturating_sub(1));
+        }
+        let mut indexes = BTreeSet::new();
+        for (_, manifest) in manifests {
+            indexes.extend(manifest?.groups.into_iter().map(|entry| entry.index));
+        }
+        let reads = stream::iter(indexes)
+            .map(|object| async move { self.whole_index(&object).await.map(|index| (object, index)) });
+        let mut reads = reads.buffer_unordered(2);
+        while let Some((object, index)) = reads.try_next().await? {
+            for object in index.objects().chain([&object]) {
+                unnamed.remove(&object.path());
+            }
+        }
+        // What no writer has put there stays.
+        let written = unnamed
+            .iter()
+            .filter_map(|(path, bytes)| Some((object_at(path)?, *bytes)));
+        Ok(written.collect())
     }
 }

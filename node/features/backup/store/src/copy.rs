@@ -1,13 +1,19 @@
 //! Copies backups to another store.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{StreamExt as _, stream};
 use quorate_config::{StoreConfig, StoreUrl};
+use quorate_fault::mutant;
 
 use crate::catalog::Contents;
+use crate::collector::Collected;
 use crate::error::StoreError;
-use crate::manifest::{BackupId, OBJECTS, ObjectRef};
+use crate::lifecycle::State;
+use crate::manifest::{BackupId, OBJECTS, ObjectRef, path_of};
 use crate::recheck::Recheck;
+use crate::rekey::KeyChange;
 use crate::retention::Hold;
 use crate::store::{BackupStore, StoreLocation};
 
@@ -16,25 +22,46 @@ const IN_FLIGHT: usize = 4;
 
 /// How far a copy is.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Copied {
+pub struct CopyProgress {
     /// The size of the objects that the target lacked.
     pub missing_bytes: u64,
     /// The size of those that it has got.
     pub copied_bytes: u64,
 }
 
+/// What a copy has done.
+#[derive(Debug, Default)]
+pub struct Copied {
+    /// The size of the objects that the target has got.
+    pub bytes: u64,
+    /// The backups whose manifests the target has now.
+    pub backups: Vec<BackupId>,
+    /// The objects that the target lacks because they can't be read, each with the reason.
+    pub unreadable: Vec<(ObjectRef, StoreError)>,
+}
+
+/// What a copy has deleted, because its source has.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Followed {
+    /// The backups that are gone from the copy.
+    pub deleted: Vec<BackupId>,
+    /// Those that stay, because they are held in the copy.
+    pub held: Vec<BackupId>,
+    /// Those that stay until the bucket allows their deletion.
+    pub immutable: Vec<BackupId>,
+    /// The objects that are gone.
+    pub collected: Collected,
+}
+
 impl BackupStore {
-    /// Opens a copy of this store for writing. An empty place becomes one.
+    /// Opens a copy of this store. An empty place becomes one.
     pub async fn open_copy(&self, config: &StoreConfig, url: &StoreUrl) -> Result<BackupStore, StoreError> {
         let place = StoreLocation::connect(config, url).await?;
-        if place
-            .open()
-            .await?
-            .is_some_and(|(target, _)| target.id() != self.id())
-        {
+        let copy = place.open_or_create(Some(&self.keys)).await?;
+        if copy.id() != self.id() {
             return Err(StoreError::OtherStore(url.to_string()));
         }
-        place.open_for_writing(Some(&self.keys)).await
+        Ok(copy)
     }
 
     /// Checks an object, and writes it to a copy. Returns its size.
@@ -48,52 +75,126 @@ impl BackupStore {
         Ok(object.bytes)
     }
 
-    /// Copies `backups`, which need `objects`, to the store at `url`. That is an empty place, or an earlier copy of this
-    /// store. Only what it lacks is sent, and only after it was checked. `recheck` chooses the objects that
-    /// are read there, to find damaged ones.
+    /// Copies all that is readable of `backups`, which need `objects`, to a [copy](Self::open_copy) (ARC-11). Only what that
+    /// lacks is sent, and only after it was checked. `recheck` chooses the objects that are read there, to find damaged ones.
     pub async fn copy_to(
         &self,
-        (config, url): (&StoreConfig, &StoreUrl),
+        target: &mut BackupStore,
         (backups, objects): (&[BackupId], Vec<ObjectRef>),
         recheck: Recheck,
-        mut progress: impl FnMut(Copied),
+        progress: impl FnMut(CopyProgress),
     ) -> Result<Copied, StoreError> {
-        let target = self.open_copy(config, url).await?;
+        // The nodes of an owner may lack the key that this machine has first.
+        let change = if target.has_owner().await? {
+            KeyChange::None
+        } else {
+            KeyChange::Complete
+        };
+        target.mend_headers(change).await?;
         // The cluster may remove a backup meanwhile. Its objects stay for a day.
-        let mut manifests = Vec::new();
+        let mut manifests = BTreeMap::new();
         for id in backups {
-            manifests.push((id.path(), self.get_intact(&id.path()).await?));
+            match self.get_intact(&id.path()).await {
+                Err(error) if error.is_unreadable() => {}
+                manifest => drop(manifests.insert(*id, manifest?)),
+            }
         }
-        let listed = target.backend.list(OBJECTS).await?;
+        let lacking = target.lacking(objects, recheck).await?;
+        let mut copied = self.copy_objects(target, lacking, progress).await?;
+        copied.backups = manifests.keys().copied().collect();
+        // The target's owner would delete a manifest at once whose earlier copy was deleted there.
+        self.copy_marks(target, &copied.backups).await?;
+        for (id, manifest) in manifests {
+            // The target may be immutable.
+            if !target.is_intact(&id.path()).await? {
+                target.backend.put(&id.path(), manifest).await?;
+            }
+        }
+        self.copy_marks(target, &copied.backups).await?;
+        Ok(copied)
+    }
+
+    /// Those of `objects` that are missing here, or that `recheck` finds damaged.
+    async fn lacking(&self, objects: Vec<ObjectRef>, recheck: Recheck) -> Result<Vec<ObjectRef>, StoreError> {
+        let listed = self.backend.list(OBJECTS).await?;
         let mut lacking = Vec::new();
         for object in objects {
             let is_listed = listed.get(&object.path()) == Some(&object.bytes);
-            if !is_listed || (recheck.has(object.name) && !target.is_intact(&object.path()).await?) {
+            if !is_listed || (recheck.has(object.name) && !self.is_intact(&object.path()).await?) {
                 lacking.push(object);
             }
         }
-        let mut copied = Copied {
-            missing_bytes: lacking.iter().map(|object| object.bytes).sum(),
-            copied_bytes: 0,
-        };
-        let target = &target;
-        let copies =
-            stream::iter(lacking).map(|object| async move { self.copy_object(&object, target).await });
-        let mut copies = copies.buffer_unordered(IN_FLIGHT);
-        while let Some(bytes) = copies.try_next().await? {
-            copied.copied_bytes += bytes;
-            progress(copied);
+        Ok(lacking)
+    }
+
+    async fn copy_objects(
+        &self,
+        target: &BackupStore,
+        objects: Vec<ObjectRef>,
+        mut progress: impl FnMut(CopyProgress),
+    ) -> Result<Copied, StoreError> {
+        let missing_bytes = objects.iter().map(|object| object.bytes).sum();
+        let copy = |object: ObjectRef| async move { (object, self.copy_object(&object, target).await) };
+        let mut copies = stream::iter(objects).map(copy).buffer_unordered(IN_FLIGHT);
+        let mut copied = Copied::default();
+        while let Some((object, sent)) = copies.next().await {
+            match sent {
+                Err(error) if error.is_unreadable() && !mutant!("damage_ends_copy") => {
+                    copied.unreadable.push((object, error));
+                }
+                sent => copied.bytes += sent?,
+            }
+            progress(CopyProgress {
+                missing_bytes,
+                copied_bytes: copied.bytes,
+            });
         }
-        // The target's owner would delete a manifest at once whose earlier copy was deleted there.
-        self.copy_marks(target, backups).await?;
-        for (path, manifest) in manifests {
-            // The target may be immutable.
-            if !target.is_intact(&path).await? {
-                target.backend.put(&path, manifest).await?;
+        Ok(copied)
+    }
+
+    /// Fails unless `copy` may [follow](Self::pass_deletions_on) the deletions of this store.
+    pub async fn check_follower(&self, copy: &BackupStore) -> Result<(), StoreError> {
+        if copy.has_owner().await? {
+            return Err(StoreError::Owned(copy.url().into()));
+        }
+        let own_newest = self.backups().await?.pop();
+        match copy.backups().await?.pop() {
+            Some(newest) if Some(newest) > own_newest => Err(StoreError::CopyIsNewer {
+                copy: copy.url().into(),
+                backup: newest.to_string(),
+                original: self.url().into(),
+            }),
+            _ => Ok(()),
+        }
+    }
+
+    /// Deletes the backups and the objects in `copy` that this store no longer has. A backup that is held there stays, with
+    /// its objects.
+    pub async fn pass_deletions_on(&self, copy: &BackupStore) -> Result<Followed, StoreError> {
+        self.check_follower(copy).await?;
+        let mut gone = copy.list().await?;
+        let present = self.list().await?;
+        gone.retain(|backup| {
+            let original = present.iter().find(|original| original.id == backup.id);
+            original.is_none_or(|original| original.state == State::Deleted)
+        });
+        let mut followed = Followed::default();
+        for backup in gone {
+            if backup.state.is_held() {
+                followed.held.push(backup.id);
+            } else {
+                followed.deleted.push(backup.id);
             }
         }
-        self.copy_marks(target, backups).await?;
-        Ok(copied)
+        followed.immutable = copy.delete(&followed.deleted).await?;
+        followed.deleted.retain(|id| !followed.immutable.contains(id));
+
+        let mut unnamed = copy.unnamed_objects().await?;
+        // Another copy may be under way, and no manifest names its objects yet. This store has all of them.
+        let present = self.backend.list(OBJECTS).await?;
+        unnamed.retain(|((group, name), _)| !present.contains_key(&path_of(*group, *name)));
+        (followed.collected, _) = copy.delete_objects(unnamed).await?;
+        Ok(followed)
     }
 
     /// A restored cluster may take the copy over, and must find the holds there.

@@ -146,7 +146,7 @@ pub enum StoreError {
     /// Another cluster writes to the store.
     #[error(
         "{store} belongs to cluster {owner}; use another store. If that cluster is gone for good, run \
-         `quorate backup create --take-over`"
+         `quorate backup take-over --to {store}`"
     )]
     OtherOwner {
         /// The store.
@@ -157,6 +157,22 @@ pub enum StoreError {
     /// The store isn't a copy of the one that is expected.
     #[error("{0} holds the backups of another store; use an empty place")]
     OtherStore(String),
+    /// A cluster decides what is deleted in the store.
+    #[error("{0} belongs to a cluster, which alone may delete objects there; leave out --delete")]
+    Owned(String),
+    /// The copy has a later backup than its source.
+    #[error(
+        "{copy} has backup {backup}, which is newer than all of {original}; check that --to names the copy and not the \
+         original, or leave out --delete"
+    )]
+    CopyIsNewer {
+        /// The copy.
+        copy: String,
+        /// Its newest backup.
+        backup: String,
+        /// The store that is copied.
+        original: String,
+    },
     /// No backup is the one that was asked for.
     #[error("{store} has no {wanted}; `quorate backup list` shows its backups")]
     NoBackup {
@@ -187,6 +203,19 @@ impl StoreError {
     /// Whether an object is missing or damaged, so that trying again won't help.
     pub fn is_damage(&self) -> bool {
         matches!(self, StoreError::Missing(_) | StoreError::Damaged { .. })
+    }
+
+    /// Whether an object is damaged, or the store refuses to read it, as a failing disk does. Others may still be readable.
+    pub fn is_unreadable(&self) -> bool {
+        self.is_damage() || matches!(self, StoreError::Request { action: "read", .. })
+    }
+
+    /// Whether the headers of a store don't give its key.
+    pub fn is_locked(&self) -> bool {
+        matches!(
+            self,
+            StoreError::KeyLost(_) | StoreError::WrongKey { .. } | StoreError::Damaged { .. }
+        )
     }
 }
 

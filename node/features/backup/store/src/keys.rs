@@ -5,6 +5,8 @@ use std::path::Path;
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use aws_lc_rs::hmac;
 
+use quorate_config::StoreConfig;
+
 use crate::error::StoreError;
 
 const MAGIC: &[u8; 3] = b"QBS";
@@ -145,6 +147,11 @@ pub(crate) struct Secret(hmac::Key);
 impl Secret {
     pub(crate) fn new(line: &str) -> Secret {
         Secret(hmac::Key::new(hmac::HMAC_SHA256, line.as_bytes()))
+    }
+
+    /// The keys in `store.key_file`, or none if that isn't set.
+    pub(crate) fn of(config: &StoreConfig) -> Result<Vec<Secret>, StoreError> {
+        config.key_file.as_deref().map_or(Ok(Vec::new()), Secret::read)
     }
 
     /// The keys in a file, the current one first.

@@ -10,6 +10,7 @@ mod collector;
 mod connector;
 mod copy;
 mod error;
+mod headers;
 mod keys;
 mod lifecycle;
 mod manifest;
@@ -17,6 +18,7 @@ mod object;
 mod owner;
 mod paced;
 mod recheck;
+mod rekey;
 mod retention;
 mod store;
 #[cfg(test)]
@@ -27,17 +29,20 @@ mod versions;
 mod writer;
 
 pub use archive::{
-    ArchiveReader, ArchiveReads, ArchiveStore, CacheSpace, ItemCheck, ItemUpload, LostItem, NamedItems,
+    ArchiveReader, ArchiveReads, ArchiveStore, CacheSpace, Fallback, ItemCheck, ItemUpload, LostItem,
+    NamedItems,
 };
 pub use collector::Collected;
-pub use copy::Copied;
+pub use copy::{Copied, CopyProgress, Followed};
 pub use error::StoreError;
+pub use headers::opens_header;
 pub use lifecycle::{Listed, State, Thinned};
 pub use manifest::{
     BackupId, Choice, GroupEntry, GroupIndex, Manifest, ObjectRef, Reason, Samples, SectionEntry,
 };
 pub use object::Rows;
 pub use recheck::Recheck;
+pub use rekey::KeyChange;
 pub use retention::{Candidate, GRACE_MS, Hold, Kept, Verdict, thin};
 pub use store::BackupStore;
 pub use unwritten::Unwritten;

@@ -152,7 +152,8 @@ impl ObjectRef {
 pub struct SectionEntry {
     /// What the section is, in the terms of its group.
     pub prefix: Vec<u8>,
-    /// For rows that never change: a later section with the same prefix and source has the same objects.
+    /// For rows that never change: a later section with the same prefix and source has the same objects. For an archived
+    /// item: the group doesn't list it yet at this index of its log, so the other sections have its data too.
     pub source: Option<u64>,
     /// The objects, in the order of their rows.
     pub objects: Vec<ObjectRef>,

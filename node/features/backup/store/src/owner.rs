@@ -1,12 +1,18 @@
 //! Which cluster writes to a store.
 
 use crate::error::StoreError;
+use crate::headers::HEADERS;
 use crate::manifest::Choice;
-use crate::store::{BackupStore, HEADERS, rows_of};
+use crate::store::{BackupStore, rows_of};
 
 pub(crate) const OWNER: &str = "owner";
 
 impl BackupStore {
+    /// Whether a cluster has claimed the store. One that only `quorate backup copy` has written has no owner.
+    pub async fn has_owner(&self) -> Result<bool, StoreError> {
+        Ok(self.backend.find(OWNER).await?.is_some())
+    }
+
     /// Makes the cluster `own` the store's owner, if there is none, or one that it `may_replace`. Two clusters must not
     /// write to one store: each would delete the objects that the other is uploading.
     pub async fn claim(&self, own: &str, may_replace: impl Fn(&str) -> bool) -> Result<(), StoreError> {
@@ -14,7 +20,7 @@ impl BackupStore {
         let named = match self.read_value::<String>(OWNER).await {
             Err(StoreError::Missing(_)) => {
                 // The directory may have been unmounted since it was opened.
-                if self.backend.find(HEADERS[0]).await?.is_none() {
+                if self.backend.find(HEADERS[0]).await?.is_none() && self.backups().await?.is_empty() {
                     return Err(StoreError::Empty(self.url().into()));
                 }
                 self.backend.create(OWNER, claim.clone()).await?;

@@ -13,13 +13,12 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::backend::{Backend, TIMEOUT};
 use crate::bucket::Retries;
 use crate::error::StoreError;
+use crate::headers::{HEADERS, HeaderState};
 use crate::keys::{HeaderError, Keys, Secret};
 use crate::manifest::{BackupId, GroupIndex, MANIFESTS, Manifest, ObjectRef, path_of};
 use crate::object::Rows;
 use crate::unwritten::Unwritten;
 
-/// The header is stored twice, because no backup can be read without it.
-pub(crate) const HEADERS: [&str; 2] = ["store", "store.copy"];
 /// Keys that open none of this many newest backups are taken for those of another store.
 const MANIFESTS_TRIED: usize = 8;
 /// The key of the one row of an object that holds a value. It is the version of that value.
@@ -35,15 +34,22 @@ pub struct BackupStore {
     pub(crate) backend: Backend,
     pub(crate) keys: Arc<Keys>,
     /// The header that has opened it, or the one that was written in its place.
-    header: Bytes,
+    pub(crate) header: Bytes,
+    /// In the order of [`HEADERS`].
+    pub(crate) headers: [HeaderState; 2],
+    /// The lines of the key file.
+    pub(crate) secrets: Arc<[Secret]>,
     /// See [`BackupStore::freeing`].
     pub(crate) unwritten: Option<Unwritten>,
 }
 
+/// The keys in a header, and its bytes.
+type OpenedHeader = Result<(Keys, Bytes), HeaderError>;
+
 /// A place that may hold a store, and the keys that may open it.
 pub(crate) struct StoreLocation {
     pub(crate) backend: Backend,
-    secrets: Vec<Secret>,
+    secrets: Arc<[Secret]>,
     key_file: String,
     may_be_plain: bool,
 }
@@ -67,7 +73,7 @@ impl StoreLocation {
         let connect = move || {
             let file = config.key_file.as_deref();
             Ok(StoreLocation {
-                secrets: file.map(Secret::read).transpose()?.unwrap_or_default(),
+                secrets: Secret::of(&config)?.into(),
                 key_file: file.map(|file| file.display().to_string()).unwrap_or_default(),
                 backend: Backend::connect(&config, &url, retries)?,
                 may_be_plain: !config.encrypt,
@@ -78,41 +84,47 @@ impl StoreLocation {
             .map_err(|_| hangs)??
     }
 
-    /// The store, and those of its headers that are missing, damaged or under an earlier key. `None` if there is no header.
-    pub(crate) async fn open(&self) -> Result<Option<(BackupStore, Vec<&'static str>)>, StoreError> {
-        let (mut found, mut stale) = (Vec::new(), Vec::new());
-        for path in HEADERS {
-            let header = self.backend.find(path).await?;
-            let open =
-                |header: Bytes| Keys::of_header(&header, &self.secrets).map(|(keys, at)| (keys, at, header));
-            let keys = header.map(open);
-            if !matches!(keys, Some(Ok((_, 0, _)))) {
-                stale.push(path);
-            }
-            found.extend(keys);
-        }
-        let clearest = found.into_iter().min_by_key(|keys| match keys {
+    /// The store, or `None` if there is no header.
+    pub(crate) async fn open(&self) -> Result<Option<BackupStore>, StoreError> {
+        let (states, found) = self.read_headers().await?;
+        let clearest = found.into_iter().min_by_key(|opened| match opened {
             Ok(_) => 0,
             Err(HeaderError::Damaged) => 2,
             Err(_) => 1,
         });
-        let Some(keys) = clearest else { return Ok(None) };
-        let (keys, _, header) = keys.map_err(|error| self.explain(error))?;
-        Ok(Some((self.store_with(keys, header), stale)))
+        let Some(opened) = clearest else { return Ok(None) };
+        let (keys, header) = opened.map_err(|error| self.explain(error))?;
+        Ok(Some(self.store_with(keys, header, states)))
     }
 
-    fn store_with(&self, keys: Keys, header: Bytes) -> BackupStore {
+    /// The states of both headers, and what those that exist hold.
+    async fn read_headers(&self) -> Result<([HeaderState; 2], Vec<OpenedHeader>), StoreError> {
+        let mut states = [HeaderState::Broken; 2];
+        let mut found = Vec::new();
+        for (path, state) in HEADERS.into_iter().zip(&mut states) {
+            if let Some(header) = self.backend.find(path).await? {
+                let opened = Keys::of_header(&header, &self.secrets);
+                *state = HeaderState::of(&opened);
+                found.push(opened.map(|(keys, _)| (keys, header)));
+            }
+        }
+        Ok((states, found))
+    }
+
+    fn store_with(&self, keys: Keys, header: Bytes, headers: [HeaderState; 2]) -> BackupStore {
         BackupStore {
             backend: self.backend.clone(),
             keys: Arc::new(keys),
             header,
+            headers,
+            secrets: self.secrets.clone(),
             unwritten: None,
         }
     }
 
     /// Whether these keys open one of its backups.
     async fn is_opened_by(&self, keys: &Keys) -> Result<bool, StoreError> {
-        let store = self.store_with(keys.clone(), Bytes::new());
+        let store = self.store_with(keys.clone(), Bytes::new(), [HeaderState::Broken; 2]);
         for backup in store.backups().await?.iter().rev().take(MANIFESTS_TRIED) {
             if store.is_intact(&backup.path()).await? {
                 return Ok(true);
@@ -135,24 +147,18 @@ impl StoreLocation {
         }
     }
 
-    /// Opens the store, and writes its headers again if one is damaged or under an earlier key. If there is none and
-    /// `new_keys` are given, it is created, or gets its headers back if these are its keys.
-    pub(crate) async fn open_for_writing(&self, new_keys: Option<&Keys>) -> Result<BackupStore, StoreError> {
+    /// Opens the store. If there is no header and `new_keys` are given, it is created, or gets its headers back if these
+    /// are its keys.
+    pub(crate) async fn open_or_create(&self, new_keys: Option<&Keys>) -> Result<BackupStore, StoreError> {
+        if let Some(store) = self.open().await? {
+            return Ok(store);
+        }
         let empty = || StoreError::Empty(self.backend.url().into());
-        let (mut store, stale) = match self.open().await? {
-            Some(opened) => opened,
-            None => {
-                self.create(new_keys.ok_or_else(empty)?).await?;
-                // Another cluster may have been faster.
-                self.open().await?.ok_or_else(empty)?
-            }
-        };
-        for path in stale.into_iter().rev() {
-            let header = Bytes::from(store.keys.header(self.secrets.first(), rand::random())?);
-            if !self.backend.create(path, header.clone()).await? {
-                self.backend.put(path, header.clone()).await?;
-            }
-            store.header = header;
+        self.create(new_keys.ok_or_else(empty)?).await?;
+        // Another cluster may have been faster.
+        let mut store = self.open().await?.ok_or_else(empty)?;
+        if self.backend.create(HEADERS[1], store.header.clone()).await? {
+            store.headers[1] = store.headers[0];
         }
         Ok(store)
     }
@@ -222,7 +228,7 @@ impl BackupStore {
     ) -> Result<BackupStore, StoreError> {
         let place = StoreLocation::connect_with(config, url, retries).await?;
         match place.open().await? {
-            Some((store, _)) => Ok(store),
+            Some(store) => Ok(store),
             // Only a listing distinguishes a bucket that doesn't exist from an empty one.
             None if place.backend.list(MANIFESTS).await?.is_empty() => {
                 Err(StoreError::Empty(url.to_string()))
@@ -231,39 +237,37 @@ impl BackupStore {
         }
     }
 
-    /// Opens a store for the one writer of its manifests. An empty place becomes a store if `may_create`.
-    pub async fn open_for_writing(
+    /// Opens a store. An empty place becomes one if `may_create`, and nothing is written otherwise.
+    pub async fn open_or_create(
         config: &StoreConfig,
         url: &StoreUrl,
         may_create: bool,
     ) -> Result<BackupStore, StoreError> {
         let keys = may_create.then(|| Keys::new(rand::random()));
-        StoreLocation::connect(config, url)
-            .await?
-            .open_for_writing(keys.as_ref())
-            .await
+        let place = StoreLocation::connect(config, url).await?;
+        place.open_or_create(keys.as_ref()).await
     }
 
-    /// Its key, wrapped as in the store. With it, [`BackupStore::restore_header`] mends a store that has lost both headers.
-    pub fn header(&self) -> &[u8] {
-        &self.header
-    }
-
-    /// Writes the headers of the store at `url` again if it has none, and `header` opens its backups. Says whether it did.
-    pub async fn restore_header(
+    /// Opens the store at `url` with a copy of its [header](Self::header), whatever has become of its own. `None` if that
+    /// opens none of its backups. It writes nothing.
+    pub async fn open_by_header(
         config: &StoreConfig,
         url: &StoreUrl,
         header: &[u8],
-    ) -> Result<bool, StoreError> {
+    ) -> Result<Option<BackupStore>, StoreError> {
         let place = StoreLocation::connect(config, url).await?;
         let Ok((keys, _)) = Keys::of_header(header, &place.secrets) else {
-            return Ok(false);
+            return Ok(None);
         };
-        let is_lost = place.open().await?.is_none() && place.is_opened_by(&keys).await?;
-        if is_lost {
-            place.open_for_writing(Some(&keys)).await?;
+        if !place.is_opened_by(&keys).await? {
+            return Ok(None);
         }
-        Ok(is_lost)
+        let (states, _) = place.read_headers().await?;
+        Ok(Some(place.store_with(
+            keys,
+            Bytes::copy_from_slice(header),
+            states,
+        )))
     }
 
     /// Has threads of the low lane pace their writes if the store is a directory on the file system of a node's `data_dir`.

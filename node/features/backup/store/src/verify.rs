@@ -7,10 +7,11 @@ use serde::{Deserialize, Serialize};
 use crate::catalog::{CATALOG, Catalog};
 use crate::collector::{UNUSED, Unused};
 use crate::error::StoreError;
+use crate::headers::HEADERS;
 use crate::keys::{HeaderError, Keys};
 use crate::manifest::{BackupId, OBJECTS, ObjectRef};
 use crate::owner::OWNER;
-use crate::store::{BackupStore, HEADERS, damaged_header};
+use crate::store::{BackupStore, damaged_header};
 
 /// An object that is missing or damaged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,14 +46,14 @@ impl Inventory {
         }
     }
 
-    /// The value, or `None` after noting that it is damaged.
+    /// The value, or `None` after noting that it can't be read.
     fn sound<T>(
         &mut self,
         read: Result<T, StoreError>,
         backups: &BTreeSet<BackupId>,
     ) -> Result<Option<T>, StoreError> {
         match read {
-            Err(error) if error.is_damage() => {
+            Err(error) if error.is_unreadable() => {
                 self.problems.push(Problem {
                     what: error.to_string(),
                     backups: backups.clone(),
@@ -78,7 +79,7 @@ impl BackupStore {
         }
         let mut named: BTreeMap<ObjectRef, BTreeSet<BackupId>> = BTreeMap::new();
         for (object, backups) in indexes {
-            if let Some(index) = inventory.sound(self.index(&object).await, &backups)? {
+            if let Some(index) = inventory.sound(self.whole_index(&object).await, &backups)? {
                 for object in index.objects().chain([&object]) {
                     named.entry(*object).or_default().extend(&backups);
                 }
@@ -106,7 +107,7 @@ impl BackupStore {
             };
             match found {
                 Ok(()) => drop(inventory.objects.insert(object, backups)),
-                Err(error) if error.is_damage() => inventory
+                Err(error) if error.is_unreadable() => inventory
                     .problems
                     .push(inventory.problem(&object, &backups, &error)),
                 Err(error) => return Err(error),

@@ -11,7 +11,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::error::StoreError;
-use crate::store::{BackupStore, HEADERS, rows_of};
+use crate::headers::HEADERS;
+use crate::store::{BackupStore, rows_of};
 use crate::unwritten::Unwritten;
 
 /// How often a reader or a writer begins again because another writer was faster.

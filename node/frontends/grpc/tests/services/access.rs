@@ -101,6 +101,8 @@ const ROWS: &[(&str, Needs)] = &[
     ("/quorate.v1.Backups/ResumeCluster", Scope("admin@*")),
     ("/quorate.v1.Backups/GetArchiveStatus", Scope("read@*")),
     ("/quorate.v1.Backups/HasArchive", Login),
+    ("/quorate.v1.Backups/TakeOverStore", Scope("admin@*")),
+    ("/quorate.v1.Backups/AcceptStore", Scope("admin@*")),
     ("/quorate.v1.Backups/DiscardLostItems", Scope("admin@*")),
     ("/quorate.v1.Recovery/Survey", Scope("admin@*")),
     ("/quorate.v1.Recovery/PlanRecovery", Scope("admin@*")),

@@ -3,6 +3,7 @@
 
 mod cache;
 mod directory;
+mod fallback;
 mod naming;
 mod reader;
 mod recent;
@@ -11,6 +12,7 @@ mod upload;
 pub use cache::CacheSpace;
 #[cfg(test)]
 pub(crate) use directory::StoredDirectory;
+pub use fallback::Fallback;
 pub use naming::{ItemCheck, LostItem, NamedItems};
 pub use reader::{ArchiveReader, ArchiveReads, ArchiveStore};
 pub use upload::ItemUpload;

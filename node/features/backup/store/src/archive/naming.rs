@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_archive::ItemRef;
-use serde::{Deserialize, Serialize};
 
 use super::directory::StoredDirectory;
 use crate::error::StoreError;
@@ -16,12 +15,14 @@ use crate::recheck::Recheck;
 use crate::store::{BackupStore, CONCURRENT_REQUESTS, rows_of};
 
 /// An item of which an object is missing or damaged.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LostItem {
     /// The item.
     pub item: ItemRef,
     /// Which object it is, and what is wrong.
     pub problem: String,
+    /// The paths of its objects that are missing or damaged.
+    pub(super) paths: BTreeSet<String>,
 }
 
 /// What naming the items of a group has found.
@@ -65,6 +66,7 @@ impl BackupStore {
     ) -> Result<NamedItems, StoreError> {
         let mut index = self.index(&entry.index).await?;
         let mut items = BTreeSet::from_iter(index.sections.iter().filter_map(SectionEntry::item));
+        let still_local = BTreeSet::from_iter(prepared.iter().copied().filter(|item| !items.contains(item)));
         items.extend(prepared);
         if items.is_empty() {
             return Ok(NamedItems::default());
@@ -92,7 +94,10 @@ impl BackupStore {
             items: items.len(),
             ..NamedItems::default()
         };
-        for one in found {
+        for (item, mut one) in items.iter().zip(found) {
+            if still_local.contains(item) {
+                one.section.source = Some(entry.log_index);
+            }
             entry.uploaded_bytes += one.copied_bytes;
             index.sections.push(one.section);
             named.lost.extend(one.lost);
@@ -107,6 +112,44 @@ impl BackupStore {
             .map(|object| object.bytes)
             .sum();
         Ok(named)
+    }
+
+    /// Reads the index of a group, with all objects of its items. After a recovery, 0.7.0 may have named only their directories.
+    pub(crate) async fn whole_index(&self, object: &ObjectRef) -> Result<GroupIndex, StoreError> {
+        let mut index = self.index(object).await?;
+        for section in &mut index.sections {
+            let Some(item) = section.item().filter(|_| section.objects.len() == 1) else {
+                continue;
+            };
+            match self.objects_in_directory(&item).await {
+                // The section names the directory, so its damage is reported as that of any object.
+                Err(error) if error.is_damage() => {}
+                objects => section.objects.extend(objects?),
+            }
+        }
+        Ok(index)
+    }
+
+    async fn objects_in_directory(&self, item: &ItemRef) -> Result<Vec<ObjectRef>, StoreError> {
+        let directory: StoredDirectory = self.read_value(&directory_object(item).path()).await?;
+        Ok(directory.objects.into_iter().map(|(object, _)| object).collect())
+    }
+
+    /// Whether the store has the directory of an item.
+    pub async fn has_item(&self, item: &ItemRef) -> Result<bool, StoreError> {
+        self.is_intact(&directory_object(item).path()).await
+    }
+
+    /// Whether the newest backup names all of these items.
+    pub async fn newest_names(&self, items: &BTreeSet<ItemRef>) -> Result<bool, StoreError> {
+        if items.is_empty() {
+            return Ok(true);
+        }
+        let Some(newest) = self.backups().await?.pop() else {
+            return Ok(false);
+        };
+        let named = self.items_of(&self.manifest(newest).await?).await?;
+        Ok(items.is_subset(&named))
     }
 
     /// How many items these backups of other clusters name, and the newest backup doesn't. A damaged backup names none.
@@ -188,17 +231,13 @@ impl BackupStore {
         if let Some(objects) = known.filter(|objects| objects.len() > 1) {
             found.section.objects = objects;
         } else {
-            let path = directory_object(&item).path();
-            let directory = match (self.read_value::<StoredDirectory>(&path).await, check.source) {
-                (Err(error), Some(source)) if error.is_damage() => source.read_value(&path).await,
-                (directory, _) => directory,
+            let objects = match (self.objects_in_directory(&item).await, check.source) {
+                (Err(error), Some(source)) if error.is_damage() => source.objects_in_directory(&item).await,
+                (objects, _) => objects,
             };
-            match directory {
-                Err(error) if error.is_damage() => problems.push(error),
-                directory => found
-                    .section
-                    .objects
-                    .extend(directory?.objects.iter().map(|(object, _)| object)),
+            match objects {
+                Err(error) if error.is_damage() => problems.push((directory_object(&item).path(), error)),
+                objects => found.section.objects.extend(objects?),
             }
         }
         for object in &found.section.objects {
@@ -217,13 +256,14 @@ impl BackupStore {
                 (checked, _) => checked.map(|()| 0),
             };
             match checked {
-                Err(error) if error.is_damage() => problems.push(error),
+                Err(error) if error.is_damage() => problems.push((object.path(), error)),
                 copied_bytes => found.copied_bytes += copied_bytes?,
             }
         }
-        found.lost = problems.first().map(|error| LostItem {
+        found.lost = problems.first().map(|(_, error)| LostItem {
             item,
             problem: error.to_string(),
+            paths: problems.iter().map(|(path, _)| path.clone()).collect(),
         });
         Ok(found)
     }

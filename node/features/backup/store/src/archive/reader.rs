@@ -381,7 +381,8 @@ impl Shared {
                 }
             }
         }
-        let unset = "this node has no store.url; set it to the store that holds the archive";
+        let unset = "this node has no store.url. Give a member of the cluster the section store of the other nodes. To only \
+                     read the archive, as from a copy of a data directory, set store.read_only_url and store.key_file";
         let error = errors.into_iter().min_by_key(StoreError::is_damage);
         let error = error.unwrap_or_else(|| StoreError::Config(unset.into()));
         let counter = if error.is_damage() {

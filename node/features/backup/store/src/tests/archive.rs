@@ -290,3 +290,54 @@ async fn a_reader_notices_that_its_store_was_unmounted_or_begun_anew() {
         assert!(matches!(reader.frame(&old, 0), Err(ArchiveError::Lost(_))));
     }
 }
+
+#[tokio::test]
+async fn the_objects_of_an_item_count_although_a_backup_names_only_its_directory() {
+    let fixture = Fixture::new();
+    let store = fixture.writable().await;
+    let item = upload(&store, &[rows(1)]).await.0;
+    let mut writer = GroupWriter::begin(&store, 1, None, Recheck::NONE).await.unwrap();
+    writer.note_items(&[item]);
+    let index = writer.finish(Vec::new()).await.unwrap().index;
+    store.commit(&manifest(START_MS, index)).await.unwrap();
+    for _ in 0..3 {
+        maintain(&store, START_MS, DAY).await;
+    }
+    assert_eq!(store.is_lost(item).await, Ok(false));
+
+    std::fs::remove_file(file_of(&fixture, &store, &rows(1))).unwrap();
+    assert_eq!(problems(&store).await.len(), 1);
+}
+
+#[tokio::test]
+async fn the_fallback_of_a_lost_item_is_the_last_backup_with_its_data() {
+    let fixture = Fixture::new();
+    let store = fixture.writable().await;
+    back_up(&store, START_MS, &[1], Recheck::NONE).await.unwrap();
+    back_up(&store, START_MS + 1, &[2], Recheck::NONE).await.unwrap();
+    let item = upload(&store, &[rows(2)]).await.0;
+    // This backup has the item's data as a section of its own too.
+    let mut archiving = store.find(Choice::Newest).await.unwrap();
+    archiving.id = BackupId(START_MS + 2);
+    let unchecked = check(Recheck::NONE);
+    let prepared = [item];
+    let named = store.name_items(&mut archiving.groups[0], None, &prepared, &unchecked);
+    named.await.unwrap();
+    store.commit(&archiving).await.unwrap();
+    name(&store, START_MS + 3, (&[item], &[]), &unchecked).await;
+
+    let directory = fixture.file(&crate::manifest::directory_object(&item).path());
+    let shared = file_of(&fixture, &store, &rows(2));
+    for (at_ms, damaged, backup, is_whole) in [(4, directory, 2, true), (5, shared, 0, false)] {
+        flip(&damaged, 400);
+        let lost = name(&store, START_MS + at_ms, (&[item], &[]), &check(Recheck::ALL))
+            .await
+            .lost;
+        let backup = BackupId(START_MS + backup);
+        assert_eq!(
+            store.fallbacks(&lost).await.unwrap()[&item],
+            Fallback { backup, is_whole }
+        );
+        flip(&damaged, 400);
+    }
+}

@@ -63,7 +63,8 @@ async fn the_next_backup_repairs_what_is_missing_or_damaged() {
 #[tokio::test]
 async fn whichever_request_fails_every_finished_backup_is_whole() {
     async fn work(place: &StoreLocation) -> Result<(), StoreError> {
-        let store = place.open_for_writing(Some(&Keys::new([7; 32]))).await?;
+        let mut store = place.open_or_create(Some(&Keys::new([7; 32]))).await?;
+        store.mend_headers(KeyChange::Complete).await?;
         let keep = BackupConfig {
             keep_hourly: 1,
             keep_daily: 0,

@@ -64,7 +64,7 @@ async fn a_store_is_without_a_key_only_on_request() {
     let mut fixture = Fixture::new();
     let key_file = fixture.config.key_file.take();
     assert!(
-        BackupStore::open_for_writing(&fixture.config, &fixture.url, true)
+        BackupStore::open_or_create(&fixture.config, &fixture.url, true)
             .await
             .is_err()
     );
@@ -79,4 +79,33 @@ async fn a_store_is_without_a_key_only_on_request() {
     );
     fixture.config.key_file = key_file;
     assert!(matches!(fixture.open().await, Err(StoreError::NotEncrypted(_))));
+}
+
+/// Checks ARC-10.
+#[tokio::test]
+async fn opening_changes_no_key_and_a_partial_change_locks_nobody_out() {
+    let fixture = Fixture::new();
+    fixture.writable().await;
+    let opened_by = async || {
+        let mut opens = Vec::new();
+        for key in [KEY, OTHER_KEY] {
+            fixture.set_keys(&[key]);
+            opens.push(fixture.open().await.is_ok());
+        }
+        opens
+    };
+    for (keys, change, opens) in [
+        (&[OTHER_KEY, KEY][..], KeyChange::None, [true, false]),
+        (&[OTHER_KEY, KEY], KeyChange::Partial, [true, true]),
+        (&[OTHER_KEY, KEY], KeyChange::Partial, [true, true]),
+        (&[KEY], KeyChange::Partial, [true, true]),
+        (&[OTHER_KEY, KEY], KeyChange::Complete, [false, true]),
+    ] {
+        fixture.set_keys(keys);
+        let opened = BackupStore::open_or_create(&fixture.config, &fixture.url, true).await;
+        let mut store = opened.unwrap();
+        assert!(store.has_another_key());
+        store.mend_headers(change).await.unwrap();
+        assert_eq!(opened_by().await, opens, "{change:?} with {keys:?}");
+    }
 }

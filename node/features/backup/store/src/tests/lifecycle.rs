@@ -189,7 +189,7 @@ async fn an_immutable_store_works_and_is_cleaned_up_when_it_allows_that() {
         .unwrap();
     let is_immutable = &place.backend.faults.is_immutable;
     is_immutable.store(true, SeqCst);
-    let store = place.open_for_writing(Some(&Keys::new([7; 32]))).await.unwrap();
+    let store = place.open_or_create(Some(&Keys::new([7; 32]))).await.unwrap();
     let [_, second, newest] = three_backups(&store).await;
     for _ in 0..3 {
         assert_eq!(maintain(&store, newest.0, DAY).await, (0, 0));

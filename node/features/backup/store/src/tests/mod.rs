@@ -1,6 +1,7 @@
 //! Tests of stores in a directory, and what they share.
 
 mod archive;
+mod copy;
 mod damage;
 mod encryption;
 mod format;
@@ -107,13 +108,18 @@ impl Fixture {
     }
 
     async fn writable(&self) -> BackupStore {
-        BackupStore::open_for_writing(&self.config, &self.url, true)
-            .await
-            .unwrap()
+        let opened = BackupStore::open_or_create(&self.config, &self.url, true).await;
+        let mut store = opened.unwrap();
+        store.mend_headers(KeyChange::Complete).await.unwrap();
+        store
     }
 
     async fn open(&self) -> Result<BackupStore, StoreError> {
         BackupStore::open(&self.config, &self.url).await
+    }
+
+    fn file(&self, path: &str) -> PathBuf {
+        self.dir.path().join("store").join(path)
     }
 
     fn files(&self, folder: &str) -> Vec<PathBuf> {

@@ -1,5 +1,7 @@
 //! Takes the steps of a sequence, keeps a model of the data, and compares it with what the cluster returns.
 
+mod neighbours;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -10,6 +12,7 @@ use serde_json::Value;
 use super::data::{Found, Kind};
 use super::site::{LIMIT, Site};
 use super::steps::{Obstacle, Request, Step};
+use crate::http::Http;
 use crate::operator::ScenarioResult;
 use crate::store::Condition;
 use crate::wait;
@@ -128,6 +131,10 @@ impl<'a> Player<'a> {
                 doubles_shards,
             } => self.restore(from, age, doubles_shards)?,
             Step::Recover => self.recover()?,
+            Step::Rehearse => self.rehearse()?,
+            Step::MixKeys => self.mix_keys()?,
+            Step::SplitStores => self.split_stores()?,
+            Step::ReadOldDirectory => self.read_old_directory()?,
         })
     }
 }
@@ -135,9 +142,12 @@ impl<'a> Player<'a> {
 /// The rules.
 impl Player<'_> {
     fn check(&mut self, when: &str) {
-        let http = self.site.http();
+        self.check_at(&self.site.http(), when);
+    }
+
+    fn check_at(&mut self, http: &Http, when: &str) {
         for kind in Kind::ALL {
-            match wait::until_every(POLL, "a read", READABLE, || kind.read(&http)) {
+            match wait::until_every(POLL, "a read", READABLE, || kind.read(http)) {
                 Ok(found) => self.compare(kind, &found, when),
                 Err(error) => self
                     .result
@@ -301,6 +311,12 @@ impl Player<'_> {
         self.create(store, &format!(" --take-over --to={}", self.site.url(store)))
     }
 
+    fn has_owner(&self, store: usize) -> Result<bool> {
+        let url = self.site.url(store);
+        let asked = async { Ok(self.site.store.open(&url).await?.has_owner().await?) };
+        self.site.runtime.block_on(asked)
+    }
+
     fn copy(&self, from: usize, to: usize) -> bool {
         let line = format!("backup copy --to={}", self.site.url(to));
         self.site.run_on(from, &line).is_ok()
@@ -407,7 +423,15 @@ impl Player<'_> {
         let mut is_rotated = self.back_up(Request::default());
         let own = self.site.own;
         for other in (0..self.stores).filter(|store| *store != own) {
-            is_rotated &= self.list(other).is_empty() || self.copy(own, other) || self.back_up_to(other);
+            if self.list(other).is_empty() {
+                continue;
+            }
+            // A copy leaves the key of a store with an owner as it is.
+            is_rotated &= if self.has_owner(other)? {
+                self.back_up_to(other)
+            } else {
+                self.copy(own, other)
+            };
         }
         if is_rotated {
             self.keys.truncate(1);

@@ -1,0 +1,76 @@
+//! How a cluster comes to own a store, and the commands by which an administrator overrules a refusal.
+
+use quorate_api::{ApiError, Change};
+use quorate_backup_store::{BackupStore, StoreError};
+use quorate_cluster::is_recovered_from;
+use quorate_config::StoreUrl;
+use quorate_fault::mutant;
+
+use crate::archive::ArchiveState;
+use crate::background;
+use crate::documents::{Document as _, Queue, Seeds};
+use crate::error::BackupError;
+use crate::node::Node;
+
+/// This cluster, as the owner of a store.
+#[derive(Debug, Clone)]
+pub(crate) struct Claimant {
+    instance: String,
+    /// Whether it gets the store of the cluster that it was recovered from. A recovery without `store.url` is how a copy of a
+    /// data directory is read, while that cluster lives on (ARC-10).
+    inherits: bool,
+}
+
+impl Claimant {
+    pub(crate) fn of(node: &Node) -> Result<Claimant, ApiError> {
+        let instance = node.services.founding.clone();
+        let seeds = Seeds::read(&node.context.documents.local())?;
+        let had_no_store = seeds.is_some_and(|seeds| seeds.founding == instance && !seeds.is_in_own_store);
+        Ok(Claimant {
+            instance,
+            inherits: !had_no_store || mutant!("old_directory_inherits_store"),
+        })
+    }
+
+    /// Fails if the store is another cluster's, unless this one `takes_over`.
+    pub(crate) async fn claim(&self, store: &BackupStore, takes_over: bool) -> Result<(), StoreError> {
+        let may_replace =
+            |owner: &str| takes_over || (self.inherits && is_recovered_from(&self.instance, owner));
+        store.claim(&self.instance, may_replace).await
+    }
+}
+
+/// Makes this cluster the owner of a store that exists. Whether it has the archive is for the next backup to find out.
+pub(crate) async fn take_over(node: &Node, url: StoreUrl, record: Change) -> Result<(), BackupError> {
+    let store = open_existing(node, url).await?;
+    // The record comes first, so that a node without a quorum changes nothing.
+    Queue::update(&node.context.documents, Some(record), |_| Ok(())).await?;
+    let claimant = Claimant::of(node)?;
+    Ok(background::run(async move { claimant.claim(&store, true).await }).await?)
+}
+
+/// Fails if the place has the store of another cluster.
+pub(crate) async fn check_not_foreign(node: &Node, url: StoreUrl) -> Result<(), BackupError> {
+    let store = match open_existing(node, url).await {
+        Err(BackupError::Store(StoreError::Empty(_))) => return Ok(()),
+        store => store?,
+    };
+    let claimant = Claimant::of(node)?;
+    Ok(background::run(async move { claimant.claim(&store, false).await }).await?)
+}
+
+/// Opens a store, if need be with the cluster's copy of its header. The cluster that owns it may have changed its key.
+async fn open_existing(node: &Node, url: StoreUrl) -> Result<BackupStore, BackupError> {
+    let config = node.context.config.clone();
+    let noted = ArchiveState::read(&*node.context.documents.latest().await?)?;
+    let opened = background::run(async move {
+        match (BackupStore::open(&config.store, &url).await, noted) {
+            (Err(error), Some(noted)) if error.is_locked() => {
+                let store = BackupStore::open_by_header(&config.store, &url, &noted.header).await?;
+                store.ok_or(error)
+            }
+            (opened, _) => opened,
+        }
+    });
+    Ok(opened.await?)
+}

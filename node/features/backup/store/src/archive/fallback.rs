@@ -1,0 +1,129 @@
+//! Finds the backups that still have the data of lost items, and holds them (ARC-12).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_archive::ItemRef;
+
+use super::naming::LostItem;
+use crate::catalog::Contents;
+use crate::error::StoreError;
+use crate::manifest::{BackupId, GroupIndex, ObjectRef, SectionEntry, folder_of};
+use crate::retention::Hold;
+use crate::store::BackupStore;
+
+const LABEL: &str = "held because archived data is lost";
+
+/// A backup from before an item was listed, whose objects of that group exist.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Fallback {
+    /// Its name.
+    pub backup: BackupId,
+    /// Whether the item was made from this backup's data. An earlier backup lacks what was written after it.
+    pub is_whole: bool,
+}
+
+impl BackupStore {
+    /// The best fallback of each lost item that has one.
+    pub async fn fallbacks(&self, lost: &[LostItem]) -> Result<BTreeMap<ItemRef, Fallback>, StoreError> {
+        let contents = self.contents().await?;
+        let mut fallbacks = BTreeMap::new();
+        for group in BTreeSet::from_iter(lost.iter().map(|lost| lost.item.group)) {
+            let of_group = lost.iter().filter(|lost| lost.item.group == group);
+            fallbacks.extend(self.fallbacks_in(group, of_group.collect(), &contents).await?);
+        }
+        Ok(fallbacks)
+    }
+
+    /// Reads the group's indexes from the oldest backup on, until each of the `sought` items is listed.
+    async fn fallbacks_in(
+        &self,
+        group: u32,
+        mut sought: Vec<&LostItem>,
+        contents: &Contents,
+    ) -> Result<BTreeMap<ItemRef, Fallback>, StoreError> {
+        let present = self.backend.list(&folder_of(group)).await?;
+        let mut fallbacks = BTreeMap::new();
+        for manifest in contents.readable() {
+            if sought.is_empty() {
+                break;
+            }
+            let Some(entry) = manifest.group(group) else {
+                continue;
+            };
+            let index = match self.index(&entry.index).await {
+                Err(error) if error.is_damage() => continue,
+                index => index?,
+            };
+            let has_items = index.sections.iter().any(|section| section.item().is_some());
+            let has_samples = has_items || entry.samples.is_none_or(|samples| samples.count > 0);
+            for lost in &sought {
+                let Some(is_whole) = has_data(&index, lost, &present) else {
+                    continue;
+                };
+                let best: Option<&Fallback> = fallbacks.get(&lost.item);
+                if is_whole || (has_samples && !best.is_some_and(|best| best.is_whole)) {
+                    let backup = manifest.id;
+                    fallbacks.insert(lost.item, Fallback { backup, is_whole });
+                }
+            }
+            sought.retain(|lost| section_of(&index, &lost.item).is_none_or(is_prepared));
+        }
+        Ok(fallbacks)
+    }
+
+    /// Holds these backups, and gives those without a label one that says why.
+    pub async fn hold_fallbacks(&self, backups: &BTreeSet<BackupId>) -> Result<(), StoreError> {
+        let change = |contents: &mut Contents| {
+            for &id in backups {
+                let marks = contents.marks_mut(id);
+                marks.hold = Hold::Held;
+                marks.thinned_at_ms = None;
+                if marks.label.is_empty() {
+                    marks.label = LABEL.into();
+                }
+            }
+            Ok(())
+        };
+        self.change_catalog(change).await.map(drop)
+    }
+}
+
+/// `None` if the backup with this index doesn't have the data of a lost item. Otherwise, whether it surely has all of it.
+/// `present` are the objects that the store has.
+fn has_data(index: &GroupIndex, lost: &LostItem, present: &BTreeMap<String, u64>) -> Option<bool> {
+    let section = section_of(index, &lost.item);
+    let local = paths_of(index.sections.iter().filter(|section| section.item().is_none()));
+    // The lost item may have replaced one of these.
+    let listed = index
+        .sections
+        .iter()
+        .filter(|section| section.item().is_some_and(|item| item != lost.item) && !is_prepared(section));
+    let listed = paths_of(listed);
+    let exists = |path: &String| present.contains_key(path) && !lost.paths.contains(path);
+    if !local.iter().all(exists) || !listed.is_disjoint(&lost.paths) {
+        return None;
+    }
+    match section {
+        Some(section) if is_prepared(section) => Some(listed.iter().all(exists)),
+        // 0.7.0 didn't mark what it had prepared. Only the data that an item was made from shares objects with it.
+        Some(section) => (!paths_of([section]).is_disjoint(&local)).then_some(false),
+        None => Some(false),
+    }
+}
+
+fn section_of<'a>(index: &'a GroupIndex, item: &ItemRef) -> Option<&'a SectionEntry> {
+    index
+        .sections
+        .iter()
+        .find(|section| section.item() == Some(*item))
+}
+
+/// Whether the section of an item is in the backup that has archived it.
+fn is_prepared(section: &SectionEntry) -> bool {
+    section.source.is_some()
+}
+
+fn paths_of<'a>(sections: impl IntoIterator<Item = &'a SectionEntry>) -> BTreeSet<String> {
+    let objects = sections.into_iter().flat_map(|section| &section.objects);
+    objects.map(ObjectRef::path).collect()
+}

@@ -1,0 +1,43 @@
+//! The two objects that hold the key of a store.
+
+use quorate_config::StoreConfig;
+
+use crate::error::StoreError;
+use crate::keys::{HeaderError, Keys, Secret};
+
+/// The header is stored twice, because no backup can be read without it.
+pub(crate) const HEADERS: [&str; 2] = ["store", "store.copy"];
+
+/// What the key file makes of a header.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum HeaderState {
+    /// Its first key opens the header.
+    Current,
+    /// A later line opens the header.
+    FormerKey,
+    /// The header is intact, and no line opens it.
+    OtherKey,
+    /// The header is missing or damaged.
+    Broken,
+}
+
+impl HeaderState {
+    /// `opened` is the result of [`Keys::of_header`].
+    pub(crate) fn of(opened: &Result<(Keys, usize), HeaderError>) -> HeaderState {
+        match opened {
+            Ok((_, 0)) => HeaderState::Current,
+            Ok(_) => HeaderState::FormerKey,
+            Err(HeaderError::Damaged) => HeaderState::Broken,
+            Err(_) => HeaderState::OtherKey,
+        }
+    }
+
+    pub(crate) fn has_another_key(self) -> bool {
+        matches!(self, HeaderState::FormerKey | HeaderState::OtherKey)
+    }
+}
+
+/// Whether a key in `store.key_file` opens `header`. It reads that file, so it blocks.
+pub fn opens_header(config: &StoreConfig, header: &[u8]) -> Result<bool, StoreError> {
+    Ok(Keys::of_header(header, &Secret::of(config)?).is_ok())
+}

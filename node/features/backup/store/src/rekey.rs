@@ -1,0 +1,73 @@
+//! Writes the headers of a store again, and changes its key.
+//!
+//! Opening a store never does that. Its owner does, after it has [claimed](BackupStore::claim) the store (ARC-10).
+
+use bytes::Bytes;
+use quorate_fault::mutant;
+
+use crate::error::StoreError;
+use crate::headers::{HEADERS, HeaderState};
+use crate::keys::Keys;
+use crate::store::BackupStore;
+
+/// How far the headers are changed to the first key of the key file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KeyChange {
+    /// The same keys open the store afterwards.
+    None,
+    /// The first key opens the store, and so does one that has opened it so far.
+    Partial,
+    /// Only the first key opens the store.
+    Complete,
+}
+
+impl BackupStore {
+    /// Its key, wrapped as in the store. With it, [`BackupStore::open_by_header`] opens a store whose headers are lost.
+    pub fn header(&self) -> &[u8] {
+        &self.header
+    }
+
+    /// Whether a header is wrapped with another key than the first one of the key file.
+    pub fn has_another_key(&self) -> bool {
+        self.headers.into_iter().any(HeaderState::has_another_key)
+    }
+
+    /// A header that the first key of the key file opens.
+    pub fn new_header(&self) -> Result<Vec<u8>, StoreError> {
+        self.keys.header(self.secrets.first(), rand::random())
+    }
+
+    /// Writes the headers again that are missing or damaged, and changes the key. Only the owner may change the key,
+    /// unless the store has no owner.
+    pub async fn mend_headers(&mut self, change: KeyChange) -> Result<(), StoreError> {
+        let kept = self.header_to_keep();
+        for at in (0..HEADERS.len()).rev() {
+            let header = match (self.headers[at], change) {
+                (HeaderState::Current, _) => continue,
+                (HeaderState::Broken, KeyChange::None) => self.header.clone(),
+                (_, KeyChange::None) => continue,
+                (_, KeyChange::Partial) if kept == Some(at) && !mutant!("key_changed_for_some_nodes") => {
+                    continue;
+                }
+                (_, KeyChange::Partial | KeyChange::Complete) => self.new_header()?.into(),
+            };
+            self.write_header(at, header).await?;
+        }
+        Ok(())
+    }
+
+    /// The position of the header that a partial change of the key leaves to those who lack the new one.
+    fn header_to_keep(&self) -> Option<usize> {
+        let last = |state| self.headers.iter().rposition(|found| *found == state);
+        last(HeaderState::FormerKey).or(last(HeaderState::OtherKey))
+    }
+
+    async fn write_header(&mut self, at: usize, header: Bytes) -> Result<(), StoreError> {
+        if !self.backend.create(HEADERS[at], header.clone()).await? {
+            self.backend.put(HEADERS[at], header.clone()).await?;
+        }
+        self.headers[at] = HeaderState::of(&Keys::of_header(&header, &self.secrets));
+        self.header = header;
+        Ok(())
+    }
+}
