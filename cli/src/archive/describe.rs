@@ -11,7 +11,8 @@ const UNUSED: &str = "This cluster has no archive: all data stays on the nodes' 
                       To move older data to the store of backups, set local_retention, span_local_retention or\n\
                       line_local_retention with `quorate cluster limits set`.";
 
-const FALLBACKS: &str = "A backup that is named here is held. The manual says under \"If archived data is lost\" how to write its data back.";
+const FALLBACKS: &str = "A backup that is named here is held. The commands backup export and backup restore write its data back,\n\
+                         as the manual says under \"If archived data is lost\".";
 
 /// The whole status.
 pub(super) fn status(status: &ArchiveStatus) -> String {
