@@ -38,8 +38,10 @@ fn the_archive_is_shown_and_recent_queries_do_not_wait_for_it() {
     bucket.set_rule(|_| Some((403, "AccessDenied")));
     reads_fail_with_the_reason(&nodes);
     let archived = recent_queries_pass_one_that_hangs(&nodes, &bucket);
-    let reads = &status(&nodes)["reads"];
-    assert_eq!(reads.as_array().unwrap().len(), 2, "{reads}");
+    // The nodes' reports are cached for a second, so they may be from before the archive was turned on.
+    wait_until("the reads of both nodes", || {
+        status(&nodes)["reads"].as_array().unwrap().len() == 2
+    });
     assert!(own_metric(nodes.http(1), "quorate_archive_failed_requests_total") > 0.0);
     assert!(own_metric(nodes.http(1), "quorate_archive_cache_bytes") > 0.0);
 

@@ -136,8 +136,9 @@ mod tests {
 
     #[test]
     fn the_deltas_of_a_backfill_get_a_part_of_their_own() {
+        // The count is stored as a_total too, so both series are in one shard.
         let body = r#"{"series":[{"metric":"a","type":"count","points":[[1,2]]},
-                                 {"metric":"a","type":"gauge","points":[[1,2]]}]}"#;
+                                 {"metric":"a_total","type":"gauge","points":[[1,2]]}]}"#;
         let mut batch = decoded(body);
         let bench = Bench::new();
         let placer = bench.placer("t");
