@@ -9,7 +9,7 @@ use quorate_mocks::Response;
 use super::mock_bucket::MockBucket;
 use super::{SERIES, Store, delete, metric, value};
 use crate::support::nodes::Nodes;
-use crate::support::{assert_contains, get, now_ms};
+use crate::support::{assert_contains, get, now_ms, wait_until};
 
 const ALL: &str = "sum(sum_over_time(old[10d]))";
 const RECENT: &str = "sum(count_over_time(old[1d]))";
@@ -191,6 +191,34 @@ fn a_node_that_cannot_read_the_store_asks_other_replicas() {
     let exported = std::fs::read_to_string(file).unwrap();
     assert_eq!(exported.matches("old{").count() as u64, 120 * SERIES);
     assert!(metric(&nodes, 1, "quorate_archive_failed_requests_total") > 0.0);
+}
+
+#[test]
+fn a_rule_turns_to_the_replica_that_can_read_the_store() {
+    let store = Store::directory();
+    let mut nodes = store.nodes(&LIMITS).bootstrapped(3, 3);
+    import(&nodes, "first");
+    nodes.run("backup create");
+    let unmounted = format!("--store-url={}", store.path("unmounted").display());
+    for node in [1, 2] {
+        nodes.stop(node);
+        nodes.add_flag(node, unmounted.clone());
+        nodes.restart(node);
+    }
+    // With this many groups, every node evaluates some.
+    let groups = 12;
+    let mut rules = "groups:\n".to_owned();
+    for group in 0..groups {
+        let rule = format!("{{record: all, labels: {{group: g{group}}}, expr: '{ALL}'}}");
+        writeln!(rules, "- {{name: g{group}, interval: 1s, rules: [{rule}]}}").unwrap();
+    }
+    nodes.apply("rules apply", &rules);
+    let whole = format!("count(all == {})", 120 * SERIES);
+    wait_until("the result of each rule", || {
+        value(&nodes, 3, &whole) == f64::from(groups)
+    });
+    let failed = [1, 2].map(|node| metric(&nodes, node, "quorate_archive_failed_requests_total"));
+    assert!(failed.iter().sum::<f64>() > 0.0);
 }
 
 #[derive(Default)]

@@ -167,37 +167,61 @@ fn each_series(
         };
         let shards = source.shards_of(matchers);
         for (shard, cursors) in shards.iter().zip(source.select_in(shards.clone(), &request)) {
+            let mut read = ShardRead {
+                source,
+                abort,
+                earlier: &params.matchers[..at],
+                left: BTreeSet::new(),
+            };
             let mut first = Some(cursors?);
-            // The series of this shard that are still to be read, after a failure.
-            let mut left = BTreeSet::new();
             source.or_at_others(|| {
                 let cursors = match first.take() {
                     Some(cursors) => cursors,
-                    None => select_again(source, *shard, &request, &left)?,
+                    None => select_again(source, *shard, &request, &read.left)?,
                 };
-                source.memory.grow_to(cursors_bytes(&cursors) as u64)?;
-                let mut cursors = cursors.into_iter();
-                while let Some(mut cursor) = cursors.next() {
-                    if let Some(abort) = abort() {
-                        return Err(aborted(abort, "reading samples"));
-                    }
-                    let labels = cursor.labels().clone();
-                    if params.matchers[..at].iter().any(|set| selects(set, &labels)) {
-                        continue;
-                    }
-                    let mut samples = SampleColumns::new();
-                    if let Err(error) = cursor.samples(&mut samples) {
-                        left.insert(labels);
-                        left.extend(cursors.map(|cursor| cursor.labels().clone()));
-                        return Err(source_error(error));
-                    }
-                    take(RawSeries { labels, samples })?;
-                }
-                Ok(())
+                read.each_series(cursors, &mut take)
             })?;
         }
     }
     Ok(())
+}
+
+/// The reading of what one set of matchers selects in one shard.
+struct ShardRead<'a> {
+    source: &'a ClusterSource,
+    abort: &'a (dyn Fn() -> Option<Abort> + Sync),
+    /// The sets of matchers whose series were read before.
+    earlier: &'a [Vec<Matcher>],
+    /// The series that are still to be read, after a failure.
+    left: BTreeSet<Labels>,
+}
+
+impl ShardRead<'_> {
+    fn each_series(
+        &mut self,
+        cursors: Vec<Box<dyn SeriesCursor>>,
+        take: &mut impl FnMut(RawSeries) -> Result<(), ApiError>,
+    ) -> Result<(), ApiError> {
+        self.source.memory.grow_to(cursors_bytes(&cursors) as u64)?;
+        let mut cursors = cursors.into_iter();
+        while let Some(mut cursor) = cursors.next() {
+            if let Some(abort) = (self.abort)() {
+                return Err(aborted(abort, "reading samples"));
+            }
+            let labels = cursor.labels().clone();
+            if self.earlier.iter().any(|set| selects(set, &labels)) {
+                continue;
+            }
+            let mut samples = SampleColumns::new();
+            if let Err(error) = cursor.samples(&mut samples) {
+                self.left.insert(labels);
+                self.left.extend(cursors.map(|cursor| cursor.labels().clone()));
+                return Err(source_error(error));
+            }
+            take(RawSeries { labels, samples })?;
+        }
+        Ok(())
+    }
 }
 
 /// The `wanted` ones among the series that `request` selects in a shard.
