@@ -77,7 +77,12 @@ impl Reader {
         is_admitted
     }
 
-    /// Whether that was refused, so that the result may lack records.
+    /// Notes that the read does without the archive, though that may have records for it.
+    pub fn skip_archive(&self) {
+        self.has_skipped_archive.store(true, Relaxed);
+    }
+
+    /// Whether it has done so, or was refused the archive, so that the result may lack records.
     pub fn has_skipped_archive(&self) -> bool {
         self.has_skipped_archive.load(Relaxed)
     }

@@ -32,8 +32,10 @@ pub(super) async fn run(args: ShowArgs) -> anyhow::Result<()> {
     let response = client.trace(&args.id.to_string(), args.read.level()).await?;
     let mut spans = span_batches::decode(&response.otlp)?;
     if response.lacks_archive {
-        let warning = "the trace may lack older spans: a parent is missing, and the archive can't be read";
-        print::warnings(&[warning.to_owned()]);
+        print::warnings(&[format!(
+            "the archive was not searched for older spans of this trace; `quorate traces export {}` does so",
+            args.id
+        )]);
     }
     if response.omitted_spans > 0 {
         let omitted = print::counted(response.omitted_spans, "further span");

@@ -88,6 +88,10 @@ fn archived_spans_and_lines_are_read_deleted_and_restored() {
             (200, id == 52),
             "{text}"
         );
+        assert_eq!(text.contains("the archive was not searched"), id == 51, "{text}");
+        let (_, text) = get(nodes.http(1), &format!("/tempo/api/v2/traces/{id:032x}"), &[]);
+        assert_eq!(text.contains("PARTIAL"), id == 52, "{text}");
+        assert_contains!(text, "the archive");
     }
     std::fs::rename(store.path("away"), &store.url).unwrap();
     let whole: Value = serde_json::from_str(&trace(&nodes, 7).1).unwrap();

@@ -12,7 +12,7 @@ use quorate_span::{Filter, Kind, Span, SpanId, Status, TraceId};
 
 use crate::fields::{SPAN_IDS, property, stored_filter};
 use crate::rows::SpanDecoder;
-use crate::sources::{MissingParent, each_source_of_trace, needs_archive, rows_of_trace};
+use crate::sources::{FarSpans, each_source_of_trace, needs_archive, rows_of_trace};
 
 /// Beyond its limits, [`Reader::trace`] returns at most this many failed spans.
 pub const MAX_FURTHER_FAILED_SPANS: usize = 1_000;
@@ -117,14 +117,15 @@ impl Reader {
     /// omitted span counts, because telling them apart would take unbounded memory.
     ///
     /// The archive is searched if no span is local, if it has spans within an hour of the local ones, or if these lack a
-    /// parent. Only in the last case can the read do [without it](quorate_records::Reader::has_skipped_archive).
+    /// parent. In the last case the read can do without it. The reader [says](quorate_records::Reader::has_skipped_archive)
+    /// whether the tenant has archived spans that were not searched.
     pub fn trace(
         &self,
         id: TraceId,
         max_spans: usize,
         max_bytes: usize,
     ) -> Result<(Vec<Span>, u64), StoreError> {
-        self.read_trace(id, max_spans, max_bytes, None, MissingParent::Wanted)
+        self.read_trace(id, max_spans, max_bytes, None, FarSpans::Wanted)
     }
 
     /// Like [`Reader::trace`] for a search, which doesn't ask the archive for a missing parent. With `only`,
@@ -136,7 +137,7 @@ impl Reader {
         max_bytes: usize,
         only: Option<&[&str]>,
     ) -> Result<(Vec<Span>, u64), StoreError> {
-        self.read_trace(id, max_spans, max_bytes, only, MissingParent::Ignored)
+        self.read_trace(id, max_spans, max_bytes, only, FarSpans::Ignored)
     }
 
     /// Requests together what [`Reader::trace_with`] will read of the archive for each of these traces.
@@ -146,12 +147,7 @@ impl Reader {
         }
         let mut keys = Vec::new();
         for id in ids {
-            if needs_archive(
-                self,
-                *id,
-                &self.local_sources_of_run(id.0)?,
-                MissingParent::Ignored,
-            )? {
+            if needs_archive(self, *id, &self.local_sources_of_run(id.0)?, FarSpans::Ignored)? {
                 keys.push(id.0);
             }
         }
@@ -165,7 +161,7 @@ impl Reader {
         max_spans: usize,
         max_bytes: usize,
         only: Option<&[&str]>,
-        missing: MissingParent,
+        far: FarSpans,
     ) -> Result<(Vec<Span>, u64), StoreError> {
         let mut first = FirstSpans::new(max_spans, max_bytes);
         let mut failed = FirstSpans::new(
@@ -173,7 +169,7 @@ impl Reader {
             max_bytes.saturating_add(MAX_FURTHER_FAILED_BYTES),
         );
         let mut stored = 0;
-        each_source_of_trace(self, id, missing, |source| {
+        each_source_of_trace(self, id, far, |source| {
             stored += self.offer_spans(source, id, only, &mut first, &mut failed)?;
             StoreError::unless(&|| self.must_stop(first.bytes + failed.bytes))
         })?;
@@ -187,7 +183,7 @@ impl Reader {
     }
 
     /// Like [`Reader::trace`] without further failed spans, for the spans that follow the one with this start, id and kind.
-    /// It also returns whether more follow.
+    /// It also returns whether more follow. It always searches the archive.
     pub fn trace_page(
         &self,
         id: TraceId,
@@ -197,7 +193,7 @@ impl Reader {
     ) -> Result<(Vec<Span>, bool), StoreError> {
         let (mut page, mut failed) = (FirstSpans::new(max_spans, max_bytes), FirstSpans::new(0, 0));
         page.after = after.map(|(start_ns, id, kind)| (start_ns, id.0, Some(kind as u8)));
-        each_source_of_trace(self, id, MissingParent::Required, |source| {
+        each_source_of_trace(self, id, FarSpans::Required, |source| {
             self.offer_spans(source, id, None, &mut page, &mut failed)?;
             StoreError::unless(&|| self.must_stop(page.bytes))
         })?;

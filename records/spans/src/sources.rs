@@ -9,15 +9,16 @@ use quorate_traceql::TRACE_REACH_NS;
 
 use crate::fields::{PARENT_IDS, SPAN_IDS};
 
-/// What a read does about a parent that is not among the local spans, if no archived span is close to them in time. Mostly it
-/// hasn't ended yet, or wasn't sampled. But a consumer may also continue a trace days after its producer.
+/// What a read does about archived spans of a trace that are far from its local ones in time. Mostly there are none, and a
+/// missing parent hasn't ended yet or wasn't sampled. But a consumer may also continue a trace days after its producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum MissingParent {
-    /// It is not looked for, as a search follows a trace only for [`TRACE_REACH_NS`].
+pub(crate) enum FarSpans {
+    /// They are not looked for, as a search follows a trace only for [`TRACE_REACH_NS`].
     Ignored,
-    /// It is looked for, if the reader [may do so](Reader::may_read_archive).
+    /// They are looked for if a parent is missing and the reader [may do so](Reader::may_read_archive). Otherwise the reader
+    /// [notes](Reader::has_skipped_archive) that they weren't.
     Wanted,
-    /// It is looked for.
+    /// They are looked for.
     Required,
 }
 
@@ -37,14 +38,12 @@ pub(crate) fn rows_of_trace(
 }
 
 /// Whether the archive is searched for a trace with these local sources.
-pub(crate) fn needs_archive(
-    reader: &Reader,
-    id: TraceId,
-    local: &[Source],
-    missing: MissingParent,
-) -> Result<bool> {
+pub(crate) fn needs_archive(reader: &Reader, id: TraceId, local: &[Source], far: FarSpans) -> Result<bool> {
     if !reader.archive_may_touch(Window::ALL) {
         return Ok(false);
+    }
+    if far == FarSpans::Required {
+        return Ok(true);
     }
     let (mut start_ns, mut end_ns) = (u64::MAX, 0);
     let (mut ids, mut parents) = (HashSet::new(), HashSet::new());
@@ -54,7 +53,7 @@ pub(crate) fn needs_archive(
         for row in selected(&rows_of_trace(reader, source, &table, id)?) {
             start_ns = start_ns.min(table.starts()?[row]);
             end_ns = end_ns.max(table.starts()?[row].saturating_add(table.durations()?[row]));
-            if missing != MissingParent::Ignored {
+            if far == FarSpans::Wanted {
                 ids.insert(table.ids(SPAN_IDS)?[row]);
                 parents.insert(table.ids(PARENT_IDS)?[row]);
             }
@@ -68,18 +67,21 @@ pub(crate) fn needs_archive(
         return Ok(true);
     }
     let lacks_parent = parents.iter().any(|parent| *parent != 0 && !ids.contains(parent));
-    Ok(lacks_parent && (missing == MissingParent::Required || reader.may_read_archive()))
+    if far == FarSpans::Wanted && !lacks_parent {
+        reader.skip_archive();
+    }
+    Ok(lacks_parent && reader.may_read_archive())
 }
 
 /// Visits the parts and row groups that may have spans of a trace, oldest first.
 pub(crate) fn each_source_of_trace(
     reader: &Reader,
     id: TraceId,
-    missing: MissingParent,
+    far: FarSpans,
     mut visit: impl FnMut(&Source) -> Result<()>,
 ) -> Result<()> {
     let mut sources = reader.local_sources_of_run(id.0)?;
-    if needs_archive(reader, id, &sources, missing)? {
+    if needs_archive(reader, id, &sources, far)? {
         sources.splice(0..0, reader.archived_sources_of_runs(&[id.0], Window::ALL)?);
     }
     for (place, source) in sources.iter().enumerate() {

@@ -1,5 +1,7 @@
 //! The interface between frontends and the groups that store spans.
 
+use std::collections::HashSet;
+
 use quorate_api::{ApiError, Caller, Change, ReadOptions};
 use quorate_attribute::{Text, Value, Window};
 use quorate_ingest::spans::{DecodedSpans, SpanLimits};
@@ -23,8 +25,21 @@ pub struct Trace {
     pub spans: Vec<Span>,
     /// How many further spans it has, which were too many to return.
     pub omitted: u64,
-    /// Whether it lacks the parent of a span, and the archive could not be searched for that.
+    /// Whether the archive may have further spans of it, and was not searched.
     pub lacks_archive: bool,
+}
+
+impl Trace {
+    /// Whether there is a sign that spans were left out. If the archive was not searched, that is a missing parent.
+    pub fn is_partial(&self) -> bool {
+        self.omitted > 0 || (self.lacks_archive && self.lacks_parent())
+    }
+
+    fn lacks_parent(&self) -> bool {
+        let ids: HashSet<SpanId> = self.spans.iter().map(|span| span.span_id).collect();
+        let mut parents = self.spans.iter().filter_map(|span| span.parent_id);
+        parents.any(|parent| !ids.contains(&parent))
+    }
 }
 
 /// The start, id and kind of a span, by which the spans of a trace are ordered.

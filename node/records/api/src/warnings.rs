@@ -5,7 +5,7 @@ use quorate_traceql::{MAX_RESULT_BYTES, SearchResult};
 use crate::reply::{Listed, MAX_LISTED};
 use crate::traces::Trace;
 
-/// Says so if a trace lacks spans.
+/// Says so if a trace lacks spans, or may.
 pub fn trace_warning(trace: &Trace) -> Option<String> {
     let (id, returned) = (trace.spans.first()?.trace_id, trace.spans.len() as u64);
     let all = returned.saturating_add(trace.omitted);
@@ -14,8 +14,15 @@ pub fn trace_warning(trace: &Trace) -> Option<String> {
             "trace {id} is too large: only {returned} of its {all} spans are returned"
         ));
     }
+    if trace.is_partial() {
+        return Some(format!(
+            "trace {id} may lack older spans: a parent is missing, and the archive can't be read"
+        ));
+    }
     trace.lacks_archive.then(|| {
-        format!("trace {id} may lack older spans: a parent is missing, and the archive can't be read")
+        format!(
+            "the archive was not searched for older spans of this trace; `quorate traces export {id}` does so"
+        )
     })
 }
 

@@ -43,7 +43,7 @@ pub(crate) enum Response {
     TracePage(Blob, bool),
     /// A result and its [`SearchResult::outside_reach_ns`].
     SearchWithReach(SearchResult, Option<u64>),
-    /// Like `Trace`, if the spans lack a parent and the archive could not be asked for it. From format level 7 on.
+    /// Like `Trace`, if the archive may have further spans and was not searched. From format level 7 on.
     LocalTrace {
         spans: Blob,
         omitted: u64,

@@ -133,14 +133,18 @@ pub(crate) async fn trace_v2(State(app): State<App>, Path(id): Path<String>, req
         let success = if is_protobuf {
             let response = TraceByIdResponse {
                 trace: Some(protobuf(&trace.spans)),
-                is_partial: warning.is_some(),
+                is_partial: trace.is_partial(),
                 message: warning.unwrap_or_default(),
             };
             Success::bytes(PROTOBUF, response.encode_to_vec())
         } else {
-            let status =
-                warning.map(|message| format!(",\"status\":\"PARTIAL\",\"message\":{}", json!(message)));
-            let close = format!("]}}{}}}", status.unwrap_or_default());
+            let status = if trace.is_partial() {
+                ",\"status\":\"PARTIAL\""
+            } else {
+                ""
+            };
+            let message = warning.map(|message| format!(",\"message\":{}", json!(message)));
+            let close = format!("]}}{status}{}}}", message.unwrap_or_default());
             json("{\"trace\":{\"resourceSpans\":[", trace.spans, close)
         };
         Ok(success.holding(charge))
