@@ -139,7 +139,7 @@ impl Archivable for Store {
         Ok(entry_of(self.signal(), now_ms, LIST, &fields))
     }
 
-    fn discarding_entry(&self, now_ms: i64, items: &[ItemRef]) -> Bytes {
+    fn discarding_entry(&self, now_ms: i64, items: &[ItemRef], _forgets_newest: bool) -> Bytes {
         let mut fields = Vec::new();
         put_references(&mut fields, items);
         entry_of(self.signal(), now_ms, DISCARD, &fields)

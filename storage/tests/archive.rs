@@ -245,9 +245,29 @@ fn a_failed_read_of_the_archive_fails_the_selection() {
         group
             .shard(0)
             .archivable()
-            .discarding_entry(group.now_ms, &[lost]),
+            .discarding_entry(group.now_ms, &[lost], true),
     );
     assert_eq!(group.samples(), 3 * 96);
+}
+
+#[test]
+fn a_day_that_was_given_up_can_be_written_again_up_to_the_newest_sample_of_a_series() {
+    let mut group = five_days(2);
+    let ended = 3;
+    group.import(ended, 0..48, 1.0);
+    let before = group.read();
+    group.back_up();
+    let (lost, _) = group.shard(0).archivable().items().remove(1);
+    let discarding = group
+        .shard(0)
+        .archivable()
+        .discarding_entry(group.now_ms, &[lost], true);
+    group.append(discarding);
+    group.replicas[1].crash();
+    for series in 0..=ended {
+        group.import(series, 24..48, 1.0);
+    }
+    assert_eq!(group.read(), before);
 }
 
 #[test]

@@ -104,7 +104,8 @@ pub trait Archivable: Send + Sync {
     fn listing_entry(&self, now_ms: i64, items: &[Prepared]) -> io::Result<Bytes>;
 
     /// The entry that gives up these items, because their objects are lost. Apply ignores those that it doesn't list.
-    fn discarding_entry(&self, now_ms: i64, items: &[ItemRef]) -> Bytes;
+    /// With `forgets_newest`, which needs format level 8, a shard also forgets the newest samples that were in these items.
+    fn discarding_entry(&self, now_ms: i64, items: &[ItemRef], forgets_newest: bool) -> Bytes;
 
     /// The items that the applied state lists, each with what messages call it.
     fn items(&self) -> Vec<(ItemRef, String)>;

@@ -446,7 +446,7 @@ fn a_failed_read_of_the_archive_gives_its_reason_and_is_no_damage() {
     group.write(3);
     group.back_up(LATER);
     assert_eq!((store.items().len(), store.pending_deletions()), (2, 1));
-    group.commit(&store.discarding_entry(1_000, &[lost]));
+    group.commit(&store.discarding_entry(1_000, &[lost], true));
     group.assert_traces(&[3]);
     assert_eq!(store.pending_deletions(), 0);
 }
@@ -505,6 +505,27 @@ fn a_trace_that_lacks_a_parent_is_whole_or_says_that_it_may_not_be() {
     assert!(refusing.has_skipped_archive());
     // An export has no way to say so.
     assert!(refusing.trace_page(TraceId(1), None, 9, usize::MAX).is_err());
+}
+
+#[test]
+fn a_trace_with_all_its_parents_says_that_the_archive_was_not_searched_and_an_export_searches_it() {
+    let group = Group::new();
+    group.write(1);
+    let before = reader(group.store(), TENANT);
+    before.trace(TraceId(1), 9, usize::MAX).unwrap();
+    assert!(!before.has_skipped_archive());
+    group.back_up(LATER);
+    let second_root = Span {
+        parent_id: None,
+        ..starting(48 * HOUR_NS, span(1, 2))
+    };
+    group.write_at(2 * DAY_MS, std::slice::from_ref(&second_root));
+    let reader = reader(group.store(), TENANT);
+    let (local, _) = reader.trace(TraceId(1), 9, usize::MAX).unwrap();
+    assert_eq!(local, std::slice::from_ref(&second_root));
+    assert!(reader.has_skipped_archive());
+    let (exported, _) = reader.trace_page(TraceId(1), None, 9, usize::MAX).unwrap();
+    assert_eq!(exported, [span(1, 1), second_root]);
 }
 
 #[test]
@@ -578,7 +599,10 @@ fn formats_of_the_archive_are_those_of_the_golden_files_and_no_damage_fails_appl
         ("open", opening.clone()),
         ("list", store.listing_entry(1_000, &added).unwrap()),
         ("relist", store.listing_entry(1_000, &rewritten).unwrap()),
-        ("discard", store.discarding_entry(1_000, &[store.items()[0].0])),
+        (
+            "discard",
+            store.discarding_entry(1_000, &[store.items()[0].0], true),
+        ),
         ("evict", encode_entry(&SPANS, 1_000, &Command::Evict(7))),
     ];
     for (name, entry) in entries {

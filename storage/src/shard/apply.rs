@@ -159,7 +159,13 @@ impl Shard {
             Command::ListArchived(listings) => {
                 return self.apply_listings(state, &listings).map(|()| Vec::new());
             }
-            Command::DiscardArchived(items) => {
+            Command::DiscardArchived {
+                items,
+                forgets_newest,
+            } => {
+                if forgets_newest {
+                    state.forget_newest_in(&items);
+                }
                 state.discard_archived(&items);
                 return Ok(Vec::new());
             }

@@ -4,7 +4,10 @@ use bytes::Bytes;
 use quorate_archive::ItemRef;
 use quorate_series::varint::{Reader, put_i64, put_u64};
 
-use super::{KIND_ARCHIVE_DISCARDING, KIND_ARCHIVE_LISTING, KIND_ARCHIVE_OPENING, header, seal};
+use super::{
+    KIND_ARCHIVE_DISCARDING, KIND_ARCHIVE_FORGETTING, KIND_ARCHIVE_LISTING, KIND_ARCHIVE_OPENING, header,
+    seal,
+};
 
 /// The samples of one day in the archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -117,8 +120,14 @@ pub fn encode_listing_entry(now_ms: i64, listings: &[Listing]) -> Bytes {
 }
 
 /// An entry that gives up the archived days with these items. `now_ms` is the leader's clock, Unix milliseconds.
-pub fn encode_discarding_entry(now_ms: i64, items: &[ItemRef]) -> Bytes {
-    let mut out = header(KIND_ARCHIVE_DISCARDING, now_ms, 32 + 32 * items.len());
+/// `forgets_newest` needs format level 8.
+pub fn encode_discarding_entry(now_ms: i64, items: &[ItemRef], forgets_newest: bool) -> Bytes {
+    let kind = if forgets_newest {
+        KIND_ARCHIVE_FORGETTING
+    } else {
+        KIND_ARCHIVE_DISCARDING
+    };
+    let mut out = header(kind, now_ms, 32 + 32 * items.len());
     put_u64(&mut out, items.len() as u64);
     items.iter().for_each(|item| item.encode(&mut out));
     seal(out)

@@ -52,6 +52,7 @@ const KIND_TIME: u8 = 7;
 const KIND_ARCHIVE_OPENING: u8 = 8;
 const KIND_ARCHIVE_LISTING: u8 = 9;
 const KIND_ARCHIVE_DISCARDING: u8 = 10;
+const KIND_ARCHIVE_FORGETTING: u8 = 11;
 
 /// Why bytes are not an entry, a part or an outcome.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -199,7 +200,13 @@ pub enum Command<'a> {
     /// Replaces days by items of the archive.
     ListArchived(Vec<Listing>),
     /// Gives up the archived days with these items.
-    DiscardArchived(Vec<ItemRef>),
+    DiscardArchived {
+        /// The items.
+        items: Vec<ItemRef>,
+        /// Whether a series forgets its newest sample if that was in one of the days. Otherwise it refuses that sample
+        /// as a duplicate when it is written again.
+        forgets_newest: bool,
+    },
 }
 
 /// Checks the frame of an entry and splits it into parts.
@@ -250,9 +257,10 @@ pub fn decode(bytes: &[u8]) -> Result<Entry<'_>, EntryError> {
         KIND_ARCHIVE_LISTING => {
             Command::ListArchived(archive::list(&mut reader, Listing::decode).ok_or_else(truncated)?)
         }
-        KIND_ARCHIVE_DISCARDING => {
-            Command::DiscardArchived(archive::list(&mut reader, ItemRef::decode).ok_or_else(truncated)?)
-        }
+        KIND_ARCHIVE_DISCARDING | KIND_ARCHIVE_FORGETTING => Command::DiscardArchived {
+            items: archive::list(&mut reader, ItemRef::decode).ok_or_else(truncated)?,
+            forgets_newest: kind == KIND_ARCHIVE_FORGETTING,
+        },
         KIND_DELETION => Command::Delete(deletion::decode(&mut reader)?),
         found => return Err(EntryError::Unknown { what: "entry", found }),
     };

@@ -113,9 +113,21 @@ fn golden_entries_of_the_archive() {
     let listing = encode_listing_entry(now_ms, &listings);
     crate::golden::check("entry-archive-listing-v1", &listing);
     assert!(matches!(decode(&listing).unwrap().command, Command::ListArchived(read) if read == listings));
-    let discarding = encode_discarding_entry(now_ms, &[item]);
-    crate::golden::check("entry-archive-discarding-v1", &discarding);
-    assert!(matches!(decode(&discarding).unwrap().command, Command::DiscardArchived(read) if read == [item]));
+    for (name, forgets) in [
+        ("entry-archive-discarding-v1", false),
+        ("entry-archive-forgetting-v1", true),
+    ] {
+        let discarding = encode_discarding_entry(now_ms, &[item], forgets);
+        crate::golden::check(name, &discarding);
+        let Command::DiscardArchived {
+            items,
+            forgets_newest,
+        } = decode(&discarding).unwrap().command
+        else {
+            panic!("{name} is another command");
+        };
+        assert_eq!((items, forgets_newest), (vec![item], forgets));
+    }
 }
 
 #[test]

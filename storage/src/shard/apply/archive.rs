@@ -26,6 +26,20 @@ impl State {
         }
     }
 
+    /// Makes apply look up the newest sample of each series that has it in one of these items, because it is about to be gone.
+    pub(super) fn forget_newest_in(&mut self, items: &[ItemRef]) {
+        let is_gone = |time_ms: i64| {
+            let day = self.archived.days.get(&day_of(time_ms));
+            day.is_some_and(|day| items.contains(&day.item))
+        };
+        for id in self.table.ids() {
+            if self.table.head(id).is_some_and(|head| is_gone(head.newest_ms)) {
+                // Ids fit in 32 bits, see `SERIES_MAX`.
+                self.vacant.insert(id as u32);
+            }
+        }
+    }
+
     pub(super) fn discard_archived(&mut self, items: &[ItemRef]) {
         let archived = Arc::make_mut(&mut self.archived);
         archived.days.retain(|_, day| !items.contains(&day.item));

@@ -269,8 +269,8 @@ impl Archivable for Archiver {
         Ok(encode_listing_entry(now_ms, &listings))
     }
 
-    fn discarding_entry(&self, now_ms: i64, items: &[ItemRef]) -> Bytes {
-        encode_discarding_entry(now_ms, items)
+    fn discarding_entry(&self, now_ms: i64, items: &[ItemRef], forgets_newest: bool) -> Bytes {
+        encode_discarding_entry(now_ms, items, forgets_newest)
     }
 
     fn items(&self) -> Vec<(ItemRef, String)> {
