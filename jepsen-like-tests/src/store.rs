@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use quorate_backup_store::{BackupStore, GRACE_MS};
 use quorate_config::{BackupConfig, StoreConfig};
 use quorate_mocks::{Bucket, Incoming, Response};
+use quorate_test_support::s3::{BUCKET, S3Server, SECRET};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use tempfile::TempDir;
@@ -45,6 +46,8 @@ pub enum Condition {
 #[derive(Debug)]
 pub struct Store {
     shared: Arc<Shared>,
+    /// It has its files in `files`, so it ends first.
+    minio: Option<S3Server>,
     files: TempDir,
     endpoint: String,
     /// Here the test itself reaches the bucket, whatever its condition.
@@ -88,11 +91,45 @@ impl Store {
             files: tempfile::tempdir()?,
             endpoint,
             own_endpoint,
+            minio: None,
             _servers: servers,
         };
         std::fs::write(store.path("credentials"), Bucket::CREDENTIALS)?;
         store.set_keys(&[0])?;
         Ok(store)
+    }
+
+    /// Starts the `minio` in `PATH` beside the mock. The stores below [`Store::minio_url`] are there.
+    pub fn start_minio(&mut self) -> Result<()> {
+        let directory = self.path("minio");
+        std::fs::create_dir(&directory)?;
+        self.minio = Some(S3Server::minio(Path::new("minio"), &directory)?);
+        self.set_minio_refuses(false)
+    }
+
+    /// The bucket of MinIO.
+    pub fn minio_url() -> String {
+        format!("s3://{BUCKET}")
+    }
+
+    /// Gives nodes and commands a wrong secret for MinIO, or the right one again. MinIO knows no other [`Condition`].
+    pub fn set_minio_refuses(&self, refuses: bool) -> Result<()> {
+        let Some(minio) = &self.minio else { return Ok(()) };
+        let secret = if refuses { "mistyped" } else { SECRET };
+        let credentials = std::fs::read_to_string(&minio.credentials_file)?;
+        self.replace("minio-credentials", &credentials.replace(SECRET, secret))
+    }
+
+    fn minio_of(&self, url: &str) -> Option<&S3Server> {
+        self.minio
+            .as_ref()
+            .filter(|_| url.starts_with(&Store::minio_url()))
+    }
+
+    /// No node may read half a file.
+    fn replace(&self, name: &str, text: &str) -> Result<()> {
+        std::fs::write(self.path("draft"), text)?;
+        Ok(std::fs::rename(self.path("draft"), self.path(name))?)
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -112,9 +149,7 @@ impl Store {
     /// The same for a key file with this name. Returns its path.
     pub fn write_keys(&self, name: &str, keys: &[u32]) -> Result<String> {
         let line = |key: &u32| format!("only for tests: 0123456789abcdefghij-{key}\n");
-        std::fs::write(self.path("draft"), String::from_iter(keys.iter().map(line)))?;
-        // No node may read half a file.
-        std::fs::rename(self.path("draft"), self.path(name))?;
+        self.replace(name, &String::from_iter(keys.iter().map(line)))?;
         Ok(self.path(name).display().to_string())
     }
 
@@ -122,7 +157,10 @@ impl Store {
     pub fn settings(&self, url: &str) -> Vec<(String, String)> {
         let file = |name| self.path(name).display().to_string();
         let mut settings = vec![("store.url", url.to_owned()), ("store.key_file", file("key"))];
-        if url.starts_with(URL) {
+        if let Some(minio) = self.minio_of(url) {
+            settings.push(("store.endpoint", format!("http://{}", minio.address)));
+            settings.push(("store.credentials_file", file("minio-credentials")));
+        } else if url.starts_with(URL) {
             settings.push(("store.endpoint", self.endpoint.clone()));
             settings.push(("store.credentials_file", file("credentials")));
         }
@@ -142,10 +180,17 @@ impl Store {
 
     /// Opens the store at `url` in the test's process.
     pub async fn open(&self, url: &str) -> Result<BackupStore> {
+        let (endpoint, credentials_file) = match self.minio_of(url) {
+            Some(minio) => (
+                format!("http://{}", minio.address),
+                minio.credentials_file.clone(),
+            ),
+            None => (self.own_endpoint.clone(), self.path("credentials")),
+        };
         let config = StoreConfig {
             key_file: Some(self.path("key")),
-            endpoint: self.own_endpoint.clone(),
-            credentials_file: Some(self.path("credentials")),
+            endpoint,
+            credentials_file: Some(credentials_file),
             ..StoreConfig::default()
         };
         let url = url.parse().map_err(|error| anyhow!("{url}: {error}"))?;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::Result;
-use quorate_jepsen_like_tests::operator::{self, Scenario, ScenarioOptions, ScenarioResult, Script};
+use quorate_jepsen_like_tests::operator::{self, Place, Scenario, ScenarioOptions, ScenarioResult, Script};
 use quorate_jepsen_like_tests::process::quorate_binary;
 use quorate_jepsen_like_tests::report::{number_from_env, say, seed, skip};
 use quorate_jepsen_like_tests::testbed::{Medium, Testbed};
@@ -23,12 +23,28 @@ fn no_mistake_of_an_operator_loses_data_unreported() -> Result<()> {
     Ok(())
 }
 
-/// `QUORATE_TEST_ROUNDS` sets the number of sequences.
 #[test]
 #[ignore = "long: make test-long"]
 fn no_step_of_an_operator_destroys_or_locks_out_archived_data() -> Result<()> {
-    let sequences = number_from_env("QUORATE_TEST_ROUNDS", 24);
-    let scenarios = (0..sequences).map(|_| Scenario::Archive(Script::Random));
+    play_sequences(Script::Random, 24)
+}
+
+#[test]
+#[ignore = "a measurement: the long tier has such sequences among others"]
+fn manual_no_step_loses_an_archive_in_directories() -> Result<()> {
+    play_sequences(Script::RandomIn(Place::Directory), 100)
+}
+
+#[test]
+#[ignore = "needs programs from conda-forge: make test-conda"]
+fn conda_no_step_loses_an_archive_in_minio() -> Result<()> {
+    play_sequences(Script::RandomIn(Place::Minio), 2)
+}
+
+/// `QUORATE_TEST_ROUNDS` replaces the `usual` number of sequences.
+fn play_sequences(script: Script, usual: u64) -> Result<()> {
+    let sequences = number_from_env("QUORATE_TEST_ROUNDS", usual);
+    let scenarios = (0..sequences).map(|_| Scenario::Archive(script));
     let results = play(scenarios, seed("archive-steps"))?;
     let steps = results.iter().flat_map(|result| &result.steps);
     let taken = BTreeSet::from_iter(

@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use parking_lot::Mutex;
 
-pub use scenarios::{CleanUp, Images, Moments, Newest, Reach, Scenario, Script, Taken};
+pub use scenarios::{CleanUp, Images, Moments, Newest, Place, Reach, Scenario, Script, Taken};
 
 use crate::testbed::Medium;
 use stage::{NODES, Stage};

@@ -33,12 +33,25 @@ pub enum Scenario {
 pub enum Script {
     /// The seed chooses them.
     Random,
+    /// The same, with the stores in this place.
+    RandomIn(Place),
     /// The first backup with a local retention fails at its manifest.
     ManifestRefused,
     /// An older backup is restored and then deleted, and the restored cluster's backups fail for days.
     RestoredBackupDeleted,
     /// A rehearsal and a copy of a data directory use the store too, and the nodes differ in their keys and stores.
     Neighbours,
+}
+
+/// Where the stores of a cluster with an archive are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Place {
+    /// In directories.
+    Directory,
+    /// In the mock bucket, which can also refuse some of the objects.
+    Mock,
+    /// In a bucket of the `minio` in `PATH`.
+    Minio,
 }
 
 /// Which images are restored, and how.
@@ -227,6 +240,9 @@ impl fmt::Display for Scenario {
             Scenario::Full(full) => full.fmt(f),
             Scenario::Archive(script) => f.write_str(match script {
                 Script::Random => "archive-steps",
+                Script::RandomIn(Place::Directory) => "archive-steps-in-directories",
+                Script::RandomIn(Place::Mock) => "archive-steps-in-the-mock",
+                Script::RandomIn(Place::Minio) => "archive-steps-in-minio",
                 Script::ManifestRefused => "archive-manifest-refused",
                 Script::RestoredBackupDeleted => "archive-backup-deleted",
                 Script::Neighbours => "archive-neighbours",

@@ -12,7 +12,7 @@ use quorate_test_support::Server;
 use tokio::runtime::Runtime;
 
 use crate::http::Http;
-use crate::operator::ScenarioOptions;
+use crate::operator::{Place, ScenarioOptions};
 use crate::process::{self, Process};
 use crate::store::{self, Condition, Store};
 use crate::testbed::flag;
@@ -33,7 +33,7 @@ pub(super) struct Site {
     /// The settings in which a node differs from the others.
     pub(super) differences: BTreeMap<u64, (&'static str, String)>,
     pub(super) store: Store,
-    pub(super) has_bucket: bool,
+    place: Place,
     pub(super) runtime: Runtime,
     options: ScenarioOptions,
     steps: File,
@@ -42,16 +42,20 @@ pub(super) struct Site {
 
 impl Site {
     /// No node runs yet.
-    pub(super) fn new(options: &ScenarioOptions, has_bucket: bool) -> Result<Site> {
+    pub(super) fn new(options: &ScenarioOptions, place: Place) -> Result<Site> {
         let runtime = Runtime::new()?;
+        let mut store = runtime.block_on(Store::start("127.0.0.1", options.seed))?;
+        if place == Place::Minio {
+            store.start_minio()?;
+        }
         Ok(Site {
             running: BTreeMap::new(),
             servers: Vec::new(),
             flags: Vec::new(),
             own: 0,
             differences: BTreeMap::new(),
-            store: runtime.block_on(Store::start("127.0.0.1", options.seed))?,
-            has_bucket,
+            store,
+            place,
             runtime,
             options: options.clone(),
             steps: File::create(options.out_dir.join("steps.log"))?,
@@ -70,11 +74,25 @@ impl Site {
     }
 
     pub(super) fn url(&self, store: usize) -> String {
-        if self.has_bucket {
-            format!("{}/store-{store}", store::URL)
-        } else {
-            self.directory(store).display().to_string()
+        match self.place {
+            Place::Directory => self.directory(store).display().to_string(),
+            Place::Mock => format!("{}/store-{store}", store::URL),
+            Place::Minio => format!("{}/store-{store}", Store::minio_url()),
         }
+    }
+
+    /// The files of the objects in the cluster's store, in a fixed order. There are none if it is in a bucket.
+    pub(super) fn object_files(&self) -> Result<Vec<PathBuf>> {
+        let mut files = Vec::new();
+        if self.place == Place::Directory {
+            for group in fs::read_dir(self.directory(self.own).join("objects"))? {
+                for object in fs::read_dir(group?.path())? {
+                    files.push(object?.path());
+                }
+            }
+        }
+        files.sort();
+        Ok(files)
     }
 
     /// Makes an empty place for a store, unless it has one.
@@ -88,8 +106,10 @@ impl Site {
         let aside = mounted.with_extension("aside");
         fs::rename(&mounted, &aside)?;
         self.store.set(Condition::Refuses(403));
+        self.store.set_minio_refuses(true)?;
         let done = act(self);
         self.store.set(Condition::Working);
+        self.store.set_minio_refuses(false)?;
         fs::rename(&aside, &mounted)?;
         done
     }
@@ -114,6 +134,12 @@ impl Site {
 
     /// Kills all nodes, and starts them with the present `store.url` and with empty caches.
     pub(super) fn restart_all(&mut self, once: &[String]) -> Result<()> {
+        self.start_all(once)?;
+        self.await_ready()
+    }
+
+    /// The same without waiting for them.
+    pub(super) fn start_all(&mut self, once: &[String]) -> Result<()> {
         self.starts += 1;
         let (starts, nodes) = (self.starts, self.members());
         self.note(format_args!("start {starts} of {nodes} nodes {once:?}"));
@@ -124,7 +150,7 @@ impl Site {
             let process = self.start(server.clone(), "node", flags)?;
             self.running.insert(server.id, process);
         }
-        self.await_ready()
+        Ok(())
     }
 
     /// Starts a process, whose log is named after its `role`.
@@ -177,6 +203,12 @@ impl Site {
             node.await_ok(&server.http, "/-/ready", LIMIT)?;
         }
         Ok(())
+    }
+
+    /// Kills the first node, and returns one that runs on.
+    pub(super) fn kill_first(&mut self) -> Server {
+        self.running.remove(&FIRST);
+        self.servers[1].clone()
     }
 
     /// Kills all nodes but the first for good, and returns their ids.

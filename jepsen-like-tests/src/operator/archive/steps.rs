@@ -3,9 +3,9 @@
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
-use crate::operator::scenarios::Script;
+use crate::operator::scenarios::{Place, Script};
 
-/// Why a backup fails. A directory has no such faults.
+/// Why a backup fails. Only the mock bucket has such faults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Obstacle {
     /// The bucket takes no data.
@@ -14,10 +14,19 @@ pub(super) enum Obstacle {
     Manifest,
 }
 
+/// How an operator overrules the refusal of a store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Overruling {
+    /// `quorate backup create --take-over`.
+    Flag,
+    /// `quorate backup take-over`, and then `quorate backup accept-store`.
+    Commands,
+}
+
 /// How a backup to `store.url` is requested.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Request {
-    pub(super) takes_over: bool,
+    pub(super) overruling: Option<Overruling>,
     pub(super) obstacle: Option<Obstacle>,
 }
 
@@ -40,7 +49,12 @@ pub(super) enum Step {
     /// `quorate backup create --to`.
     BackUpTo(usize),
     /// `quorate backup copy`.
-    CopyTo(usize),
+    CopyTo {
+        store: usize,
+        deletes: bool,
+    },
+    /// A bit flips in the object with this number. The store is read, copied and checked, and then the object comes back.
+    Damage(usize),
     /// Deletes all backups that can be deleted, also the last ones of former histories.
     DeleteBackups,
     /// Lets the schedule make backups, which are thinned.
@@ -51,7 +65,7 @@ pub(super) enum Step {
     ChangeStore {
         to: usize,
         copies_first: bool,
-        takes_over: bool,
+        overruling: Option<Overruling>,
         goes_back: bool,
     },
     RotateKey,
@@ -63,6 +77,8 @@ pub(super) enum Step {
     },
     /// All nodes but the first are lost.
     Recover,
+    /// The same, after the others have archived data while the first was down.
+    RecoverStale,
     /// A second cluster with a newer key is restored from the store, and tries to make a backup there.
     Rehearse,
     /// Backups are made while one node lacks the new key that the others have.
@@ -76,14 +92,13 @@ pub(super) enum Step {
 #[derive(Debug)]
 pub(super) struct Sequence {
     pub(super) nodes: u64,
-    /// Whether the stores are in a bucket, and not directories.
-    pub(super) has_bucket: bool,
+    pub(super) place: Place,
     pub(super) steps: Vec<Step>,
 }
 
 const SET_ALL: Step = Step::SetLocal([true; 3]);
 const TAKE_OVER: Request = Request {
-    takes_over: true,
+    overruling: Some(Overruling::Flag),
     obstacle: None,
 };
 
@@ -103,6 +118,12 @@ impl Sequence {
         };
         let steps = match script {
             Script::Random => return Sequence::random(seed),
+            Script::RandomIn(place) => {
+                return Sequence {
+                    place,
+                    ..Sequence::random(seed)
+                };
+            }
             Script::ManifestRefused => vec![
                 Step::Write,
                 SET_ALL,
@@ -128,7 +149,7 @@ impl Sequence {
         };
         Sequence {
             nodes: 1,
-            has_bucket: true,
+            place: Place::Mock,
             steps,
         }
     }
@@ -136,7 +157,7 @@ impl Sequence {
     fn with_neighbours() -> Sequence {
         Sequence {
             nodes: 3,
-            has_bucket: false,
+            place: Place::Directory,
             steps: vec![
                 Step::Write,
                 SET_ALL,
@@ -145,6 +166,8 @@ impl Sequence {
                 Step::MixKeys,
                 Step::SplitStores,
                 Step::ReadOldDirectory,
+                Step::Damage(0),
+                Step::RecoverStale,
             ],
         }
     }
@@ -160,7 +183,11 @@ impl Sequence {
         steps.extend([Step::DeleteBackups, Step::PassDays(TAKE_OVER), restore(0)]);
         Sequence {
             nodes,
-            has_bucket: rng.random_ratio(2, 3),
+            place: if rng.random_ratio(2, 3) {
+                Place::Mock
+            } else {
+                Place::Directory
+            },
             steps,
         }
     }
@@ -169,11 +196,12 @@ impl Sequence {
 fn step(rng: &mut StdRng, nodes: u64) -> Step {
     let store = rng.random_range(0..12);
     let obstacles = [Obstacle::Objects, Obstacle::Manifest];
+    let overrulings = [Overruling::Flag, Overruling::Commands];
     let request = Request {
-        takes_over: rng.random_ratio(2, 3),
+        overruling: overrulings.get(rng.random_range(0..3)).copied(),
         obstacle: obstacles.get(rng.random_range(0..8)).copied(),
     };
-    match rng.random_range(0..if nodes > 1 { 34 } else { 25 }) {
+    match rng.random_range(0..if nodes > 1 { 41 } else { 28 }) {
         0..2 => Step::Write,
         2..5 => Step::Delete {
             backs_up: rng.random_ratio(1, 3),
@@ -182,14 +210,17 @@ fn step(rng: &mut StdRng, nodes: u64) -> Step {
         7..10 => Step::BackUp(request),
         10 => Step::ReadWithoutStore,
         11 => Step::BackUpTo(store),
-        12 => Step::CopyTo(store),
+        12 | 25 => Step::CopyTo {
+            store,
+            deletes: rng.random(),
+        },
         13 => Step::DeleteBackups,
         14 => Step::Thin,
         15..17 => Step::PassDays(request),
         17..20 => Step::ChangeStore {
             to: store,
             copies_first: rng.random(),
-            takes_over: rng.random(),
+            overruling: overrulings.get(rng.random_range(0..4)).copied(),
             goes_back: rng.random_ratio(1, 3),
         },
         20 => Step::RotateKey,
@@ -199,9 +230,11 @@ fn step(rng: &mut StdRng, nodes: u64) -> Step {
             doubles_shards: rng.random_ratio(1, 3),
         },
         24 => Step::Rehearse,
-        25..27 => Step::MixKeys,
-        27..29 => Step::SplitStores,
-        29..31 => Step::ReadOldDirectory,
+        26..28 => Step::Damage(rng.random_range(0..1_000)),
+        28..30 => Step::MixKeys,
+        30..32 => Step::SplitStores,
+        32..34 => Step::ReadOldDirectory,
+        34..38 => Step::RecoverStale,
         _ => Step::Recover,
     }
 }

@@ -1,5 +1,6 @@
 //! Takes the steps of a sequence, keeps a model of the data, and compares it with what the cluster returns.
 
+mod disasters;
 mod neighbours;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,7 +12,7 @@ use serde_json::Value;
 
 use super::data::{Found, Kind};
 use super::site::{LIMIT, Site};
-use super::steps::{Obstacle, Request, Step};
+use super::steps::{Obstacle, Overruling, Request, Step};
 use crate::http::Http;
 use crate::operator::ScenarioResult;
 use crate::store::Condition;
@@ -111,19 +112,20 @@ impl<'a> Player<'a> {
                 let to = self.other_store(number)?;
                 self.back_up_to(to)
             }
-            Step::CopyTo(number) => {
-                let to = self.other_store(number)?;
-                self.copy(self.site.own, to)
+            Step::CopyTo { store, deletes } => {
+                let to = self.other_store(store)?;
+                self.copy_with(self.site.own, to, if deletes { " --delete" } else { "" })
             }
+            Step::Damage(object) => self.damage(object)?,
             Step::DeleteBackups => self.delete_backups()?,
             Step::Thin => self.thin()?,
             Step::PassDays(request) => self.pass_days(request)?,
             Step::ChangeStore {
                 to,
                 copies_first,
-                takes_over,
+                overruling,
                 goes_back,
-            } => self.change_store(to, copies_first, takes_over, goes_back)?,
+            } => self.change_store(to, copies_first, overruling, goes_back)?,
             Step::RotateKey => self.rotate_key()?,
             Step::Restore {
                 from,
@@ -131,6 +133,7 @@ impl<'a> Player<'a> {
                 doubles_shards,
             } => self.restore(from, age, doubles_shards)?,
             Step::Recover => self.recover()?,
+            Step::RecoverStale => self.recover_stale()?,
             Step::Rehearse => self.rehearse()?,
             Step::MixKeys => self.mix_keys()?,
             Step::SplitStores => self.split_stores()?,
@@ -284,10 +287,10 @@ impl Player<'_> {
         self.site.provide(store).map(|()| store)
     }
 
-    /// A restored cluster makes no backups until it is resumed.
-    fn create(&mut self, store: usize, flags: &str) -> bool {
+    /// Runs a command that may make a backup in `store`. A restored cluster makes none until it is resumed.
+    fn create(&mut self, store: usize, line: &str) -> bool {
         let resumed = self.site.run("cluster resume");
-        let made = resumed.and_then(|_| self.site.run(&format!("backup create{flags}")));
+        let made = resumed.and_then(|_| self.site.run(line));
         self.note_backups(store);
         made.is_ok()
     }
@@ -298,17 +301,24 @@ impl Player<'_> {
             Some(Obstacle::Manifest) => Condition::Forbids("backups"),
             None => Condition::Working,
         });
-        let is_made = self.create(
-            self.site.own,
-            if request.takes_over { " --take-over" } else { "" },
-        );
+        let line = match request.overruling {
+            None => "backup create",
+            Some(Overruling::Flag) => "backup create --take-over",
+            Some(Overruling::Commands) => {
+                // An empty place can't be taken over, and needn't be.
+                self.create(self.site.own, "backup take-over --yes");
+                "backup accept-store --yes"
+            }
+        };
+        let is_made = self.create(self.site.own, line);
         self.site.store.set(Condition::Working);
         self.has_backup |= is_made;
         is_made
     }
 
     fn back_up_to(&mut self, store: usize) -> bool {
-        self.create(store, &format!(" --take-over --to={}", self.site.url(store)))
+        let line = format!("backup create --take-over --to={}", self.site.url(store));
+        self.create(store, &line)
     }
 
     fn has_owner(&self, store: usize) -> Result<bool> {
@@ -318,8 +328,17 @@ impl Player<'_> {
     }
 
     fn copy(&self, from: usize, to: usize) -> bool {
-        let line = format!("backup copy --to={}", self.site.url(to));
+        self.copy_with(from, to, "")
+    }
+
+    fn copy_with(&self, from: usize, to: usize, flags: &str) -> bool {
+        let line = format!("backup copy --to={}{flags}", self.site.url(to));
         self.site.run_on(from, &line).is_ok()
+    }
+
+    /// An empty place that no step has used.
+    fn new_store(&mut self) -> Result<usize> {
+        self.other_store(self.stores - 1)
     }
 
     /// A sequence in which nothing was archived would prove nothing.
@@ -388,13 +407,13 @@ impl Player<'_> {
         &mut self,
         to: usize,
         copies_first: bool,
-        takes_over: bool,
+        overruling: Option<Overruling>,
         goes_back: bool,
     ) -> Result<bool> {
         let (former, stores) = (self.site.own, self.stores);
         let new = self.other_store(to)?;
         let request = Request {
-            takes_over,
+            overruling,
             obstacle: None,
         };
         // As the guide says, the copy follows a backup.
@@ -463,17 +482,5 @@ impl Player<'_> {
             self.result.blame("locked_out", what);
         }
         Ok(true)
-    }
-
-    /// The survivor has just been read, so it has all data.
-    fn recover(&mut self) -> Result<bool> {
-        if self.site.members() == 1 {
-            return Ok(false);
-        }
-        let lost = Vec::from_iter(self.site.lose_others().iter().map(u64::to_string));
-        let line = format!("cluster recover --lost={} --yes", lost.join(","));
-        // It is refused until the survivor misses the others.
-        wait::until_every(POLL, "a recovery", LIMIT, || self.site.run(&line))?;
-        self.site.await_ready().map(|()| true)
     }
 }

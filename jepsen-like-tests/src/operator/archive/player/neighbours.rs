@@ -69,8 +69,7 @@ impl Player<'_> {
             return Ok(false);
         }
         let own = self.site.own;
-        // The last of the other stores is an empty place.
-        let copy = self.other_store(self.stores - 1)?;
+        let copy = self.new_store()?;
         if !self.copy(own, copy) {
             return Ok(false);
         }

@@ -1,0 +1,85 @@
+//! The steps in which nodes are lost, or an object is damaged.
+
+use std::fs;
+
+use anyhow::Result;
+
+use super::{POLL, Player, read_all};
+use crate::operator::archive::site::LIMIT;
+use crate::operator::archive::steps::Request;
+use crate::wait;
+
+impl Player<'_> {
+    /// The survivor has just been read, so it has all data.
+    pub(super) fn recover(&mut self) -> Result<bool> {
+        if self.site.members() == 1 {
+            return Ok(false);
+        }
+        let lost = self.site.lose_others();
+        self.recover_from_loss_of(&lost).map(|()| true)
+    }
+
+    /// The survivor has every write, but neither knows the last backups nor what they have archived.
+    pub(super) fn recover_stale(&mut self) -> Result<bool> {
+        if self.site.members() == 1 || !self.back_up(Request::default()) {
+            return Ok(false);
+        }
+        self.write()?;
+        self.check("before the survivor goes down");
+        let other = self.site.kill_first();
+        // The second backup has the items that the first has archived.
+        for _ in 0..2 {
+            wait::until_every(POLL, "a backup without the first node", LIMIT, || {
+                self.site.run_at(&other, "backup create")
+            })?;
+        }
+        self.note_backups(self.site.own);
+        let lost = self.site.lose_others();
+        self.site.start_all(&[])?;
+        self.recover_from_loss_of(&lost).map(|()| true)
+    }
+
+    fn recover_from_loss_of(&mut self, lost: &[u64]) -> Result<()> {
+        let lost = Vec::from_iter(lost.iter().map(u64::to_string));
+        let line = format!("cluster recover --lost={} --yes", lost.join(","));
+        // It is refused until the survivor misses the others.
+        wait::until_every(POLL, "a recovery", LIMIT, || self.site.run(&line))?;
+        self.site.await_ready()
+    }
+
+    /// While an object is damaged, each read has to be whole or to fail, and a copy has to take every backup (ARC-11).
+    pub(super) fn damage(&mut self, number: usize) -> Result<bool> {
+        if !self.back_up(Request::default()) {
+            return Ok(false);
+        }
+        let files = self.site.object_files()?;
+        let Some(file) = number.checked_rem(files.len()).map(|at| &files[at]) else {
+            return Ok(false);
+        };
+        let intact = fs::read(file)?;
+        let mut damaged = intact.clone();
+        damaged[intact.len() / 2] ^= 1;
+        fs::write(file, damaged)?;
+
+        self.site.restart_all(&[])?;
+        self.read_whole_or_nothing(read_all(&self.site), "with a damaged object");
+        let own = self.site.own;
+        let copy = self.new_store()?;
+        self.copy(own, copy);
+        let copied = self.list(copy).pop().map(|listed| listed.backup);
+        let newest = self.list(own).pop().map(|listed| listed.backup);
+        if copied != newest {
+            let what =
+                format_args!("with a damaged object, a copy ends with {copied:?} instead of {newest:?}");
+            self.result.blame("uncopied", what);
+        }
+        self.create(own, "backup create --repair");
+
+        fs::write(file, intact)?;
+        if !(self.back_up(Request::default()) && self.copy(own, copy)) {
+            let what = "a backup or a copy fails after a damaged object has come back; see steps.log";
+            self.result.blame("stuck", what);
+        }
+        Ok(true)
+    }
+}
