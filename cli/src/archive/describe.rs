@@ -11,7 +11,7 @@ const UNUSED: &str = "This cluster has no archive: all data stays on the nodes' 
                       To move older data to the store of backups, set local_retention, span_local_retention or\n\
                       line_local_retention with `quorate cluster limits set`.";
 
-const FALLBACKS: &str = "A backup that is named here is held. The commands backup export and backup restore write its data back,\n\
+const FALLBACKS: &str = "An older backup named here is held until released. The commands backup export and backup restore write its data back,\n\
                          as the manual says under \"If archived data is lost\".";
 
 /// The whole status.

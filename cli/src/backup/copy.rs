@@ -1,5 +1,6 @@
 //! `quorate backup copy`.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use anyhow::bail;
@@ -36,7 +37,7 @@ pub struct CopyArgs {
     #[arg(long)]
     repair: bool,
     /// Afterwards, delete the backups and objects in the target that the source no longer has, so that deleted and expired
-    /// data leaves the copy too. Backups that are held in the target stay. Nothing is deleted if the source is damaged.
+    /// data leaves the copy too. Backups that are held in the target stay. Nothing is deleted if the copy fails.
     #[arg(long, conflicts_with = "at")]
     delete: bool,
     #[command(flatten)]
@@ -127,9 +128,28 @@ fn report_damage(
             ", and nothing is deleted until the source's damaged backups are repaired, thinned or deleted",
         );
     }
-    bail!(
-        "{what}. The copy may have these objects from an earlier run; `quorate backup verify` on it shows what it lacks"
-    )
+    what.push_str(
+        ". The copy may have these objects from an earlier run; `quorate backup verify` on it shows what it lacks",
+    );
+    let needing = problems
+        .iter()
+        .flat_map(|one| one.backups.union(&one.archived_in));
+    let needing = BTreeSet::from_iter(needing);
+    // That is so after lost archived data was given up.
+    if !needing.is_empty()
+        && chosen
+            .iter()
+            .max()
+            .is_some_and(|newest| !needing.contains(newest))
+    {
+        let names = Vec::from_iter(needing.iter().map(ToString::to_string));
+        bail!(
+            "{what}. The newest backup needs none of them. To do without the backups that do, run `quorate backup delete \
+             {}` on the source",
+            names.join(",")
+        );
+    }
+    bail!(what)
 }
 
 fn report_deletions(followed: &Followed, url: &str) -> anyhow::Result<()> {

@@ -255,7 +255,8 @@ pub(crate) async fn resume(client: &Client) -> anyhow::Result<()> {
          `quorate access token list`, \
          `quorate access user list`, `quorate access session list` and the view On call show them.\n\
          To go on with the store of the former cluster, run `quorate backup take-over`. That \
-         cluster's last backup is then held until `quorate backup release BACKUP`.",
+         cluster's last backup is then held until `quorate backup release BACKUP`. A copy has no owner, so if store.url \
+         is a copy, the next backup makes it this cluster's store.",
     )?;
     // The cluster is resumed, whether or not this can be asked.
     if client.has_archive().await.unwrap_or(false) {

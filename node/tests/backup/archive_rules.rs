@@ -202,3 +202,71 @@ fn a_lost_day_is_written_back_from_the_backup_that_is_named_and_held() {
     ));
     assert_eq!(total(&nodes), 120.0);
 }
+
+/// Checks ARC-10.
+#[test]
+fn headers_that_are_written_again_open_with_the_key_that_all_nodes_have() {
+    let store = Store::directory();
+    let mut nodes = store.nodes(&LIMITS).bootstrapped(2, 2);
+    import(&nodes, "first");
+    nodes.run("backup create");
+    // Whichever node coordinates the next backup has a first key that the other lacks.
+    for node in [1, 2] {
+        let keys = store.path(&format!("keys-{node}"));
+        fs::write(
+            &keys,
+            format!("only for node {node}: 0123456789abcdefghij\n{KEY}"),
+        )
+        .unwrap();
+        nodes.stop(node);
+        nodes.add_flag(node, format!("--store-key-file={}", keys.display()));
+    }
+    for header in ["store/store", "store/store.copy"] {
+        fs::remove_file(store.path(header)).unwrap();
+    }
+    [1, 2].into_iter().for_each(|node| nodes.start_again(node));
+    wait_until("a backup that warns", || {
+        let backup = nodes.try_run("backup create");
+        backup.is_success && backup.stderr.contains("begins with different keys")
+    });
+    nodes.run(&format!("backup verify {}", store.flag()));
+    assert_eq!(total(&nodes), 120.0);
+}
+
+#[test]
+fn a_copy_follows_deletions_only_on_request() {
+    let (store, copy) = (Store::directory(), Store::directory());
+    let nodes = store.nodes(&[]).bootstrapped(1, 1);
+    import(&nodes, "first");
+    nodes.run("backup create");
+    let erased = store.newest(&nodes);
+    assert_eq!(super::delete(&nodes, "first", true).0, 204);
+    nodes.run("backup create");
+    let line = format!("backup copy --to {} {}", copy.url, store.flag());
+    nodes.run(&line);
+    nodes.run(&format!("backup delete {erased} --yes {}", store.flag()));
+    let has_erased = || copy.backups(&nodes).iter().any(|one| one["backup"] == erased);
+
+    nodes.run(&line);
+    assert!(has_erased());
+    nodes.run(&format!("{line} --delete"));
+    assert!(!has_erased());
+    nodes.run(&format!("backup verify --read-data {}", copy.flag()));
+    let backwards = format!("backup copy --delete --to {} {}", store.url, copy.flag());
+    assert!(!nodes.try_run(&backwards).is_success);
+}
+
+#[test]
+fn a_store_that_can_not_hold_the_archive_is_not_taken_from_its_owner() {
+    let (store, foreign) = (Store::directory(), Store::directory());
+    let owner = foreign.nodes(&[]).bootstrapped(1, 1);
+    owner.run("backup create");
+    let nodes = store.nodes(&LIMITS).bootstrapped(1, 1);
+    import(&nodes, "first");
+    nodes.run("backup create");
+    nodes.assert_refused(
+        &format!("backup take-over --yes --to {}", foreign.url),
+        "is not a copy",
+    );
+    owner.run("backup create");
+}

@@ -383,6 +383,11 @@ fn each_contradiction_is_named_with_its_line() {
         ),
         (
             ONE,
+            "store:\n  read_only_url: /a\n  url: /b\n  encrypt: false\n",
+            "q.yaml:4:3: store.read_only_url: expected store.url or store.read_only_url, found both",
+        ),
+        (
+            ONE,
             "limits:\n  colour: red\n",
             "q.yaml:4:3: limits.colour: unknown key, expected one of limits.ooo_window, limits.retention",
         ),

@@ -2,14 +2,17 @@
 
 use std::sync::Arc;
 
-use quorate_backup_store::{BackupId, BackupStore, Choice, KeyChange, Manifest, StoreError};
+use quorate_backup_store::{
+    BackupId, BackupStore, Choice, HeaderState, KeyChange, Manifest, Reason, StoreError,
+};
 use quorate_config::{Config, StoreUrl};
 use quorate_fault::mutant;
 
-use crate::archive::{ArchiveState, Calls, Refusal, check_own, locate, open_copy};
+use crate::archive::{ArchiveState, Calls, FirstKeys, Known, Location, Refusal, check_own, open_copy};
 use crate::error::BackupError;
 use crate::order::Order;
 use crate::ownership::Claimant;
+use crate::stores::open_or_unlock;
 use crate::{background, outage};
 
 /// The store of a backup, which the cluster has claimed.
@@ -31,17 +34,7 @@ pub(crate) struct Opened {
 struct Found {
     store: BackupStore,
     source: Option<BackupStore>,
-    warning: Option<String>,
-}
-
-impl Found {
-    fn of(store: BackupStore, source: Option<BackupStore>) -> Found {
-        Found {
-            store,
-            source,
-            warning: None,
-        }
-    }
+    archive: Option<ArchiveState>,
 }
 
 struct Opening {
@@ -49,7 +42,7 @@ struct Opening {
     url: StoreUrl,
     order: Order,
     is_own: bool,
-    archive: Option<ArchiveState>,
+    archive: Known,
     claimant: Claimant,
 }
 
@@ -60,7 +53,7 @@ pub(crate) async fn open(calls: Calls<'_>, order: &Order) -> Result<Opened, Back
         url: order.store.parse().map_err(StoreError::Config)?,
         order: order.clone(),
         is_own: node.own_store().as_ref() == Some(&order.store),
-        archive: locate::<BackupError>(calls).await?,
+        archive: Known::gather(calls).await?,
         claimant: Claimant::of(node)?,
     };
     let max_outage = order.max_outage();
@@ -70,7 +63,17 @@ pub(crate) async fn open(calls: Calls<'_>, order: &Order) -> Result<Opened, Back
         Err(StoreError::Empty(url)) => return Err(BackupError::Emptied(url)),
         opened => opened??,
     };
-    let change = key_change(calls, &mut opened).await?;
+    opened.warnings.extend(lock_warning(&opened.store));
+    // A scheduled backup that writes no header has no reason to ask. A requested one is how a change of the key is finished.
+    if opened.store.headers() == [HeaderState::Current; 2] && order.reason != Reason::Request {
+        return Ok(opened);
+    }
+    let first_keys = calls.compare_keys(opened.store.new_header()?).await;
+    // A key that has opened the store goes on doing so until all nodes have the new one.
+    let change = match first_keys {
+        FirstKeys::Equal => KeyChange::Complete,
+        FirstKeys::DifferOn(_) | FirstKeys::Unknown(_) => KeyChange::Partial,
+    };
     let store = opened.store;
     let mended = background::run(async move {
         let mend = || async {
@@ -80,23 +83,42 @@ pub(crate) async fn open(calls: Calls<'_>, order: &Order) -> Result<Opened, Back
         outage::retry(max_outage, outage::is_busy, mend).await
     });
     opened.store = mended.await?;
+    let own = node.context.peers.own();
+    opened
+        .warnings
+        .extend(key_warning(own, first_keys, &opened.store));
     Ok(opened)
 }
 
-/// A key that has opened the store goes on doing so until all nodes have the new one.
-async fn key_change(calls: Calls<'_>, opened: &mut Opened) -> Result<KeyChange, StoreError> {
-    if !opened.store.has_another_key() {
-        return Ok(KeyChange::Complete);
-    }
-    let Err(why) = calls.unwrap_on_others(opened.store.new_header()?).await else {
-        return Ok(KeyChange::Complete);
+/// Says so if a change of the key is not finished. `own` is this node.
+fn key_warning(own: u64, first_keys: FirstKeys, store: &BackupStore) -> Option<String> {
+    let why = match first_keys {
+        FirstKeys::DifferOn(other) => {
+            format!("store.key_file begins with different keys on nodes {own} and {other}")
+        }
+        FirstKeys::Unknown(why) if store.has_another_key() => why,
+        FirstKeys::Unknown(_) | FirstKeys::Equal => return None,
     };
-    opened.warnings.push(format!(
-        "another key than the first one in store.key_file still opens {}, because {why}; give all nodes the same key \
-         file, and make another backup",
-        opened.store.url()
-    ));
-    Ok(KeyChange::Partial)
+    Some(format!(
+        "the change of the key of {} is not finished, because {why}. Keep the old key, give all nodes the same key file, \
+         and make another backup",
+        store.url()
+    ))
+}
+
+/// Says so if only the cluster's copy of a header has opened the store.
+fn lock_warning(store: &BackupStore) -> Option<String> {
+    let cause = match store.headers() {
+        [HeaderState::Broken, HeaderState::Broken] => {
+            "were missing or damaged, and were written again; check that no lifecycle rule deletes its objects"
+        }
+        headers if headers.into_iter().any(HeaderState::opens) => return None,
+        _ => "didn't open with store.key_file, and were written again; check that nothing else writes there",
+    };
+    Some(format!(
+        "the objects `store` and `store.copy` of {} {cause}",
+        store.url()
+    ))
 }
 
 impl Opening {
@@ -119,49 +141,56 @@ impl Opening {
         Ok(Ok(Opened {
             store,
             is_own: self.is_own,
-            archive: self.archive.clone(),
+            archive: found.archive,
             source: found.source,
             previous,
             newest,
-            warnings: Vec::from_iter(found.warning),
+            warnings: Vec::new(),
         }))
     }
 
     async fn find(&self) -> Result<Result<Found, Refusal>, StoreError> {
-        match &self.archive {
-            Some(archive) if self.is_own => self.find_own(archive).await,
-            Some(archive) => {
-                let stores = open_copy(&self.config, &self.url, archive).await?;
-                Ok(stores.map(|(store, source)| Found::of(store, source)))
+        match self.archive.locate(&self.config).await? {
+            Location::Found(archive) if self.is_own => self.find_own(archive).await,
+            Location::Found(archive) => {
+                let stores = open_copy(&self.config, &self.url, &archive).await?;
+                Ok(stores.map(|(store, source)| Found {
+                    store,
+                    source,
+                    archive: Some(archive),
+                }))
             }
-            None => Ok(Ok(Found::of(self.open_or_create().await?, None))),
+            Location::Missing(url) if !(self.is_own && self.order.take_over) => {
+                Ok(Err(Refusal::LostArchive(url)))
+            }
+            // The backup reports the items that are missing as lost, and then archives nothing more.
+            Location::Missing(_) | Location::Empty => Ok(Ok(Found {
+                store: self.open_or_create().await?,
+                source: None,
+                archive: None,
+            })),
         }
     }
 
-    /// The cluster's own store, which has to have the archive. The cluster's copy of the header stands in for lost ones.
-    async fn find_own(&self, archive: &ArchiveState) -> Result<Result<Found, Refusal>, StoreError> {
-        let locked = match check_own(&self.config, &self.url, archive, self.order.take_over).await {
-            Ok(Ok(source)) => return Ok(Ok(Found::of(self.open_or_create().await?, source))),
-            Ok(Err(refusal)) => return Ok(Err(refusal)),
-            Err(error) if error.is_locked() => error,
-            Err(error) => return Err(error),
+    /// The cluster's own store, which has to have the archive.
+    async fn find_own(&self, archive: ArchiveState) -> Result<Result<Found, Refusal>, StoreError> {
+        let existing = match open_or_unlock(&self.config, &self.url, &archive.header).await {
+            Err(StoreError::Empty(_)) => None,
+            store => Some(store?),
         };
-        let store = BackupStore::open_by_header(&self.config.store, &self.url, &archive.header).await?;
-        let cause = match &locked {
-            StoreError::KeyLost(_) => {
-                "were missing, and were written again; check that no lifecycle rule deletes its objects"
-            }
-            _ => {
-                "didn't open with store.key_file, and were written again; check that nothing else writes there"
-            }
+        let own = (&self.url, existing.as_ref());
+        let source = match check_own(&self.config, own, &archive, self.order.take_over).await? {
+            Ok(source) => source,
+            Err(refusal) => return Ok(Err(refusal)),
+        };
+        let store = match existing {
+            Some(store) => store,
+            None => self.open_or_create().await?,
         };
         Ok(Ok(Found {
-            store: store.ok_or(locked)?,
-            source: None,
-            warning: Some(format!(
-                "the objects `store` and `store.copy` of {} {cause}",
-                self.url
-            )),
+            store,
+            source,
+            archive: Some(archive),
         }))
     }
 

@@ -6,11 +6,12 @@ use quorate_cluster::is_recovered_from;
 use quorate_config::StoreUrl;
 use quorate_fault::mutant;
 
-use crate::archive::ArchiveState;
+use crate::archive::{ArchiveState, Calls, Known, Location, Refusal};
 use crate::background;
 use crate::documents::{Document as _, Queue, Seeds};
 use crate::error::BackupError;
 use crate::node::Node;
+use crate::stores::open_or_unlock;
 
 /// This cluster, as the owner of a store.
 #[derive(Debug, Clone)]
@@ -40,17 +41,25 @@ impl Claimant {
     }
 }
 
-/// Makes this cluster the owner of a store that exists. Whether it has the archive is for the next backup to find out.
-pub(crate) async fn take_over(node: &Node, url: StoreUrl, record: Change) -> Result<(), BackupError> {
+/// Makes this cluster the owner of a store that exists. If the cluster has an archive, that has to be its store or a copy, or
+/// the owner would lose a store that this cluster can't use. Whether a copy is complete is for the next backup to find out.
+pub(crate) async fn take_over(calls: Calls<'_>, url: StoreUrl, record: Change) -> Result<(), BackupError> {
+    let node = calls.node;
     let store = open_existing(node, url).await?;
+    let known = Known::gather(calls).await?;
+    let config = node.context.config.clone();
+    let location = background::run(async move { known.locate(&config).await }).await?;
+    if matches!(location, Location::Found(archive) if archive.store_id != store.id()) {
+        return Err(Refusal::NoCopy(store.url().into()).into());
+    }
     // The record comes first, so that a node without a quorum changes nothing.
     Queue::update(&node.context.documents, Some(record), |_| Ok(())).await?;
     let claimant = Claimant::of(node)?;
     Ok(background::run(async move { claimant.claim(&store, true).await }).await?)
 }
 
-/// Fails if the place has the store of another cluster.
-pub(crate) async fn check_not_foreign(node: &Node, url: StoreUrl) -> Result<(), BackupError> {
+/// Claims the store at `url` as a backup would, unless the place is empty. It fails for the store of another cluster.
+pub(crate) async fn claim_unless_empty(node: &Node, url: StoreUrl) -> Result<(), BackupError> {
     let store = match open_existing(node, url).await {
         Err(BackupError::Store(StoreError::Empty(_))) => return Ok(()),
         store => store?,
@@ -59,18 +68,9 @@ pub(crate) async fn check_not_foreign(node: &Node, url: StoreUrl) -> Result<(), 
     Ok(background::run(async move { claimant.claim(&store, false).await }).await?)
 }
 
-/// Opens a store, if need be with the cluster's copy of its header. The cluster that owns it may have changed its key.
 async fn open_existing(node: &Node, url: StoreUrl) -> Result<BackupStore, BackupError> {
     let config = node.context.config.clone();
     let noted = ArchiveState::read(&*node.context.documents.latest().await?)?;
-    let opened = background::run(async move {
-        match (BackupStore::open(&config.store, &url).await, noted) {
-            (Err(error), Some(noted)) if error.is_locked() => {
-                let store = BackupStore::open_by_header(&config.store, &url, &noted.header).await?;
-                store.ok_or(error)
-            }
-            (opened, _) => opened,
-        }
-    });
-    Ok(opened.await?)
+    let header = noted.map(|noted| noted.header).unwrap_or_default();
+    Ok(background::run(async move { open_or_unlock(&config, &url, &header).await }).await?)
 }

@@ -1,15 +1,17 @@
 //! What the leader of the meta group does: it makes the backups that are requested or due, and thins old ones out.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_api::ApiError;
-use quorate_backup_store::{BackupId, BackupStore, Reason, Recheck, StoreError, Unwritten};
+use quorate_archive::ItemRef;
+use quorate_backup_store::{BackupId, BackupStore, Pass, Reason, Recheck, StoreError, Unwritten};
 use quorate_cluster::meta::DocumentKind;
 use quorate_cluster::{WorkKey, level};
 use quorate_fault::mutant;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::archive::Listing;
+use crate::archive::Calls;
 use crate::background;
 use crate::coordinator::back_up;
 use crate::documents::{Document as _, Held, Outcome, Progress, Queue, Schedule, shortened};
@@ -118,8 +120,7 @@ async fn step(
     // Also after a failure, which may be that the store is full.
     if may_thin && is_store_open {
         let elapsed = std::mem::replace(counted_until, Instant::now()).elapsed();
-        let listing = local.calls().listing().await?;
-        match remove_old(node, elapsed, unwritten.clone(), listing).await {
+        match remove_old(local.calls(), elapsed, unwritten.clone()).await {
             Ok(held) => note_held(node, held).await?,
             Err(error) => note_unremoved(node, outcome, &error).await?,
         }
@@ -269,50 +270,60 @@ async fn attempt(node: &Node, local: &Uploads, order: &Order) -> Attempt {
 /// It runs between backups, so no upload relies on an object that it deletes (BAK-3). Returns the last backups of former
 /// histories that are held.
 async fn remove_old(
-    node: &Node,
+    calls: Calls<'_>,
     elapsed: Duration,
     unwritten: Unwritten,
-    listing: Listing,
 ) -> Result<Vec<BackupId>, StoreError> {
-    let (config, own, now_ms) = (
-        node.context.config.clone(),
-        node.services.founding.clone(),
-        node.now_ms(),
-    );
-    background::run(async move {
-        let Some(url) = &config.store.url else {
-            return Ok(Vec::new());
-        };
-        let store = BackupStore::open(&config.store, url).await?;
+    let node = calls.node;
+    let Some(url) = node.context.config.store.url.clone() else {
+        return Ok(Vec::new());
+    };
+    let config = node.context.config.clone();
+    let own = node.services.founding.clone();
+    let now_ms = node.now_ms();
+    let thinning = background::run(async move {
+        let store = BackupStore::open(&config.store, &url).await?;
         store.claim(&own, |_| false).await?;
         let store = store.freeing(unwritten);
         let thinned = store.thin_out(&config.backup, now_ms, elapsed).await?;
         for backup in thinned.removed {
             tracing::info!(%backup, "removed an old backup");
         }
-        if !names_archive(&store, &listing).await? && !mutant!("collector_trusts_old_backup") {
-            tracing::warn!(
-                "no objects are deleted until all groups respond, and a backup names all their archived data"
-            );
-            return Ok(thinned.ends_of_histories);
-        }
-        let collected = store.collect().await?;
-        if collected.objects > 0 {
-            tracing::info!(
-                collected.objects,
-                collected.bytes,
-                "deleted objects that no backup needs"
-            );
-        }
-        Ok(thinned.ends_of_histories)
-    })
-    .await
+        let pass = store.due_pass().await?;
+        Ok::<_, StoreError>((store, pass, thinned.ends_of_histories))
+    });
+    let (store, pass, held) = thinning.await?;
+    if let Some(pass) = pass {
+        let listing = calls.listing().await.ok().filter(|listing| listing.is_whole);
+        let items = listing.map(|listing| listing.items);
+        background::run(collect(store, pass, items)).await?;
+    }
+    Ok(held)
 }
 
-/// Whether the store's newest backup names all archived data (ARC-6). After a failed backup it may not: somebody may have
-/// removed manifests, or the newest is of the cluster from whose older backup this one was restored.
-async fn names_archive(store: &BackupStore, listing: &Listing) -> Result<bool, StoreError> {
-    Ok(listing.silent.is_empty() && store.newest_names(&listing.items).await?)
+/// Deletes objects only if the newest backup names all `items` of the archive (ARC-6), which are `None` if they are unknown.
+/// After a failed backup it may not: somebody may have removed manifests, or the newest is of the cluster from whose older
+/// backup this one was restored.
+async fn collect(store: BackupStore, pass: Pass, items: Option<BTreeSet<ItemRef>>) -> Result<(), StoreError> {
+    let names_archive = match items {
+        Some(items) => store.newest_names(&items).await?,
+        None => false,
+    };
+    if !names_archive && !mutant!("collector_trusts_old_backup") {
+        tracing::warn!(
+            "no objects are deleted until all groups respond, and a backup names all their archived data"
+        );
+        return Ok(());
+    }
+    let collected = store.collect(pass).await?;
+    if collected.objects > 0 {
+        tracing::info!(
+            collected.objects,
+            collected.bytes,
+            "deleted objects that no backup needs"
+        );
+    }
+    Ok(())
 }
 
 #[cfg(test)]

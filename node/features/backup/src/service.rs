@@ -277,7 +277,7 @@ impl BackupApi for Backups {
         Box::pin(async move {
             let url = self.writable_store(&store)?;
             self.check_first_cluster()?;
-            Ok(ownership::take_over(&self.node, url, record).await?)
+            Ok(ownership::take_over(self.uploads.calls(), url, record).await?)
         })
     }
 
@@ -285,7 +285,7 @@ impl BackupApi for Backups {
         Box::pin(async move {
             let url = self.writable_store("")?;
             self.check_first_cluster()?;
-            ownership::check_not_foreign(&self.node, url).await?;
+            ownership::claim_unless_empty(&self.node, url).await?;
             let backup = StartBackupRequest {
                 request,
                 take_over: true,

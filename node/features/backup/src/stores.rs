@@ -1,9 +1,24 @@
-//! Opens a store whose id is known.
+//! Opens a store that the cluster has used before.
 
 use quorate_backup_store::{BackupStore, StoreError};
 use quorate_config::{Config, StoreUrl};
 
 use crate::pinned::UploadError;
+
+/// Opens a store. If its headers are lost or wrapped with another key, the cluster's copy of one stands in.
+pub(crate) async fn open_or_unlock(
+    config: &Config,
+    url: &StoreUrl,
+    header: &[u8],
+) -> Result<BackupStore, StoreError> {
+    match BackupStore::open(&config.store, url).await {
+        Err(error) if error.is_locked() => {
+            let store = BackupStore::open_by_header(&config.store, url, header).await?;
+            store.ok_or(error)
+        }
+        opened => opened,
+    }
+}
 
 /// The store at `url`, unless that is empty or another one.
 pub(crate) async fn find_store(

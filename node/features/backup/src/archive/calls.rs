@@ -53,11 +53,21 @@ impl GroupNetwork for ThroughMeta {
 }
 
 /// What the groups list. That is the archive, whatever a document says (ARC-8).
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Listing {
     pub(crate) items: BTreeSet<ItemRef>,
-    /// The groups of which no replica has responded.
-    pub(crate) silent: Vec<GroupId>,
+    /// Whether a replica of every group has responded.
+    pub(crate) is_whole: bool,
+}
+
+/// How the first lines of the other nodes' key files compare with this node's.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum FirstKeys {
+    Equal,
+    /// This node has another.
+    DifferOn(u64),
+    /// A node hasn't said, for this reason.
+    Unknown(String),
 }
 
 #[derive(Clone, Copy)]
@@ -90,29 +100,27 @@ impl Calls<'_> {
 
     /// The items of all groups.
     pub(crate) async fn listing(&self) -> Result<Listing, ApiError> {
-        let mut listing = Listing::default();
-        if !self.node.context.documents.supports(level::ARCHIVE) {
-            return Ok(listing);
-        }
-        let groups = self.node.archivable_groups()?;
-        let replies = join_all(groups.iter().map(|group| self.items(*group))).await;
-        for (group, items) in groups.into_iter().zip(replies) {
-            match items {
-                Some(items) => listing.items.extend(items.into_iter().map(|(item, _)| item)),
-                None => listing.silent.push(group),
-            }
-        }
-        Ok(listing)
+        let groups = if self.node.context.documents.supports(level::ARCHIVE) {
+            self.node.archivable_groups()?
+        } else {
+            Vec::new()
+        };
+        let replies = join_all(groups.into_iter().map(|group| self.items(group))).await;
+        let items = replies.iter().flatten().flatten();
+        Ok(Listing {
+            items: items.map(|(item, _)| *item).collect(),
+            is_whole: replies.iter().all(Option::is_some),
+        })
     }
 
-    /// Has each of these nodes do the same work. The error is that of the first one that hasn't.
+    /// Has each of these nodes do the same work, and returns their replies. The error is that of the first one that hasn't.
     pub(super) async fn run_on_all(
         &self,
         nodes: &[u64],
         group: GroupId,
         work: Work,
         timeout: Duration,
-    ) -> Result<(), String> {
+    ) -> Result<Vec<Reply>, String> {
         let peers = &self.node.context.peers;
         if let Some(node) = nodes.iter().find(|node| !peers.reachable(**node)) {
             return Err(format!("node {node} doesn't respond"));
@@ -120,17 +128,20 @@ impl Calls<'_> {
         let runs = nodes
             .iter()
             .map(|node| self.run(*node, group, work.clone(), timeout));
-        join_all(runs)
-            .await
-            .into_iter()
-            .try_for_each(|ended| ended.map(drop))
+        join_all(runs).await.into_iter().collect()
     }
 
-    /// Succeeds if the key files of all other nodes open a header of a store.
-    pub(crate) async fn unwrap_on_others(&self, header: Vec<u8>) -> Result<(), String> {
+    /// Compares the first keys of the other nodes with the one that has wrapped `header`.
+    pub(crate) async fn compare_keys(&self, header: Vec<u8>) -> FirstKeys {
         let others = self.node.context.peers.others();
-        self.run_on_all(&others, META_GROUP, Work::Unwrap(header), CALL_TIMEOUT)
-            .await
+        let unwrapped = self.run_on_all(&others, META_GROUP, Work::Unwrap(header), CALL_TIMEOUT);
+        match unwrapped.await {
+            Ok(replies) => match replies.iter().position(|reply| matches!(reply, Reply::OtherKey)) {
+                Some(at) => FirstKeys::DifferOn(others[at]),
+                None => FirstKeys::Equal,
+            },
+            Err(why) => FirstKeys::Unknown(why),
+        }
     }
 
     /// Has the leader of a group commit an entry. Returns an index at or after it; `None` if the group needed none.

@@ -2,21 +2,18 @@
 
 use quorate_api::ApiError;
 use quorate_archive::ItemRef;
-use quorate_backup_store::{BackupId, BackupStore, StoreError};
+use quorate_backup_store::{BackupStore, StoreError};
 use quorate_config::{Config, StoreUrl};
 use quorate_fault::mutant;
 
 use super::calls::Calls;
 use super::document::ArchiveState;
-use crate::background;
 use crate::documents::Document as _;
 use crate::outage::is_busy;
 use crate::stores::find_store;
 
 /// A store that has none of this many items is not the one with the archive.
 const ITEMS_SOUGHT: usize = 16;
-/// No store has this id.
-const NO_STORE: u128 = 0;
 
 /// Why a backup can't go to a store.
 #[derive(Debug, thiserror::Error)]
@@ -57,28 +54,50 @@ impl Refusal {
     }
 }
 
-/// Where the archive is, or `None` if there is no item. If the document knows of none, the groups are asked.
-pub(crate) async fn locate<E>(calls: Calls<'_>) -> Result<Option<ArchiveState>, E>
-where
-    E: From<ApiError> + From<StoreError>,
-{
-    let context = &calls.node.context;
-    let noted = ArchiveState::read(&*context.documents.latest().await?)?.filter(ArchiveState::has_items);
-    if noted.is_some() || mutant!("document_decides_archive") {
-        return Ok(noted);
-    }
-    // The items of a group that doesn't respond are not lost by this, because the backup names all that a group uploads.
-    let items = Vec::from_iter(calls.listing().await?.items.into_iter().take(ITEMS_SOUGHT));
-    if items.is_empty() {
-        return Ok(None);
-    }
-    let config = context.config.clone();
-    let found = background::run(async move { find_items(&config, &items).await });
-    Ok(Some(found.await?))
+/// What the cluster knows of its archive before it has read a store.
+#[derive(Debug)]
+pub(crate) enum Known {
+    /// The document says where the items are.
+    Noted(ArchiveState),
+    /// The document knows of no item, and these are some of those that the groups list.
+    Listed(Vec<ItemRef>),
 }
 
-/// The state of an archive of which only some items are known.
-async fn find_items(config: &Config, items: &[ItemRef]) -> Result<ArchiveState, StoreError> {
+/// Where the archive is.
+#[derive(Debug)]
+pub(crate) enum Location {
+    /// There is no item.
+    Empty,
+    Found(ArchiveState),
+    /// There are items, and no store of this node has them. This is the URL at which they should be.
+    Missing(String),
+}
+
+impl Known {
+    /// Reads the document, and asks the groups if that knows of no item (ARC-8).
+    pub(crate) async fn gather(calls: Calls<'_>) -> Result<Known, ApiError> {
+        let documents = calls.node.context.documents.latest().await?;
+        if let Some(noted) = ArchiveState::read(&documents)?.filter(ArchiveState::has_items) {
+            return Ok(Known::Noted(noted));
+        }
+        if mutant!("document_decides_archive") {
+            return Ok(Known::Listed(Vec::new()));
+        }
+        // The items of a group that doesn't respond are not lost by this, because the backup names all that a group uploads.
+        let items = calls.listing().await?.items;
+        Ok(Known::Listed(items.into_iter().take(ITEMS_SOUGHT).collect()))
+    }
+
+    pub(crate) async fn locate(&self, config: &Config) -> Result<Location, StoreError> {
+        match self {
+            Known::Noted(state) => Ok(Location::Found(state.clone())),
+            Known::Listed(items) if items.is_empty() => Ok(Location::Empty),
+            Known::Listed(items) => find_items(config, items).await,
+        }
+    }
+}
+
+async fn find_items(config: &Config, items: &[ItemRef]) -> Result<Location, StoreError> {
     let places = config.archive_places();
     for url in &places {
         let store = match BackupStore::open(&config.store, url).await {
@@ -87,20 +106,14 @@ async fn find_items(config: &Config, items: &[ItemRef]) -> Result<ArchiveState, 
         };
         for item in items {
             if store.has_item(item).await? {
-                return Ok(ArchiveState::at(&store));
+                return Ok(Location::Found(ArchiveState::at(&store)));
             }
         }
     }
     let unset =
         "the cluster has archived data, and this node has no store.url; set it to the store with the archive";
     let url = places.first().ok_or_else(|| StoreError::Config(unset.into()))?;
-    Ok(ArchiveState {
-        store: url.to_string(),
-        store_id: NO_STORE,
-        named_by: Some(BackupId(0)),
-        lost: Vec::new(),
-        header: Vec::new(),
-    })
+    Ok(Location::Missing(url.to_string()))
 }
 
 /// A store with the archive other than `except`. It is an error if none is found and one can't be asked.
@@ -125,15 +138,16 @@ async fn find_source(
     errors.into_iter().max_by_key(is_busy).map_or(Ok(None), Err)
 }
 
-/// Refuses an own store that isn't one with the archive, before anything is written there (ARC-7). A store that an
-/// administrator has accepted may be an older copy, so this returns another one from which to fetch what it lacks.
+/// Refuses an own store that isn't one with the archive, before anything is written there (ARC-7). `own` is `None` for an
+/// empty place. A store that an administrator has accepted may be an older copy, so this returns another one from which to
+/// fetch what it lacks.
 pub(crate) async fn check_own(
     config: &Config,
-    url: &StoreUrl,
+    (url, own): (&StoreUrl, Option<&BackupStore>),
     state: &ArchiveState,
     is_accepted: bool,
 ) -> Result<Result<Option<BackupStore>, Refusal>, StoreError> {
-    let has_archive = find_store(config, url, state.store_id).await?.is_some();
+    let has_archive = own.is_some_and(|store| store.id() == state.store_id);
     if !is_accepted {
         let refusal = || Refusal::of_own(&url.to_string(), state);
         return Ok(has_archive.then_some(None).ok_or_else(refusal));

@@ -10,6 +10,8 @@ use crate::documents::Document;
 /// This many lost items are remembered. Backups find the others when these are mended or given up.
 pub(super) const MAX_LOST: usize = 1_000;
 pub(super) const MAX_PROBLEM_CHARS: usize = 200;
+/// No backup has an earlier name.
+const BEFORE_ALL_BACKUPS: BackupId = BackupId(0);
 
 /// An item of which a backup has found an object missing or damaged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,7 +51,7 @@ impl ArchiveState {
         ArchiveState {
             store: store.url().into(),
             store_id: store.id(),
-            named_by: Some(BackupId(0)),
+            named_by: Some(BEFORE_ALL_BACKUPS),
             lost: Vec::new(),
             header: store.header().into(),
         }
@@ -58,7 +60,7 @@ impl ArchiveState {
     /// Whether a store with this URL and this newest backup is the very one that has the archive, and no copy of it. The URL
     /// alone doesn't say that, because it lacks the server of a bucket.
     pub(crate) fn is_in(&self, url: &str, newest: Option<BackupId>) -> bool {
-        self.store == url && Some(newest.unwrap_or(BackupId(0))) >= self.named_by
+        self.store == url && Some(newest.unwrap_or(BEFORE_ALL_BACKUPS)) >= self.named_by
     }
 
     pub(crate) fn has_items(&self) -> bool {

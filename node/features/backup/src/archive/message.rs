@@ -51,7 +51,7 @@ pub(super) enum Work {
     Digest(Draft),
     /// Reads all of an item from the node's own `store.url`, which has to be the store with this id. 0.7.0 refuses it.
     Read(u128, ItemRef),
-    /// Opens a header of a store with the node's key file. 0.7.0 refuses it.
+    /// Opens a header of a store with the first key of the node's key file. 0.7.0 refuses it.
     Unwrap(Vec<u8>),
 }
 
@@ -69,6 +69,8 @@ pub(super) enum Reply {
     /// With what messages call them.
     Items(Vec<(ItemRef, String)>),
     Done,
+    /// The header is wrapped with another key.
+    OtherKey,
 }
 
 impl GroupRequest for Request {

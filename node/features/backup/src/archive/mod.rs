@@ -10,8 +10,8 @@ mod reader;
 mod replica;
 mod run;
 
-pub(crate) use calls::{Calls, Listing};
-pub(crate) use destination::{Refusal, check_own, locate, open_copy};
+pub(crate) use calls::{Calls, FirstKeys};
+pub(crate) use destination::{Known, Location, Refusal, check_own, open_copy};
 pub(crate) use document::ArchiveState;
 pub use document::Lost;
 pub(crate) use message::is_request;

@@ -8,7 +8,7 @@ use quorate_api::ApiError;
 use quorate_archive::{Archivable, Draft, ItemRef, ItemWriter, Prepared, Row};
 use quorate_backup_store::{ItemUpload, Rows, StoreError, opens_header};
 use quorate_cluster::groups::{CallError, Replica};
-use quorate_cluster::{framed, propose_error};
+use quorate_cluster::{framed, level, propose_error};
 use quorate_config::Config;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::{GroupId, TokenBucket, TokioRuntime};
@@ -23,7 +23,7 @@ use crate::node::Node;
 use crate::pinned::{self, UploadError, failed};
 use crate::stores::open_store;
 
-/// A node prepares one item at a time, and digests one for another node meanwhile.
+/// A node prepares one item at a time, and reads or digests one for another node meanwhile.
 const MAX_RUNNING: usize = 2;
 
 impl Status for Reply {
@@ -133,7 +133,10 @@ impl Replicas {
                 let entry = state.listing_entry(now_ms, items);
                 Some(entry.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?)
             }
-            Entry::Discarding(items) => Some(state.discarding_entry(now_ms, items)),
+            Entry::Discarding(items) => {
+                let forgets_newest = self.node.context.documents.supports(level::FORGETTING_DISCARDS);
+                Some(state.discarding_entry(now_ms, items, forgets_newest))
+            }
         };
         let Some(entry) = entry else { return Ok(None) };
         replica
@@ -158,7 +161,11 @@ impl Replicas {
                 let (replica, state) = self.flushed_through(group, draft.as_of).await?;
                 background::run(digest(replica, state, draft)).await
             }
-            Work::Read(store_id, item) => background::run(read_item(config, store_id, item)).await,
+            Work::Read(store_id, item) => {
+                let _permit = self.permits.acquire().await;
+                self.bucket.take(item.bytes).await;
+                background::run(read_item(config, store_id, item)).await
+            }
             Work::Unwrap(header) => unwrap(config, header).await,
         }
     }
@@ -242,8 +249,6 @@ async fn read_item(config: Arc<Config>, store_id: u128, item: ItemRef) -> Result
 
 async fn unwrap(config: Arc<Config>, header: Vec<u8>) -> Result<Reply, UploadError> {
     let opens = spawn_blocking(move || opens_header(&config.store, &header)).await;
-    if !opens.map_err(StoreError::from)?? {
-        return Err(failed("its store.key_file lacks the new key"));
-    }
-    Ok(Reply::Done)
+    let opens = opens.map_err(StoreError::from)??;
+    Ok(if opens { Reply::Done } else { Reply::OtherKey })
 }

@@ -201,6 +201,7 @@ impl<'a> Archiving<'a> {
             .calls
             .run_on_all(&running, group, Work::Read(store.id(), item), timeout);
         read.await
+            .map(drop)
             .map_err(|why| format!("each replica has to read its data from the store first, but {why}"))
     }
 

@@ -29,6 +29,14 @@ pub(crate) struct Unused {
     pub(crate) objects: BTreeSet<ObjectName>,
 }
 
+/// A pass of the collector that is due.
+pub struct Pass {
+    elapsed_ms: u64,
+    /// The version of the list that the last pass has written.
+    last_version: u64,
+    last: Unused,
+}
+
 /// What a pass has deleted.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Collected {
@@ -39,10 +47,8 @@ pub struct Collected {
 }
 
 impl BackupStore {
-    /// Makes a pass if the grace period has elapsed since the last one, as [`thin_out`](Self::thin_out) counts it. A pass
-    /// deletes the objects that no backup has named at the last pass and at this one. Only the owner may call it, and never
-    /// beside an upload. It deletes nothing unless it can read every manifest and index.
-    pub async fn collect(&self) -> Result<Collected, StoreError> {
+    /// The next pass, if the grace period has elapsed since the last one, as [`thin_out`](Self::thin_out) counts it.
+    pub async fn due_pass(&self) -> Result<Option<Pass>, StoreError> {
         let elapsed_ms = self.catalog().await?.elapsed_ms;
         let version = self.read_version::<Unused>(UNUSED).await?;
         let unwritten = self.unwritten.as_ref();
@@ -55,9 +61,23 @@ impl BackupStore {
             .as_ref()
             .is_some_and(|last| elapsed_ms - last.marked_ms < GRACE_MS);
         if is_early && !mutant!("objects_collected_without_grace") {
-            return Ok(Collected::default());
+            return Ok(None);
         }
-        let last = last.unwrap_or_default();
+        Ok(Some(Pass {
+            elapsed_ms,
+            last_version: version.number,
+            last: last.unwrap_or_default(),
+        }))
+    }
+
+    /// Deletes the objects that no backup has named at the last pass and at this one. Only the owner may call it, and never
+    /// beside an upload. It deletes nothing unless it can read every manifest and index.
+    pub async fn collect(&self, pass: Pass) -> Result<Collected, StoreError> {
+        let Pass {
+            elapsed_ms,
+            last_version,
+            last,
+        } = pass;
         let unnamed = self.unnamed_objects().await?.into_iter();
         let (expired, new): (Vec<_>, Vec<_>) = unnamed.partition(|(object, _)| last.objects.contains(object));
         let mut objects: Vec<ObjectName> = new.into_iter().map(|(object, _)| object).collect();
@@ -67,9 +87,9 @@ impl BackupStore {
             marked_ms: elapsed_ms,
             objects: objects.into_iter().take(MAX_MARKED).collect(),
         };
-        self.write_version(UNUSED, version.number, &next).await?;
+        self.write_version(UNUSED, last_version, &next).await?;
         self.prune_versions(UNUSED).await?;
-        if version.number == 0 {
+        if last_version == 0 {
             self.backend.delete_if_mutable(FORMER_LIST).await?;
         }
         Ok(collected)

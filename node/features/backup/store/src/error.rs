@@ -115,8 +115,9 @@ pub enum StoreError {
     Empty(String),
     /// The place has objects, but not the key to them.
     #[error(
-        "{0} has backups, but its objects `store` and `store.copy` are missing, without which nothing there can be read. \
-         If a running cluster has its archive there, run `quorate backup create`, which writes them again. Otherwise bring \
+        "{0} has backups, but its objects `store` and `store.copy` are missing or damaged, without which nothing there can be read. \
+         If a running cluster has its archive there, run `quorate backup create`, which writes them again if store.key_file has the store's key. \
+         Otherwise bring \
          one back from the bucket's versions, or copy a copy of the store there"
     )]
     KeyLost(String),

@@ -10,7 +10,7 @@ pub(crate) const HEADERS: [&str; 2] = ["store", "store.copy"];
 
 /// What the key file makes of a header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum HeaderState {
+pub enum HeaderState {
     /// Its first key opens the header.
     Current,
     /// A later line opens the header.
@@ -32,12 +32,18 @@ impl HeaderState {
         }
     }
 
+    /// Whether a line of the key file opens the header.
+    pub fn opens(self) -> bool {
+        matches!(self, HeaderState::Current | HeaderState::FormerKey)
+    }
+
     pub(crate) fn has_another_key(self) -> bool {
         matches!(self, HeaderState::FormerKey | HeaderState::OtherKey)
     }
 }
 
-/// Whether a key in `store.key_file` opens `header`. It reads that file, so it blocks.
+/// Whether the first key in `store.key_file` opens `header`. It reads that file, so it blocks.
 pub fn opens_header(config: &StoreConfig, header: &[u8]) -> Result<bool, StoreError> {
-    Ok(Keys::of_header(header, &Secret::of(config)?).is_ok())
+    let opened = Keys::of_header(header, &Secret::of(config)?);
+    Ok(HeaderState::of(&opened) == HeaderState::Current)
 }

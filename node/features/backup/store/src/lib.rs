@@ -32,10 +32,10 @@ pub use archive::{
     ArchiveReader, ArchiveReads, ArchiveStore, CacheSpace, Fallback, ItemCheck, ItemUpload, LostItem,
     NamedItems,
 };
-pub use collector::Collected;
+pub use collector::{Collected, Pass};
 pub use copy::{Copied, CopyProgress, Followed};
 pub use error::StoreError;
-pub use headers::opens_header;
+pub use headers::{HeaderState, opens_header};
 pub use lifecycle::{Listed, State, Thinned};
 pub use manifest::{
     BackupId, Choice, GroupEntry, GroupIndex, Manifest, ObjectRef, Reason, Samples, SectionEntry,

@@ -15,7 +15,7 @@ use crate::store::BackupStore;
 pub enum KeyChange {
     /// The same keys open the store afterwards.
     None,
-    /// The first key opens the store, and so does one that has opened it so far.
+    /// A key that has opened the store so far goes on doing so. The first key opens it too, unless both headers were lost.
     Partial,
     /// Only the first key opens the store.
     Complete,
@@ -25,6 +25,11 @@ impl BackupStore {
     /// Its key, wrapped as in the store. With it, [`BackupStore::open_by_header`] opens a store whose headers are lost.
     pub fn header(&self) -> &[u8] {
         &self.header
+    }
+
+    /// What the key file makes of the store's two headers.
+    pub fn headers(&self) -> [HeaderState; 2] {
+        self.headers
     }
 
     /// Whether a header is wrapped with another key than the first one of the key file.
@@ -46,12 +51,16 @@ impl BackupStore {
                 (HeaderState::Current, _) => continue,
                 (HeaderState::Broken, KeyChange::None) => self.header.clone(),
                 (_, KeyChange::None) => continue,
+                (HeaderState::Broken, KeyChange::Partial) if kept.is_none() => self.header.clone(),
                 (_, KeyChange::Partial) if kept == Some(at) && !mutant!("key_changed_for_some_nodes") => {
                     continue;
                 }
                 (_, KeyChange::Partial | KeyChange::Complete) => self.new_header()?.into(),
             };
-            self.write_header(at, header).await?;
+            self.write_header(at, header.clone()).await?;
+            if change == KeyChange::Complete {
+                self.header = header;
+            }
         }
         Ok(())
     }
@@ -67,7 +76,6 @@ impl BackupStore {
             self.backend.put(HEADERS[at], header.clone()).await?;
         }
         self.headers[at] = HeaderState::of(&Keys::of_header(&header, &self.secrets));
-        self.header = header;
         Ok(())
     }
 }

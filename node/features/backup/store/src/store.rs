@@ -21,6 +21,8 @@ use crate::unwritten::Unwritten;
 
 /// Keys that open none of this many newest backups are taken for those of another store.
 const MANIFESTS_TRIED: usize = 8;
+/// The name that a store's keys give these bytes is its id.
+const STORE_ID: &[u8] = b"id";
 /// The key of the one row of an object that holds a value. It is the version of that value.
 const VALUE_V1: &[u8] = &[1];
 /// How many objects a reader has in memory besides the one that it works on.
@@ -33,7 +35,7 @@ pub(crate) const CONCURRENT_REQUESTS: usize = 8;
 pub struct BackupStore {
     pub(crate) backend: Backend,
     pub(crate) keys: Arc<Keys>,
-    /// The header that has opened it, or the one that was written in its place.
+    /// A header that has opened it. Until a change of the key is complete, it is the one with the former key.
     pub(crate) header: Bytes,
     /// In the order of [`HEADERS`].
     pub(crate) headers: [HeaderState; 2],
@@ -43,8 +45,8 @@ pub struct BackupStore {
     pub(crate) unwritten: Option<Unwritten>,
 }
 
-/// The keys in a header, and its bytes.
-type OpenedHeader = Result<(Keys, Bytes), HeaderError>;
+/// The keys in a header, the line of the key file that has opened it, and its bytes.
+type OpenedHeader = Result<(Keys, usize, Bytes), HeaderError>;
 
 /// A place that may hold a store, and the keys that may open it.
 pub(crate) struct StoreLocation {
@@ -88,12 +90,14 @@ impl StoreLocation {
     pub(crate) async fn open(&self) -> Result<Option<BackupStore>, StoreError> {
         let (states, found) = self.read_headers().await?;
         let clearest = found.into_iter().min_by_key(|opened| match opened {
-            Ok(_) => 0,
-            Err(HeaderError::Damaged) => 2,
-            Err(_) => 1,
+            // Some nodes may lack the key of the first line.
+            Ok((_, 1.., _)) => 0,
+            Ok(_) => 1,
+            Err(HeaderError::Damaged) => 3,
+            Err(_) => 2,
         });
         let Some(opened) = clearest else { return Ok(None) };
-        let (keys, header) = opened.map_err(|error| self.explain(error))?;
+        let (keys, _, header) = opened.map_err(|error| self.explain(error))?;
         Ok(Some(self.store_with(keys, header, states)))
     }
 
@@ -105,8 +109,16 @@ impl StoreLocation {
             if let Some(header) = self.backend.find(path).await? {
                 let opened = Keys::of_header(&header, &self.secrets);
                 *state = HeaderState::of(&opened);
-                found.push(opened.map(|(keys, _)| (keys, header)));
+                found.push(opened.map(|(keys, line)| (keys, line, header)));
             }
+        }
+        // One header is that of another store with the same key file, as after two stores were synchronised.
+        if let [Ok((first, ..)), Ok((second, ..))] = &found[..]
+            && first.name(STORE_ID) != second.name(STORE_ID)
+        {
+            let foreign = if self.is_opened_by(second).await? { 0 } else { 1 };
+            states[foreign] = HeaderState::Broken;
+            found[foreign] = Err(HeaderError::Damaged);
         }
         Ok((states, found))
     }
@@ -282,7 +294,7 @@ impl BackupStore {
 
     /// Distinguishes it from all other stores but its copies.
     pub fn id(&self) -> u128 {
-        u128::from_be_bytes(self.keys.name(b"id"))
+        u128::from_be_bytes(self.keys.name(STORE_ID))
     }
 
     /// Writes a small object among those of a group, to find out whether the store takes uploads. The collector deletes it.

@@ -72,7 +72,11 @@ impl ArchiveStore {
     async fn get(&self) -> Result<BackupStore, StoreError> {
         let mut open = self.open.lock().await;
         if let (None, Some((config, url))) = (&*open, &self.location) {
-            *open = Some(BackupStore::open_for_queries(config, url).await?);
+            *open = match BackupStore::open_for_queries(config, url).await {
+                // Only the headers are damaged, so no advice may be to give data up.
+                Err(error) if error.is_damage() => return Err(StoreError::KeyLost(self.url.clone())),
+                opened => Some(opened?),
+            };
         }
         open.clone().ok_or(StoreError::Interrupted)
     }

@@ -79,7 +79,7 @@ async fn whichever_request_fails_every_finished_backup_is_whole() {
         store.thin_out(&keep, i64::MAX, DAY).await?;
         for _ in 0..2 {
             store.thin_out(&keep, i64::MAX, DAY).await?;
-            store.collect().await?;
+            collect_if_due(&store).await?;
         }
         Ok(())
     }

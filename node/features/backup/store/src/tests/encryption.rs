@@ -109,3 +109,44 @@ async fn opening_changes_no_key_and_a_partial_change_locks_nobody_out() {
         assert_eq!(opened_by().await, opens, "{change:?} with {keys:?}");
     }
 }
+
+/// Checks ARC-10.
+#[tokio::test]
+async fn headers_that_are_lost_halfway_through_a_change_of_the_key_lock_nobody_out() {
+    let fixture = Fixture::new();
+    back_up(&fixture.writable().await, START_MS, &[1], Recheck::NONE)
+        .await
+        .unwrap();
+    fixture.set_keys(&[OTHER_KEY, KEY]);
+    let mut changing = fixture.open().await.unwrap();
+    changing.mend_headers(KeyChange::Partial).await.unwrap();
+    let copies = [changing, fixture.open().await.unwrap()].map(|store| store.header().to_vec());
+    for copy in copies {
+        fixture.set_keys(&[OTHER_KEY, KEY]);
+        let store = fixture.open().await.unwrap();
+        for header in crate::headers::HEADERS {
+            store.backend.delete_if_mutable(header).await.unwrap();
+        }
+        let unlocked = BackupStore::open_by_header(&fixture.config, &fixture.url, &copy).await;
+        let mut store = unlocked.unwrap().unwrap();
+        store.mend_headers(KeyChange::Partial).await.unwrap();
+        fixture.set_keys(&[KEY]);
+        assert!(fixture.open().await.is_ok());
+    }
+}
+
+#[tokio::test]
+async fn a_header_of_another_store_counts_as_damaged_and_is_replaced() {
+    let foreign = Fixture::new().writable().await.header().to_vec();
+    for header in crate::headers::HEADERS {
+        let fixture = Fixture::new();
+        let store = fixture.writable().await;
+        back_up(&store, START_MS, &[1], Recheck::NONE).await.unwrap();
+        store.backend.put(header, foreign.clone().into()).await.unwrap();
+        let opened = fixture.open().await.unwrap();
+        assert_eq!(restored(&opened, Choice::Newest).await, [rows(1)]);
+        assert!(opened.headers().contains(&HeaderState::Broken));
+        fixture.writable().await;
+        assert_eq!(fixture.open().await.unwrap().headers(), [HeaderState::Current; 2]);
+    }
+}

@@ -36,7 +36,7 @@ async fn the_collector_deletes_only_what_no_backup_has_named_for_a_day() {
             .thin_out(&BackupConfig::default(), newest.0, DAY)
             .await
             .unwrap();
-        assert!(store.collect().await.unwrap_err().is_damage());
+        assert!(collect_if_due(&store).await.unwrap_err().is_damage());
     }
     assert_eq!(fixture.files("").len(), before);
 }

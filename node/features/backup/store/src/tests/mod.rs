@@ -216,7 +216,10 @@ async fn maintain(store: &BackupStore, now_ms: i64, elapsed: Duration) -> (usize
         ..BackupConfig::default()
     };
     let thinned = store.thin_out(&keep, now_ms, elapsed).await.unwrap();
-    (thinned.removed.len(), store.collect().await.unwrap().objects)
+    (
+        thinned.removed.len(),
+        collect_if_due(store).await.unwrap().objects,
+    )
 }
 
 /// Makes three hourly backups, of which [`maintain`] thins the first. Only that one has section 1.
@@ -242,4 +245,11 @@ fn flip(file: &Path, bit: usize) {
     let mut bytes = std::fs::read(file).unwrap();
     bytes[bit / 8] ^= 1 << (bit % 8);
     std::fs::write(file, bytes).unwrap();
+}
+
+async fn collect_if_due(store: &BackupStore) -> Result<Collected, StoreError> {
+    match store.due_pass().await? {
+        Some(pass) => store.collect(pass).await,
+        None => Ok(Collected::default()),
+    }
 }
