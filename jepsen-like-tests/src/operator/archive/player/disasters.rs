@@ -10,11 +10,11 @@ use crate::operator::archive::steps::Request;
 use crate::wait;
 
 impl Player<'_> {
-    /// The survivor has just been read, so it has all data.
     pub(super) fn recover(&mut self) -> Result<bool> {
         if self.site.members() == 1 {
             return Ok(false);
         }
+        self.catch_up()?;
         let lost = self.site.lose_others();
         self.recover_from_loss_of(&lost).map(|()| true)
     }
@@ -25,7 +25,7 @@ impl Player<'_> {
             return Ok(false);
         }
         self.write()?;
-        self.check("before the survivor goes down");
+        self.catch_up()?;
         let other = self.site.kill_first();
         // The second backup has the items that the first has archived.
         for _ in 0..2 {
@@ -37,6 +37,12 @@ impl Player<'_> {
         let lost = self.site.lose_others();
         self.site.start_all(&[])?;
         self.recover_from_loss_of(&lost).map(|()| true)
+    }
+
+    /// Gives every node all writes, of which a majority is enough to acknowledge one. A node that has started is ready only
+    /// once it has caught up (IDS-6).
+    fn catch_up(&mut self) -> Result<()> {
+        self.site.restart_all(&[])
     }
 
     fn recover_from_loss_of(&mut self, lost: &[u64]) -> Result<()> {
