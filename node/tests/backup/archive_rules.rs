@@ -203,6 +203,35 @@ fn a_lost_day_is_written_back_from_the_backup_that_is_named_and_held() {
     assert_eq!(total(&nodes), 120.0);
 }
 
+#[test]
+fn a_copy_names_the_backups_that_need_what_was_given_up() {
+    let store = Store::directory();
+    let nodes = store.nodes(&LIMITS).bootstrapped(1, 1);
+    import(&nodes, "first");
+    nodes.run("backup create");
+    nodes.run("backup create");
+    nodes.run(&format!("backup hold {} {}", store.newest(&nodes), store.flag()));
+    for object in store.objects() {
+        fs::remove_file(object).unwrap();
+    }
+    nodes.run("backup create");
+    nodes.run("archive discard-lost --yes");
+    nodes.run("backup create");
+
+    let second = Store::directory();
+    let copy = format!("backup copy --to {} {}", second.url, store.flag());
+    let refusal = nodes.try_run(&copy).stderr;
+    let (_, advice) = refusal.split_once("run `quorate ").expect(&refusal);
+    let (advice, _) = advice.split_once('`').unwrap();
+    nodes.run(&format!(
+        "{} {}",
+        advice.replace("delete", "release"),
+        store.flag()
+    ));
+    nodes.run(&format!("{advice} --yes {}", store.flag()));
+    nodes.run(&copy);
+}
+
 /// Checks ARC-10.
 #[test]
 fn headers_that_are_written_again_open_with_the_key_that_all_nodes_have() {
