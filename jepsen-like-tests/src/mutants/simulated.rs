@@ -167,7 +167,7 @@ const RECORD_BUGS: [Simulated; 9] = [
 ];
 
 /// The planted bugs of the rules group, which has a simulation of its own among the tests of its crate.
-const RULER_BUGS: [Simulated; 10] = [
+const RULER_BUGS: [Simulated; 9] = [
     // An acknowledgement is confirmed before it is in the log.
     bug("acknowledged_before_commit", &["escalated_after_acknowledgement"]),
     // Under a new leader, alerts wait for their escalation from the start.
@@ -186,8 +186,6 @@ const RULER_BUGS: [Simulated; 10] = [
     bug("tick_waits_for_alerts", &["untold"]),
     // A notification is sent before it is in the log.
     bug("told_before_commit", &["told_twice", "untold"]),
-    // A leader that was deposed meanwhile still commits its change.
-    bug("table_takes_old_changes", &["told_twice", "untold"]),
 ];
 
 /// The planted bugs of all simulations.

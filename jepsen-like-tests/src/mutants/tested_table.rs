@@ -86,6 +86,11 @@ pub const TESTED: &[Tested] = &[
         "deleting_a_group_keeps_one_that_is_added_meanwhile",
     ),
     (
+        "table_takes_old_changes",
+        "node/cluster/src/table/tests.rs",
+        "only_changes_of_the_newest_state_count",
+    ),
+    (
         "precondition_ignored",
         "node/alerts/ruler/src/tests/revisions.rs",
         "of_two_changes_at_one_revision_only_the_first_is_made",
