@@ -116,7 +116,12 @@ fn an_export_with_masks_is_checked_and_does_not_replace_what_the_web_ui_maintain
         let (_, body) = send("/api/v1/notification_check", text);
         serde_json::from_str::<Value>(&body).unwrap()["data"].take()
     };
-    assert_eq!(check(&export), json!({"errors": [], "warnings": []}));
+    let checked = check(&export);
+    assert_eq!(
+        (&checked["errors"], &checked["warnings"]),
+        (&json!([]), &json!([]))
+    );
+    assert_contains!(checked["draft"].as_str().unwrap(), "<secret>");
     let renamed = check(
         &export
             .replace("slack_configs", "discord_configs")

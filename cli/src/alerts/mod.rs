@@ -8,6 +8,7 @@ mod list;
 mod matchers;
 mod on_call;
 mod preview;
+mod schedule_time;
 mod silence;
 
 use anyhow::ensure;

@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use quorate_client::{AddOverrideRequest, GetOnCallResponse, Shift};
+use quorate_client::{AddOverrideRequest, Client, ErrorCode, GetOnCallResponse, OnCallSchedule, Shift};
 use serde_json::{Value, json};
 
+use super::schedule_time::{ScheduleTime, show};
 use crate::connect::{ConnectArgs, needs_newer_node, parse_duration};
 use crate::print::{self, one_line};
 use crate::table;
-use crate::time::{millis, now_ms, parse_time, show_second};
+use crate::time::{millis, now_ms};
 
 /// Flags of `quorate on-call`.
 #[derive(Debug, Args)]
@@ -38,9 +39,9 @@ enum OnCallCommand {
 
 #[derive(Debug, Args)]
 struct ListArgs {
-    /// The start of the period. Default: now.
-    #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
-    start: Option<i64>,
+    /// The start of the period. A time like "2027-01-05 18:00" is in the zone of the schedules. Default: now.
+    #[arg(long, value_parser = ScheduleTime::parse, allow_hyphen_values = true, value_name = "TIME")]
+    start: Option<ScheduleTime>,
     /// The length of the period.
     #[arg(long, default_value = "14d", value_parser = parse_duration)]
     duration: Duration,
@@ -57,15 +58,15 @@ struct OverrideArgs {
     schedule: String,
     /// Who is on call.
     person: String,
-    /// When it begins. Default: now.
-    #[arg(long, value_parser = parse_time, value_name = "TIME")]
-    start: Option<i64>,
+    /// When it begins. A time like "2027-01-05 18:00" is in the zone of the schedule. Default: now.
+    #[arg(long, value_parser = ScheduleTime::parse, value_name = "TIME")]
+    start: Option<ScheduleTime>,
     /// How long it lasts.
     #[arg(long, value_parser = parse_duration, required_unless_present = "end", conflicts_with = "end")]
     duration: Option<Duration>,
     /// When it ends.
-    #[arg(long, value_parser = parse_time, value_name = "TIME")]
-    end: Option<i64>,
+    #[arg(long, value_parser = ScheduleTime::parse, value_name = "TIME")]
+    end: Option<ScheduleTime>,
     /// A comment for the others.
     #[arg(long, default_value = "", value_name = "TEXT")]
     comment: String,
@@ -97,12 +98,34 @@ pub async fn run_on_call(args: OnCallArgs) -> anyhow::Result<()> {
     }
 }
 
+/// The schedules, for their time zones. Only a time without a zone needs the role `read` for them.
+async fn schedules(client: &Client, times: &[Option<ScheduleTime>]) -> anyhow::Result<Vec<OnCallSchedule>> {
+    let needs_zone = times
+        .iter()
+        .any(|time| matches!(time, Some(ScheduleTime::Local(_))));
+    let now_ms = now_ms();
+    match client.on_call(now_ms, now_ms + 1).await {
+        Ok(listed) => Ok(listed.schedules),
+        Err(error) if error.code() != Some(ErrorCode::Forbidden) => Err(too_old(error)),
+        Err(_) if !needs_zone => Ok(Vec::new()),
+        Err(error) => Err(anyhow::Error::new(error)
+            .context("can't read the schedule's time zone; give the time with its offset, as in 2027-01-05T18:00:00+01:00")),
+    }
+}
+
 async fn add(args: OverrideArgs) -> anyhow::Result<()> {
-    let start_ms = args.start.unwrap_or_else(now_ms);
-    let end_ms = args
-        .end
-        .unwrap_or(start_ms.saturating_add(args.duration.map_or(0, millis)));
-    let (from, to) = (show_second(start_ms.max(now_ms())), show_second(end_ms));
+    let client = args.connect.client().await?;
+    let mut schedules = schedules(&client, &[args.start, args.end]).await?;
+    schedules.retain(|schedule| schedule.name == args.schedule);
+    let start_ms = match args.start {
+        Some(start) => start.in_zone_of(&schedules)?,
+        None => now_ms(),
+    };
+    let end_ms = match args.end {
+        Some(end) => end.in_zone_of(&schedules)?,
+        None => start_ms.saturating_add(args.duration.map_or(0, millis)),
+    };
+    let [from, to] = [start_ms.max(now_ms()), end_ms].map(|time_ms| show(time_ms, schedules.first()));
     let done = format!(
         "{} is on call for {} from {from} to {to}",
         args.person, args.schedule
@@ -115,27 +138,19 @@ async fn add(args: OverrideArgs) -> anyhow::Result<()> {
         by: args.author,
         comment: args.comment,
     };
-    let id = args
-        .connect
-        .client()
-        .await?
-        .set_override(request)
-        .await
-        .map_err(too_old)?;
+    let id = client.set_override(request).await.map_err(too_old)?;
     print::note(one_line(&done));
     print::line(id)
 }
 
 async fn list(args: ListArgs) -> anyhow::Result<()> {
-    let start_ms = args.start.unwrap_or_else(now_ms);
+    let client = args.connect.client().await?;
+    let start_ms = match args.start {
+        Some(start) => start.in_zone_of(&schedules(&client, &[args.start]).await?)?,
+        None => now_ms(),
+    };
     let end_ms = start_ms.saturating_add(millis(args.duration));
-    let listed = args
-        .connect
-        .client()
-        .await?
-        .on_call(start_ms, end_ms)
-        .await
-        .map_err(too_old)?;
+    let listed = client.on_call(start_ms, end_ms).await.map_err(too_old)?;
     print::warnings(&listed.warnings);
     if args.json {
         return print::line(as_json(&listed));
@@ -162,9 +177,9 @@ fn describe(listed: &GetOnCallResponse, end_ms: i64) -> String {
             let by = shift.override_id.as_ref().map(|id| format!("override {id}"));
             rows.add_row([
                 one_line(&schedule.name),
-                show_second(shift.start_ms),
+                show(shift.start_ms, Some(schedule)),
                 if shift.end_ms < end_ms {
-                    show_second(shift.end_ms)
+                    show(shift.end_ms, Some(schedule))
                 } else {
                     "later".to_owned()
                 },
@@ -175,7 +190,11 @@ fn describe(listed: &GetOnCallResponse, end_ms: i64) -> String {
     }
     let mut out = rows.to_string();
     for one in &listed.overrides {
-        let (from, to) = (show_second(one.start_ms), show_second(one.end_ms));
+        let schedule = listed
+            .schedules
+            .iter()
+            .find(|schedule| schedule.name == one.schedule);
+        let (from, to) = (show(one.start_ms, schedule), show(one.end_ms, schedule));
         let mut line = format!(
             "override {}: {} for {} from {from} to {to}, by {}",
             one.id, one.person, one.schedule, one.created_by
@@ -227,7 +246,7 @@ fn as_json(listed: &GetOnCallResponse) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use quorate_client::{OnCallSchedule, Override};
+    use quorate_client::Override;
 
     use super::*;
 
@@ -244,6 +263,7 @@ mod tests {
         let listed = GetOnCallResponse {
             schedules: vec![OnCallSchedule {
                 name: "db".into(),
+                location: "Europe/Berlin".into(),
                 shifts: vec![shift(0, Some("ann")), shift(1, None)],
                 ..OnCallSchedule::default()
             }],

@@ -179,7 +179,9 @@ impl NotifyConfig {
 
     /// All warnings for somebody who applies it at this time, in the order of the file.
     pub fn warnings_at(&self, now_ms: i64) -> Vec<Diagnostic> {
-        let mut all = [self.warnings.clone(), self.on_call.gaps(now_ms)].concat();
+        let mut all = self.warnings.clone();
+        all.extend(self.on_call.gaps(now_ms));
+        all.extend(self.on_call.people_without_shifts(now_ms));
         all.order();
         all
     }

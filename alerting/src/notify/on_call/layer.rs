@@ -135,6 +135,18 @@ impl Layer {
         None
     }
 
+    /// Its people, if it is in force for a whole round of their turns within a period. Otherwise none.
+    pub(super) fn people_with_turns_in(
+        &self,
+        period_ms: &std::ops::Range<i64>,
+    ) -> impl Iterator<Item = &str> + use<'_> {
+        let start_ms = self.period_ms.start.max(period_ms.start);
+        let end_ms = self.period_ms.end.min(period_ms.end);
+        let round_ms = self.shift_ms.saturating_mul(self.people.len() as i64);
+        let has_round = end_ms.saturating_sub(start_ms) >= round_ms;
+        self.people.iter().filter(move |_| has_round).map(String::as_str)
+    }
+
     /// What [`Layer::at`] costs: the layer itself, and each of its intervals.
     pub(super) fn work(&self) -> usize {
         1 + self.intervals.len()

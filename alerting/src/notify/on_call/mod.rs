@@ -5,7 +5,7 @@ mod layer;
 mod overrides;
 mod timeline;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use jiff::tz::TimeZone;
@@ -205,6 +205,31 @@ impl OnCall {
                 ),
                 None => return None,
             };
+            let (line, column) = schedule.position;
+            Some(Diagnostic { line, column, what })
+        });
+        warnings.collect()
+    }
+
+    /// A warning for each schedule in which somebody of a layer has no shift within the next year.
+    pub(super) fn people_without_shifts(&self, now_ms: i64) -> Vec<Diagnostic> {
+        let (none, end_ms) = (Overrides::default(), now_ms.saturating_add(GAPS_WITHIN_MS));
+        let warnings = self.shifts(&none, now_ms..end_ms).filter_map(|(name, schedule, shifts)| {
+            let checked_ms = now_ms..shifts.last()?.end_ms;
+            let layers = schedule.layers.iter();
+            let mut idle = BTreeSet::from_iter(layers.flat_map(|layer| layer.people_with_turns_in(&checked_ms)));
+            for person in shifts.iter().filter_map(|shift| shift.person) {
+                idle.remove(person);
+            }
+            if idle.is_empty() {
+                return None;
+            }
+            let what = format!(
+                "in the schedule of {name:?}, these people are never on call until {}: {}. Their turns fall outside of \
+                 the layer's time_intervals, or a later layer covers them; change `shift` or the number of people",
+                schedule.show_time(checked_ms.end),
+                Vec::from_iter(idle).join(", ")
+            );
             let (line, column) = schedule.position;
             Some(Diagnostic { line, column, what })
         });

@@ -282,6 +282,24 @@ fn other_readers_of_a_configuration_get_no_key_that_they_refuse() {
         Some("acknowledgeURL")
     );
     assert!(
-        is_of_web_ui(&restore_secrets(&mask_secrets(&config), &config).unwrap()) && !is_of_web_ui(CONFIG)
+        is_of_web_ui(&restore_secrets(&mask_secrets(&config), &config, 1).unwrap()) && !is_of_web_ui(CONFIG)
     );
+}
+
+#[test]
+fn people_whose_turns_all_fall_outside_of_the_intervals_are_named() {
+    let warnings = |people: &str| {
+        let layer = format!(
+            "{{people: [{people}], start: 2023-11-13 00:00, shift: 1d, time_intervals: [{{weekdays: ['monday:friday']}}]}}"
+        );
+        let (before, _) = CONFIG.split_once("layers: ").unwrap();
+        let config = NotifyConfig::read(&format!("{before}layers: [{layer}]"), &[]).unwrap();
+        format!("{:?}", config.warnings_at(START))
+    };
+    let of_seven = warnings("ann, ann, ann, ann, ann, bob, cy");
+    assert!(
+        of_seven.contains("never on call") && of_seven.contains(": bob, cy."),
+        "{of_seven}"
+    );
+    assert!(!warnings("ann, bob, cy").contains("never on call"));
 }
