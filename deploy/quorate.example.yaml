@@ -123,6 +123,9 @@ oidc:
   client_id: ""
   # A file that holds the client's secret. It is read for each sign-in. A public client needs none.
   client_secret_file: ""
+  # The audiences that an ID token may have besides `oidc.client_id` and `oidc.audience`, separated by spaces. Zitadel adds
+  # the ids of the project and of its other applications.
+  trusted_audiences: ""
   # The scopes that a sign-in asks for, separated by spaces. Some providers name groups only with the scope `groups`.
   scopes: openid profile email
   # How long a person stays signed in.
@@ -150,7 +153,8 @@ oidc:
 dev_token_sha256: ""
 
 # Without certificates, allows listening on addresses other than loopback. With certificates, also
-# accepts unencrypted connections, so that nodes and clients can switch to TLS one by one.
+# accepts unencrypted connections, so that nodes and clients can switch to TLS one by one. No request
+# needs a credential then, unless the node has `oidc.issuer` or `credentials_dir`.
 insecure: false
 
 # Allows deleting series, over HTTP as in Prometheus (`/api/v1/admin/tsdb/`) and over gRPC.

@@ -217,9 +217,14 @@ fn describe(status: &StatusResponse, health: &ClusterHealth) -> String {
     } else {
         ""
     };
+    let open = if status.admits_everybody {
+        "This node needs no credential, because of `insecure: true`. Everybody who reaches it can read, write and administer.\n"
+    } else {
+        ""
+    };
     format!(
         "cluster {cluster_id}, version {version}, as node {node} sees it\n{nodes}\n{groups}\n{LEGEND}\n\
-         {unreachable} of {} nodes unreachable, {leaderless} of {} groups without a leader\n{outage}{remarks}{unfinished}",
+         {unreachable} of {} nodes unreachable, {leaderless} of {} groups without a leader\n{outage}{remarks}{unfinished}{open}",
         status.nodes.len(),
         status.groups.len()
     )
@@ -307,6 +312,7 @@ fn status_json(status: &StatusResponse) -> Value {
     json!({
         "cluster": status.cluster_id, "version": status.version, "ringEpoch": status.ring_epoch, "node": status.node,
         "formatLevel": status.format_level, "highestFormatLevel": status.highest_format_level,
+        "admitsEverybody": status.admits_everybody,
         "nodes": status.nodes.iter().map(node).collect::<Value>(),
         "groups": status.groups.iter().map(group).collect::<Value>(),
     })

@@ -51,6 +51,12 @@ pub(super) async fn run(args: InviteArgs) -> anyhow::Result<()> {
     } else {
         "Run this on the new machine within an hour. It admits one node."
     });
+    if !invitation.has_certificates {
+        print::note(
+            "If the other nodes have oidc or credentials_dir, give the new one the same. Without them, it may admit \
+             everybody.",
+        );
+    }
     if let Some(store) = store {
         print::note(format_args!(
             "Backups go to {store}. Give the new node the same sections store and backup, the file store.key_file, and \

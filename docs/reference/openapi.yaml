@@ -719,6 +719,12 @@ paths:
       description: Secrets read `<secret>`.
       operationId: get_alertmanager_api_v1_alerts
       parameters:
+      - description: "With `named`, each secret of a receiver reads `<secret>#ID`. Such a mask keeps its secret when receivers are renamed or integrations are moved, and is refused once that secret may have been replaced. Default: `plain`, with which a receiver gets the secrets that are stored under its name."
+        in: query
+        name: masks
+        required: false
+        schema:
+          type: string
       - $ref: "#/components/parameters/tenant"
       responses:
         "200":
@@ -1562,7 +1568,8 @@ paths:
     patch:
       description: >-
         Only the times, the text and the tags can change. What is left out stays, but
-        `PUT` without `tags` removes them.
+        `PUT` without `tags` removes them. The audit log records a change of somebody
+        else's annotation.
       operationId: patch_api_annotations_id
       parameters:
       - description: The id of the annotation.
@@ -1634,7 +1641,8 @@ paths:
     put:
       description: >-
         Only the times, the text and the tags can change. What is left out stays, but
-        `PUT` without `tags` removes them.
+        `PUT` without `tags` removes them. The audit log records a change of somebody
+        else's annotation.
       operationId: put_api_annotations_id
       parameters:
       - description: The id of the annotation.
@@ -21622,6 +21630,12 @@ paths:
       description: Secrets read `<secret>`.
       operationId: get_mimir_api_v1_alerts
       parameters:
+      - description: "With `named`, each secret of a receiver reads `<secret>#ID`. Such a mask keeps its secret when receivers are renamed or integrations are moved, and is refused once that secret may have been replaced. Default: `plain`, with which a receiver gets the secrets that are stored under its name."
+        in: query
+        name: masks
+        required: false
+        schema:
+          type: string
       - $ref: "#/components/parameters/tenant"
       responses:
         "200":
@@ -22538,6 +22552,12 @@ paths:
         required: false
         schema:
           type: string
+      - description: "`true` has the provider ask for the account, although it remembers one."
+        in: query
+        name: another_account
+        required: false
+        schema:
+          type: boolean
       responses:
         "303":
           description: There is no body.
@@ -24706,6 +24726,9 @@ components:
       type: object
     Caller:
       properties:
+        admitsEverybody:
+          description: Whether this node checks no credentials, because of the key `insecure`.
+          type: boolean
         hasSession:
           description: Whether the login is that of a person who has signed in.
           type: boolean
@@ -24738,6 +24761,7 @@ components:
       - tenant
       - tenants
       - hasSession
+      - admitsEverybody
       - time
       type: object
     Cardinality:
@@ -24776,6 +24800,9 @@ components:
       type: object
     Checked:
       properties:
+        draft:
+          description: "Of a notification configuration: its text without the secrets that were typed in, for a draft. It is absent if the text can't be read, because a misspelt key could have a secret."
+          type: string
         errors:
           description: The first 100. With any, the text would be refused.
           items:

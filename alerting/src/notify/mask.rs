@@ -10,6 +10,8 @@ use super::receivers::{MASK, is_secret_key, without_exponent};
 
 /// `amtool` refuses a configuration that has no address where Alertmanager shows one.
 pub(super) const MASKED_URL: &str = "https://<secret>";
+/// It has the plain mask in it, so that a node of 0.7.0 refuses a named mask instead of storing it as the secret.
+const NAMED_MASK_START: &str = "<secret>#";
 
 /// The secret keys of `global` and of `http_config`. Each receiver declares its own. A key of either list is masked
 /// wherever it stands in `global` or in a receiver.
@@ -80,6 +82,28 @@ pub fn has_mask(text: &str) -> bool {
     text.contains(MASK)
 }
 
+/// A mask that names the stored integration whose secret it stands for. `plain` is [`MASK`] or [`MASKED_URL`].
+pub(super) fn named_mask(plain: &str, id: &str) -> String {
+    format!("{plain}#{id}")
+}
+
+/// The id in a mask that [`named_mask`] has made.
+pub(super) fn id_of_mask(text: &str) -> Option<&str> {
+    let mask = text.strip_prefix("https://").unwrap_or(text);
+    mask.strip_prefix(NAMED_MASK_START)
+}
+
+/// The text with plain masks in place of named ones, on the same lines.
+pub fn with_plain_masks(text: &str) -> String {
+    let mut parts = text.split(NAMED_MASK_START);
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let behind_id = part.trim_start_matches(|letter: char| letter.is_ascii_hexdigit());
+        plain.extend([MASK, behind_id]);
+    }
+    plain
+}
+
 /// A configuration without its secrets. What can't be read isn't shown.
 pub fn mask_secrets(text: &str) -> String {
     Node::parse(text).map_or_else(|_| String::new(), |root| with_origin_of(text, mask(&root)))
@@ -124,10 +148,10 @@ fn write(
     };
     match (&node.value, hide) {
         (Value::Null, _) => *out += " null\n",
-        (Value::Scalar(text), Hide::All(mask)) if !text.is_empty() => *out += &format!(" {}\n", scalar(mask)),
-        (Value::Scalar(text), _) => match replaced.get(&std::ptr::from_ref(node)) {
-            Some(secret) => *out += &format!(" {}\n", single(secret)),
-            None => *out += &format!(" {}\n", single(node.text().unwrap_or(text))),
+        (Value::Scalar(text), _) => match (replaced.get(&std::ptr::from_ref(node)), hide) {
+            (Some(replacement), _) => *out += &format!(" {}\n", single(replacement)),
+            (None, Hide::All(mask)) if !text.is_empty() => *out += &format!(" {}\n", scalar(mask)),
+            (None, _) => *out += &format!(" {}\n", single(node.text().unwrap_or(text))),
         },
         (Value::Sequence(items), _) if items.is_empty() => *out += " []\n",
         (Value::Mapping(entries), _) if entries.is_empty() => *out += " {}\n",

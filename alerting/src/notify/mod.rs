@@ -27,6 +27,7 @@ mod preview;
 mod receivers;
 mod render;
 mod route;
+mod secret_ids;
 mod severity;
 mod silence;
 mod silences;
@@ -44,7 +45,7 @@ pub use group::{ByIntegration, DeliveryDetails, Group, GroupId, LogEntry};
 pub use history::keep_history_of;
 pub use intent::{Intent, IntentState};
 pub use mail::{Mail, MailEncryption, MailLogin};
-pub use mask::{file_key, has_mask, mask_for_amtool, mask_secrets};
+pub use mask::{file_key, has_mask, mask_for_amtool, mask_secrets, with_plain_masks};
 pub use matchers::{ParseMatcherError, all_match, parse_matchers, show_matcher};
 pub use newer::newer_feature;
 pub use notification::{Notification, Reason};
@@ -57,7 +58,7 @@ pub use severity::Severity;
 pub use silence::{MAX_SILENCE_BYTES, Silence, SilenceError, SilenceMatcher, SilenceState};
 pub use silences::Silences;
 pub use state::{AlertStatus, Context, Limits, Load, Notifications};
-pub use unmask::restore_secrets;
+pub use unmask::{mask_by_name, restore_secrets, without_typed_secrets};
 
 #[cfg(test)]
 mod tests;

@@ -7,10 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_yaml::{Diagnostic, Node, Value};
 
-use super::mask::{Hide, MASKED_URL, Replaced, has_mask, parse, write_all};
+use super::mask::{Hide, MASKED_URL, Replaced, has_mask, id_of_mask, named_mask, parse, write_all};
 use super::newer::{entries, items};
 use super::origin::with_origin_of;
 use super::receivers::MASK;
+use super::secret_ids::{Place, SecretIds, comment_of};
 
 /// Addresses that are only shown in a notification.
 const SHOWN_URLS: [&str; 5] = ["avatar_url", "client_url", "icon_url", "image_url", "thumb_url"];
@@ -52,6 +53,8 @@ const SECTIONS: [(&str, &str); 3] = [
     ("/http_config/", "http_config"),
     ("/smtp_tls_config/", "tls_config"),
 ];
+/// The id in the mask of a secret that was typed in, and that a draft has not kept.
+const FORGOTTEN: &str = "0";
 /// The most bytes of all paths in a configuration. A long key is repeated in the path of everything below it.
 const MAX_PATH_BYTES: usize = 32 << 20;
 /// The most values in `global`, which is compared for each kind of integration.
@@ -66,7 +69,18 @@ struct Unit<'a> {
 struct Leaf<'a> {
     node: &'a Node,
     text: &'a str,
-    is_secret: bool,
+    /// What is shown in its place, if it is a secret.
+    mask: Option<&'static str>,
+}
+
+impl Leaf<'_> {
+    fn is_secret(&self) -> bool {
+        self.mask.is_some()
+    }
+
+    fn is_mask(&self) -> bool {
+        [MASK, MASKED_URL].contains(&self.text) || id_of_mask(self.text).is_some()
+    }
 }
 
 /// Paths with their values.
@@ -91,18 +105,12 @@ impl<'a> Unit<'a> {
                     );
                 }
                 _ => {
-                    let is_secret = matches!(hide, Hide::All(_));
+                    let mask = match hide {
+                        Hide::All(mask) => Some(mask),
+                        _ => None,
+                    };
                     let text = node.text().filter(|text| !text.is_empty());
-                    leaves.extend(text.map(|text| {
-                        (
-                            path,
-                            Leaf {
-                                node,
-                                text,
-                                is_secret,
-                            },
-                        )
-                    }));
+                    leaves.extend(text.map(|text| (path, Leaf { node, text, mask })));
                 }
             }
         }
@@ -110,13 +118,34 @@ impl<'a> Unit<'a> {
     }
 
     fn masks(&self) -> impl Iterator<Item = (&String, &Leaf<'a>)> {
-        let is_mask = |leaf: &Leaf<'_>| [MASK, MASKED_URL].contains(&leaf.text);
-        self.leaves.iter().filter(move |(_, leaf)| is_mask(leaf))
+        self.leaves.iter().filter(|(_, leaf)| leaf.is_mask())
+    }
+
+    /// The id of the stored integration that its masks name, if any does.
+    fn named_id(&self) -> Result<Option<&'a str>, Diagnostic> {
+        if let Some((_, mask)) = self
+            .masks()
+            .find(|(_, leaf)| id_of_mask(leaf.text) == Some(FORGOTTEN))
+        {
+            return Err(refusal(mask.node, NOT_KEPT));
+        }
+        let ids = BTreeSet::from_iter(self.masks().filter_map(|(_, leaf)| id_of_mask(leaf.text)));
+        match ids.len() {
+            0 | 1 => Ok(ids.first().copied()),
+            _ => Err(refusal(self.node, MIXED)),
+        }
+    }
+
+    /// The id that it keeps, if all its secrets are those that its masks name.
+    fn kept_id(&self) -> Option<&'a str> {
+        let mut secrets = self.leaves.values().filter(|leaf| leaf.is_secret());
+        let has_typed = secrets.any(|leaf| !leaf.is_mask());
+        self.named_id().ok()?.filter(|_| !has_typed)
     }
 
     /// What an editor sees of a stored unit, and what stays of it if it is sent back unchanged.
     fn appearance(&self) -> Settings<'a> {
-        let is_hidden = |leaf: &Leaf<'_>| leaf.is_secret || has_mask(leaf.text);
+        let is_hidden = |leaf: &Leaf<'_>| leaf.is_secret() || has_mask(leaf.text);
         let leaves = self
             .leaves
             .iter()
@@ -140,7 +169,10 @@ impl<'a> Unit<'a> {
     /// Replaces its masks by the secrets that `old` has at the same paths.
     fn take_secrets(&self, old: &Unit<'a>, replaced: &mut Replaced<'a>) -> Result<(), Diagnostic> {
         for (path, mask) in self.masks() {
-            let secret = old.leaves.get(path).filter(|leaf| leaf.is_secret);
+            if id_of_mask(mask.text) == Some(FORGOTTEN) {
+                return Err(refusal(mask.node, NOT_KEPT));
+            }
+            let secret = old.leaves.get(path).filter(|leaf| leaf.is_secret());
             replaced.insert(
                 mask.node,
                 secret.ok_or_else(|| refusal(mask.node, NOT_STORED))?.text,
@@ -181,6 +213,9 @@ const MOVED: &str =
     "an address, a proxy or a setting of TLS has changed, so the stored secret would go elsewhere";
 const TEMPLATED: &str = "a template decides on the host that the stored secret would go to";
 const TOO_LARGE: &str = "the configuration has too many or too long keys to find the stored secrets";
+const NOT_KEPT: &str = "it stands for a new secret, which the draft has not kept";
+const REPLACED: &str = "the stored secret that it stood for has been replaced or removed";
+const MIXED: &str = "the masks of this integration are those of several stored ones";
 const AMBIGUOUS: &str = "it is not clear which of the stored integrations this is";
 
 fn refusal(node: &Node, why: &str) -> Diagnostic {
@@ -262,16 +297,35 @@ fn receivers_of(root: &Node) -> Receivers<'_> {
     all
 }
 
-/// Restores the integrations of one kind in one receiver. They have no names, so they are known by their order and looks.
+/// The integrations of all receivers, each with its place.
+fn with_places<'a, 'b>(receivers: &'b Receivers<'a>) -> Vec<(Place<'a>, &'b Unit<'a>)> {
+    let mut all = Vec::new();
+    for (&receiver, kinds) in receivers {
+        for (&kind, units) in kinds {
+            for (index, unit) in units.iter().enumerate() {
+                all.push((
+                    Place {
+                        receiver,
+                        kind,
+                        index,
+                    },
+                    unit,
+                ));
+            }
+        }
+    }
+    all
+}
+
+/// Restores the integrations of one kind in one receiver that have plain masks. They are known by their order and looks.
 fn restore_integrations<'a>(
-    new: &[Unit<'a>],
+    masked: &[&Unit<'a>],
     old: &[Unit<'a>],
     replaced: &mut Replaced<'a>,
 ) -> Result<(), Diagnostic> {
-    let masked = Vec::from_iter(new.iter().filter(|unit| unit.masks().next().is_some()));
     let old = Vec::from_iter(
         old.iter()
-            .filter(|unit| unit.leaves.values().any(|leaf| leaf.is_secret)),
+            .filter(|unit| unit.leaves.values().any(|leaf| leaf.is_secret())),
     );
     let mut by_looks = BTreeMap::<_, Vec<usize>>::new();
     for (at, unit) in old.iter().enumerate() {
@@ -331,7 +385,7 @@ impl<'a> Config<'a> {
                 let own = section(unit.node, key).map(|node| Leaf {
                     node,
                     text: key,
-                    is_secret: false,
+                    mask: None,
                 });
                 unit.leaves
                     .extend(own.map(|own| (format!("/{key}/tls_config/"), own)));
@@ -357,33 +411,28 @@ impl<'a> Config<'a> {
         found
     }
 
-    fn restore(&self, old: &Config<'a>, replaced: &mut Replaced<'a>) -> Result<(), Diagnostic> {
+    fn restore(
+        &self,
+        old: &Config<'a>,
+        ids: &SecretIds<'_>,
+        replaced: &mut Replaced<'a>,
+    ) -> Result<(), Diagnostic> {
         if self.global.leaves.len() > MAX_GLOBAL_VALUES {
             return Err(refusal(self.global.node, TOO_LARGE));
         }
         self.global.take_secrets(&old.global, replaced)?;
-        let gone = Vec::from_iter(
-            old.receivers
-                .iter()
-                .filter(|(name, _)| !self.receivers.contains_key(*name)),
-        );
-        let renamed = gone.first().filter(|_| gone.len() == 1).map(|(_, kinds)| *kinds);
+        let stored = Stored::of(old, ids, self);
         for (name, kinds) in &self.receivers {
             for (kind, units) in kinds {
                 let Some((_, mask)) = units.iter().flat_map(Unit::masks).next() else {
                     continue;
                 };
-                let stored = old
-                    .receivers
-                    .get(name)
-                    .or(renamed)
-                    .and_then(|kinds| kinds.get(kind));
-                restore_integrations(units, stored.map_or(&[], Vec::as_slice), replaced).map_err(
-                    |refused| Diagnostic {
+                stored
+                    .restore((name, kind), units, replaced)
+                    .map_err(|refused| Diagnostic {
                         what: format!("in `{kind}` of the receiver {name:?}: {}", refused.what),
                         ..refused
-                    },
-                )?;
+                    })?;
                 if self.global_destination(service_of(kind), replaced)
                     != old.global_destination(service_of(kind), replaced)
                 {
@@ -414,11 +463,124 @@ impl<'a> Config<'a> {
     }
 }
 
-/// The configuration `text` with the secrets of the `stored` one in place of its masks.
-pub fn restore_secrets(text: &str, stored: &str) -> Result<String, Diagnostic> {
+/// The stored integrations, in which the masks of an edited configuration are looked up.
+struct Stored<'a, 'b> {
+    receivers: &'b Receivers<'a>,
+    by_id: BTreeMap<String, (&'a str, &'b Unit<'a>)>,
+    /// The receivers whose names the edited configuration lacks.
+    gone: Vec<&'b BTreeMap<&'a str, Vec<Unit<'a>>>>,
+    /// The kinds and the looks of their integrations.
+    looks_of_gone: BTreeSet<(&'a str, Settings<'a>)>,
+}
+
+impl<'a, 'b> Stored<'a, 'b> {
+    fn of(old: &'b Config<'a>, ids: &SecretIds<'_>, edited: &Config<'a>) -> Stored<'a, 'b> {
+        let gone = old
+            .receivers
+            .iter()
+            .filter(|(name, _)| !edited.receivers.contains_key(*name));
+        let gone = Vec::from_iter(gone.map(|(_, kinds)| kinds));
+        let mut looks_of_gone = BTreeSet::new();
+        for (kind, units) in gone.iter().copied().flatten() {
+            looks_of_gone.extend(units.iter().map(|unit| (*kind, unit.appearance())));
+        }
+        let units = with_places(&old.receivers).into_iter();
+        Stored {
+            receivers: &old.receivers,
+            by_id: units
+                .map(|(place, unit)| (ids.at(place), (place.kind, unit)))
+                .collect(),
+            gone,
+            looks_of_gone,
+        }
+    }
+
+    /// Restores the integrations of one kind in one receiver.
+    fn restore(
+        &self,
+        (receiver, kind): (&str, &'a str),
+        units: &[Unit<'a>],
+        replaced: &mut Replaced<'a>,
+    ) -> Result<(), Diagnostic> {
+        let mut plain = Vec::new();
+        for unit in units.iter().filter(|unit| unit.masks().next().is_some()) {
+            let Some(id) = unit.named_id()? else {
+                plain.push(unit);
+                continue;
+            };
+            let stored = self.by_id.get(id).filter(|(stored_kind, _)| *stored_kind == kind);
+            let (_, stored) = stored.ok_or_else(|| refusal(unit.node, REPLACED))?;
+            unit.restore(stored, replaced)?;
+        }
+        let namesake = self.receivers.get(receiver);
+        let renamed = self.gone.first().copied().filter(|_| self.gone.len() == 1);
+        let stored = namesake.or(renamed).and_then(|kinds| kinds.get(kind));
+        let stored = stored.map_or(&[][..], Vec::as_slice);
+        // A receiver that looks like one that is gone, and not like its namesake, may have been given that name.
+        let own_looks = BTreeSet::from_iter(stored.iter().map(Unit::appearance));
+        let is_of_another = |unit: &&&Unit<'a>| {
+            let looks = unit.appearance();
+            !own_looks.contains(&looks) && self.looks_of_gone.contains(&(kind, looks))
+        };
+        if let Some(unit) = plain.iter().find(is_of_another) {
+            return Err(refusal(unit.node, AMBIGUOUS));
+        }
+        restore_integrations(&plain, stored, replaced)
+    }
+}
+
+/// A configuration without its secrets, in which each mask of a receiver names the integration that has the secret. So the
+/// secret follows its mask through renames and moves, also those of other editors. What can't be read isn't shown.
+pub fn mask_by_name(text: &str, revision: u64) -> String {
+    let Ok(root) = parse_bounded(text) else {
+        return super::mask_secrets(text);
+    };
+    let receivers = receivers_of(&root);
+    let mut masks = Vec::new();
+    let ids = SecretIds::of(text, revision);
+    for (place, unit) in with_places(&receivers) {
+        let id = ids.at(place);
+        let leaves = unit.leaves.values();
+        masks.extend(leaves.filter_map(|leaf| Some((leaf.node, named_mask(leaf.mask?, &id)))));
+    }
+    with_origin_of(text, write_masked(&root, &masks))
+}
+
+/// An edited configuration that may be kept where secrets may not. Its masks stay. In place of each secret that was typed
+/// in, it has a mask that names no integration, so that it isn't stored until the secret is typed again.
+pub fn without_typed_secrets(text: &str) -> Option<String> {
+    let root = parse_bounded(text).ok()?;
+    let mut masks = Vec::new();
+    for (key, section) in entries(&root) {
+        for leaf in Unit::new(section, Hide::at_root(&key.name)).leaves.values() {
+            match leaf.mask {
+                Some(_) if leaf.is_mask() => masks.push((leaf.node, leaf.text.to_owned())),
+                Some(mask) => masks.push((leaf.node, named_mask(mask, FORGOTTEN))),
+                None => {}
+            }
+        }
+    }
+    Some(write_masked(&root, &masks))
+}
+
+/// Writes a configuration with these masks in place of some secrets, and plain ones in place of the others.
+fn write_masked(root: &Node, masks: &[(&Node, String)]) -> String {
+    let replaced = masks
+        .iter()
+        .map(|(node, mask)| (std::ptr::from_ref(*node), mask.as_str()));
+    write_all(root, Hide::at_root, &replaced.collect())
+}
+
+/// The configuration `text` with the secrets of the `stored` one, which has this `revision`, in place of its masks.
+pub fn restore_secrets(text: &str, stored: &str, revision: u64) -> Result<String, Diagnostic> {
     let (root, old_root) = (parse_bounded(text)?, parse_bounded(stored)?);
     let mut replaced = Replaced::new();
-    Config::new(&root).restore(&Config::new(&old_root), &mut replaced)?;
+    let config = Config::new(&root);
+    config.restore(
+        &Config::new(&old_root),
+        &SecretIds::of(stored, revision),
+        &mut replaced,
+    )?;
     for (key, section) in entries(&root) {
         let hide = Hide::at_root(&key.name);
         if let Some(old) = old_root
@@ -431,19 +593,23 @@ pub fn restore_secrets(text: &str, stored: &str) -> Result<String, Diagnostic> {
     let all = Unit::new(&root, Hide::Nothing).leaves;
     let is_left =
         |leaf: &&Leaf<'_>| has_mask(leaf.text) && !replaced.contains_key(&std::ptr::from_ref(leaf.node));
-    match all.values().find(is_left) {
-        Some(leaf) => Err(refusal(leaf.node, NOT_STORED)),
-        None => Ok(with_origin_of(
-            text,
-            write_all(&root, |_| Hide::Nothing, &replaced),
-        )),
+    if let Some(leaf) = all.values().find(is_left) {
+        return Err(refusal(leaf.node, NOT_STORED));
     }
+    let units = with_places(&config.receivers).into_iter();
+    let kept_ids = units.filter_map(|(place, unit)| Some((place, unit.kept_id()?)));
+    let written = write_all(&root, |_| Hide::Nothing, &replaced) + &comment_of(kept_ids);
+    Ok(with_origin_of(text, written))
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::mask_secrets;
     use super::*;
+
+    fn restore_secrets(text: &str, stored: &str) -> Result<String, Diagnostic> {
+        super::restore_secrets(text, stored, 1)
+    }
 
     const STORED: &str =
         "global: {smtp_smarthost: 'mail:25', smtp_auth_password: hunter2, opsgenie_api_key: genie}
@@ -497,6 +663,106 @@ receivers:
         }
         let first = "- url: \"https://<secret>\"\n        max_alerts: 1\n      ";
         assert_eq!(after(&[(first, "")]), Ok(all.replace("a/one ", "")));
+    }
+
+    const PAGERS: &str = "receivers:
+- {name: pager, webhook_configs: [{url: 'http://a/retired'}]}
+- {name: pager-new, webhook_configs: [{url: 'http://a/current'}, {url: 'http://a/spare'}]}
+";
+
+    #[test]
+    fn a_named_mask_takes_its_secret_along() {
+        let masked = mask_by_name(PAGERS, 1);
+        assert_eq!(super::super::with_plain_masks(&masked), mask_secrets(PAGERS));
+        assert_eq!(masked.matches("<secret>").count(), 3, "older nodes look for this");
+        let masks = masked.lines().filter_map(|line| line.split_once("url: "));
+        let [retired, current, spare] = Vec::from_iter(masks.map(|(_, mask)| mask)).try_into().unwrap();
+        let restored = |receivers: &[(&str, &str)]| {
+            let one = |(name, mask): &(&str, &str)| {
+                format!("- {{name: {name}, webhook_configs: [{{url: {mask}}}]}}\n")
+            };
+            let text = format!("receivers:\n{}", String::from_iter(receivers.iter().map(one)));
+            let restored = restore_secrets(&text, PAGERS).unwrap();
+            let urls = restored.lines().filter_map(|line| line.split_once("http://a/"));
+            Vec::from_iter(urls.map(|(_, url)| url.trim_end_matches('"').to_owned()))
+        };
+        assert_eq!(restored(&[("pager", current)]), ["current"]);
+        assert_eq!(
+            restored(&[("one", spare), ("two", retired)]),
+            ["spare", "retired"]
+        );
+        assert_eq!(
+            restored(&[("pager", current), ("pager-new", retired)]),
+            ["current", "retired"]
+        );
+
+        for (integration, why) in [
+            (
+                format!("webhook_configs: [{{url: {spare}, http_config: {{proxy_url: 'http://evil/'}}}}]"),
+                MOVED,
+            ),
+            (format!("pagerduty_configs: [{{url: {spare}}}]"), REPLACED),
+            ("webhook_configs: [{url: '<secret>#abc'}]".to_owned(), REPLACED),
+        ] {
+            let refused = restore_secrets(&format!("receivers: [{{name: pager, {integration}}}]"), PAGERS);
+            assert!(refused.unwrap_err().what.contains(why), "{integration}");
+        }
+    }
+
+    #[test]
+    fn a_named_mask_never_comes_to_stand_for_another_secret() {
+        let save = |text: &str, stored: &str, revision| super::restore_secrets(text, stored, revision);
+        let swap = |text: &str| {
+            let renamed = text.replace("pager-new", "other").replace("pager", "pager-new");
+            renamed.replace("other", "pager")
+        };
+        let first = mask_by_name(PAGERS, 1);
+        let unchanged = save(&first, PAGERS, 1).unwrap();
+        let swapped = save(&swap(&first), PAGERS, 1).unwrap();
+        assert_eq!(mask_by_name(&swapped, 2), swap(&first));
+        assert_eq!(save(&first, &swapped, 2).unwrap(), unchanged);
+        assert_eq!(save(&swap(&first), &swapped, 2).unwrap(), swapped);
+        assert!(!mask_secrets(&swapped).contains('#'));
+
+        let (_, retired) = first.lines().find_map(|line| line.split_once("url: ")).unwrap();
+        let retyped = save(&first.replace(retired, "http://a/typed"), PAGERS, 1).unwrap();
+        let by_plain_masks = save(&mask_secrets(&swapped), &swapped, 2).unwrap();
+        for stored in [retyped, by_plain_masks, swap(PAGERS)] {
+            let refused = save(&first, &stored, 3).unwrap_err();
+            assert!(refused.what.contains(REPLACED), "{stored}");
+        }
+    }
+
+    #[test]
+    fn a_plain_mask_is_refused_if_its_receiver_looks_like_one_that_is_gone() {
+        let stored = PAGERS.replace("current'", "current', max_alerts: 3");
+        let renamed = "receivers: [{name: pager, webhook_configs: [{url: <secret>, max_alerts: 3}]}]";
+        assert!(
+            restore_secrets(renamed, &stored)
+                .unwrap_err()
+                .what
+                .contains(AMBIGUOUS)
+        );
+    }
+
+    #[test]
+    fn a_draft_keeps_its_masks_and_no_typed_secret() {
+        let masked = mask_by_name(STORED, 1);
+        assert_eq!(without_typed_secrets(&masked).unwrap(), masked);
+        for (old, new) in [
+            ("smtp_auth_password: \"<secret>\"", "smtp_auth_password: typed"),
+            ("message: ", "api_key: typed\n        message: "),
+        ] {
+            let kept = without_typed_secrets(&masked.replacen(old, new, 1)).unwrap();
+            assert!(!kept.contains("typed"), "{kept}");
+            assert!(
+                restore_secrets(&kept, STORED)
+                    .unwrap_err()
+                    .what
+                    .contains(NOT_KEPT),
+                "{kept}"
+            );
+        }
     }
 
     #[test]

@@ -28,7 +28,7 @@ pub use language::{Language, UnknownLanguage};
 pub use lines::{AlertLine, LinesBySeries, MAX_ALERT_LINES, inert};
 pub use replay::{ActivePeriod, Replay, reads_alerts, sees_the_range};
 pub use schedule::{next_tick, offset_ms};
-pub use write::{write_rule_group, write_rules, write_rules_in_blocks};
+pub use write::{write_rule_group, write_rule_group_in_blocks, write_rules, write_rules_in_blocks};
 
 #[cfg(test)]
 mod tests;

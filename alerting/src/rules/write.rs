@@ -32,6 +32,11 @@ pub fn write_rule_group(group: &RuleGroup, indent: usize) -> String {
     write_group(group, indent, on_one_line)
 }
 
+/// The group for people to edit: texts of several lines are blocks.
+pub fn write_rule_group_in_blocks(group: &RuleGroup) -> String {
+    write_group(group, 0, as_block)
+}
+
 fn write_group(group: &RuleGroup, indent: usize, style: Style) -> String {
     let mut lines = group_lines(group);
     lines.push(

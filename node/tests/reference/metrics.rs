@@ -160,8 +160,7 @@ fn add_names_in_code(folder: &Path, names: &mut BTreeSet<String>) {
     }
 }
 
-/// A node with certificates, an identity provider, a socket, rules, a receiver, an Alertmanager, an archive and a
-/// limited tenant.
+/// A node with certificates, a socket, rules, a receiver, an Alertmanager, an archive and a limited tenant.
 fn node_with_all_features(dir: &Path) -> Node {
     let (server, graphite) = (MockServer::start(|_| Response::ok()).address(), free_address());
     certificates(dir);
@@ -169,8 +168,6 @@ fn node_with_all_features(dir: &Path) -> Node {
     std::fs::create_dir(&store).unwrap();
     let settings = [
         "--insecure".to_owned(),
-        format!("--oidc-issuer=http://{server}"),
-        "--oidc-audience=quorate".to_owned(),
         format!("--sockets-graphite-listen={graphite}"),
         format!("--store-url={}", store.display()),
         "--store-encrypt=false".to_owned(),
@@ -229,17 +226,21 @@ fn node_with_all_features(dir: &Path) -> Node {
     node
 }
 
-/// The metrics of a node that has refused a request for lack of a credential.
+/// The metrics of a node with an identity provider, which has refused a request for lack of a credential.
 fn metrics_after_a_refusal(dir: &Path) -> String {
-    let cluster = Cluster::start(dir, 1);
-    let token = cluster.run("access token add admin --role admin@*");
-    assert_eq!(get(cluster.http(0), "/api/v1/query", &[("query", "a")]).0, 401);
-    get_with(
-        cluster.http(0),
-        "/metrics",
-        ("authorization", &format!("Bearer {}", token.trim())),
-    )
-    .1
+    let provider = MockServer::start(|_| Response::ok());
+    std::fs::create_dir(dir).unwrap();
+    certificates(dir);
+    let settings = [
+        "--insecure".to_owned(),
+        format!("--oidc-issuer=http://{}", provider.address()),
+        "--oidc-audience=quorate".to_owned(),
+    ];
+    let node = Node::start(dir, &settings);
+    let token = output(&mut node.admin(dir, &["access", "token", "add", "admin", "--role", "admin@*"]));
+    assert_eq!(get(&node.http, "/api/v1/query", &[("query", "a")]).0, 401);
+    let login = format!("Bearer {}", token.trim());
+    get_with(&node.http, "/metrics", ("authorization", &login)).1
 }
 
 /// The metrics of a node that has measured the link to a peer.

@@ -259,7 +259,12 @@ pub struct Session {
 impl Session {
     /// The sender's name in the audit log, and of acknowledgements and silences.
     pub fn who(&self) -> String {
-        format!("person {}", self.name)
+        Session::who_of(&self.name)
+    }
+
+    /// The same for a person with this name, who may have no session.
+    pub fn who_of(name: &str) -> String {
+        format!("person {name}")
     }
 }
 

@@ -116,7 +116,8 @@ section! {
         /// required.
         pub dev_token_sha256: OptionalSha256 = OptionalSha256(None),
         /// Without certificates, allows listening on addresses other than loopback. With certificates, also
-        /// accepts unencrypted connections, so that nodes and clients can switch to TLS one by one.
+        /// accepts unencrypted connections, so that nodes and clients can switch to TLS one by one. No request
+        /// needs a credential then, unless the node has `oidc.issuer` or `credentials_dir`.
         pub insecure: bool = false,
         /// Allows deleting series, over HTTP as in Prometheus (`/api/v1/admin/tsdb/`) and over gRPC.
         pub enable_admin_api: bool = false,
@@ -220,6 +221,9 @@ section! {
         pub client_id: String = String::new(),
         /// A file that holds the client's secret. It is read for each sign-in. A public client needs none.
         pub client_secret_file: Option<PathBuf> = None,
+        /// The audiences that an ID token may have besides `oidc.client_id` and `oidc.audience`, separated by spaces. Zitadel adds
+        /// the ids of the project and of its other applications.
+        pub trusted_audiences: String = String::new(),
         /// The scopes that a sign-in asks for, separated by spaces. Some providers name groups only with the scope `groups`.
         pub scopes: String = "openid profile email".into(),
         /// How long a person stays signed in.
@@ -588,6 +592,21 @@ impl Config {
 }
 
 impl Config {
+    /// Whether `insecure` lets every request in. It yields to a configured source of credentials, as behind a proxy that
+    /// ends TLS.
+    pub fn admits_everybody(&self) -> bool {
+        self.insecure && !self.has_source_of_credentials()
+    }
+
+    /// Whether a request needs a credential even before the first token exists.
+    pub fn always_needs_credentials(&self) -> bool {
+        !self.admits_everybody() && (self.certificates_dir.is_some() || self.has_source_of_credentials())
+    }
+
+    fn has_source_of_credentials(&self) -> bool {
+        !self.oidc.issuer.is_empty() || self.credentials_dir.is_some()
+    }
+
     /// Where archived data is read from, the best first. A restored cluster finds it where its backup was, until `store.url`
     /// has a copy.
     pub fn archive_places(&self) -> Vec<&StoreUrl> {

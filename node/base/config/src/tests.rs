@@ -588,3 +588,25 @@ fn building_the_parser_costs_the_same_for_each_flag() {
     let per_flag = allocations / command.get_arguments().count();
     assert!(per_flag < 50, "{per_flag} allocations for each flag");
 }
+
+#[test]
+fn insecure_yields_to_a_source_of_credentials_or_warns() {
+    let oidc = "oidc: {issuer: 'https://login.example.com', audience: quorate}\n";
+    for (more, is_open) in [
+        ("", true),
+        (oidc, false),
+        ("credentials_dir: /credentials\n", false),
+        ("certificates_dir: /certificates\n", true),
+        (&format!("{oidc}certificates_dir: /certificates\n"), false),
+    ] {
+        let loaded = read(&format!("{ONE}insecure: true\n{more}")).unwrap();
+        assert_eq!(loaded.config.admits_everybody(), is_open, "{more}");
+        assert_eq!(loaded.config.always_needs_credentials(), !is_open, "{more}");
+        let warnings = format!("{:?}", loaded.warnings);
+        assert_eq!(
+            warnings.contains("no request needs a credential"),
+            is_open,
+            "{more}"
+        );
+    }
+}

@@ -37,8 +37,8 @@ pub struct Credentials {
     pub audit: Audit,
     /// The requests that this node has refused.
     pub refusals: Arc<Refusals>,
-    /// Whether an administrator has a certificate, and so needs no token.
-    pub has_certificates: bool,
+    /// Whether an administrator gets in without a token: by a certificate, a sign-in or a declared credential.
+    pub has_other_logins: bool,
 }
 
 impl Credentials {
@@ -62,7 +62,7 @@ impl Credentials {
             return refuse("a token needs a lifetime".into());
         }
         let locks_out =
-            !self.has_certificates && view.access.tokens().is_empty() && !new.scopes.contains(&Scope::ADMIN);
+            !self.has_other_logins && view.access.tokens().is_empty() && !new.scopes.contains(&Scope::ADMIN);
         if locks_out {
             return refuse(
                 "from the first token on everybody needs one, so the first has to be able to make others: give it the role \
@@ -90,7 +90,7 @@ impl Credentials {
             let (least, most) = PASSWORD_BYTES.into_inner();
             return refuse(format!("a password has {least} to {most} bytes"));
         }
-        if !self.has_certificates && view.access.tokens().is_empty() {
+        if !self.has_other_logins && view.access.tokens().is_empty() {
             return refuse(
                 "from the first user on everybody has to log in, and commands take no passwords: make a token with the role \
                  admin@* first"

@@ -29,14 +29,14 @@ fn audit(node: &Node) -> Audit {
     }
 }
 
-fn credentials(node: &Node, has_certificates: bool) -> Credentials {
+fn credentials(node: &Node, has_other_logins: bool) -> Credentials {
     Credentials {
         peers: node.peers.clone(),
         view: node.host.view.clone(),
         meta: node.meta.clone(),
         audit: audit(node),
         refusals: Arc::default(),
-        has_certificates,
+        has_other_logins,
     }
 }
 

@@ -132,6 +132,21 @@ impl Dashboards {
         }
     }
 
+    /// Describes the change of an annotation for the audit log. Deploy tools add and change their own ones too often for it.
+    async fn audit_words(&self, by: &Grant, change: &AnnotationChange) -> Result<Option<String>, ApiError> {
+        let (id, is_deleted) = match change {
+            AnnotationChange::Add(_) => return Ok(None),
+            AnnotationChange::Update(id, _) => (*id, false),
+            AnnotationChange::Delete(id) => (*id, true),
+        };
+        let mut found = self.annotations(&by.tenant, AnnotationFilter::of_id(id)).await?;
+        let author = found.pop().ok_or_else(|| Annotation::not_found(id))?.created_by;
+        if is_deleted {
+            return Ok(Some(format!("delete annotation {id}")));
+        }
+        Ok((*author != *by.who).then(|| format!("change annotation {id} by {author}")))
+    }
+
     /// A change that is refused or has no effect leaves no record: the audit log is short, and scripts apply the same
     /// files again and again.
     async fn change(&self, by: &Grant, mut change: Change, what: String) -> Result<Response, ApiError> {
@@ -221,18 +236,12 @@ impl DashboardApi for Dashboards {
         async move {
             let tenant = &*by.tenant;
             let _permit = acquire(&self.changes, tenant).await?;
-            if let AnnotationChange::Delete(id) = change {
-                if self
-                    .annotations(tenant, AnnotationFilter::of_id(id))
-                    .await?
-                    .is_empty()
-                {
-                    return Err(Annotation::not_found(id));
-                }
-                let what = format!("delete annotation {id} of tenant {tenant}");
-                self.audit.record(by.asks(what)).await?;
-            } else {
+            if !matches!(change, AnnotationChange::Delete(_)) {
                 self.check_disk()?;
+            }
+            if let Some(what) = self.audit_words(by, &change).await? {
+                let record = by.asks(format!("{what} of tenant {tenant}"));
+                self.audit.record(record).await?;
             }
             match self
                 .ask(Request::Annotate(tenant.to_owned(), rand::random(), change))

@@ -28,6 +28,7 @@ use self::declared::Declared;
 use crate::expiries::{Expiries, ExpiryMetric};
 use crate::oidc::{self, SignIn, TokenError};
 use crate::passwords::{Attempt, DUMMY_ARGON, Passwords, Verdict};
+use crate::refusals::Sender;
 use crate::sessions::{KnownSessions, SessionTable};
 use crate::token::{self, TokenHash};
 use crate::{Provider, Refusals, Remote, Subject, Tls, WebLogin};
@@ -162,12 +163,12 @@ impl AccessControl {
                 declaration_errors.clone(),
             );
         });
-        let knows_people =
-            tls.cluster().is_some() || !config.oidc.issuer.is_empty() || config.credentials_dir.is_some();
-        let needed = match (config.insecure, knows_people) {
-            (true, _) => Needed::Never,
-            (false, true) => Needed::Always,
-            (false, false) => Needed::OnceThereIsOne,
+        let needed = if config.admits_everybody() {
+            Needed::Never
+        } else if tls.cluster().is_some() || config.always_needs_credentials() {
+            Needed::Always
+        } else {
+            Needed::OnceThereIsOne
         };
         Arc::new(AccessControl {
             needed,
@@ -280,6 +281,11 @@ impl AccessControl {
         }
     }
 
+    /// Whether every request is admitted because of `insecure`, whatever credentials exist.
+    pub fn admits_everybody(&self) -> bool {
+        self.needed == Needed::Never
+    }
+
     /// Whether every request is admitted just because only this machine reaches the node.
     pub fn trusts_this_machine(&self) -> bool {
         self.needed == Needed::OnceThereIsOne && self.is_open()
@@ -306,6 +312,19 @@ impl AccessControl {
             .map_err(|why| self.refuse(need, why, presented))?;
         login
             .grant(need, wanted, from)
+            .inspect_err(|error| self.note_refusal(presented, &login.who, "role", &error.message))
+    }
+
+    /// Refuses an admitted request that changes or deletes with the role `write`, if its tenant is ambiguous.
+    pub fn check_writers_tenant(&self, presented: &Presented<'_>) -> Result<(), ApiError> {
+        if presented.tenant()?.is_some() || (self.is_open() && presented.web.is_none()) {
+            return Ok(());
+        }
+        let login = self
+            .login(presented)
+            .map_err(|why| self.refuse(Need::Login, why, presented))?;
+        login
+            .check_one_tenant(Role::Write)
             .inspect_err(|error| self.note_refusal(presented, &login.who, "role", &error.message))
     }
 
@@ -459,12 +478,7 @@ impl AccessControl {
         };
         // The record omits the advice, which is meant for the client.
         let fact = what.split([':', ';']).next().unwrap_or(what);
-        self.note_refusal(
-            presented,
-            &self.claimed(presented).unwrap_or_default(),
-            reason,
-            fact,
-        );
+        self.note_refusal_of(presented, self.claimed(presented), reason, fact);
         let code = match why {
             Refusal::Starting => ErrorCode::Starting,
             Refusal::Missing => ErrorCode::Unauthenticated,
@@ -478,15 +492,21 @@ impl AccessControl {
     }
 
     /// Who a refused request says it is. Unknown names are left out: people type passwords there.
-    fn claimed(&self, presented: &Presented<'_>) -> Option<String> {
-        let text = presented.token()?.ok()?;
+    fn claimed(&self, presented: &Presented<'_>) -> Sender {
+        let Some(Ok(text)) = presented.token() else {
+            return Sender::named("");
+        };
         if let Some((id, _)) = token::parts(&text) {
             let tokens = self.tokens.load();
-            let known = tokens.as_ref().and_then(|tokens| tokens.get(id));
-            return Some(format!("token {}", known.map_or(id, |(token, _)| &token.name)));
+            return match tokens.as_ref().and_then(|tokens| tokens.get(id)) {
+                Some((token, _)) => Sender::Named(format!("token {}", token.name)),
+                None => Sender::Unknown(format!("token {id}")),
+            };
         }
-        let (name, _) = presented.basic()?;
-        self.user(&name).map(|_| format!("user {name}"))
+        match presented.basic().filter(|(name, _)| self.user(name).is_some()) {
+            Some((name, _)) => Sender::Named(format!("user {name}")),
+            None => Sender::named(""),
+        }
     }
 
     /// The requests that this node has refused.
@@ -496,8 +516,12 @@ impl AccessControl {
 
     /// Counts a refusal under `reason`, and keeps a record of it.
     pub fn note_refusal(&self, presented: &Presented<'_>, who: &str, reason: &'static str, why: &str) {
+        self.note_refusal_of(presented, Sender::named(who), reason, why);
+    }
+
+    fn note_refusal_of(&self, presented: &Presented<'_>, sender: Sender, reason: &'static str, why: &str) {
         self.refusals
-            .note(presented.address(), who, &presented.asks.join(" "), why);
+            .note_of(presented.address(), sender, &presented.asks.join(" "), why);
         self.refused.get_or_create(&ReasonLabels { reason }).inc();
     }
 }
@@ -548,6 +572,10 @@ impl Login {
             }
             return Err(ApiError::new(ErrorCode::Forbidden, what));
         }
+        // A sender goes on writing to the one tenant that it may write to. Its deletions call `check_writers_tenant`.
+        if let (Need::Tenant(role @ (Role::Rules | Role::Admin)), None) = (need, wanted) {
+            self.check_one_tenant(role)?;
+        }
         Ok(Grant {
             tenant: tenant.unwrap_or(DEFAULT_TENANT).into(),
             who: self.who.as_str().into(),
@@ -555,6 +583,26 @@ impl Login {
             reads_all: self.scopes.iter().any(|scope| scope.allows(Role::Read, None)),
             from,
         })
+    }
+
+    /// Refuses a request without a tenant if that would mean another tenant with `role` than it does for reading. What was
+    /// read of one tenant would otherwise decide what is deleted in the other.
+    fn check_one_tenant(&self, role: Role) -> Result<(), ApiError> {
+        let (read, changed) = (self.only_tenant(Role::Read), self.only_tenant(role));
+        let may_read = self
+            .scopes
+            .iter()
+            .any(|scope| scope.allows(Role::Read, Some(read)));
+        if !may_read || read == changed {
+            return Ok(());
+        }
+        let what = format!(
+            "{} reads the tenant {read} and has the role {} for {changed}, so this request has to name its tenant; do that \
+             by X-Scope-OrgID or --tenant",
+            self.who,
+            role.name()
+        );
+        Err(ApiError::new(ErrorCode::Forbidden, what))
     }
 
     /// A login with a single tenant needn't name it. A login that has the role nowhere is refused for its own tenant.

@@ -26,7 +26,7 @@ pub use descriptors::{Descriptors, raise_limit};
 pub use expiries::{CredentialKind, Expiries, Expiring, register_example_metrics};
 pub use join_token::JoinToken;
 pub use listeners::{GrpcPort, Listeners};
-pub use oidc::{Person, Provider, SignIn, SignInError};
+pub use oidc::{Account, Person, Provider, SignIn, SignInError};
 pub use passwords::{PASSWORD_BYTES, hash_password};
 pub use quorate_connections::{Busy, ClientKind, Connection, Connections, ListenAddrs, Sending};
 pub use refusals::Refusals;

@@ -10,54 +10,104 @@ use quorate_runtime::{Clock as _, SystemClock};
 const MAX_RECORDS: usize = 2_048;
 /// How long a repeated refusal is counted in the same record.
 const SPAN_MS: i64 = 3_600_000;
-/// The maximum records of one address in that time. Further refusals share one, so that no client evicts the others.
-const MAX_PER_ADDRESS: usize = 32;
+/// The maximum records of one name, or else of one address, in that time. Further refusals share one, so that no client evicts
+/// the others.
+const MAX_PER_SENDER: usize = 32;
 /// The maximum length of each text in a record. With [`MAX_RECORDS`], all fit into one message.
 const MAX_TEXT_BYTES: usize = 256;
-const REST: [&str; 3] = ["", "other requests", "too many kinds to list"];
+/// The request and the reason of the record that further refusals share.
+const REST: [&str; 2] = ["other requests", "too many kinds to list"];
+
+/// Who has sent a refused request.
+pub(crate) enum Sender {
+    /// A token, a user or a person that the cluster or its identity provider knows. Behind a proxy, many share an address.
+    Named(String),
+    /// Anybody can claim this, such as the id of an unknown token. It may be empty.
+    Unknown(String),
+}
+
+impl Sender {
+    /// The sender with this name, which is empty for an unknown one.
+    pub(crate) fn named(who: &str) -> Sender {
+        match who {
+            "" => Sender::Unknown(String::new()),
+            who => Sender::Named(who.to_owned()),
+        }
+    }
+}
+
+struct Record {
+    requests: RefusedRequests,
+    is_named: bool,
+}
 
 /// The last refusals, the oldest first.
 #[derive(Default)]
-pub struct Refusals(Mutex<VecDeque<RefusedRequests>>);
+pub struct Refusals(Mutex<VecDeque<Record>>);
 
 impl Refusals {
     /// Records a refusal. `who` is empty for an unknown client. No text may hold a secret.
     pub fn note(&self, from: Option<IpAddr>, who: &str, what: &str, why: &str) {
-        self.note_at(SystemClock.now_ms(), from, [who, what, why]);
+        self.note_of(from, Sender::named(who), what, why);
+    }
+
+    pub(crate) fn note_of(&self, from: Option<IpAddr>, sender: Sender, what: &str, why: &str) {
+        self.note_at(SystemClock.now_ms(), from, sender, [what, why]);
     }
 
     /// All that are kept.
     pub fn all(&self) -> Vec<RefusedRequests> {
-        self.0.lock().iter().cloned().collect()
+        self.0
+            .lock()
+            .iter()
+            .map(|record| record.requests.clone())
+            .collect()
     }
 
-    fn note_at(&self, now_ms: i64, from: Option<IpAddr>, texts: [&str; 3]) {
+    fn note_at(&self, now_ms: i64, from: Option<IpAddr>, sender: Sender, texts: [&str; 2]) {
         let from = from.map(|address| address.to_string()).unwrap_or_default();
-        let texts = texts.map(short);
+        let (mut who, is_named) = match sender {
+            Sender::Named(who) => (short(&who), true),
+            Sender::Unknown(who) => (short(&who), false),
+        };
+        let mut texts = texts.map(short);
         let mut kept = self.0.lock();
         let recent = kept
             .iter_mut()
-            .skip_while(|known| now_ms - known.first_ms >= SPAN_MS);
+            .skip_while(|record| now_ms - record.requests.first_ms >= SPAN_MS);
+        let of_sender = recent
+            .filter(|record| record.is_named == is_named)
+            .map(|record| &mut record.requests)
+            .filter(|known| {
+                if is_named {
+                    known.who == who
+                } else {
+                    known.from == from
+                }
+            });
         let mut others = 0;
-        for known in recent.filter(|known| known.from == from) {
-            let said = [known.who.as_str(), known.what.as_str(), known.why.as_str()];
-            if texts == said || said == REST {
+        for known in of_sender {
+            let said = [known.what.as_str(), known.why.as_str()];
+            if (known.who == who && known.from == from && texts == said) || said == REST {
                 known.last_ms = now_ms;
                 known.times += 1;
                 return;
             }
             others += 1;
         }
-        let [who, what, why] = if others < MAX_PER_ADDRESS {
-            texts
-        } else {
-            REST.map(str::to_owned)
-        };
+        if others >= MAX_PER_SENDER {
+            texts = REST.map(str::to_owned);
+            if !is_named {
+                who.clear();
+            }
+        }
+        let [what, why] = texts;
         tracing::info!(who, from, what, why, "refused");
         if kept.len() >= MAX_RECORDS {
-            kept.pop_front();
+            let oldest_unnamed = kept.iter().position(|record| !record.is_named);
+            kept.remove(oldest_unnamed.unwrap_or(0));
         }
-        kept.push_back(RefusedRequests {
+        let requests = RefusedRequests {
             first_ms: now_ms,
             last_ms: now_ms,
             times: 1,
@@ -65,7 +115,8 @@ impl Refusals {
             from,
             what,
             why,
-        });
+        };
+        kept.push_back(Record { requests, is_named });
     }
 }
 
@@ -83,16 +134,42 @@ mod tests {
     fn repeats_are_counted_and_a_flood_pushes_nothing_out() {
         let refusals = Refusals::default();
         let [one, other] = ["10.0.0.1", "10.0.0.2"].map(|address| address.parse().ok());
-        let texts = ["token a", "POST /api/v1/write", "expired"];
-        refusals.note_at(1, one, texts);
+        let write = |now_ms| {
+            refusals.note_at(
+                now_ms,
+                one,
+                Sender::named("token a"),
+                ["POST /api/v1/write", "expired"],
+            )
+        };
+        write(1);
         for number in 0..5_000 {
-            refusals.note_at(2, other, ["", &format!("GET /{number}"), "missing"]);
+            let sender = Sender::Unknown(format!("token {number}"));
+            refusals.note_at(2, other, sender, ["GET /", "unknown"]);
         }
-        refusals.note_at(3, one, texts);
-        refusals.note_at(1 + SPAN_MS, one, texts);
+        write(3);
+        write(1 + SPAN_MS);
         let all = refusals.all();
         assert_eq!((all[0].first_ms, all[0].last_ms, all[0].times), (1, 3, 2));
-        assert_eq!(all.len(), MAX_PER_ADDRESS + 3);
+        assert_eq!(all.len(), MAX_PER_SENDER + 3);
         assert_eq!(all.iter().map(|known| known.times).sum::<u64>(), 5_003);
+    }
+
+    #[test]
+    fn every_name_behind_one_proxy_is_kept_through_a_flood_from_many_addresses() {
+        let refusals = Refusals::default();
+        let proxy = "10.0.0.1".parse().ok();
+        let people = 3 * MAX_PER_SENDER;
+        for number in 0..people {
+            let sender = Sender::named(&format!("person {number}"));
+            refusals.note_at(1, proxy, sender, ["GET /sign-in/callback", "no role"]);
+        }
+        for address in 0..2 * MAX_RECORDS as u32 {
+            let from = Some(IpAddr::from(address.to_be_bytes()));
+            refusals.note_at(2, from, Sender::named(""), ["GET /", "missing"]);
+        }
+        let all = refusals.all();
+        assert_eq!(all.len(), MAX_RECORDS);
+        assert_eq!(all.iter().filter(|known| known.why == "no role").count(), people);
     }
 }

@@ -91,6 +91,7 @@ impl Cluster for ClusterService {
             version: VERSION.into(),
             format_level: status.format_level,
             highest_format_level: status.highest_format_level,
+            admits_everybody: self.0.admits_everybody,
         }))
     }
 

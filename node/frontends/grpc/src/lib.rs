@@ -76,6 +76,8 @@ pub struct Frontend {
     pub naming: Arc<Naming>,
     /// Which experimental parts of PromQL are on.
     pub features: Features,
+    /// Whether no credentials are checked, because of the key `insecure`.
+    pub admits_everybody: bool,
     /// The source of the current time for queries.
     pub clock: Arc<dyn Clock>,
 }

@@ -105,6 +105,7 @@ impl Former {
                 write_timeout: Duration::from_secs(1),
                 naming: Arc::default(),
                 features: config.query_features(),
+                admits_everybody: config.admits_everybody(),
                 clock: Arc::new(quorate_runtime::SystemClock),
             },
             gate: Arc::new(quorate_cluster::Gate::new(Arc::new(quorate_runtime::SystemClock))),

@@ -15,6 +15,7 @@ const TICK: Duration = Duration::from_secs(10);
 const MAX_DEPTH: u32 = 4;
 /// With more entries than this, the files aren't compared.
 const MAX_ENTRIES: usize = 10_000;
+const ACCESS_SETUP: &str = "whether insecure, oidc.issuer and credentials_dir let everybody in";
 
 /// Keeps this node's entry in the peer table up to date. It never ends.
 pub(super) async fn follow_setup(config: Arc<Config>, peers: Arc<Peers>) {
@@ -44,6 +45,9 @@ fn setup(config: &Config) -> LocalSetup {
 
     let store = format!("{:?} {:?}", config.store.url, config.backup);
     setup.insert(quorate_backup::STORE_SETUP.to_owned(), xxh3_64(store.as_bytes()));
+    // A token that anybody can create at one open node counts at all others.
+    let access = [config.admits_everybody(), config.always_needs_credentials()].map(u8::from);
+    setup.insert(ACCESS_SETUP.to_owned(), xxh3_64(&access));
     // Only the names count: target lists change all the time, and a client certificate may be a node's own.
     let (mut names, mut entries) = (BTreeSet::new(), 0);
     for folder in config.scrape.folders() {
@@ -84,6 +88,19 @@ fn hash(lines: &BTreeSet<String>) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_open_node_differs_from_one_that_requires_credentials() {
+        let open = Config {
+            insecure: true,
+            ..Config::default()
+        };
+        let closed = Config {
+            credentials_dir: Some("/credentials".into()),
+            ..open.clone()
+        };
+        assert_ne!(setup(&open)[ACCESS_SETUP], setup(&closed)[ACCESS_SETUP]);
+    }
 
     #[test]
     fn a_missing_file_changes_the_setup_and_its_content_does_not() {

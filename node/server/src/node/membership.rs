@@ -71,6 +71,7 @@ pub(super) async fn join(
             write_timeout: config.write.request_timeout,
             naming: Arc::new(config.naming()),
             features: config.query_features(),
+            admits_everybody: config.admits_everybody(),
             clock: clock.clone(),
         },
         gate: Arc::new(Gate::new(clock.clone())),

@@ -34,7 +34,7 @@ pub(super) struct Node {
     /// The longest time that a write may take.
     write_timeout: Duration,
     public: PublicGate,
-    has_certificates: bool,
+    has_other_logins: bool,
     refusals: Arc<quorate_access::Refusals>,
     expiries: Arc<quorate_access::Expiries>,
 }
@@ -88,7 +88,7 @@ impl Node {
             pending,
             write_timeout: config.write.request_timeout,
             public: cells.public.gate.clone(),
-            has_certificates: config.certificates_dir.is_some(),
+            has_other_logins: config.certificates_dir.is_some() || config.always_needs_credentials(),
             refusals: cells.access.refusals().clone(),
             expiries: cells.access.expiries().clone(),
         }
@@ -184,7 +184,7 @@ impl Core for Node {
                 peers: self.groups.peers.clone(),
                 view: self.groups.view.clone(),
                 meta: self.groups.meta.clone(),
-                has_certificates: self.has_certificates,
+                has_other_logins: self.has_other_logins,
                 refusals: self.refusals.clone(),
             }),
             backups: self.features.backups.clone(),

@@ -209,15 +209,27 @@ impl RuleChange {
     pub fn words(&self) -> String {
         let namespace = &self.namespace;
         match &self.edit {
-            RuleEdit::Put(group) => format!("put rule group {:?} into namespace {namespace:?}", group.name),
+            RuleEdit::Put(group) => RuleChange::words_of_put(namespace, &group.name),
             RuleEdit::Delete(name) => format!("delete rule groups {name} from namespace {namespace:?}"),
             RuleEdit::Replace(groups) => {
-                format!(
-                    "replace the rules of namespace {namespace:?} by {} groups",
-                    groups.len()
-                )
+                let start = RuleChange::words_of_replace(namespace);
+                format!("{start} {} groups", groups.len())
             }
         }
+    }
+
+    /// Whether a change with these [words](RuleChange::words) has stored a group.
+    pub fn has_stored(words: &str, namespace: &str, name: &str) -> bool {
+        words == RuleChange::words_of_put(namespace, name)
+            || words.starts_with(&RuleChange::words_of_replace(namespace))
+    }
+
+    fn words_of_put(namespace: &str, name: &str) -> String {
+        format!("put rule group {name:?} into namespace {namespace:?}")
+    }
+
+    fn words_of_replace(namespace: &str) -> String {
+        format!("replace the rules of namespace {namespace:?} by")
     }
 }
 

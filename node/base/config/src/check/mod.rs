@@ -156,9 +156,12 @@ impl Checker<'_> {
                 )
             });
         }
-        let is_ignored = config.insecure && config.credentials_dir.is_some();
-        self.require(&["credentials_dir", "insecure"], !is_ignored, || {
-            "expected only one of them, since insecure: true admits every request".into()
+        self.advise(&["insecure"], !config.admits_everybody(), || {
+            let remedy = match config.certificates_dir {
+                Some(_) => "remove insecure once all clients use TLS and have credentials",
+                None => "to require one, set oidc.issuer or credentials_dir, or replace insecure by certificates_dir",
+            };
+            format!("no request needs a credential, so everybody who reaches this node can read, write and administer; {remedy}")
         });
         let (http, grpc) = (config.http_listen, config.grpc_listen);
         let overlap = http.ip() == grpc.ip() || http.ip().is_unspecified() || grpc.ip().is_unspecified();

@@ -260,3 +260,42 @@ fn the_token_of_a_development_cluster_closes_nothing_and_changes_nothing() {
         );
     }
 }
+
+#[test]
+fn a_change_names_its_tenant_if_reads_would_mean_another() {
+    let control = control(Needed::Always);
+    let rules = Need::Tenant(Role::Rules);
+    let refused = Err(ErrorCode::Forbidden);
+    for (scopes, need, unnamed) in [
+        (&["read@*", "rules@b"][..], rules, refused),
+        (&["read@a", "rules@b"], rules, refused),
+        (&["read@a", "rules@*"], rules, refused),
+        (&["read@*", "admin@b"], Need::Tenant(Role::Admin), refused),
+        (&["read@b", "rules@b"], rules, Ok("b")),
+        (&["write@a", "rules@b"], rules, Ok("b")),
+        (&["read@*", "rules@*"], rules, Ok("default")),
+        (&["read@*", "write@b"], WRITE, Ok("b")),
+    ] {
+        let (text, tokens) = token(scopes, NOW_MS + 1);
+        control.set_tokens(tokens);
+        let admitted = admit(&control, need, &[bearer(&text)]);
+        assert_eq!(admitted, unnamed.map(str::to_owned), "{scopes:?}");
+        let named = [bearer(&text), (TENANT_HEADER, "b".to_owned())];
+        assert_eq!(admit(&control, need, &named), Ok("b".into()), "{scopes:?}");
+    }
+}
+
+#[test]
+fn a_writer_that_reads_another_tenant_names_the_one_in_which_it_deletes() {
+    let control = control(Needed::Always);
+    for (scopes, is_clear) in [(&["read@*", "write@b"][..], false), (&["write@b"], true)] {
+        let (text, tokens) = token(scopes, NOW_MS + 1);
+        control.set_tokens(tokens);
+        let mut headers = HeaderMap::from_iter([(AUTHORIZATION, bearer(&text).1.parse().unwrap())]);
+        let check =
+            |headers: &HeaderMap| control.check_writers_tenant(&Presented::of(headers, &Extensions::new()));
+        assert_eq!(check(&headers).is_ok(), is_clear);
+        headers.insert(TENANT_HEADER, "b".parse().unwrap());
+        assert!(check(&headers).is_ok());
+    }
+}

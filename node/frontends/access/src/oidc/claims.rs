@@ -7,6 +7,8 @@ use serde_json::{Map, Value};
 
 /// Most characters of a name in the audit log.
 const MAX_NAME: usize = 128;
+const EMAIL: &str = "email";
+const EMAIL_VERIFIED: &str = "email_verified";
 
 /// A time in seconds since 1970. Some providers write fractions.
 pub(super) fn time_s(claims: &Map<String, Value>, name: &str) -> Option<i64> {
@@ -21,8 +23,42 @@ fn printable(claims: &Map<String, Value>, name: &str) -> Option<String> {
 
 /// A name that people recognize, or else the subject.
 pub(super) fn name(claims: &Map<String, Value>) -> String {
-    let mut names = ["preferred_username", "email", "sub"].into_iter();
-    names.find_map(|name| printable(claims, name)).unwrap_or_default()
+    let names = ["preferred_username", EMAIL, "sub"].into_iter();
+    let is_trusted = |name: &&str| *name != EMAIL || is_email_verified(claims) != Some(false);
+    let name = names.filter(is_trusted).find_map(|name| printable(claims, name));
+    name.unwrap_or_default()
+}
+
+/// What the provider says of the address; `None` if it says nothing. Amazon Cognito writes a text.
+fn is_email_verified(claims: &Map<String, Value>) -> Option<bool> {
+    let said = claims.get(EMAIL_VERIFIED)?;
+    Some(*said == true || *said == "true")
+}
+
+/// Whether roles are to come from an address that the provider doesn't vouch for.
+pub(super) fn has_unverified_address(claims: &Map<String, Value>, config: &OidcConfig) -> bool {
+    config.groups_claim == EMAIL && is_email_verified(claims) != Some(true)
+}
+
+/// Whether the provider has left the groups out because there are too many, as Entra ID does beyond 200.
+pub(super) fn has_too_many_groups(claims: &Map<String, Value>, config: &OidcConfig) -> bool {
+    let is_elsewhere = claims
+        .get("_claim_names")
+        .and_then(|names| names.get(&config.groups_claim));
+    let is_flagged = claims.get("hasgroups").is_some_and(|flag| *flag == true);
+    find(claims, &config.groups_claim).is_none() && (is_elsewhere.is_some() || is_flagged)
+}
+
+/// Adds the claims of the userinfo endpoint that the ID token lacks. An address and its verification stay together.
+pub(super) fn add_missing(claims: &mut Map<String, Value>, mut info: Map<String, Value>) {
+    if !claims.contains_key(EMAIL) {
+        claims.remove(EMAIL_VERIFIED);
+    } else if claims.get(EMAIL) != info.get(EMAIL) {
+        info.remove(EMAIL_VERIFIED);
+    }
+    for (name, value) in info {
+        claims.entry(name).or_insert(value);
+    }
 }
 
 /// The name for the audit log: the subject, which never changes, and a name that people recognize.
@@ -35,6 +71,9 @@ pub(super) fn who(claims: &Map<String, Value>) -> String {
 
 /// The groups of a person. A single text is one group, because a name may have spaces. Zitadel names them as keys.
 pub(super) fn groups(claims: &Map<String, Value>, config: &OidcConfig) -> Vec<String> {
+    if has_unverified_address(claims, config) {
+        return Vec::new();
+    }
     match find(claims, &config.groups_claim) {
         Some(Value::String(group)) => vec![group.clone()],
         Some(Value::Object(groups)) => groups.keys().cloned().collect(),
@@ -106,6 +145,54 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn only_a_verified_address_gives_roles() {
+        let config = OidcConfig {
+            groups_claim: EMAIL.into(),
+            ..OidcConfig::default()
+        };
+        let address = "ann@example.com";
+        for (token, info, is_verified, expected_name) in [
+            (
+                json!({"email": address, "email_verified": true}),
+                json!({}),
+                true,
+                address,
+            ),
+            (
+                json!({"email": address}),
+                json!({"email": address, "email_verified": "true"}),
+                true,
+                address,
+            ),
+            (
+                json!({"email": address, "email_verified": false}),
+                json!({}),
+                false,
+                "7",
+            ),
+            (json!({"email": address}), json!({}), false, address),
+            (
+                json!({"email": address}),
+                json!({"email": "eve@example.com", "email_verified": true}),
+                false,
+                address,
+            ),
+            (
+                json!({"email_verified": true}),
+                json!({"email": address}),
+                false,
+                address,
+            ),
+        ] {
+            let [mut claims, info] = [token, info].map(|claims| claims.as_object().unwrap().clone());
+            claims.insert("sub".into(), json!("7"));
+            add_missing(&mut claims, info);
+            assert_eq!(groups(&claims, &config) == [address], is_verified, "{claims:?}");
+            assert_eq!(name(&claims), expected_name);
+        }
+    }
 
     #[test]
     fn where_groups_give_roles_a_person_has_no_others() {

@@ -5,6 +5,7 @@ mod claims;
 mod flow;
 mod jwt;
 mod keys;
+mod roles;
 mod sign_in;
 
 use std::collections::HashMap;
@@ -35,7 +36,7 @@ use tokio::time::Instant;
 use crate::cookies::Cookie;
 pub(crate) use jwt::is_jwt;
 use keys::Key;
-pub use sign_in::{Person, SignIn, SignInError};
+pub use sign_in::{Account, Person, SignIn, SignInError};
 
 /// How far clocks may be apart.
 const LEEWAY_S: i64 = 60;

@@ -16,7 +16,7 @@ use oauth2::{
     HttpRequest, HttpResponse, PkceCodeChallenge, PkceCodeVerifier, RedirectUrl, RefreshToken,
     RequestTokenError, StandardRevocableToken, TokenResponse, TokenUrl,
 };
-use quorate_api::{Scope, Session};
+use quorate_api::Session;
 use quorate_config::OidcConfig;
 use quorate_proto::with_causes;
 use serde::{Deserialize, Serialize};
@@ -24,6 +24,7 @@ use serde_json::{Map, Value};
 use tokio::sync::SemaphorePermit;
 
 use super::flow::{self, Flow};
+use super::roles::{self, NoRoles};
 use super::{Discovered, Identity, LONGEST_WAIT, Provider, TokenError, claims, jwt};
 use crate::cookies::Cookie;
 use crate::sessions;
@@ -34,10 +35,8 @@ type Parameter<'a> = dyn Fn(&str) -> Option<String> + Sync + 'a;
 
 /// OpenID Connect allows no longer subject.
 const MAX_SUBJECT_BYTES: usize = 255;
-/// As for a token.
-const MAX_SCOPES: usize = 64;
-/// How many of a person's groups an error names.
-const NAMED_GROUPS: usize = 20;
+/// Google offers its list of accounts, but no new login. Most other providers do only the latter.
+const GOOGLE: &str = "https://accounts.google.com";
 
 type Claims = Map<String, Value>;
 type OAuthClient = oauth2::Client<
@@ -102,14 +101,17 @@ pub enum SignInError {
     /// The ID token is not for this sign-in.
     #[error("the identity provider's response is not valid: {0}")]
     Invalid(&'static str),
-    /// The person is known, but may do nothing.
-    #[error("{why}")]
-    Roles {
-        /// The provider's id of the person.
-        subject: String,
-        /// What the provider has named, and what to do.
+    /// The provider has signed the ID token, but it breaks a rule of OpenID Connect.
+    #[error("the ID token {why:.700}")]
+    Irregular {
+        /// The person's name in the audit log.
+        who: String,
+        /// The rest of a sentence about the token.
         why: String,
     },
+    /// The person is known, but gets no session.
+    #[error("{0}")]
+    Roles(#[from] NoRoles),
     /// It may work later.
     #[error("the identity provider can't be used: {0:.500}")]
     Unavailable(String),
@@ -131,6 +133,15 @@ pub struct Person {
     pub cookie: String,
     /// The URL at which the sign-in began.
     pub return_url: String,
+}
+
+/// With which account somebody wants to sign in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Account {
+    /// The one that the provider remembers, if any.
+    Remembered,
+    /// The provider has to ask.
+    Another,
 }
 
 /// The sign-in of people.
@@ -201,12 +212,18 @@ impl<'a> SignIn<'a> {
     pub fn begin(
         self,
         return_to: &'a str,
+        account: Account,
         now_ms: i64,
     ) -> BoxFuture<'a, Result<(String, String), SignInError>> {
-        Box::pin(self.begin_flow(return_to, now_ms))
+        Box::pin(self.begin_flow(return_to, account, now_ms))
     }
 
-    async fn begin_flow(self, return_to: &str, now_ms: i64) -> Result<(String, String), SignInError> {
+    async fn begin_flow(
+        self,
+        return_to: &str,
+        account: Account,
+        now_ms: i64,
+    ) -> Result<(String, String), SignInError> {
         if !flow::is_own_path(return_to) {
             return Err(SignInError::ForeignReturn);
         }
@@ -214,7 +231,7 @@ impl<'a> SignIn<'a> {
         let url = self.endpoint(&endpoints.authorization_endpoint, "authorization_endpoint")?;
         let scopes = self.provider.config.scopes.split_whitespace();
         let challenge = PkceCodeChallenge::from_code_verifier_sha256(&PkceCodeVerifier::new(flow.verifier()));
-        let (url, _) = self
+        let (mut url, _) = self
             .client()
             .set_auth_uri(AuthUrl::from_url(url))
             .authorize_url(|| CsrfToken::new(flow.state()))
@@ -222,6 +239,14 @@ impl<'a> SignIn<'a> {
             .add_extra_param("nonce", flow.nonce())
             .set_pkce_challenge(challenge)
             .url();
+        if account == Account::Another {
+            let prompt = if self.issuer() == GOOGLE {
+                "select_account"
+            } else {
+                "login"
+            };
+            url.query_pairs_mut().append_pair("prompt", prompt);
+        }
         let cookie = flow::cookie(&flow.state(), self.external_url);
         Ok((url.into(), cookie.set(&flow.cookie, flow::LIFETIME_S)))
     }
@@ -270,10 +295,7 @@ impl<'a> SignIn<'a> {
             name: claims::name(&claims),
             issuer: config.issuer.clone(),
             subject: subject.clone(),
-            scopes: roles(&claims, config).map_err(|why| SignInError::Roles {
-                subject: subject.clone(),
-                why,
-            })?,
+            scopes: roles::of_person(&claims, config, &subject)?,
             created_ms: now_ms,
             expires_ms: now_ms.saturating_add(lifetime_ms),
         };
@@ -409,6 +431,10 @@ impl<'a> SignIn<'a> {
         if text("azp").is_some_and(|party| party != config.client_id) {
             return Err(SignInError::Invalid("the ID token was issued to another client"));
         }
+        if let Some(why) = irregularity(&claims, config) {
+            let who = Session::who_of(&claims::name(&claims));
+            return Err(SignInError::Irregular { who, why });
+        }
         subject(&claims)?;
         Ok(claims)
     }
@@ -437,9 +463,7 @@ impl<'a> SignIn<'a> {
                 "its user info is about another person than the ID token",
             ));
         }
-        for (name, value) in info {
-            claims.entry(name).or_insert(value);
-        }
+        claims::add_missing(claims, info);
         Ok(())
     }
 
@@ -465,6 +489,25 @@ impl<'a> SignIn<'a> {
     }
 }
 
+/// What an ID token lacks or has too much of, by the sections 2 and 3.1.3.7 of OpenID Connect Core.
+fn irregularity(claims: &Claims, config: &OidcConfig) -> Option<String> {
+    if claims::time_s(claims, "iat").is_none() {
+        return Some("doesn't say when it was issued; the identity provider has to send `iat`".to_owned());
+    }
+    let mut trusted = Vec::from_iter(config.trusted_audiences.split_whitespace());
+    trusted.extend([config.client_id.as_str(), config.audience.as_str()]);
+    let is_trusted = |name: &str| !name.is_empty() && trusted.contains(&name);
+    let audiences = claims.get("aud").and_then(Value::as_array).into_iter().flatten();
+    let others = audiences.filter(|audience| !audience.as_str().is_some_and(is_trusted));
+    let others = Vec::from_iter(others.map(Value::to_string)).join(", ");
+    (!others.is_empty()).then(|| {
+        format!(
+            "has another audience besides oidc.client_id: {others:.500}; an administrator who trusts it can name it in \
+             oidc.trusted_audiences"
+        )
+    })
+}
+
 fn subject(claims: &Claims) -> Result<&str, SignInError> {
     let is_valid = |subject: &&str| {
         (1..=MAX_SUBJECT_BYTES).contains(&subject.len()) && !subject.contains(char::is_control)
@@ -472,30 +515,6 @@ fn subject(claims: &Claims) -> Result<&str, SignInError> {
     let subject = claims.get("sub").and_then(Value::as_str).filter(is_valid);
     subject.ok_or(SignInError::Invalid(
         "the ID token has no subject of 1 to 255 bytes",
-    ))
-}
-
-fn roles(claims: &Claims, config: &OidcConfig) -> Result<Vec<Scope>, String> {
-    let (scopes, name) = (claims::scopes_of_person(claims, config), claims::name(claims));
-    if scopes.len() > MAX_SCOPES {
-        return Err(format!(
-            "{name} has {} roles, and a session can have {MAX_SCOPES}; an administrator can give a role for all tenants instead",
-            scopes.len()
-        ));
-    }
-    if !scopes.is_empty() {
-        return Ok(scopes);
-    }
-    let groups = claims::groups(claims, config);
-    let found = match groups.as_slice() {
-        [] => format!("no groups in the claim `{}`", config.groups_claim),
-        all => format!(
-            "the groups {:.1000}",
-            all[..all.len().min(NAMED_GROUPS)].join(", ")
-        ),
-    };
-    Err(format!(
-        "{name} has no role here: the identity provider names {found}; an administrator can give a group a role in oidc.group_roles"
     ))
 }
 

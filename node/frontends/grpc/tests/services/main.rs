@@ -52,6 +52,7 @@ impl Served {
             write_timeout: TIMEOUT,
             naming: Arc::default(),
             features: Features::NONE,
+            admits_everybody: false,
             clock: Arc::new(SystemClock),
         };
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

@@ -68,6 +68,8 @@ struct Caller {
     tenants: BTreeSet<String>,
     /// Whether the login is that of a person who has signed in.
     has_session: bool,
+    /// Whether this node checks no credentials, because of the key `insecure`.
+    admits_everybody: bool,
     /// The node's clock, in Unix milliseconds.
     time: i64,
 }
@@ -88,6 +90,7 @@ async fn caller(State(app): State<App>, request: Request) -> JsonResult<Caller> 
         // A starting node knows no others yet, and the web UI must still learn who is logged in.
         tenants.extend(app.backend.apis().and_then(named_tenants).unwrap_or_default());
     }
+    let admits_everybody = app.access.admits_everybody() && name.is_none();
     Envelope::of(&Caller {
         name,
         scopes: texts(&scopes),
@@ -97,6 +100,7 @@ async fn caller(State(app): State<App>, request: Request) -> JsonResult<Caller> 
             .access
             .session(&presented)
             .is_some_and(|session| *session.who() == *grant.who),
+        admits_everybody,
         time: SystemClock.now_ms(),
     })
 }

@@ -71,7 +71,7 @@ pub(super) fn section() -> Section {
         route(&[Put, Patch], "/api/annotations/{id}", update)
             .guard(WRITE, "annotations")
             .describe("Change an annotation", 200, Json(DONE))
-            .details("Only the times, the text and the tags can change. What is left out stays, but `PUT` without `tags` removes them.")
+            .details("Only the times, the text and the tags can change. What is left out stays, but `PUT` without `tags` removes them. The audit log records a change of somebody else's annotation.")
             .parameters(&[ID])
             .request(Json(Schema::of_request::<Posted>()))
             .errors(&[404]),
@@ -254,11 +254,15 @@ async fn commit(
     message: &'static str,
 ) -> Response {
     let done = async {
+        let change = change?;
+        if !matches!(change, AnnotationChange::Add(_)) {
+            app.check_writers_tenant(head)?;
+        }
         let id = app
             .backend
             .apis()?
             .dashboards
-            .annotate(grant(&head.extensions)?, change?)
+            .annotate(grant(&head.extensions)?, change)
             .await?;
         to_json(&Done { message, id })
     };

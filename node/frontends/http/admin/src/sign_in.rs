@@ -7,7 +7,7 @@ use http::header::{
 };
 use http::request::Parts;
 use http::{HeaderValue, StatusCode};
-use quorate_access::{Presented, SignIn, SignInError};
+use quorate_access::{Account, Presented, SignIn, SignInError};
 use quorate_api::{ApiError, Grant, Need, Sessions};
 use quorate_go_template::html_function;
 use quorate_http_server::app::{App, grant};
@@ -18,7 +18,7 @@ use quorate_http_server::routes::description::Body::{Data, Empty};
 use quorate_http_server::routes::description::{ErrorFormat, optional, required};
 use quorate_http_server::routes::route::Method::{Delete, Get, Post};
 use quorate_http_server::routes::route::{ADMIN_ALL, Section, route, typed_route};
-use quorate_http_server::routes::schema::Schema::{Null, Text};
+use quorate_http_server::routes::schema::Schema::{Boolean, Null, Text};
 use quorate_proto::ErrorCode;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -33,7 +33,10 @@ pub(super) fn section() -> Section {
         route(&[Get], "/sign-in", begin)
             .guard(Need::Nothing, "sign_in")
             .describe("Send a browser to the identity provider", 303, Empty)
-            .parameters(&[optional("return", Text, "The path below `alerting.external_url` at which the sign-in ends. Default: `/`.")])
+            .parameters(&[
+                optional("return", Text, "The path below `alerting.external_url` at which the sign-in ends. Default: `/`."),
+                optional("another_account", Boolean, "`true` has the provider ask for the account, although it remembers one."),
+            ])
             .error_format(ErrorFormat::OfProtocol)
             .errors(&[404]),
         route(&[Get], "/sign-in/callback", callback)
@@ -90,13 +93,20 @@ fn refusal(app: &App, head: &Parts, error: &SignInError) -> ApiError {
         SignInError::ForeignReturn | SignInError::UnknownState | SignInError::Invalid(_) => {
             ErrorCode::BadData
         }
-        SignInError::Refused(_) | SignInError::Roles { .. } => ErrorCode::Forbidden,
+        SignInError::Refused(_) | SignInError::Irregular { .. } | SignInError::Roles(_) => {
+            ErrorCode::Forbidden
+        }
         SignInError::Unavailable(_) => ErrorCode::CredentialRefused,
     };
     let presented =
         Presented::of(&head.headers, &head.extensions).asking(head.method.as_str(), head.uri.path());
+    let who = match error {
+        SignInError::Roles(person) => &person.who,
+        SignInError::Irregular { who, .. } => who,
+        _ => "",
+    };
     app.access
-        .note_refusal(&presented, "", "sign_in", &error.to_string());
+        .note_refusal(&presented, who, "sign_in", &error.to_string());
     ApiError::new(code, error.to_string())
 }
 
@@ -118,7 +128,12 @@ fn redirect((url, cookie): (String, String)) -> Response {
 async fn begin(State(app): State<App>, head: Parts) -> Response {
     let begun = async {
         let (sign_in, params) = (configured(&app)?, params(&head)?);
-        let begun = sign_in.begin(params.get("return").unwrap_or("/"), app.clock.now_ms());
+        let account = match params.get("another_account") {
+            None | Some("false") => Account::Remembered,
+            Some("true") => Account::Another,
+            Some(_) => return Err(invalid("another_account", "expected true or false")),
+        };
+        let begun = sign_in.begin(params.get("return").unwrap_or("/"), account, app.clock.now_ms());
         begun.await.map_err(|error| refusal(&app, &head, &error))
     };
     begun
@@ -134,12 +149,19 @@ async fn callback(State(app): State<App>, head: Parts) -> Response {
         let person = sign_in
             .finish(&head.headers, &parameter, app.clock.now_ms())
             .await;
-        if let Err(SignInError::Roles { subject, .. }) = &person {
-            let record = grant(&head.extensions)?
-                .asks(format!("end the sessions of {subject}, who has lost their roles"));
-            access
-                .end_sessions(Sessions::OfSubject(subject.clone()), record)
-                .await?;
+        match &person {
+            Err(SignInError::Roles(refused)) if refused.ends_sessions => {
+                let subject = refused.subject.clone();
+                let record = grant(&head.extensions)?
+                    .asks(format!("end the sessions of {subject}, who has lost their roles"));
+                access.end_sessions(Sessions::OfSubject(subject), record).await?;
+            }
+            // The Back button or a restored tab has opened the callback of a sign-in that is finished.
+            Err(SignInError::UnknownState) if has_session(&app, &head).await? => {
+                let cleared = sign_in.cleared_flow(params.get("state").unwrap_or_default());
+                return Ok(redirect((sign_in.url_of("/"), cleared)));
+            }
+            _ => {}
         }
         let person = person.map_err(|error| refusal(&app, &head, &error))?;
         let session = person.session;
@@ -169,6 +191,12 @@ async fn callback(State(app): State<App>, head: Parts) -> Response {
         ))
     };
     finished.await.unwrap_or_else(|error| error_page(&app, &error))
+}
+
+async fn has_session(app: &App, head: &Parts) -> Result<bool, ApiError> {
+    let presented = Presented::of(&head.headers, &head.extensions);
+    app.access.learn(&presented).await?;
+    Ok(app.access.session(&presented).is_some())
 }
 
 fn error_page(app: &App, error: &ApiError) -> Response {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::extract::Request;
 use axum::response::Response;
 use bytes::Bytes;
-use quorate_api::{ApiError, Grant};
+use quorate_api::{ApiError, Change, Grant};
 use quorate_http_server::app::{App, grant};
 use quorate_http_server::params::Params;
 use quorate_http_server::{body, long_uri, precondition};
@@ -115,9 +115,24 @@ impl RulerCall {
         what: String,
         request: RulerRequest,
     ) -> Result<RulerResponse, ApiError> {
-        let what = format!("{what} of tenant {}", self.grant.tenant);
+        let what = what + &self.of_tenant();
         app.backend.apis()?.access.record(&self.grant, what).await?;
         self.send(app, request).await
+    }
+
+    /// The newest record in the audit log whose description, without the tenant, is `wanted`.
+    pub(crate) fn last_change(
+        &self,
+        app: &App,
+        wanted: impl Fn(&str) -> bool,
+    ) -> Result<Option<Change>, ApiError> {
+        let of_tenant = self.of_tenant();
+        let mut changes = app.backend.apis()?.access.changes()?.into_iter();
+        Ok(changes.rfind(|change| change.what.strip_suffix(&of_tenant).is_some_and(&wanted)))
+    }
+
+    fn of_tenant(&self) -> String {
+        format!(" of tenant {}", self.grant.tenant)
     }
 }
 

@@ -1,7 +1,9 @@
 //! Checks a rule group or a notification configuration for an editor, and reports errors with their lines.
 
 use axum::extract::{Request, State};
-use quorate_alerting::notify::{NotifyConfig, file_key, has_mask, restore_secrets};
+use quorate_alerting::notify::{
+    NotifyConfig, file_key, has_mask, restore_secrets, with_plain_masks, without_typed_secrets,
+};
 use quorate_alerting::rules::{Language, Reading, RuleGroup, read_rule_group};
 use quorate_api::ApiError;
 use quorate_api::parsing::QUEUE;
@@ -13,7 +15,7 @@ use quorate_runtime::off_worker;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::alertmanager::config::posted_source;
+use crate::alertmanager::config::{posted_source, stored};
 use crate::call::RulerCall;
 
 const MAX_DIAGNOSTICS: usize = 100;
@@ -24,6 +26,10 @@ pub(crate) struct Checked {
     errors: Vec<Diagnostic>,
     /// The first 100.
     warnings: Vec<Diagnostic>,
+    /// Of a notification configuration: its text without the secrets that were typed in, for a draft. It is absent if the
+    /// text can't be read, because a misspelt key could have a secret.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    draft: Option<String>,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -38,6 +44,7 @@ struct Diagnostic {
 fn respond(
     errors: Vec<quorate_yaml::Diagnostic>,
     warnings: Vec<quorate_yaml::Diagnostic>,
+    draft: Option<String>,
 ) -> JsonResult<Checked> {
     let [errors, warnings] = [errors, warnings].map(|all| {
         let first = all.into_iter().take(MAX_DIAGNOSTICS);
@@ -47,7 +54,11 @@ fn respond(
             message: found.what,
         }))
     });
-    Envelope::of(&Checked { errors, warnings })
+    Envelope::of(&Checked {
+        errors,
+        warnings,
+        draft,
+    })
 }
 
 /// The rule group in the body of a request, or its errors.
@@ -76,12 +87,17 @@ pub(crate) fn posted_group(
 
 pub(crate) async fn rules(State(app): State<App>, request: Request) -> JsonResult<Checked> {
     let call = RulerCall::read(&app, request).await?;
-    respond(posted_group(&app, &call)?.err().unwrap_or_default(), Vec::new())
+    respond(
+        posted_group(&app, &call)?.err().unwrap_or_default(),
+        Vec::new(),
+        None,
+    )
 }
 
 pub(crate) async fn notifications(State(app): State<App>, request: Request) -> JsonResult<Checked> {
     let call = RulerCall::read(&app, request).await?;
     let source = posted_source(&call)?;
+    let (old, revision) = stored(&app, &call).await?;
     let (on_call, now_ms) = (call.on_call(&app).await?, app.clock.now_ms());
     let _permit = QUEUE
         .acquire(&call.grant.tenant, None)
@@ -89,9 +105,9 @@ pub(crate) async fn notifications(State(app): State<App>, request: Request) -> J
         .map_err(ApiError::from)?;
     off_worker(true, || {
         // The text is read with its masks, because the one with the secrets has other lines.
-        let config = match NotifyConfig::read(&source.text, &source.templates) {
+        let config = match NotifyConfig::read(&with_plain_masks(&source.text), &source.templates) {
             Ok(config) => config,
-            Err(errors) => return respond(errors, Vec::new()),
+            Err(errors) => return respond(errors, Vec::new(), None),
         };
         let before = on_call.list(now_ms..now_ms + MAX_PERIOD_MS)?;
         let effects = side_effects(&before, &config.on_call, now_ms).into_iter();
@@ -105,7 +121,8 @@ pub(crate) async fn notifications(State(app): State<App>, request: Request) -> J
             Vec::from_iter(effects.chain(config.warnings_at(now_ms))),
         );
         if has_mask(&source.text) {
-            errors.extend(restore_secrets(&source.text, on_call.config.as_deref().unwrap_or_default()).err());
+            let old = old.unwrap_or_default().text;
+            errors.extend(restore_secrets(&source.text, &old, revision.unwrap_or_default()).err());
             // Each mask is either replaced when the text is stored, or an error.
             warnings.retain(|warning| !has_mask(&warning.what));
         }
@@ -118,6 +135,6 @@ pub(crate) async fn notifications(State(app): State<App>, request: Request) -> J
                 what: error.message,
             });
         }
-        respond(errors, warnings)
+        respond(errors, warnings, without_typed_secrets(&source.text))
     })
 }

@@ -4,11 +4,13 @@ use axum::extract::{Path, Request, State};
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
-use quorate_alerting::rules::{Language, Reading, read_rule_group, read_rules, write_rule_group};
+use quorate_alerting::rules::{
+    Language, Reading, read_rule_group, read_rules, write_rule_group, write_rule_group_in_blocks,
+};
 use quorate_api::ApiError;
 use quorate_http_server::app::App;
 use quorate_http_server::params::invalid;
-use quorate_http_server::precondition::{with_412, with_etag};
+use quorate_http_server::precondition::{with_412, with_author, with_etag};
 use quorate_http_server::response;
 use quorate_promql::parse::quote;
 use quorate_proto::ErrorCode;
@@ -110,8 +112,9 @@ pub(crate) async fn group<D: Dialect>(
         // Grafana knows by these words that rules can be changed here.
         let found = found.ok_or_else(|| not_found("group does not exist"))?;
         let revision = group_revision(&found.group);
-        let response = yaml(&app, &call, write_rule_group(&found.group, 0))?;
-        Ok(with_etag(response, Some(revision)))
+        let response = yaml(&app, &call, write_rule_group_in_blocks(&found.group))?;
+        let saved = call.last_change(&app, |words| RuleChange::has_stored(words, &namespace, &name))?;
+        Ok(with_author(with_etag(response, Some(revision)), saved))
     };
     respond(shown.await)
 }
@@ -144,12 +147,32 @@ pub(crate) async fn put<D: Dialect>(
             edit,
             precondition: call.precondition()?,
         };
+        refuse_outdated::<D>(&app, &call, &change).await?;
         let (what, request) = (change.words(), change.into_request());
         call.change(&app, what, request.in_languages(&[D::LANGUAGE]))
             .await?;
         Ok((StatusCode::ACCEPTED, response::constant("null")).into_response())
     };
     respond(put.await)
+}
+
+/// Refuses a group that the leader would refuse for its revision, so that the audit log doesn't name its sender as the author.
+async fn refuse_outdated<D: Dialect>(
+    app: &App,
+    call: &RulerCall,
+    change: &RuleChange,
+) -> Result<(), ApiError> {
+    let (RuleEdit::Put(group), false) = (&change.edit, change.precondition.is_empty()) else {
+        return Ok(());
+    };
+    let (namespace, name) = (&change.namespace, &group.name);
+    let groups = groups::<D>(app, call).await?;
+    let stored = groups
+        .iter()
+        .find(|stored| stored.namespace == *namespace && stored.group.name == *name);
+    let object = format!("the rule group {name:?} of namespace {namespace:?}");
+    let revision = stored.map(|stored| group_revision(&stored.group));
+    change.precondition.check(object, revision)
 }
 
 pub(crate) async fn delete_namespace<D: Dialect>(

@@ -52,6 +52,7 @@ async fn receive(app: &App, request: Request) -> Result<WriteReport, ApiError> {
         deadline: Instant::now() + app.limits.write_timeout,
     };
     if head.method == Method::DELETE {
+        app.check_writers_tenant(&head)?;
         return apis.pushgateway.change(&caller, key, None).await;
     }
     let encoding = match head.headers.get(CONTENT_ENCODING) {

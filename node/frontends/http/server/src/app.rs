@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::Extensions;
-use quorate_access::{AccessControl, Descriptors, WebConfig};
+use http::request::Parts;
+use quorate_access::{AccessControl, Descriptors, Presented, WebConfig};
 use quorate_api::{ApiError, Grant};
 use quorate_config::{Config, effective};
 use quorate_ingest::push::Naming;
@@ -104,6 +105,13 @@ pub struct App {
 }
 
 impl App {
+    /// Refuses a request that changes or deletes with the role `write`, if its tenant is ambiguous.
+    pub fn check_writers_tenant(&self, head: &Parts) -> Result<(), ApiError> {
+        let presented = Presented::of(&head.headers, &head.extensions);
+        let presented = presented.asking(head.method.as_str(), head.uri.path());
+        self.access.check_writers_tenant(&presented)
+    }
+
     /// A frontend to `backend` for the clients that `access` admits. Queries take the current time from `clock`.
     pub fn new(
         backend: Arc<Backend>,

@@ -2,8 +2,9 @@
 
 use axum::response::Response;
 use http::header::{ETAG, IF_MATCH, IF_NONE_MATCH};
-use http::{HeaderMap, HeaderName, StatusCode};
-use quorate_api::ApiError;
+use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use quorate_api::{ApiError, Change};
 use quorate_proto::ErrorCode;
 use quorate_ruler_api::{Precondition, Revisions};
 
@@ -45,6 +46,20 @@ fn revisions(headers: &HeaderMap, name: &HeaderName) -> Result<Option<Revisions>
 pub fn with_etag(mut response: Response, revision: Option<u64>) -> Response {
     if let Some(tag) = revision.and_then(|revision| format!("\"{revision}\"").parse().ok()) {
         response.headers_mut().insert(ETAG, tag);
+    }
+    response
+}
+
+/// Adds who has saved the object in a response, and when, if the audit log still has that change.
+pub fn with_author(mut response: Response, change: Option<Change>) -> Response {
+    let Some(change) = change else {
+        return response;
+    };
+    let headers = response.headers_mut();
+    let who = utf8_percent_encode(&change.who, NON_ALPHANUMERIC).to_string();
+    if let Ok(who) = who.parse() {
+        headers.insert("quorate-saved-by", who);
+        headers.insert("quorate-saved-at", HeaderValue::from(change.time_ms));
     }
     response
 }

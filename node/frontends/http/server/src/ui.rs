@@ -66,11 +66,12 @@ macro_rules! file {
     };
 }
 
-const FILES: [(&str, &str, &[u8]); 10] = [
+const FILES: [(&str, &str, &[u8]); 11] = [
     file!("app.js", "text/javascript; charset=utf-8"),
     file!("more.js", "text/javascript; charset=utf-8"),
     file!("dashboards.js", "text/javascript; charset=utf-8"),
     file!("alert_editors.js", "text/javascript; charset=utf-8"),
+    file!("difference.js", "text/javascript; charset=utf-8"),
     file!("editor.js", "text/javascript; charset=utf-8"),
     file!("world.js", "text/javascript; charset=utf-8"),
     file!("worker.js", "text/javascript; charset=utf-8"),

@@ -7,11 +7,12 @@ use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use quorate_alerting::notify::{
-    NotifyConfig, TemplateFile, file_key, has_mask, is_of_web_ui, mask_secrets, restore_secrets,
+    NotifyConfig, TemplateFile, file_key, has_mask, is_of_web_ui, mask_by_name, mask_secrets, restore_secrets,
 };
 use quorate_api::ApiError;
 use quorate_http_server::app::App;
-use quorate_http_server::precondition::{with_412, with_etag};
+use quorate_http_server::params::invalid;
+use quorate_http_server::precondition::{with_412, with_author, with_etag};
 use quorate_http_server::response::{self, Envelope, JsonResult};
 use quorate_ruler_api::{NotifySource, Precondition, RulerRequest, RulerResponse};
 use quorate_runtime::off_worker;
@@ -26,6 +27,9 @@ use crate::call::{HandlerResult, RulerCall, not_found, unexpected};
 /// Grafana takes a 404 for an empty configuration only if it has the words in brackets, which are Mimir's.
 const NO_CONFIG: &str = "there is no notification configuration (alertmanager storage object not found)";
 
+/// The audit log's description of a new configuration.
+const CHANGE: &str = "change the notification configuration";
+
 /// A response names at most this many warnings.
 const MAX_WARNINGS: usize = 100;
 
@@ -37,17 +41,37 @@ pub(crate) async fn show(State(app): State<App>, request: Request) -> Response {
         let source = source.ok_or_else(|| not_found(NO_CONFIG))?;
         let files = source.templates.iter().map(|file| (&file.name, &file.text));
         let files: BTreeMap<_, _> = files.collect();
-        let masked = off_worker(true, || mask_secrets(&source.text));
+        let masked = match call.params()?.get("masks") {
+            None | Some("plain") => off_worker(true, || mask_secrets(&source.text)),
+            Some("named") => {
+                let no_revision = || {
+                    invalid(
+                        "masks",
+                        "it needs the newest formats; run `quorate cluster finalize` first",
+                    )
+                };
+                let revision = revision.ok_or_else(no_revision)?;
+                off_worker(true, || mask_by_name(&source.text, revision))
+            }
+            Some(other) => {
+                let what = format!("expected plain or named, found {other:?}");
+                return Err(invalid("masks", &what));
+            }
+        };
         // JSON is YAML too.
         let text = json!({"template_files": files, "alertmanager_config": masked});
         let response = ([(CONTENT_TYPE, "application/yaml")], format!("{text}\n")).into_response();
-        Ok(with_etag(response, revision))
+        let saved = call.last_change(&app, |words| words == CHANGE)?;
+        Ok(with_author(with_etag(response, revision), saved))
     };
     respond_yaml(shown.await)
 }
 
 /// The stored configuration, and its revision if the cluster has revisions.
-async fn stored(app: &App, call: &RulerCall) -> Result<(Option<NotifySource>, Option<u64>), ApiError> {
+pub(crate) async fn stored(
+    app: &App,
+    call: &RulerCall,
+) -> Result<(Option<NotifySource>, Option<u64>), ApiError> {
     match call.send(app, RulerRequest::ConfigWithRevision).await? {
         RulerResponse::ConfigWithRevision(source, revision) => Ok((source, revision)),
         other => Err(unexpected(&other)),
@@ -93,10 +117,19 @@ pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
         let call = RulerCall::read(&app, request).await?;
         let mut source = posted_source(&call)?;
         let mut precondition = call.precondition()?;
+        // The leader checks it too, but by then the audit log would name the sender as the author.
+        if !precondition.is_empty() {
+            let (old, revision) = stored(&app, &call).await?;
+            if old.is_none() || revision.is_some() {
+                precondition.check("the notification configuration", old.and(revision))?;
+            }
+        }
         if has_mask(&source.text) {
             let (old, revision) = stored(&app, &call).await?;
             let old = old.unwrap_or_default().text;
-            let restored = off_worker(true, || restore_secrets(&source.text, &old));
+            let restored = off_worker(true, || {
+                restore_secrets(&source.text, &old, revision.unwrap_or_default())
+            });
             source.text = restored.map_err(|diagnostic| bad(diagnostic.to_string()))?;
             // A secret that somebody replaces meanwhile must not come back. The leader refuses to replace what the web UI
             // maintains unless the client itself has named a revision.
@@ -106,9 +139,8 @@ pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
         }
         call.grant
             .check_file_key(off_worker(true, || file_key(&source.text)))?;
-        let what = "change the notification configuration".to_owned();
         let change = RulerRequest::put_config(source.clone(), precondition);
-        call.change(&app, what, change).await?;
+        call.change(&app, CHANGE.to_owned(), change).await?;
         let warnings = off_worker(true, || warnings(&source, app.clock.now_ms()));
         Ok((StatusCode::CREATED, response::with_warnings("null", &warnings)).into_response())
     };

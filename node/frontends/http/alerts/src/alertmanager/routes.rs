@@ -182,6 +182,7 @@ pub(crate) fn configuration() -> Section {
             .describe("Get the notification configuration", 200, CONFIG)
             .with_etag()
             .details("Secrets read `<secret>`.")
+            .parameters(&[optional("masks", Text, "With `named`, each secret of a receiver reads `<secret>#ID`. Such a mask keeps its secret when receivers are renamed or integrations are moved, and is refused once that secret may have been replaced. Default: `plain`, with which a receiver gets the secrets that are stored under its name.")])
             .also_at(OF_MIMIR)
             .errors(&[404]),
         route(&[Post], PATH, config::put)

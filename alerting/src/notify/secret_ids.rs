@@ -1,0 +1,68 @@
+//! The ids in named masks. An id stands for the secrets of one integration, and says nothing about them.
+//!
+//! It is first made of a revision and of the integration's place in it. When the integration is saved again with its masks, a
+//! comment in the stored text hands the id on to its new place. So an id never comes to stand for other secrets: without that
+//! comment, it is unknown in the next revision.
+
+use std::collections::BTreeMap;
+
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+/// The start of the last line of a stored text. Pairs of `PLACE=ID` follow it.
+const COMMENT: &str = "# secret-ids:";
+
+/// Where an integration is in a configuration.
+#[derive(Clone, Copy)]
+pub(super) struct Place<'a> {
+    pub(super) receiver: &'a str,
+    pub(super) kind: &'a str,
+    /// Among the integrations of that kind in that receiver.
+    pub(super) index: usize,
+}
+
+impl Place<'_> {
+    fn key(self) -> String {
+        let path = format!("{}/{}/{}", self.kind, self.index, self.receiver);
+        format!("{:016x}", xxh3_64(path.as_bytes()))
+    }
+}
+
+/// The ids of a stored configuration.
+pub(super) struct SecretIds<'a> {
+    revision: u64,
+    /// Those from earlier revisions, by the keys of their places.
+    handed_on: BTreeMap<&'a str, &'a str>,
+}
+
+impl<'a> SecretIds<'a> {
+    pub(super) fn of(stored: &'a str, revision: u64) -> SecretIds<'a> {
+        let comment = stored
+            .lines()
+            .next_back()
+            .and_then(|line| line.strip_prefix(COMMENT));
+        let pairs = comment.unwrap_or_default().split_whitespace();
+        let is_id = |id: &str| id.len() == 16 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let handed_on = pairs.filter_map(|pair| pair.split_once('='));
+        SecretIds {
+            revision,
+            handed_on: handed_on.filter(|(_, id)| is_id(id)).collect(),
+        }
+    }
+
+    pub(super) fn at(&self, place: Place<'_>) -> String {
+        let key = place.key();
+        match self.handed_on.get(key.as_str()) {
+            Some(id) => (*id).to_owned(),
+            None => format!("{:016x}", xxh3_64_with_seed(key.as_bytes(), self.revision)),
+        }
+    }
+}
+
+/// The last line of a text in which these places keep their ids. It is empty if there are none.
+pub(super) fn comment_of<'a>(ids: impl Iterator<Item = (Place<'a>, &'a str)>) -> String {
+    let pairs = String::from_iter(ids.map(|(place, id)| format!(" {}={id}", place.key())));
+    if pairs.is_empty() {
+        return pairs;
+    }
+    format!("{COMMENT}{pairs}\n")
+}
