@@ -33,6 +33,12 @@ export const loginPrompt = new Store<string | undefined>(undefined);
 /** Whether the node has stopped accepting the login. `caller` then describes a login of the past. */
 export const isLoginRefused = new Store(false);
 
+/** The tenant that the node has named as that of the login. */
+export const ownTenant = new Store('');
+
+/** The tenant that the page shows. It is empty until the login is known, unless the URL names one. */
+export const shownTenant = () => urlState().params.get('tenant') || ownTenant.get();
+
 /** Incrementing this repeats every request of the current view. */
 export const refreshCount = new Store(0);
 
@@ -84,7 +90,7 @@ export interface RequestOptions {
   text?: string;
   /** Sent as a form. */
   form?: URLSearchParams;
-  /** Overrides the tenant of the URL. */
+  /** Overrides the tenant of the URL. An empty one stands for that of the login. */
   tenant?: string;
   /** The `ETag` that the stored object must still have. */
   ifMatch?: string | undefined;
@@ -97,7 +103,8 @@ function headers({ body, text, tenant, ifMatch, headers: more }: RequestOptions)
   const found = new Headers({ ...more, 'Quorate-Page': '1', Accept: 'application/json' });
   const credential = sessionStorage.getItem(CREDENTIAL);
   if (credential) found.set('Authorization', credential);
-  const scope = tenant ?? urlState().params.get('tenant');
+  // Without a name, the node would choose the tenant by the role that the request needs.
+  const scope = tenant || ownTenant.get();
   if (scope) found.set('X-Scope-OrgID', scope);
   if (ifMatch) found.set('If-Match', ifMatch);
   if (body !== undefined || text !== undefined) found.set('Content-Type', 'application/json');
@@ -135,12 +142,14 @@ async function failure(response: Response, credential: string | null): Promise<A
 /** Sends a request. Throws an `ApiError` unless the response is a success. */
 export async function request(url: string, options: RequestOptions = {}): Promise<Response> {
   const { signal, method = 'GET', body, form } = options;
+  // A request can wait for its turn while the user goes to another tenant. It must not follow them there.
+  const tenant = options.tenant ?? shownTenant();
   await turn(signal);
   try {
     const credential = sessionStorage.getItem(CREDENTIAL);
     const sent = fetch(url, {
       method,
-      headers: headers(options),
+      headers: headers({ ...options, tenant }),
       signal: signal ?? null,
       redirect: 'manual',
       body: form ?? options.text ?? (body === undefined ? null : JSON.stringify(body)),

@@ -1,7 +1,7 @@
 // Who is logged in, which tenants they may read, and what time it is on the node.
 
 import { useEffect, useState } from 'preact/hooks';
-import { get, isLoginRefused } from './api';
+import { get, isLoginRefused, ownTenant } from './api';
 import { clockOffsetMs, nodeNow, offsetOf } from './clock';
 import type { Caller } from './openapi';
 import { usePolled } from './polling';
@@ -33,6 +33,7 @@ async function fetchCaller(signal: AbortSignal) {
   const [before, offset] = [clockOffsetMs.get(), offsetOf(found.time, sentMs, Date.now())];
   clockOffsetMs.set(offset);
   if (Math.abs(offset - before) > MIN_JUMP_MS) now.set(nodeNow());
+  ownTenant.set(found.tenant);
   caller.set(found);
   isLoginRefused.set(false);
   return found;

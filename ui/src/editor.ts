@@ -6,7 +6,10 @@ import {
   type CompletionContext,
   closeBrackets,
   closeBracketsKeymap,
+  closeCompletion,
   completionKeymap,
+  currentCompletions,
+  selectedCompletionIndex,
 } from '@codemirror/autocomplete';
 import { defaultKeymap, history, historyKeymap } from '@codemirror/commands';
 import { bracketMatching, HighlightStyle, syntaxHighlighting } from '@codemirror/language';
@@ -24,6 +27,26 @@ import { applies, language, withFunctions } from './analysis/functions';
 import type { Checked, Diagnostic } from './openapi';
 
 export type { PrometheusClient };
+
+const MAX_NAME_LENGTH = 256;
+const QUOTED = /"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|`[^`]*`/g;
+
+/**
+ * Closes the list of completions after a closing bracket, a number or a whole name, so that Enter goes on to execute the
+ * query. An entry that the user has moved to stays selected.
+ */
+function closeNeedlessCompletion(view: EditorView): false {
+  const { state } = view;
+  const before = state.sliceDoc(0, state.selection.main.head);
+  const [word = ''] = /[\w:.]+$/.exec(before.slice(-MAX_NAME_LENGTH)) ?? [];
+  const isWholeName =
+    !!word && currentCompletions(state).some(({ label, apply }) => label === word && !apply);
+  // Digits in a label's value or in a range are only its start.
+  const isInside = /["'`]|\[[^\]]*$/.test(before.replace(QUOTED, ''));
+  const endsOperand = !isInside && (/^[\d.]+$/.test(word) || /[)\]}]$/.test(before.trimEnd()));
+  if ((isWholeName || endsOperand) && !selectedCompletionIndex(state)) closeCompletion(view);
+  return false;
+}
 
 /** A language other than PromQL. Positions are indexes into the text. */
 export interface Language {
@@ -115,7 +138,13 @@ const equalities = (matchers: Matchers = []) =>
 function completion(client: PrometheusClient) {
   const remote: PrometheusClient = {
     ...client,
-    labelValues: (label, metric, matchers) => client.labelValues(label, metric, equalities(matchers)),
+    // The value that is being typed is only a start, so no series has it.
+    labelValues: (label, metric, matchers) =>
+      client.labelValues(
+        label,
+        metric,
+        equalities(matchers).filter(({ name }) => name !== label),
+      ),
     series: (metric, matchers, label) => client.series(metric, equalities(matchers), label),
   };
   const strategy = newCompleteStrategy({ remote });
@@ -185,6 +214,7 @@ export function mount(host: HTMLElement, options: EditorOptions): Editor {
         history(),
         bracketMatching(),
         closeBrackets(),
+        Prec.highest(keymap.of([{ key: 'Enter', run: closeNeedlessCompletion }])),
         autocompletion({ icons: false }),
         options.language ? extensionsOf(options.language) : promql(options),
         syntaxHighlighting(colours),

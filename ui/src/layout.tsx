@@ -2,6 +2,7 @@
 
 import { useContext, useEffect, useState } from 'preact/hooks';
 import { AlertCounts, badgeText } from './alert_counts';
+import { caller } from './caller';
 import { clockOffsetMs } from './clock';
 import { Icon, isShortcut, Notes, StatusIcon, useModal } from './components';
 import { silentSinceMs } from './liveness';
@@ -23,6 +24,11 @@ export function ClockWarning() {
   const how = `${length} ${offsetMs > 0 ? 'behind' : 'ahead of'}`;
   return <Notes notes={[`This device’s clock is ${how} the node’s. The web UI uses the node’s time.`]} />;
 }
+
+const OPEN =
+  'This node needs no login, because of insecure: true. Everybody who reaches it can read, write and administer.';
+
+export const OpenWarning = () => (useStore(caller)?.admitsEverybody ? <Notes notes={[OPEN]} /> : null);
 
 /** Says how old the values are while the node doesn't respond. */
 export function LivenessWarning() {

@@ -1,24 +1,49 @@
 // The login dialog: a sign-in at the identity provider, a token, or a user with a password.
 
 import { useState } from 'preact/hooks';
-import { get, isLoggedIn, isLoginRefused, logIn, loginPrompt, logOut } from './api';
+import { get, isLoggedIn, isLoginRefused, logIn, loginPrompt, logOut, repeatRequests } from './api';
 import { caller } from './caller';
 import { ButtonGroup, Notes, useModal } from './components';
+import { expectReturn, isAllWorkKept } from './drafts';
 import type { SignInStatus } from './openapi';
 import { type Loaded, useRequest } from './query';
 import { pathOf } from './routes';
 import { useStore } from './store';
 import { useUrlState } from './url_state';
 
+/** Goes on after a sign-in in another tab. If there was none, the next request opens the dialog again. */
+function resume() {
+  loginPrompt.set(undefined);
+  repeatRequests();
+}
+
 function SignInLink({ url }: { url: string }) {
   // The node wants the path without a proxy's prefix. The state also has what a link said after its `#`.
   const { view, params } = useUrlState();
   const back = `/${pathOf(view)}?${params}`.replace(/\?$/, '');
-  // A stored token would take precedence over the new session.
+  const href = `${url}?return=${encodeURIComponent(back)}`;
+  const needsThisTab = !isAllWorkKept();
+  const leave = (event: MouseEvent) => {
+    // A stored token would take precedence over the new session.
+    logOut();
+    if (needsThisTab || event.ctrlKey || event.metaKey || event.shiftKey)
+      addEventListener('focus', resume, { once: true });
+    // The sign-in ends at the cluster's external address, and another origin has another storage.
+    else if (new URL(url, location.href).origin === location.origin) expectReturn();
+  };
+  const link = { onClick: leave, ...(needsThisTab && { target: '_blank' }) };
   return (
-    <a class="button sign-in" href={`${url}?return=${encodeURIComponent(back)}`} onClick={logOut}>
-      Sign in with your company account
-    </a>
+    <>
+      <a class="button sign-in" href={href} {...link}>
+        Sign in with your company account
+      </a>
+      {needsThisTab && (
+        <p>This opens another tab. Then come back to this one, which has your unsaved changes.</p>
+      )}
+      <a href={`${href}&another_account=true`} {...link}>
+        Use another account
+      </a>
+    </>
   );
 }
 
@@ -50,8 +75,8 @@ function CredentialFields() {
       )}
       <p class="faint">
         An administrator can create a token with <code>quorate access token create NAME --role 'read@*'</code>
-        . Acknowledging and silencing also require the <code>rules</code> role. The login lasts until this tab
-        is closed.
+        . Acknowledging, silencing and editing also require the <code>rules</code> role. The login lasts until
+        this tab is closed.
       </p>
     </>
   );

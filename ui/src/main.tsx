@@ -4,9 +4,10 @@ import { AlertCounts, useCountsPolling } from './alert_counts';
 import { useCallerPolling } from './caller';
 import { guardClicks } from './clicks';
 import { useKiosk } from './kiosk';
-import { ClockWarning, Footer, Header, LivenessWarning, StoppageWarning } from './layout';
+import { ClockWarning, Footer, Header, LivenessWarning, OpenWarning, StoppageWarning } from './layout';
 import { Lazy } from './lazy';
 import { Login } from './login';
+import { useShownTenant } from './roles';
 import type { View } from './routes';
 import { followLinks, useUrlState } from './url_state';
 import Explore from './views/explore';
@@ -33,6 +34,7 @@ function Page({ view, isReady }: { view: View; isReady: boolean }) {
         <LivenessWarning />
         <StoppageWarning />
         <ClockWarning />
+        {view === 'overview' && <OpenWarning />}
         {isReady && <Content view={view} />}
       </main>
     </AlertCounts.Provider>
@@ -51,7 +53,7 @@ function App() {
       onClick={followLinks}
     >
       {/* The key discards everything that was loaded for another tenant. */}
-      <Page key={params.get('tenant') ?? ''} view={view} isReady={isReady} />
+      <Page key={useShownTenant()} view={view} isReady={isReady} />
       <Footer />
       <Login />
     </div>

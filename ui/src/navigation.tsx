@@ -15,6 +15,7 @@ import {
 import { caller, OWN_NAME, withoutKind } from './caller';
 import { chooseTheme, THEMES, theme } from './colours';
 import { ButtonGroup, type ButtonGroupProps, ErrorMessage, Icon } from './components';
+import { discardAllDrafts, hasUnsavedWork } from './drafts';
 import type { Caller } from './openapi';
 import { ROUTES, VIEWS, type View } from './routes';
 import { Store, useStore } from './store';
@@ -129,12 +130,14 @@ const shownName = ({ name, hasSession }: Caller) => (name && hasSession ? withou
 
 /** Only the node can end a session, and scripts can't remove its cookie. */
 async function leave({ hasSession }: Partial<Caller> = {}) {
+  if (hasUnsavedWork() && !confirm('You have unsaved changes. Discard them?')) return;
   if (hasSession) {
     const response = await request('./api/v1/access/sign_out', { method: 'POST' });
     const { warnings }: ApiResponse<null> = await response.json();
     // The reload would remove a note before it is read.
     if (warnings?.length) alert(`Warning: ${warnings.join('; ')}`);
   }
+  discardAllDrafts();
   logOut();
   location.reload();
 }

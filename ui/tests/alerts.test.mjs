@@ -288,7 +288,7 @@ test('a double click acknowledges one alert, although the next one moves under t
   assert.equal(await buttons.count(), 2);
 });
 
-test('a read-only user is asked to log in again, and then acknowledges and silences by that login', async () => {
+test('a read-only user is offered no change, and a link to a silence asks for a login that may save it', async () => {
   const admin = cluster.token('admin', 'admin@*');
   const reader = cluster.token('reader', 'read@*', admin);
   const status = async (token) =>
@@ -306,13 +306,16 @@ test('a read-only user is asked to log in again, and then acknowledges and silen
   await page.getByRole('textbox', { name: 'Token' }).click();
   await logIn(reader);
   await editor().getByText('1 alert matches at present.').waitFor();
-  await button(editor(), 'Cancel').click();
-  await button(row('DiskFull'), 'Acknowledge').click();
+  await row('DiskFull').waitFor();
+  for (const name of ['Acknowledge', 'Silence', 'New silence']) {
+    assert.equal(await button(page, name).count(), 0, name);
+  }
+  const saved = saveSilence({ Reason: 'A new disk is on its way' });
   await logIn(admin);
-  await row('DiskFull').getByText('acknowledged by token admin').waitFor();
-  await button(row('DiskFull'), 'Silence').click();
-  await saveSilence({ Reason: 'A new disk is on its way' });
+  await saved;
   await row('DiskFull').getByText('silenced').waitFor();
+  await button(row('BackupLate'), 'Acknowledge').click();
+  await row('BackupLate').getByText('acknowledged by token admin').waitFor();
   await page.getByRole('link', { name: 'Silences' }).click();
   assert.match(await page.locator('.silences').innerText(), /· token admin/);
   assert.deepEqual(errors, []);

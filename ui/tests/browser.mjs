@@ -110,3 +110,11 @@ export async function settled(page) {
     scrollTo(0, 0);
   }, TIMEOUT_MS);
 }
+
+/** Replaces the text of a code editor. */
+export async function typeOver(editor, text) {
+  await editor.press('Control+a');
+  // If Chromium replaces coloured text itself, it tries to add an inline style, and logs that the policy forbids it.
+  await editor.press('Delete');
+  await editor.page().keyboard.insertText(text);
+}

@@ -50,10 +50,11 @@ export async function serve(handler) {
 }
 
 export class Cluster {
-  /** Settings are environment variables. */
-  static async start(nodes, settings = {}) {
+  /** Settings are environment variables. `prepare` gets the empty directory. */
+  static async start(nodes, settings = {}, prepare = () => {}) {
     if (!existsSync(QUORATE)) throw new Error(`${QUORATE} is missing; build it with \`make build\``);
     const dir = await mkdtemp(join(tmpdir(), 'quorate-ui-'));
+    prepare(dir);
     const args = ['dev', '--no-collector', '--json', '--nodes', String(nodes), '--dir', dir];
     const env = { ...process.env, QUORATE_DISK_RESERVE_BYTES: '1MiB', ...settings };
     const child = spawn(QUORATE, args, { env, stdio: ['ignore', 'pipe', 'inherit'] });

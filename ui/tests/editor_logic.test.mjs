@@ -8,7 +8,7 @@ import { loaderOf } from './load.mjs';
 
 const load = loaderOf('views');
 const { groupNameOf, isOn, readYaml, writeYaml } = await load('editors/yaml');
-const { alertNameOf, conditionOf, expressionOf } = await load('rules/condition');
+const { alertNameOf, conditionOf, expressionOf, hasComparison, suggestedFor } = await load('rules/condition');
 const edit = await load('notifications/edit');
 
 const WRITTEN = `# About the file
@@ -90,13 +90,12 @@ test('a query gets a comparison only if it has none', () => {
     ['count(up == 0)', 'count(up == 0) > 3'],
     ['sum by (a) (up == 0)', 'sum by (a) (up == 0) > 3'],
     ['a or b', '(a or b) > 3'],
-    ['a # or b > 1', 'a # or b > 1\n > 3'],
+    ['a # or b > 1', 'a # or b > 1\n> 3'],
     ['a >= bool 1', 'a >= bool 1 > 3'],
     ['rate({a="b"} | json | took > 1 [5m])', 'rate({a="b"} | json | took > 1 [5m]) > 3'],
-    ['up == 0', 'up == 0'],
-    ['a > b', 'a > b'],
-    ['(a > 1) and (b < 2)', '(a > 1) and (b < 2)'],
-    ['a and on (b) (c < 2)', 'a and on (b) (c < 2)'],
+    ['errors / (requests > 0)', 'errors / (requests > 0) > 3'],
+    ['up == 0', 'up == 0 > 3'],
+    ['a / b and b > 0', '(a / b and b > 0) > 3'],
   ]) {
     assert.equal(expressionOf({ query, operator: '>', threshold: '3' }), expression);
     assert.equal(expressionOf(conditionOf(expression)), expression);
@@ -112,6 +111,19 @@ test('a query gets a comparison only if it has none', () => {
     ['sum by (job) (rate(http_errors_total{a="b"}[5m]))', 'job:up:sum', 'vector(1)'].map(alertNameOf),
     ['HttpErrorsTotal', 'JobUpSum', 'NewAlert'],
   );
+});
+
+test('only a comparison that filters the result keeps a new rule from getting a threshold', () => {
+  for (const query of ['up == 0', 'a > b', '((a > b))', '(a > 1) and (b < 2)', 'a and on (b) (c < 2)'])
+    assert.equal(expressionOf(suggestedFor(query)), query);
+  for (const query of ['a / (b > 0)', '(a > 1) * 2', 'count(up == 0)', 'a or b / ((c > 0))', 'a{b=">"}'])
+    assert.ok(!hasComparison(query), query);
+});
+
+test('a changed text of several lines stays a block', () => {
+  const rule = readYaml('expr: |-\n  a{b="c"}\n  > 50\n');
+  const expr = expressionOf({ ...conditionOf(rule.expr), threshold: '60' });
+  assert.equal(writeYaml({ ...rule, expr }), 'expr: |-\n  a{b="c"}\n  > 60\n');
 });
 
 const CONFIG = `route:

@@ -8,7 +8,7 @@ import { json } from 'node:stream/consumers';
 import { afterEach, test } from 'node:test';
 import { load as parse } from 'js-yaml';
 import { assertAccessible } from './accessibility.mjs';
-import { goToView, settled } from './browser.mjs';
+import { goToView, settled, typeOver } from './browser.mjs';
 import { serve, until } from './cluster.mjs';
 import { startSession } from './session.mjs';
 
@@ -72,10 +72,7 @@ async function saveRule(name = 'Save') {
 
 async function typeYaml(text) {
   await button('YAML').click();
-  await editor.press('Control+a');
-  // If Chromium replaces coloured text itself, it tries to add an inline style, and logs that the policy forbids it.
-  await editor.press('Delete');
-  await page.keyboard.insertText(text);
+  await typeOver(editor, text);
 }
 
 async function exported(name) {
@@ -196,6 +193,9 @@ test('errors of a rule are at their line, and a change aborts the preview', asyn
   agrees = true;
   await page.reload();
   assert.deepEqual(asked.splice(0), ['The rule has unsaved changes. Discard them?', 'beforeunload']);
+  assert.equal(await field('Threshold').inputValue(), '1000');
+  await link('Cancel').click();
+  assert.equal(asked.splice(0).length, 1);
 });
 
 test('two editors of a rule group don’t overwrite each other', async () => {
@@ -208,7 +208,7 @@ test('two editors of a rule group don’t overwrite each other', async () => {
   };
   await post('/config/v1/rules/ui:rules', theirs);
   await button('Save').click();
-  assert.match(await field('Stored version').innerText(), /<img src=x[\s\S]*queue_length > 70/);
+  assert.match(await field('Difference').innerText(), /<img src=x[\s\S]*queue_length > 70/);
   assert.equal(await field('Threshold').inputValue(), '60');
   assert.equal((await stored(GROUP)).rules[0].expr, 'queue_length > 70');
   await saveRule('Replace it with my version');
@@ -380,7 +380,7 @@ test('errors of the configuration are at their line, and two editors don’t ove
   await typeYaml(configOf('mine'));
   await post(CONFIG, { alertmanager_config: `# managed-by: web-ui\n${configOf('theirs')}` });
   await button('Save').click();
-  assert.match(await field('Stored version').innerText(), /^route:\s+receiver: "?theirs/);
+  assert.match(await field('Difference').locator('del').first().innerText(), /receiver: "?theirs/);
   assert.equal(await editorText(), configOf('mine'));
   assert.equal((await storedConfig()).route.receiver, 'theirs');
   await assertAccessible(page, 'notifications-conflict');

@@ -35,6 +35,7 @@ const { cluster, browser } = await startSession(3, {
   QUORATE_OIDC_ISSUER: provider.issuer,
   QUORATE_OIDC_CLIENT_ID: CLIENT.client_id,
   QUORATE_OIDC_CLIENT_SECRET_FILE: join(secrets, 'client'),
+  QUORATE_OIDC_TRUSTED_AUDIENCES: 'project sibling',
   QUORATE_OIDC_GROUP_ROLES: 'admins=admin@*,database=read@team-a,database=rules@team-a',
 });
 
@@ -169,6 +170,16 @@ test('a silence and the audit log name the person, who is not asked for a name',
   });
 });
 
+test('somebody who is refused can choose another account, and an old callback leads to the web UI', async () => {
+  await begin(other);
+  await answer(other, GUEST);
+  await other.page.getByRole('link', { name: 'Sign in with another account' }).click();
+  const callback = await answer(other, ANN);
+  assert.equal((await callerOf(other)).data.name, 'person ann');
+  await other.page.goto(callback.url());
+  assert.doesNotMatch(other.page.url(), /sign-in/);
+});
+
 test('a person without a role is refused', async () => {
   await begin(other);
   const response = await answer(other, GUEST);
@@ -217,6 +228,12 @@ for (const [what, faults, reason] of [
   ],
   ['nonce', withClaims({ nonce: 'another' }), /nonce/i],
   ['audience', withClaims({ aud: 'another-client' }), /audience/i],
+  [
+    'second audience',
+    withClaims({ aud: [CLIENT.client_id, 'another-client'] }),
+    /another audience.*another-client/,
+  ],
+  ['time of issue', withClaims({ iat: undefined }), /when it was issued/],
   ['issuer', withClaims({ iss: `${provider.issuer}/another` }), /issuer/i],
   [
     'issuer in the callback',
@@ -335,4 +352,58 @@ test("an administrator ends a person's sessions, and the dialog comes back", asy
   await signInLink(ann.page).waitFor();
   assert.equal(await ann.page.locator('.account .login').count(), 0);
   assert.equal((await callerOf(root)).status, 200);
+});
+
+test('an ID token may have a further audience that is trusted', async () => {
+  provider.faults = withClaims({ aud: [CLIENT.client_id, 'project', 'sibling'] });
+  await assertSignsIn(other, ANN);
+});
+
+async function endSessionsOfAnn() {
+  await root.page.goto(`${front.url}/admin?tab=sessions`);
+  root.page.once('dialog', (question) => question.accept());
+  await button(root.page, 'End sessions of ann').first().click();
+  await until('the refusal', async () => (await callerOf(other)).status === 401);
+}
+
+test('a rule survives a new sign-in without a question, but not a sign-out', async () => {
+  const { page, context } = other;
+  const asked = [];
+  page.on('dialog', (question) => asked.push(question.type()) && question.accept());
+  const name = page.getByRole('textbox', { name: 'Name', exact: true });
+  await page.goto(`${front.url}/rules?action=new&q=up`);
+  await name.fill('MuchWork');
+  await endSessionsOfAnn();
+  await context.clearCookies();
+  await page.evaluate(() => document.dispatchEvent(new Event('visibilitychange')));
+  await signInLink(page).click();
+  await answer(other, ANN);
+  assert.equal(await name.inputValue(), 'MuchWork');
+  assert.deepEqual(asked, []);
+
+  await openMenu(other);
+  await button(page, 'Sign out').click();
+  await signInLink(page).waitFor();
+  assert.deepEqual(asked, ['confirm']);
+  assert.doesNotMatch(await page.evaluate(() => JSON.stringify({ ...sessionStorage })), /MuchWork/);
+});
+
+test('a typed secret survives a new sign-in, which opens another tab for that', async () => {
+  const { page, context } = other;
+  await assertSignsIn(other, ANN);
+  await page.goto(`${front.url}/notifications`);
+  await button(page, 'Add a receiver').click();
+  await page.getByRole('textbox', { name: 'Name', exact: true }).fill('pager');
+  await page.getByRole('textbox', { name: 'URL', exact: true }).fill('http://127.0.0.1:1/typed');
+  await button(page, 'Add').click();
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+  await endSessionsOfAnn();
+  await context.clearCookies();
+  await page.evaluate(() => document.dispatchEvent(new Event('visibilitychange')));
+  const [opened] = await Promise.all([context.waitForEvent('page'), signInLink(page).click()]);
+  await answer({ page: opened }, ANN);
+  await opened.close();
+  await page.evaluate(() => dispatchEvent(new Event('focus')));
+  await button(page, 'Save').click();
+  await page.getByText('Saved.', { exact: true }).waitFor();
 });

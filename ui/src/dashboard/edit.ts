@@ -96,8 +96,14 @@ export function withNewPanel(model: Model, given: Json, index?: number): Model {
 }
 
 export function withPanelJson(model: Model, id: number, json: Json): Model {
+  // The keys keep their order, so that a comparison of two versions shows only the change.
+  const changed = (old: Json): Json => ({
+    ...Object.fromEntries(Object.keys(old).map((key) => [key, undefined])),
+    gridPos: old['gridPos'],
+    ...json,
+  });
   return withPanels(model, sectionOf(model, id), (panels) =>
-    panels.map((panel) => (panel.id === id ? { ...panel, json } : panel)),
+    panels.map((panel) => (panel.id === id ? { ...panel, json: changed(panel.json) } : panel)),
   );
 }
 

@@ -43,7 +43,7 @@ export function withValues(scope: Scope, values: Record<string, string | number>
 export const without = (scope: Scope, names: RegExp): Scope =>
   new Map([...scope].filter(([name]) => !names.test(name)));
 
-const REFERENCE = /\$(\w+)|\[\[(\w+)(?::(\w+))?\]\]|\$\{(\w+(?:\.\w+)?)(?::([^}]{1,100}))?\}/g;
+export const REFERENCE = /\$(\w+)|\[\[(\w+)(?::(\w+))?\]\]|\$\{(\w+(?:\.\w+)?)(?::([^}]{1,100}))?\}/g;
 
 /** The names of the variables that a text uses. */
 export function referencesOf(text: string): string[] {

@@ -8,7 +8,6 @@ import { LOCAL, requestQuery } from '../query';
 import type { Span } from '../time';
 import { type TraceMetrics, traceMetricsUrl, traceSeriesOf } from '../trace_metrics';
 import { count, plural } from '../units';
-import { urlState } from '../url_state';
 import type { Frame } from './frame';
 import { frameOfLines, labelQueryOf, samplesRequestOf } from './loki';
 import { patternOf } from './patterns';
@@ -32,12 +31,16 @@ export const shownText = ({ classic, json }: Stored) => classic ?? json;
 
 const pathOf = (uid: string) => `dashboards/${encodeURIComponent(uid)}`;
 
-/** A request can wait for its turn while the user goes to another tenant. A change must not follow them there. */
-const currentTenant = () => urlState().params.get('tenant') ?? '';
-
 export const listDashboards = (signal?: AbortSignal) => get<Summary[]>('dashboards', {}, { signal });
 
 export const getDashboard = (uid: string, signal?: AbortSignal) => get<Stored>(pathOf(uid), {}, { signal });
+
+/** The dashboard as it is stored now. It is undefined if it was deleted. */
+export const findDashboard = (uid: string) =>
+  getDashboard(uid).catch((error) => {
+    if (error.status === 404) return undefined;
+    throw error;
+  });
 
 export const getVersion = (uid: string, revision: string | number, signal?: AbortSignal) =>
   get<Stored>(pathOf(uid), { revision }, { signal });
@@ -49,16 +52,11 @@ export const checkDashboard = (text: string) => get<Report>('dashboard_check', {
 
 /** Fails with status 409 unless the stored dashboard has this revision. With 0, there must be none. */
 export async function saveDashboard(text: string, revision: number): Promise<Stored> {
-  const saved = await get<Omit<Stored, 'json'>>(
-    'dashboards',
-    { revision },
-    { method: 'POST', text, tenant: currentTenant() },
-  );
+  const saved = await get<Omit<Stored, 'json'>>('dashboards', { revision }, { method: 'POST', text });
   return { ...saved, json: text };
 }
 
-export const deleteDashboard = (uid: string) =>
-  request(withParams(pathOf(uid), {}), { method: 'DELETE', tenant: currentTenant() });
+export const deleteDashboard = (uid: string) => request(withParams(pathOf(uid), {}), { method: 'DELETE' });
 
 async function read<T>(path: string, params: Params, signal: AbortSignal): Promise<ApiResponse<T>> {
   return (await requestQuery(path, params, { signal })).json();

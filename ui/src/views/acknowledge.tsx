@@ -5,6 +5,7 @@ import { type Alert, fetchSummary, isUnhandled, MAX_LISTED, stateOf } from '../a
 import { Empty, ErrorMessage, Placeholder, type State, StatusIcon } from '../components';
 import { LabelList } from '../labels';
 import { usePolled } from '../polling';
+import { useMayChangeRules } from '../roles';
 import { useStore } from '../store';
 import { count, plural } from '../units';
 import { urlOf, useUrlState } from '../url_state';
@@ -76,6 +77,7 @@ function Offer({ found }: { found: Found }) {
   const { alerts, firing, resolved, offered, unhandled } = found;
   const [state, headline] = headlineOf(found);
   const last = useStore(outcome);
+  const mayChange = useMayChangeRules();
   const owners = ownersOf(alerts);
   const shown = [...offered, ...alerts.filter((alert) => !isUnhandled(alert))].slice(0, MAX_SHOWN);
   const fingerprints = offered.map(({ fingerprint }) => fingerprint);
@@ -86,7 +88,12 @@ function Offer({ found }: { found: Found }) {
           <StatusIcon state={state} /> {headline}
         </h1>
       </div>
-      {offered.length > 0 && (
+      {offered.length > 0 && mayChange === false && (
+        <p>
+          Acknowledging needs the role <code>rules</code> in this tenant.
+        </p>
+      )}
+      {offered.length > 0 && mayChange !== false && (
         <button
           type="button"
           class="main large"

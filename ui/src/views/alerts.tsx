@@ -3,6 +3,7 @@
 import { useContext } from 'preact/hooks';
 import { AlertCounts, type Counts, firingState, firingText } from '../alert_counts';
 import { StatusIcon } from '../components';
+import { IfMayChange } from '../roles';
 import { count, plural } from '../units';
 import { setParams, urlOf, useUrlState } from '../url_state';
 import { Notice } from './alerts/actions';
@@ -61,9 +62,11 @@ export default function Alerts() {
             </a>
           ))}
         </nav>
-        <button type="button" onClick={() => setParams({ silence: params.get('filter') ?? '' })}>
-          New silence
-        </button>
+        <IfMayChange>
+          <button type="button" onClick={() => setParams({ silence: params.get('filter') ?? '' })}>
+            New silence
+          </button>
+        </IfMayChange>
       </div>
       {!tab && counts && counts.failingReceivers.length > 0 && (
         <ul class="problems" aria-label="Failing receivers">

@@ -3,6 +3,7 @@
 import { useState } from 'preact/hooks';
 import { ErrorMessage, Notes, Placeholder, StatusIcon } from '../components';
 import type { Shift } from '../openapi';
+import { IfMayChange } from '../roles';
 import { Paged } from '../status/parts';
 import { useTimeRange } from '../time';
 import { urlOf } from '../url_state';
@@ -71,9 +72,11 @@ function ScheduleSheet({ schedule, shifts, people, zone }: ScheduleProps) {
           <h2>
             <bdi>{schedule.name}</bdi>
           </h2>
-          <button type="button" onClick={() => setEditing(true)}>
-            Take a shift
-          </button>
+          <IfMayChange>
+            <button type="button" onClick={() => setEditing(true)}>
+              Take a shift
+            </button>
+          </IfMayChange>
         </header>
         {current && (
           <dl>

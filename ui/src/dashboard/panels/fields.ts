@@ -61,7 +61,7 @@ const PALETTE_TYPES = ['timeseries', 'piechart', 'barchart', 'histogram'];
 const FIGURE_TYPES = ['stat', 'gauge', 'bargauge', 'piechart'];
 /** An override adds to these lists, and its own items come first. */
 const LISTS = ['mappings', 'links'];
-const DEFAULT_THRESHOLDS = { steps: [{ color: 'green' }, { color: 'red', value: 80 }] };
+export const DEFAULT_THRESHOLDS = { steps: [{ color: 'green' }, { color: 'red', value: 80 }] };
 
 /** The panel's defaults that apply to a field, and the settings that the field brings along. */
 function startOf(field: Field, defaults: Json): Map<string, unknown> {

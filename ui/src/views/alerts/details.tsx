@@ -11,6 +11,7 @@ import { matchersFor, matchersText, withMatcher } from '../../matchers';
 import type { Delivery, Routing } from '../../openapi';
 import { Panel } from '../../panel';
 import { LOCAL } from '../../query';
+import { IfMayChange } from '../../roles';
 import { useStore } from '../../store';
 import { lengthText, type Span, timeText, useTimeRange } from '../../time';
 import { formatValue } from '../../units';
@@ -170,22 +171,24 @@ function Acknowledgement({ alert: { fingerprint, acknowledgement }, zone }: { al
           <bdi>{acknowledgement.comment}</bdi>
         </p>
       )}
-      <form class="controls" onSubmit={submit}>
-        <input name="comment" aria-label="Comment" placeholder="Comment" maxLength={250} />
-        <select
-          aria-label="Duration"
-          value={duration}
-          onChange={(event) => setDuration(event.currentTarget.value)}
-        >
-          <option value="">Default duration</option>
-          {DURATIONS.map((one) => (
-            <option key={one}>{one}</option>
-          ))}
-        </select>
-        <button type="submit">
-          {duration ? `${verb} for ${duration}` : acknowledgement ? verb : `${verb} with comment`}
-        </button>
-      </form>
+      <IfMayChange>
+        <form class="controls" onSubmit={submit}>
+          <input name="comment" aria-label="Comment" placeholder="Comment" maxLength={250} />
+          <select
+            aria-label="Duration"
+            value={duration}
+            onChange={(event) => setDuration(event.currentTarget.value)}
+          >
+            <option value="">Default duration</option>
+            {DURATIONS.map((one) => (
+              <option key={one}>{one}</option>
+            ))}
+          </select>
+          <button type="submit">
+            {duration ? `${verb} for ${duration}` : acknowledgement ? verb : `${verb} with comment`}
+          </button>
+        </form>
+      </IfMayChange>
     </>
   );
 }

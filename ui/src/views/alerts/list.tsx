@@ -6,6 +6,7 @@ import { Empty, ErrorMessage, Icon, Placeholder, StatusIcon } from '../../compon
 import { LabelList } from '../../labels';
 import { matchersFor, matchersText, withMatcher } from '../../matchers';
 import { usePolled } from '../../polling';
+import { IfMayChange } from '../../roles';
 import { count, plural } from '../../units';
 import { setParams, useUrlState } from '../../url_state';
 import { acknowledge, acknowledgeThese } from './acknowledging';
@@ -59,19 +60,21 @@ function AlertRow({ alert, isOnly }: { alert: api.Alert; isOnly: boolean }) {
             </a>
           )}
           {annotations['diagnosis'] === 'auto' && <a href={diagnosisUrl(alert)}>Diagnosis</a>}
-          {(acknowledgement || api.isUnhandled(alert)) && (
-            <button type="button" onClick={toggle}>
-              {acknowledgement ? 'Unacknowledge' : 'Acknowledge'}
-            </button>
-          )}
-          {!routing?.silenced && (
-            <button
-              type="button"
-              onClick={() => setParams({ silence: matchersText(matchersFor(alert.labels)) })}
-            >
-              Silence
-            </button>
-          )}
+          <IfMayChange>
+            {(acknowledgement || api.isUnhandled(alert)) && (
+              <button type="button" onClick={toggle}>
+                {acknowledgement ? 'Unacknowledge' : 'Acknowledge'}
+              </button>
+            )}
+            {!routing?.silenced && (
+              <button
+                type="button"
+                onClick={() => setParams({ silence: matchersText(matchersFor(alert.labels)) })}
+              >
+                Silence
+              </button>
+            )}
+          </IfMayChange>
         </div>
       </header>
       {isOpen && <AlertDetails alert={alert} />}
@@ -111,29 +114,31 @@ function AlertGroup({ title, filters, group, isOnly, onShowAll }: GroupProps) {
             </h2>
             <span class="faint">{facts.filter(Boolean).join(' · ')}</span>
           </div>
-          {matched > 1 && (
-            <div class="actions">
-              {(isOn || owners.length > 0) && (
-                <button
-                  type="button"
-                  onClick={() =>
-                    acknowledge(isOn, () =>
-                      api.setAllAcknowledged(filters, isOn, (changed) =>
-                        showProgress(`${count(changed)} done`),
-                      ),
-                    )
-                  }
-                >
-                  {isOn ? 'Acknowledge all' : 'Unacknowledge all'}
-                </button>
-              )}
-              {filters.filter && (
-                <button type="button" onClick={() => setParams({ silence: filters.filter })}>
-                  Silence all
-                </button>
-              )}
-            </div>
-          )}
+          <IfMayChange>
+            {matched > 1 && (
+              <div class="actions">
+                {(isOn || owners.length > 0) && (
+                  <button
+                    type="button"
+                    onClick={() =>
+                      acknowledge(isOn, () =>
+                        api.setAllAcknowledged(filters, isOn, (changed) =>
+                          showProgress(`${count(changed)} done`),
+                        ),
+                      )
+                    }
+                  >
+                    {isOn ? 'Acknowledge all' : 'Unacknowledge all'}
+                  </button>
+                )}
+                {filters.filter && (
+                  <button type="button" onClick={() => setParams({ silence: filters.filter })}>
+                    Silence all
+                  </button>
+                )}
+              </div>
+            )}
+          </IfMayChange>
         </header>
       )}
       <ul>

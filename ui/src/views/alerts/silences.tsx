@@ -5,6 +5,7 @@ import { nodeNow } from '../../clock';
 import { Empty, ErrorMessage, Placeholder, Search, Toggle } from '../../components';
 import { matchersText } from '../../matchers';
 import { usePolled } from '../../polling';
+import { IfMayChange } from '../../roles';
 import { durationMs, lengthText, timeText, useTimeRange } from '../../time';
 import { plural } from '../../units';
 import { setParams, useUrlState } from '../../url_state';
@@ -45,22 +46,24 @@ function SilenceRow({ silence, zone }: { silence: api.Silence; zone: Zone }) {
           {timeText(endMs, zone)} · {createdBy}
         </p>
       </div>
-      <div class="actions">
-        {!isExpired &&
-          EXTENSIONS.map((by) => (
-            <button key={by} type="button" onClick={() => extend(by)}>
-              <span class="unseen">Extend: </span>+{by}
-            </button>
-          ))}
-        <button type="button" onClick={() => setParams({ silence_id: id })}>
-          {isExpired ? 'Recreate' : 'Edit'}
-        </button>
-        {!isExpired && (
-          <button type="button" onClick={() => expire(id)}>
-            Expire
+      <IfMayChange>
+        <div class="actions">
+          {!isExpired &&
+            EXTENSIONS.map((by) => (
+              <button key={by} type="button" onClick={() => extend(by)}>
+                <span class="unseen">Extend: </span>+{by}
+              </button>
+            ))}
+          <button type="button" onClick={() => setParams({ silence_id: id })}>
+            {isExpired ? 'Recreate' : 'Edit'}
           </button>
-        )}
-      </div>
+          {!isExpired && (
+            <button type="button" onClick={() => expire(id)}>
+              Expire
+            </button>
+          )}
+        </div>
+      </IfMayChange>
     </li>
   );
 }

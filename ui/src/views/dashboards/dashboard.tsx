@@ -7,16 +7,17 @@ import { getDashboard, getVersion, type Stored, shownText } from '../../dashboar
 import { urlValuesOf, type Variable } from '../../dashboard/variables';
 import { isKiosk } from '../../kiosk';
 import { useRequest } from '../../query';
+import { IfMayChange } from '../../roles';
 import { useStore } from '../../store';
 import { useTimeRange } from '../../time';
 import { now, urlOf, useUrlState, viewTitle } from '../../url_state';
 import { Marks, useAnnotations } from './annotations';
 import { useAwaited } from './awaited';
 import { timeProblemsOf, useDashboardContext } from './context';
-import { checkedOf, draftKeyOf, drafts, hasChanges, sourceWithUid, startDraft } from './drafts';
+import { checkedOf, draftKeyOf, drafts, hasChanges, sourceWithUid, standInFor, startDraft } from './drafts';
 import { useEditing } from './editing';
 import { Links } from './links';
-import { download, Popup, Star } from './parts';
+import { download, Popup, Star, useAction } from './parts';
 import { Picker } from './picker';
 import { Sections } from './sections';
 import { EarlierVersion, Versions } from './versions';
@@ -76,10 +77,10 @@ interface LoadedProps {
   stored: Stored;
   isEarlier: boolean;
   isReadOnly: boolean;
-  onSaved: (stored: Stored) => void;
+  onStored: (stored: Stored) => void;
 }
 
-function Loaded({ stored, isEarlier, isReadOnly, onSaved }: LoadedProps) {
+function Loaded({ stored, isEarlier, isReadOnly, onStored }: LoadedProps) {
   const { uid, json, report } = stored;
   const { params } = useUrlState();
   const begun = useStore(drafts).get(draftKeyOf(uid));
@@ -89,9 +90,17 @@ function Loaded({ stored, isEarlier, isReadOnly, onSaved }: LoadedProps) {
   const { dashboard } = checked.model;
   const { context, isLoading, error, choose } = useDashboardContext(uid, dashboard);
   useAwaited(!context && !error);
-  const { toolbar, editing } = useEditing(uid, draft, context, onSaved);
+  const { toolbar, editing } = useEditing(uid, draft, context, onStored);
   const { marks, notes, switches } = useAnnotations(uid, dashboard, context);
   const title = text(dashboard['title'], stored.title);
+  const { run, error: editError } = useAction();
+  // The page may have been open since before a colleague's save.
+  const edit = async () => {
+    const key = draftKeyOf(uid);
+    const newest = await getDashboard(uid);
+    onStored(newest);
+    startDraft(key, newest);
+  };
   useDocumentTitle(title);
   const about = [text(dashboard['description']), checked.warnings.join(' ')].join('\n').trim();
   const variables = context?.variables ?? [];
@@ -117,14 +126,17 @@ function Loaded({ stored, isEarlier, isReadOnly, onSaved }: LoadedProps) {
             Export
           </button>
           {!draft && !isReadOnly && (
-            <button type="button" onClick={() => startDraft(draftKeyOf(uid), stored)}>
-              Edit
-            </button>
+            <IfMayChange>
+              <button type="button" onClick={() => run(edit)}>
+                Edit
+              </button>
+            </IfMayChange>
           )}
         </div>
       </div>
       {about && <p class="faint dash-description">{about}</p>}
       {isEarlier && <EarlierVersion stored={stored} />}
+      {editError && <ErrorMessage error={editError} />}
       {toolbar}
       {pickers.length + switches.length > 0 && params.get('_dash.hideVariables') !== 'true' && (
         <div class="controls dash-variables" role="group" aria-label="Variables">
@@ -159,9 +171,13 @@ export function Dashboard({ uid, isPlayed = false }: { uid: string; isPlayed?: b
     revision ? getVersion(uid, revision, signal) : getDashboard(uid, signal),
   );
   const [saved, setSaved] = useState<Stored>();
-  const stored = saved && saved.revision >= (data?.revision ?? 0) ? saved : data;
+  const draft = useStore(drafts).get(draftKeyOf(uid));
+  const isDeleted = error?.status === 404 && !revision;
+  const found = saved && saved.revision >= (data?.revision ?? 0) ? saved : data;
+  // A draft stays usable if its dashboard was deleted meanwhile.
+  const stored = found ?? (isDeleted && draft ? standInFor(uid, draft) : undefined);
   useAwaited(!stored && !error);
-  if (!stored && error?.status === 404 && !revision)
+  if (!stored && isDeleted)
     return (
       <Empty>
         <h1>No such dashboard</h1>
@@ -170,13 +186,13 @@ export function Dashboard({ uid, isPlayed = false }: { uid: string; isPlayed?: b
     );
   return (
     <>
-      {error && <ErrorMessage error={error} />}
+      {error && !(isDeleted && saved) && <ErrorMessage error={error} />}
       {stored ? (
         <Loaded
           stored={stored}
           isEarlier={!!revision}
           isReadOnly={!!revision || isPlayed || isKiosk(params)}
-          onSaved={setSaved}
+          onStored={setSaved}
         />
       ) : (
         !error && <Placeholder height={300} />

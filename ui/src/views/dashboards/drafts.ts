@@ -1,12 +1,14 @@
-// The dashboards that are being edited. They outlive their view, so the browser's Back button loses no change.
+// The dashboards that are being edited.
 
+import { shownTenant } from '../../api';
 import { withSettings } from '../../dashboard/edit';
+import type { Json } from '../../dashboard/frame';
 import { type Model, modelOf, partsOf, sourceOf } from '../../dashboard/model';
 import { checkDashboard, type Report, type Stored, shownText } from '../../dashboard/requests';
-import { Store } from '../../store';
-import { urlState } from '../../url_state';
+import { Drafts } from '../../drafts';
 
 const MAX_UNDO = 100;
+const NO_FINDINGS: Pick<Report, 'problems' | 'warnings'> = { problems: [], warnings: [] };
 
 /** A dashboard, and for the id of each panel that can't be shown, what is missing. */
 export interface Checked {
@@ -15,13 +17,57 @@ export interface Checked {
   warnings: string[];
 }
 
+/** What was entered in the editor of a panel. `id` is absent for a new one, and `typed` is the text of its tab JSON. */
+export interface PanelForm {
+  kind: 'panel';
+  id: number | undefined;
+  panel: Json;
+  typed: string | undefined;
+  section: number | undefined;
+}
+
+/** What was entered in the settings, which include the variables. */
+export interface SettingsForm {
+  kind: 'settings';
+  source: string;
+  typed: string | undefined;
+}
+
 export interface Draft {
   /** The revision that the changes started from. */
   revision: number;
   current: Checked;
   /** The states that Undo returns to. The draft has changes if there are any. */
   earlier: Checked[];
+  /** Whether states after the first are missing from `earlier`. */
+  hasLostSteps?: boolean | undefined;
+  /** The open dialog, if it has changes that aren't applied yet. */
+  form?: PanelForm | SettingsForm | undefined;
 }
+
+interface KeptState {
+  source: string;
+  missing: [number, string[]][];
+  warnings: string[];
+}
+
+/** Of the states that Undo returns to, only the first is kept. */
+interface KeptDraft extends Pick<Draft, 'revision' | 'hasLostSteps' | 'form'> {
+  current: KeptState;
+  earlier: KeptState[];
+}
+
+const keptState = ({ model, missing, warnings }: Checked): KeptState => ({
+  source: sourceOf(model),
+  missing: [...missing],
+  warnings,
+});
+
+const restoredState = ({ source, missing, warnings }: KeptState): Checked => ({
+  model: modelOf(source),
+  missing: new Map(missing),
+  warnings,
+});
 
 export function checkedOf(source: string, { problems, warnings }: Report): Checked {
   const model = modelOf(source);
@@ -40,22 +86,37 @@ export const sourceWithUid = (model: Model, uid: string) => sourceOf(withSetting
 /** Has the node check a changed file. Throws if it would refuse to store it. */
 export const check = async (source: string) => checkedOf(source, await checkDashboard(source));
 
-export const drafts = new Store<ReadonlyMap<string, Draft>>(new Map());
-
-/** Take the key before waiting for anything: by then, the URL may name another tenant that has the same uid. */
-export const draftKeyOf = (uid: string) => JSON.stringify([urlState().params.get('tenant'), uid]);
-
 export const hasChanges = (draft: Draft | undefined) => !!draft?.earlier.length;
 
-export function setDraft(key: string, draft: Draft | undefined) {
-  const all = new Map(drafts.get());
-  if (draft) all.set(key, draft);
-  else all.delete(key);
-  drafts.set(all);
+export const drafts = new Drafts<Draft, KeptDraft>('dashboards', {
+  hasWork: (draft) => hasChanges(draft) || !!draft.form,
+  kept: (draft) => ({
+    ...draft,
+    current: keptState(draft.current),
+    earlier: draft.earlier.slice(0, 1).map(keptState),
+    hasLostSteps: draft.hasLostSteps || draft.earlier.length > 1,
+  }),
+  restored: (kept) => ({
+    ...kept,
+    current: restoredState(kept.current),
+    earlier: kept.earlier.map(restoredState),
+  }),
+});
+
+/** Take the key before waiting for anything: by then, the URL may name another tenant that has the same uid. */
+export const draftKeyOf = (uid: string) => JSON.stringify([shownTenant(), uid]);
+
+export function setForm(key: string, form: Draft['form']) {
+  const draft = drafts.get().get(key);
+  if (draft && draft.form !== form) drafts.put(key, { ...draft, form });
 }
 
+/** What a page shows as the stored dashboard, if only a draft is left of it. */
+export const standInFor = (uid: string, { revision, current }: Draft) =>
+  ({ uid, revision, title: uid, json: sourceOf(current.model), report: NO_FINDINGS }) as Stored;
+
 export function startDraft(key: string, stored: Stored) {
-  setDraft(key, {
+  drafts.put(key, {
     revision: stored.revision,
     current: checkedOf(shownText(stored), stored.report),
     earlier: [],
@@ -69,23 +130,23 @@ export function changeDraft(key: string, current: Checked) {
   const earlier = [...draft.earlier, draft.current].filter(
     (_, at) => at !== 1 || draft.earlier.length < MAX_UNDO,
   );
-  setDraft(key, { ...draft, current, earlier });
+  const hasLostSteps = draft.hasLostSteps || earlier.length === draft.earlier.length;
+  drafts.put(key, { ...draft, current, earlier, hasLostSteps });
 }
 
 /** Ends a draft whose state `saved` is stored now. What was changed while the request ran stays a draft. */
 export function finishDraft(key: string, saved: Checked, revision: number) {
   const current = drafts.get().get(key)?.current ?? saved;
-  setDraft(key, current === saved ? undefined : { revision, current, earlier: [saved] });
+  drafts.put(key, current === saved ? undefined : { revision, current, earlier: [saved] });
 }
 
 export function undo(key: string, draft: Draft) {
-  setDraft(key, {
+  const isLastStep = draft.earlier.length === 1;
+  if (isLastStep && draft.hasLostSteps && !confirm('This takes back all remaining changes. Go on?')) return;
+  drafts.put(key, {
     ...draft,
     current: draft.earlier.at(-1) ?? draft.current,
     earlier: draft.earlier.slice(0, -1),
+    hasLostSteps: draft.hasLostSteps && !isLastStep,
   });
 }
-
-addEventListener('beforeunload', (event) => {
-  if ([...drafts.get().values()].some(hasChanges)) event.preventDefault();
-});

@@ -1,92 +1,40 @@
 // The edit mode of a dashboard: its buttons, its dialogs, and saving.
 
-import { useLayoutEffect, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import { ApiError } from '../../api';
 import { ErrorMessage } from '../../components';
-import {
-  newUid,
-  withDuplicate,
-  withNewPanel,
-  withoutPanel,
-  withPanelJson,
-  withSection,
-  withSettings,
-} from '../../dashboard/edit';
+import { withDuplicate, withNewPanel, withoutPanel, withPanelJson, withSection } from '../../dashboard/edit';
 import type { Json } from '../../dashboard/frame';
-import { type Model, type Panel, sourceOf } from '../../dashboard/model';
-import { text } from '../../dashboard/read';
-import { type Stored, saveDashboard } from '../../dashboard/requests';
-import { navigate, urlOf } from '../../url_state';
+import { type Model, type Panel, partsOf } from '../../dashboard/model';
+import { findDashboard, type Stored, saveDashboard } from '../../dashboard/requests';
+import { useLeaving } from '../../drafts';
+import { ConflictDialog } from './conflict_dialog';
 import type { Context } from './context';
 import {
   changeDraft,
   check,
   type Draft,
   draftKeyOf,
+  drafts,
   finishDraft,
   hasChanges,
-  setDraft,
+  setForm,
   sourceWithUid,
   undo,
 } from './drafts';
-import { TextField } from './fields';
 import { PanelEditor } from './panel_editor';
-import { download, FormDialog, useAction } from './parts';
+import { useAction } from './parts';
 import type { Editing } from './sections';
 import { SettingsDialog } from './settings';
 
-/** Asks before a link leads away from unsaved changes. */
-function useLeaving(uid: string, isUnsaved: boolean) {
-  useLayoutEffect(() => {
-    if (!isUnsaved) return;
-    const ask = (event: MouseEvent) => {
-      const link =
-        event.target instanceof Element && event.target.closest<HTMLAnchorElement>('a[href^="./"]');
-      if (!link || event.metaKey || event.ctrlKey || event.shiftKey) return;
-      if (new URL(link.href).searchParams.get('uid') === uid) return;
-      if (confirm('The dashboard has unsaved changes. Discard them?')) setDraft(draftKeyOf(uid), undefined);
-      else event.preventDefault();
-    };
-    addEventListener('click', ask, true);
-    return () => removeEventListener('click', ask, true);
-  }, [uid, isUnsaved]);
-}
+type Dialog = 'new' | 'settings' | Panel | undefined;
 
-interface DialogProps {
-  uid: string;
-  model: Model;
-  onClose: () => void;
-}
-
-function ConflictDialog({ uid, model, onClose }: DialogProps) {
-  const [title, setTitle] = useState(`${text(model.dashboard['title'])} (copy)`);
-  const saveCopy = async () => {
-    const key = draftKeyOf(uid);
-    const copy = await saveDashboard(
-      sourceOf(withSettings(model, { uid: newUid(), id: undefined, title })),
-      0,
-    );
-    setDraft(key, undefined);
-    navigate(urlOf('dashboards', { uid: copy.uid }));
-  };
-  return (
-    <FormDialog
-      title="Somebody else changed this dashboard"
-      action="Save as a copy"
-      onSubmit={saveCopy}
-      onClose={onClose}
-    >
-      <p>
-        It was saved or deleted after you began to edit it, so your changes are not saved. Save them as a
-        copy, or{' '}
-        <button type="button" class="link" onClick={() => download(uid, sourceWithUid(model, uid))}>
-          export your version
-        </button>
-        .
-      </p>
-      <TextField label="Title of the copy" required value={title} onInput={setTitle} />
-    </FormDialog>
-  );
+/** The dialog whose input a draft has kept. */
+function dialogOf(draft: Draft | undefined): Dialog {
+  const form = draft?.form;
+  if (!form) return undefined;
+  if (form.kind === 'settings') return 'settings';
+  return partsOf(draft.current.model.sections).find(({ id }) => id === form.id) ?? 'new';
 }
 
 /** Returns the buttons and dialogs of the edit mode, and what the grid needs for it. Both are absent without a draft. */
@@ -94,32 +42,45 @@ export function useEditing(
   uid: string,
   draft: Draft | undefined,
   context: Context | undefined,
-  onSaved: (stored: Stored) => void,
+  onStored: (stored: Stored) => void,
 ) {
-  const [dialog, setDialog] = useState<'new' | 'settings' | 'conflict' | Panel>();
+  const [dialog, setDialog] = useState(() => dialogOf(draft));
+  const [conflict, setConflict] = useState<{ stored: Stored | undefined }>();
   const { run, error, isBusy } = useAction();
-  useLeaving(uid, hasChanges(draft));
+  const key = draftKeyOf(uid);
+  const staysHere = (link: HTMLAnchorElement) => new URL(link.href).searchParams.get('uid') === uid;
+  useLeaving(hasChanges(draft), 'The dashboard', () => drafts.put(key, undefined), staysHere);
   if (!draft) return {};
   const { model, missing } = draft.current;
-  const key = draftKeyOf(uid);
-  const onClose = () => setDialog(undefined);
+  const onForm = (form: Draft['form']) => setForm(key, form);
+  const onClose = () => {
+    onForm(undefined);
+    setDialog(undefined);
+  };
   // The end of a save would close the dialog, with what was typed into it.
   const open = (wanted: typeof dialog) => isBusy || setDialog(wanted);
   const change = async (changed: Model) => changeDraft(key, await check(sourceWithUid(changed, uid)));
   // Moving or removing a panel changes nothing that the check looks at.
   const onArrange = (changed: Model) => isBusy || changeDraft(key, { ...draft.current, model: changed });
-  const save = async () => {
+  const save = async (replaced: number) => {
     try {
-      if (!hasChanges(draft)) return setDraft(key, undefined);
-      const saved = await saveDashboard(sourceWithUid(model, uid), draft.revision);
-      onSaved(saved);
+      if (!hasChanges(draft)) return drafts.put(key, undefined);
+      const saved = await saveDashboard(sourceWithUid(model, uid), replaced);
+      setConflict(undefined);
+      onStored(saved);
       finishDraft(key, draft.current, saved.revision);
     } catch (thrown) {
-      if (thrown instanceof ApiError && thrown.status === 409) setDialog('conflict');
+      if (thrown instanceof ApiError && thrown.status === 409)
+        setConflict({ stored: await findDashboard(uid) });
       else throw thrown;
     }
   };
-  const discard = () => (!hasChanges(draft) || confirm('Discard your changes?')) && setDraft(key, undefined);
+  const discard = async () => {
+    if (hasChanges(draft) && !confirm('Discard your changes?')) return;
+    drafts.put(key, undefined);
+    const stored = await findDashboard(uid);
+    if (stored) onStored(stored);
+  };
   const menuOf: Editing['menuOf'] = (panel, close) =>
     Object.entries({
       Edit: () => open(panel),
@@ -160,10 +121,10 @@ export function useEditing(
           resize it.
         </p>
         <div class="controls dash-actions">
-          <button type="button" onClick={discard}>
+          <button type="button" onClick={() => run(discard)}>
             {hasChanges(draft) ? 'Discard' : 'Cancel'}
           </button>
-          <button type="button" class="main" onClick={() => run(save)}>
+          <button type="button" class="main" onClick={() => run(() => save(draft.revision))}>
             Save
           </button>
         </div>
@@ -172,11 +133,24 @@ export function useEditing(
       {context && (edited || dialog === 'new') && (
         <PanelEditor
           missing={edited && missing.get(edited.id)}
-          {...{ model, edited, context, onApply, onClose }}
+          kept={draft.form?.kind === 'panel' ? draft.form : undefined}
+          {...{ model, edited, context, onApply, onForm, onClose }}
         />
       )}
-      {dialog === 'settings' && <SettingsDialog {...{ uid, model, context, onClose }} />}
-      {dialog === 'conflict' && <ConflictDialog {...{ uid, model, onClose }} />}
+      {dialog === 'settings' && (
+        <SettingsDialog
+          kept={draft.form?.kind === 'settings' ? draft.form : undefined}
+          {...{ uid, model, context, onForm, onClose }}
+        />
+      )}
+      {conflict && (
+        <ConflictDialog
+          stored={conflict.stored}
+          onReplace={save}
+          onClose={() => setConflict(undefined)}
+          {...{ uid, model }}
+        />
+      )}
     </div>
   );
   return { toolbar, editing: { onArrange, menuOf } satisfies Editing };

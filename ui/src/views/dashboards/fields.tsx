@@ -1,6 +1,6 @@
 // The labelled inputs of the dashboards' forms.
 
-import { useId } from 'preact/hooks';
+import { useId, useRef } from 'preact/hooks';
 import { number } from '../../dashboard/read';
 
 interface FieldProps {
@@ -21,11 +21,21 @@ interface TextProps extends FieldProps {
 
 export function TextField({ label, onInput, suggestions = [], isWide, ...input }: TextProps) {
   const id = useId();
+  // An input would drop the line breaks. The field stays a textarea when the last one is deleted, to keep the focus.
+  const hasLines = useRef(false);
+  hasLines.current ||= /[\r\n]/.test(input.value);
   const typed = input.value.toLowerCase();
   const offered =
     suggestions.length > MAX_SUGGESTIONS
       ? suggestions.filter((one) => one.toLowerCase().includes(typed))
       : suggestions;
+  if (hasLines.current)
+    return (
+      <label class="is-wide">
+        {label}
+        <textarea rows={3} {...input} onInput={(event) => onInput(event.currentTarget.value)} />
+      </label>
+    );
   return (
     <>
       <label class={isWide ? 'is-wide' : undefined}>

@@ -9,9 +9,10 @@ import { text } from '../../dashboard/read';
 import { deleteDashboard, listDashboards, type Summary, saveDashboard } from '../../dashboard/requests';
 import { grouped } from '../../dashboard/transformations/columns';
 import { useRequest } from '../../query';
+import { IfMayChange } from '../../roles';
 import { timeControls } from '../../time';
 import { navigate, setParams, toggled, urlOf, useUrlState } from '../../url_state';
-import { draftKeyOf, drafts, hasChanges, setDraft, startDraft } from './drafts';
+import { draftKeyOf, drafts, hasChanges, startDraft } from './drafts';
 import { TextField } from './fields';
 import { ImportDialog } from './import';
 import { FormDialog, Star } from './parts';
@@ -40,7 +41,7 @@ function DeleteDialog({ summary, onClose }: { summary: Summary; onClose: () => v
   const remove = async () => {
     const key = draftKeyOf(summary.uid);
     await deleteDashboard(summary.uid);
-    setDraft(key, undefined);
+    drafts.put(key, undefined);
     onClose();
   };
   return (
@@ -82,9 +83,11 @@ function Entry({ summary, onDelete }: { summary: Summary; onDelete: () => void }
         ))}
       </div>
       <span class="faint wide">{savedText(summary)}</span>
-      <button type="button" class="link" aria-label={`Delete ${title}`} onClick={onDelete}>
-        Delete
-      </button>
+      <IfMayChange>
+        <button type="button" class="link" aria-label={`Delete ${title}`} onClick={onDelete}>
+          Delete
+        </button>
+      </IfMayChange>
     </li>
   );
 }
@@ -141,14 +144,16 @@ export function DashboardList() {
         {chosenTags.map((tag) => (
           <Tag key={tag} tag={tag} />
         ))}
-        <div class="controls dash-actions">
-          <button type="button" onClick={() => setDialog('import')}>
-            Import
-          </button>
-          <button type="button" class="main" onClick={() => setDialog('new')}>
-            New dashboard
-          </button>
-        </div>
+        <IfMayChange>
+          <div class="controls dash-actions">
+            <button type="button" onClick={() => setDialog('import')}>
+              Import
+            </button>
+            <button type="button" class="main" onClick={() => setDialog('new')}>
+              New dashboard
+            </button>
+          </div>
+        </IfMayChange>
       </div>
       {error && <ErrorMessage error={error} />}
       {!found && !error && <Placeholder height={160} />}

@@ -1,6 +1,6 @@
 // The dialog that edits a panel, by fields or as JSON, with a preview.
 
-import { useEffect, useMemo, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useMemo, useState } from 'preact/hooks';
 import { ButtonGroup, ErrorMessage } from '../../components';
 import { sectionOf, withConvertedChange } from '../../dashboard/edit';
 import { type Frame, type Json, nameOf } from '../../dashboard/frame';
@@ -11,6 +11,7 @@ import { hasQueries } from '../../dashboard/queries';
 import { objects, text } from '../../dashboard/read';
 import { transform } from '../../dashboard/transform';
 import type { Context } from './context';
+import type { PanelForm } from './drafts';
 import { CodeField, SelectField } from './fields';
 import { PanelView } from './panel';
 import { Overrides, Settings, withSortedThresholds } from './panel_settings';
@@ -29,7 +30,11 @@ const NEW_PANEL: Json = {
   type: 'timeseries',
   title: 'New panel',
   targets: [{ refId: 'A', expr: '', legendFormat: '__auto' }],
-  fieldConfig: { defaults: {}, overrides: [] },
+  // Without thresholds of its own, a panel is red above 80.
+  fieldConfig: {
+    defaults: { thresholds: { mode: 'absolute', steps: [{ color: 'green', value: null }] } },
+    overrides: [],
+  },
 };
 
 /** The names of the fields after some transformations. The preview shows why one of these fails. */
@@ -59,24 +64,39 @@ interface EditorProps {
   context: Context;
   /** `section` is the index of the one that the user has chosen for it. */
   onApply: (json: Json, section: number | undefined) => Promise<void>;
+  /** What was entered before the page was left. */
+  kept: PanelForm | undefined;
+  onForm: (form: PanelForm | undefined) => void;
   onClose: () => void;
 }
 
-export function PanelEditor({ model, edited, missing, context, onApply, onClose }: EditorProps) {
+export function PanelEditor({
+  model,
+  edited,
+  missing,
+  context,
+  kept,
+  onApply,
+  onForm,
+  onClose,
+}: EditorProps) {
   const json = edited?.json;
   // The grid decides these, whatever the JSON says.
   const original = useMemo(() => {
     const { id: _, gridPos: __, ...rest } = json ?? NEW_PANEL;
     return rest;
   }, []);
-  const [panel, setPanel] = useState<Json>(original);
-  const [typed, setTyped] = useState<string>();
+  const [panel, setPanel] = useState<Json>(kept?.panel ?? original);
+  const [typed, setTyped] = useState(kept?.typed);
   const [previewed, setPreviewed] = useState(panel);
   const [tab, setTab] = useState<(typeof TABS)[number]>('Queries');
   const [frames, setFrames] = useState<Frame[]>([]);
-  const [section, setSection] = useState<number>();
+  const [section, setSection] = useState(kept?.section);
   const { run, error } = useAction();
-  const preview = () => setPreviewed(panel === original ? panel : withSortedThresholds(panel));
+  // Thresholds that were not edited keep their order, whatever it is.
+  const tidied = (changed: Json) =>
+    changed['fieldConfig'] === original['fieldConfig'] ? changed : withSortedThresholds(changed);
+  const preview = () => setPreviewed(tidied(panel));
   useEffect(() => {
     const timer = setTimeout(preview, PREVIEW_MS);
     return () => clearTimeout(timer);
@@ -91,8 +111,7 @@ export function PanelEditor({ model, edited, missing, context, onApply, onClose 
     const changed = current();
     if (changed['type'] === 'row')
       throw new Error('A panel can’t become a row. Add rows in the dashboard’s settings.');
-    if (changed !== original || !json || section !== undefined)
-      await onApply(withSortedThresholds(changed), section);
+    if (changed !== original || !json || section !== undefined) await onApply(tidied(changed), section);
     onClose();
   };
   // The fields are those of today's panels.
@@ -108,6 +127,10 @@ export function PanelEditor({ model, edited, missing, context, onApply, onClose 
   );
   const shownTab = hasQueries(converted) ? tab : 'Queries';
   const hasChanges = panel !== original || (typed !== undefined && typed !== asText());
+  useLayoutEffect(
+    () => onForm(hasChanges ? { kind: 'panel', id: edited?.id, panel, typed, section } : undefined),
+    [panel, typed, section],
+  );
   return (
     <FormDialog
       title={json ? 'Edit the panel' : 'Add a panel'}

@@ -3,6 +3,7 @@
 import { IconButton } from '../../components';
 import { valueAt, withValue } from '../../dashboard/edit';
 import type { Json } from '../../dashboard/frame';
+import { DEFAULT_THRESHOLDS } from '../../dashboard/panels/fields';
 import { queryTextOf, targetsOf } from '../../dashboard/queries';
 import { number, object, objects, text } from '../../dashboard/read';
 import { referenceTo, type Sources } from '../../dashboard/sources';
@@ -29,7 +30,8 @@ const formAt = ({ json, onChange }: FormProps, path: string[]): FormProps => ({
 
 function Thresholds({ json: panel, onChange }: FormProps) {
   const given = objects(valueAt(panel, STEPS));
-  const steps = given.length > 0 ? given : [{ color: 'green', value: null }];
+  const steps =
+    given.length > 0 ? given : DEFAULT_THRESHOLDS.steps.map((step): Json => ({ value: null, ...step }));
   const set = (changed: Json[], base = panel) => {
     const mode = [...DEFAULTS, 'thresholds', 'mode'];
     onChange(withValue(withValue(base, mode, valueAt(base, mode) ?? 'absolute'), STEPS, changed));

@@ -39,7 +39,7 @@ interface DialogProps {
   onSubmit: () => unknown;
   onClose: () => void;
   isWide?: boolean;
-  /** Whether closing it loses input. Escape and reloading the page ask first then. */
+  /** Whether closing it loses input. Cancel and Escape ask first then. */
   hasChanges?: boolean;
   children: ComponentChildren;
 }
@@ -49,12 +49,7 @@ export function FormDialog(props: DialogProps) {
   const dialog = useModal();
   const id = useId();
   const { run, error, isBusy } = useAction();
-  useLayoutEffect(() => {
-    if (!hasChanges) return;
-    const ask = (event: Event) => event.preventDefault();
-    addEventListener('beforeunload', ask);
-    return () => removeEventListener('beforeunload', ask);
-  }, [hasChanges]);
+  const mayClose = () => !hasChanges || confirm('Discard what you entered?');
   const submit = (event: Event) => {
     event.preventDefault();
     run(onSubmit);
@@ -66,8 +61,7 @@ export function FormDialog(props: DialogProps) {
       aria-labelledby={id}
       onCancel={(event) => {
         // Cancelling the choice of a file bubbles up to here.
-        if (event.target === dialog.current && hasChanges && !confirm('Discard what you entered?'))
-          event.preventDefault();
+        if (event.target === dialog.current && !mayClose()) event.preventDefault();
       }}
       onClose={onClose}
     >
@@ -76,7 +70,7 @@ export function FormDialog(props: DialogProps) {
         {children}
         {error && <ErrorMessage error={error} />}
         <div class="buttons">
-          <button type="button" onClick={() => dialog.current?.close()}>
+          <button type="button" onClick={() => mayClose() && dialog.current?.close()}>
             {dismiss}
           </button>
           <button type="submit" class="main">

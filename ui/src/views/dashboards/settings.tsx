@@ -1,20 +1,21 @@
 // The dialog with the settings of a dashboard, as forms or as JSON.
 
-import { useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import { ButtonGroup, ErrorMessage } from '../../components';
 import { folderOf, plainTags, withFolder } from '../../dashboard/catalogue';
 import { withRows } from '../../dashboard/edit';
 import type { Json } from '../../dashboard/frame';
-import { type Model, modelOf, ROW_BOX, type Section } from '../../dashboard/model';
+import { type Model, modelOf, ROW_BOX, type Section, sourceOf } from '../../dashboard/model';
 import { strings } from '../../dashboard/panels/options';
 import { isObject, object, text } from '../../dashboard/read';
+import { hasRenamedVariable, withRenamedUses } from '../../dashboard/rename';
 import { listDashboards } from '../../dashboard/requests';
 import { useRequest } from '../../query';
 import { useTimeRange } from '../../time';
 import { useUrlState } from '../../url_state';
 import { AnnotationsForm } from './annotations_form';
 import { type Context, timeProblemsOf } from './context';
-import { changeDraft, check, draftKeyOf, sourceWithUid } from './drafts';
+import { changeDraft, check, draftKeyOf, type SettingsForm, sourceWithUid } from './drafts';
 import { CodeField } from './fields';
 import { choicesOf, Fields, type FormProps, Items, type Setting } from './form';
 import { FormDialog, objectOf, useAction } from './parts';
@@ -121,17 +122,28 @@ interface SettingsProps {
   uid: string;
   model: Model;
   context: Context | undefined;
+  /** What was entered before the page was left. */
+  kept: SettingsForm | undefined;
+  onForm: (form: SettingsForm | undefined) => void;
   onClose: () => void;
 }
 
-export function SettingsDialog({ uid, model: given, context, onClose }: SettingsProps) {
+export function SettingsDialog({ uid, model: given, context, kept, onForm, onClose }: SettingsProps) {
   const [original] = useState(given);
-  const [model, setModel] = useState(given);
-  const [tab, setTab] = useState<(typeof TABS)[number]>('General');
-  const [typed, setTyped] = useState<string>();
+  const [model, setModel] = useState(() => (kept ? modelOf(kept.source) : given));
+  const [tab, setTab] = useState<(typeof TABS)[number]>(kept?.typed === undefined ? 'General' : 'JSON');
+  const [typed, setTyped] = useState(kept?.typed);
   const { run, error } = useAction();
+  const hasChanges = model !== original || typed !== undefined;
+  useLayoutEffect(
+    () => onForm(hasChanges ? { kind: 'settings', source: sourceOf(model), typed } : undefined),
+    [model, typed],
+  );
   const current = (): Model => {
-    if (typed === undefined) return model;
+    if (typed === undefined) {
+      if (hasRenamedVariable(model.dashboard)) checkNames(model.dashboard);
+      return withRenamedUses(model);
+    }
     const file = objectOf(typed);
     if ([file, object(file['spec'])].some(({ elements }) => isObject(elements)))
       throw new Error('This JSON has the schema V2. Import it in the list of dashboards.');
@@ -161,7 +173,7 @@ export function SettingsDialog({ uid, model: given, context, onClose }: Settings
       title="Settings of the dashboard"
       action="Apply"
       isWide
-      hasChanges={model !== original || typed !== undefined}
+      hasChanges={hasChanges}
       onSubmit={apply}
       onClose={onClose}
     >

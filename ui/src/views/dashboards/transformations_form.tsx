@@ -1,9 +1,10 @@
 // The forms of the common transformations.
 
 import type { ComponentChildren } from 'preact';
+import { Notes } from '../../components';
 import { withValue } from '../../dashboard/edit';
 import type { Json } from '../../dashboard/frame';
-import { list, object, objects, text } from '../../dashboard/read';
+import { list, number, object, objects, text } from '../../dashboard/read';
 import { CALCULATIONS } from './field_settings';
 import { SelectField, SwitchField, TextField } from './fields';
 import { choicesOf, Fields, type FormProps, Items, type Setting } from './form';
@@ -134,7 +135,15 @@ function calculateField({ json, onChange, names }: OptionsProps) {
     { label: 'Name of the result', path: 'alias' },
     { label: 'Remove the other fields', path: 'replaceFields', kind: 'switch' },
   ];
-  return <Fields {...{ settings, json, onChange }} />;
+  const isKnown = (operand: string) =>
+    !operand || names.includes(operand) || number(operand) !== undefined || operand.includes('$');
+  const unknown = names.length > 0 ? [...new Set([left, right])].filter((operand) => !isKnown(operand)) : [];
+  return (
+    <>
+      <Fields {...{ settings, json, onChange }} />
+      <Notes notes={unknown.map((name) => `There is no field “${name}”, so nothing is calculated.`)} />
+    </>
+  );
 }
 
 const KINDS = new Map<string, Kind>(

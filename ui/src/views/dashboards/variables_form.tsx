@@ -4,6 +4,7 @@ import { withValue } from '../../dashboard/edit';
 import { parseFilter } from '../../dashboard/filters';
 import type { Json } from '../../dashboard/frame';
 import { object, objects, text } from '../../dashboard/read';
+import { withFormerName } from '../../dashboard/rename';
 import { isVariableForLoki, referenceTo, sourcesOf } from '../../dashboard/sources';
 import { queryOf, urlValuesOf, type Variable } from '../../dashboard/variables';
 import { choicesOf, Fields, type FormProps, Items, type Setting } from './form';
@@ -61,6 +62,8 @@ const BY_TYPE: Record<string, Setting[]> = {
   adhoc: [LANGUAGE],
 };
 
+const TYPES_WITH_ONE_VALUE = ['textbox', 'constant'];
+
 const variablesOf = (dashboard: Json) => objects(object(dashboard['templating'])['list']);
 
 const withVariables = (dashboard: Json, list: Json[]) => withValue(dashboard, ['templating', 'list'], list);
@@ -116,11 +119,19 @@ export function VariablesForm({ json: dashboard, onChange }: FormProps) {
   const fields = (json: Json, change: FormProps['onChange']) => {
     const language = isVariableForLoki(json, sources) ? 'loki' : 'prometheus';
     const query = queryOf(json['query'], language);
-    const set = ({ language: chosen, ...changed }: Json) => {
-      const isSame = chosen === language && changed['query'] === query && changed['type'] === json['type'];
+    const set = ({ language: chosen, ...edited }: Json) => {
+      const changed = withFormerName(edited, json);
+      const isSameType = changed['type'] === json['type'];
+      const isSame = chosen === language && changed['query'] === query && isSameType;
       // What Grafana has saved of the old query would contradict the new one.
-      const { options: _, definition: __, ...rest } = changed;
-      const kept = isSame ? { ...changed, query: json['query'] } : { ...rest, query: changed['query'] ?? '' };
+      const { options: _, definition: __, current, ...rest } = changed;
+      // A selection can still be among the new values, but a saved text would hide the new default.
+      const selection = isSameType &&
+        !TYPES_WITH_ONE_VALUE.includes(text(json['type'])) &&
+        current && { current };
+      const kept = isSame
+        ? { ...changed, query: json['query'] }
+        : { ...rest, ...(selection || {}), query: changed['query'] ?? '' };
       change(
         chosen === language
           ? kept

@@ -9,6 +9,7 @@ import {
   saveDashboard,
 } from '../../dashboard/requests';
 import { useRequest } from '../../query';
+import { IfMayChange } from '../../roles';
 import { currentZone, timeText } from '../../time';
 import { navigate, urlOf } from '../../url_state';
 import { Popup, useAction } from './parts';
@@ -27,7 +28,7 @@ function VersionList({ uid, close }: { uid: string; close: () => void }) {
           href={urlOf('dashboards', { uid, revision: at > 0 ? String(version.revision) : undefined })}
           onClick={close}
         >
-          {savedText(version)}
+          Version {version.revision}, {savedText(version)}
           {at === 0 && <span class="faint"> (current)</span>}
         </a>
       ))}
@@ -56,9 +57,11 @@ export function EarlierVersion({ stored }: { stored: Stored }) {
           This is the version of {savedText(stored)}.{' '}
           <a href={urlOf('dashboards', { uid })}>Show the current one</a>
         </div>
-        <button type="button" onClick={() => run(restore)}>
-          Restore this version
-        </button>
+        <IfMayChange>
+          <button type="button" onClick={() => run(restore)}>
+            Restore this version
+          </button>
+        </IfMayChange>
       </div>
       {error && <ErrorMessage error={error} />}
     </>

@@ -3,19 +3,25 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { StatusIcon } from '../../components';
+import { currentZone, timeText } from '../../time';
+import { Difference } from './difference';
+import type { Version } from './drafts';
 
 interface ConflictProps {
   /** What happened, as a sentence. */
   reason: string;
   /** It is undefined if the document was deleted. */
-  stored: string | undefined;
+  stored: Version | undefined;
+  /** The user's version. */
+  own: string;
   /** The buttons. */
   children: ComponentChildren;
 }
 
-export function Conflict({ reason, stored, children }: ConflictProps) {
+export function Conflict({ reason, stored, own, children }: ConflictProps) {
   const box = useRef<HTMLElement>(null);
-  useLayoutEffect(() => box.current?.focus(), [stored]);
+  useLayoutEffect(() => box.current?.focus(), [stored?.text]);
+  const saved = stored?.saved;
   return (
     <section ref={box} class="note warn conflict" aria-label="Conflict" tabIndex={-1}>
       <StatusIcon state="warn" />
@@ -23,14 +29,12 @@ export function Conflict({ reason, stored, children }: ConflictProps) {
         <p role="alert">
           <b>{reason}</b> Nothing was saved, and your version is still in the editor.
         </p>
-        {stored !== undefined && (
-          <>
-            <p>This is stored now. Copy what you want to keep into your version.</p>
-            <pre role="region" aria-label="Stored version" tabIndex={0}>
-              {stored}
-            </pre>
-          </>
+        {saved && (
+          <p>
+            The stored version was saved at {timeText(saved.atMs, currentZone())} by <bdi>{saved.by}</bdi>.
+          </p>
         )}
+        {stored && <Difference stored={stored.text} own={own} />}
         <div class="controls">{children}</div>
       </div>
     </section>

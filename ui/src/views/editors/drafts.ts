@@ -1,12 +1,13 @@
-// Unsaved rule groups and notification configurations. They outlive their view, so the Back button loses no change.
+// Unsaved rule groups and notification configurations.
 
-import { useLayoutEffect } from 'preact/hooks';
-import { Store } from '../../store';
+import { Drafts } from '../../drafts';
 
 /** A stored document. */
 export interface Version {
   text: string;
   etag: string;
+  /** Who has saved it and when, as far as the audit log says. */
+  saved?: { by: string; atMs: number };
 }
 
 export interface RuleDraft {
@@ -30,41 +31,34 @@ export interface ConfigDraft {
   templates: Record<string, string>;
   /** The configuration that saving replaces, if the tenant has one. */
   base: StoredConfig | undefined;
+  /** The text with what was entered in the open dialog. It takes the place of `text` when the view is left. */
+  entered?: string | undefined;
+  /** The last text that the node has checked, and the same without typed secrets. Only the latter survives a reload. */
+  checked?: { text: string; withoutSecrets: string };
+  /** Whether a reload has lost the changes after that check. */
+  isPartial?: boolean;
 }
 
-class Drafts<T> extends Store<ReadonlyMap<string, T>> {
-  constructor() {
-    super(new Map());
-    addEventListener('beforeunload', (event) => {
-      if (this.get().size > 0) event.preventDefault();
-    });
-  }
+export const ruleDrafts = new Drafts<RuleDraft>('rules', {
+  hasWork: () => true,
+  kept: (draft) => draft,
+  restored: (draft) => draft,
+});
 
-  put(key: string, draft: T | undefined) {
-    const all = new Map(this.get());
-    if (draft) all.set(key, draft);
-    else all.delete(key);
-    this.set(all);
-  }
-}
+/** What the node puts in place of a secret that was typed in. */
+const FORGOTTEN_SECRET = /<secret>#0\b/;
 
-export const ruleDrafts = new Drafts<RuleDraft>();
+const isChecked = ({ text, entered = text, checked }: ConfigDraft) => checked?.text === entered;
 
 /** By tenant. */
-export const configDrafts = new Drafts<ConfigDraft>();
-
-/** Asks before a link leads away from unsaved changes, unless the link has the attribute `data-keeps-draft`. */
-export function useLeaving(isUnsaved: boolean, what: string, discard: () => void) {
-  useLayoutEffect(() => {
-    if (!isUnsaved) return;
-    const ask = (event: MouseEvent) => {
-      const link =
-        event.target instanceof Element && event.target.closest('a[href^="./"]:not([data-keeps-draft])');
-      if (!link || event.metaKey || event.ctrlKey || event.shiftKey) return;
-      if (confirm(`${what} has unsaved changes. Discard them?`)) discard();
-      else event.preventDefault();
-    };
-    addEventListener('click', ask, true);
-    return () => removeEventListener('click', ask, true);
-  }, [isUnsaved, what, discard]);
-}
+export const configDrafts = new Drafts<ConfigDraft>('notifications', {
+  hasWork: () => true,
+  kept: (draft) => ({
+    text: draft.checked?.withoutSecrets ?? draft.base?.text ?? '',
+    templates: draft.templates,
+    base: draft.base,
+    isPartial: !isChecked(draft),
+  }),
+  isWhole: (draft) => isChecked(draft) && !FORGOTTEN_SECRET.test(draft.checked?.withoutSecrets ?? ''),
+  restored: (draft) => ({ ...draft, checked: { text: draft.text, withoutSecrets: draft.text } }),
+});

@@ -9,7 +9,10 @@ export async function fetchVersion(url: string, options: RequestOptions): Promis
     const response = await request(url, options);
     const etag = response.headers.get('ETag');
     if (!etag) throw new Error('The response has no ETag. A proxy in front of Quorate may have removed it.');
-    return { text: await response.text(), etag };
+    const by = response.headers.get('Quorate-Saved-By');
+    const atMs = Number(response.headers.get('Quorate-Saved-At'));
+    const author = by ? { saved: { by: decodeURIComponent(by), atMs } } : {};
+    return { text: await response.text(), etag, ...author };
   } catch (error) {
     if (error instanceof ApiError && error.status === 404 && error.kind !== 'proxy') return undefined;
     throw error;

@@ -1,12 +1,12 @@
 // Leads back to the rule groups that were left unsaved.
 
 import { StatusIcon } from '../../components';
+import { useShownTenant } from '../../roles';
 import { useStore } from '../../store';
-import { useUrlState } from '../../url_state';
 import { ruleDrafts } from './drafts';
 
 export function UnsavedRules() {
-  const tenant = useUrlState().params.get('tenant') ?? '';
+  const tenant = useShownTenant();
   return [...useStore(ruleDrafts)]
     .filter(([, draft]) => draft.tenant === tenant)
     .map(([key, { url, base }]) => (

@@ -18,13 +18,13 @@ import {
   YAMLSeq,
 } from 'yaml';
 import type { Json } from '../../dashboard/frame';
-import { isObject, messageOf } from '../../dashboard/read';
+import { isObject, list, messageOf, objects } from '../../dashboard/read';
 
 /** The key of the node that an object was read from. Spreading copies it, so a changed or moved object still has it. */
 const SOURCE = Symbol('source');
 
 const SCHEMA = { schema: 'failsafe', customTags: ['null' as const] };
-const FORMAT = { lineWidth: 0, flowCollectionPadding: false };
+const FORMAT = { lineWidth: 0, flowCollectionPadding: false, doubleQuotedMinMultiLineLength: Infinity };
 
 /** Texts that some reader would take for another type. Durations such as `5m` are not among them. */
 const AMBIGUOUS = /^(y|n|yes|no|on|off|true|false|null|~|=|<<|)$|^(?!(\d+(ms|[smhdwy]))+$)[-+.\d]/i;
@@ -71,6 +71,7 @@ function scalarOf(value: unknown, old: unknown): Scalar {
   if (isScalar(old) && old.value === text) return old;
   const scalar = new Scalar(text);
   if (typeof value === 'string' && AMBIGUOUS.test(value)) scalar.type = Scalar.QUOTE_DOUBLE;
+  if (text?.includes('\n')) scalar.type = Scalar.BLOCK_LITERAL;
   return withCommentsOf(old, scalar);
 }
 
@@ -123,4 +124,14 @@ export const isOn = (value: unknown) => /^(true|yes|y|on)$/i.test(String(value))
 export function groupNameOf(text: string): string {
   const name = parseDocument(text, SCHEMA).get('name');
   return typeof name === 'string' ? name : '';
+}
+
+/** The group in a rule file that has just one, as an exported file does. Any other text stays as it is. */
+export function withoutFile(text: string): string {
+  const file = /^groups:/m.test(text) ? readYaml(text) : '';
+  if (typeof file === 'string' || Object.keys(file).length > 1) return text;
+  const [group, ...others] = list(file['groups']);
+  // A file that is still being typed has no rule yet.
+  const isWhole = isObject(group) && objects(group['rules']).some((rule) => rule['expr']);
+  return isWhole && others.length === 0 ? writeYaml(group) : text;
 }

@@ -2,6 +2,7 @@
 
 import { useState } from 'preact/hooks';
 import { Lazy } from '../../lazy';
+import { IfMayChange } from '../../roles';
 import type { SeriesSelection } from '../../selection';
 import type { Unit } from '../../units';
 import { setParams, useUrlState } from '../../url_state';
@@ -78,9 +79,11 @@ export function Options(props: OptionsProps) {
           <button type="button" onClick={() => setAction('download')}>
             Download CSV
           </button>
-          <button type="button" onClick={() => setAction('save')}>
-            Save to dashboard
-          </button>
+          <IfMayChange>
+            <button type="button" onClick={() => setAction('save')}>
+              Save to dashboard
+            </button>
+          </IfMayChange>
         </div>
       </div>
       {action === 'download' && <Lazy render={(more) => <more.Download {...{ plan, filter, onClose }} />} />}

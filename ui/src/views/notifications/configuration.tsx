@@ -2,19 +2,20 @@
 
 import type { ComponentChild } from 'preact';
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
-import { ButtonGroup, Empty, ErrorMessage, Placeholder } from '../../components';
+import { ButtonGroup, Empty, ErrorMessage, Notes, Placeholder } from '../../components';
 import type { Json } from '../../dashboard/frame';
 import { objects } from '../../dashboard/read';
-import type { Diagnostic } from '../../openapi';
+import { useLeaving } from '../../drafts';
+import type { Checked, Diagnostic } from '../../openapi';
 import { useRequest } from '../../query';
-import { useMayChangeRules } from '../../roles';
+import { useMayChangeRules, useShownTenant } from '../../roles';
 import { saveFile } from '../../save_file';
 import { useStore } from '../../store';
 import { setParams, useUrlState } from '../../url_state';
 import { useAction } from '../dashboards/parts';
 import { assertValid, Findings, useCheck } from '../editors/check';
 import { Conflict } from '../editors/conflict';
-import { type ConfigDraft, configDrafts, type StoredConfig, useLeaving } from '../editors/drafts';
+import { type ConfigDraft, configDrafts, type StoredConfig } from '../editors/drafts';
 import { readYaml, writeYaml } from '../editors/yaml';
 import { YamlField } from '../editors/yaml_field';
 import { ReceiverDialog } from './dialogs';
@@ -26,9 +27,13 @@ import {
   OWNER_LINE,
   saveConfig,
   withOwnerLine,
+  withPlainMasks,
 } from './requests';
 
 type Tab = 'Lists' | 'YAML';
+
+const PARTIAL =
+  'Your last changes before the page was loaded again are missing, because they had not passed the check.';
 
 const isFromFile = (stored: StoredConfig | undefined) => !!stored && !stored.isFromWebUi;
 
@@ -48,6 +53,35 @@ async function assertNoNewErrors(before: ConfigDraft, after: ConfigDraft) {
     throw new Error(`This would make the configuration invalid: ${added.slice(0, 5).join('; ')}`);
 }
 
+/** Puts what was entered in a dialog into the draft, or takes it out again. */
+function setEntered(tenant: string, first: ConfigDraft, entered: string | undefined) {
+  const draft = configDrafts.get().get(tenant) ?? first;
+  const isChanged = entered !== undefined || draft.text !== (draft.base?.text ?? '');
+  configDrafts.put(tenant, isChanged ? { ...draft, entered } : undefined);
+}
+
+/** Lets a draft outlive its dialog, and the page. `ofText` is the node's check of its text. */
+function useKeeping(tenant: string, unsaved: ConfigDraft | undefined, ofText: Checked | undefined) {
+  const templates = unsaved?.templates ?? {};
+  const ofEntered = useCheck(unsaved?.entered, (text, signal) =>
+    checkConfig({ text, templates, base: undefined }, signal),
+  ).checked;
+  const withoutSecrets = (unsaved?.entered === undefined ? ofText : ofEntered)?.draft;
+  useLayoutEffect(() => {
+    if (!unsaved || !withoutSecrets) return;
+    const text = unsaved.entered ?? unsaved.text;
+    if (unsaved.checked?.text !== text)
+      configDrafts.put(tenant, { ...unsaved, checked: { text, withoutSecrets } });
+  }, [withoutSecrets, unsaved]);
+  useLayoutEffect(
+    () => () => {
+      const left = configDrafts.get().get(tenant);
+      if (left?.entered) configDrafts.put(tenant, { ...left, text: left.entered, entered: undefined });
+    },
+    [tenant],
+  );
+}
+
 interface EditorProps {
   tenant: string;
   stored: StoredConfig | undefined;
@@ -59,7 +93,8 @@ interface EditorProps {
 }
 
 function Editor({ tenant, stored, mayChange, tab, onTab, isJustSaved, onReload }: EditorProps) {
-  const unsaved = useStore(configDrafts).get(tenant);
+  const begun = useStore(configDrafts).get(tenant);
+  const unsaved = mayChange ? begun : undefined;
   const draft = unsaved ?? { text: stored?.text ?? '', templates: stored?.templates ?? {}, base: stored };
   const { text, base } = draft;
   const isEditable = mayChange && !isFromFile(base);
@@ -71,6 +106,7 @@ function Editor({ tenant, stored, mayChange, tab, onTab, isJustSaved, onReload }
   const check = useCheck(isEditable && text.trim() ? text : undefined, (now, signal) =>
     checkConfig({ ...draft, text: now }, signal),
   );
+  useKeeping(tenant, unsaved, check.checked);
   const change = (typed: string) =>
     configDrafts.put(
       tenant,
@@ -84,17 +120,19 @@ function Editor({ tenant, stored, mayChange, tab, onTab, isJustSaved, onReload }
   const apply = async (changed: Json) => {
     const next = { ...draft, text: writeYaml(changed) };
     await assertNoNewErrors(draft, next);
-    if (configDrafts.get().get(tenant) !== unsaved) throw new Error('Another change came first. Try again.');
+    if ((configDrafts.get().get(tenant)?.text ?? base?.text ?? '') !== text)
+      throw new Error('Another change came first. Try again.');
     change(next.text);
+  };
+  const onInput = (changed: Json) => setEntered(tenant, draft, writeYaml(changed));
+  const onClose = () => {
+    setEntered(tenant, { ...draft, text: base?.text ?? '' }, undefined);
+    setDialog(undefined);
   };
   // A dialog keeps the version that it was opened on, so a newer one that loads meanwhile causes a conflict.
   const editing: Editing | undefined =
     isEditable && typeof config !== 'string'
-      ? {
-          apply,
-          open: (render) =>
-            setDialog(render({ config, onApply: apply, onClose: () => setDialog(undefined) })),
-        }
+      ? { apply, open: (render) => setDialog(render({ config, onApply: apply, onInput, onClose })) }
       : undefined;
   const wantsReceiver = useUrlState().params.has('add');
   useLayoutEffect(() => {
@@ -139,8 +177,9 @@ function Editor({ tenant, stored, mayChange, tab, onTab, isJustSaved, onReload }
           </span>
         </p>
       )}
+      {unsaved?.isPartial && <Notes notes={[PARTIAL]} />}
       {refusal && (
-        <Conflict reason={reasonOf(refusal.stored)} stored={refusal.stored?.text}>
+        <Conflict reason={reasonOf(refusal.stored)} stored={refusal.stored} own={text}>
           {!isFromFile(refusal.stored) && (
             <button type="button" onClick={() => run(() => save(refusal.stored))}>
               {refusal.stored ? 'Replace it with my version' : 'Save my version again'}
@@ -156,7 +195,9 @@ function Editor({ tenant, stored, mayChange, tab, onTab, isJustSaved, onReload }
         {mayChange && text && (
           <button
             type="button"
-            onClick={() => download('notifications.yml', isEditable ? withOwnerLine(text) : text)}
+            onClick={() =>
+              download('notifications.yml', withPlainMasks(isEditable ? withOwnerLine(text) : text))
+            }
           >
             Export
           </button>
@@ -171,7 +212,7 @@ function Editor({ tenant, stored, mayChange, tab, onTab, isJustSaved, onReload }
         )}
         <div class="controls dash-actions">
           <span role="status">{unsaved ? 'Not saved yet.' : isJustSaved && 'Saved.'}</span>
-          {unsaved && (
+          {unsaved && !refusal && (
             <>
               <button type="button" onClick={() => confirm('Discard your changes?') && reload(false)}>
                 Discard
@@ -198,8 +239,8 @@ function Editor({ tenant, stored, mayChange, tab, onTab, isJustSaved, onReload }
             <Findings check={check} onLine={showLine} />
             {isEditable && (
               <p class="help faint">
-                This is Alertmanager’s format. <code>{'<secret>'}</code> keeps a stored secret. Comments are
-                not stored.
+                This is Alertmanager’s format. <code>{'<secret>#…'}</code> stands for a stored secret, and
+                keeps it wherever you move it. Comments are not stored.
               </p>
             )}
           </>
@@ -239,7 +280,7 @@ function Loaded(props: Omit<EditorProps, 'stored'>) {
 }
 
 export function Configuration() {
-  const tenant = useUrlState().params.get('tenant') ?? '';
+  const tenant = useShownTenant();
   // Until the login is known, the request itself tells whether one is needed.
   const mayChange = useMayChangeRules() ?? true;
   const [tab, onTab] = useState<Tab>('Lists');

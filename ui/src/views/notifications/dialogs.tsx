@@ -27,6 +27,8 @@ export interface DialogProps {
   config: Json;
   /** Makes a configuration the draft. Throws if it has new errors. */
   onApply: (config: Json) => Promise<void>;
+  /** Gets the configuration that applying the dialog would make, after each change. */
+  onInput: (config: Json) => void;
   onClose: () => void;
 }
 
@@ -39,9 +41,14 @@ interface ItemDialogProps<T> extends Omit<DialogProps, 'config'> {
   children: (item: T, onChange: (item: T) => void) => ComponentChildren;
 }
 
-function ItemDialog<T>({ what, isNew, first, configOf, onApply, onClose, children }: ItemDialogProps<T>) {
+function ItemDialog<T>(props: ItemDialogProps<T>) {
+  const { what, isNew, first, configOf, onApply, onInput, onClose, children } = props;
   const [changed, setChanged] = useState<T>();
   const item = changed ?? first;
+  const change = (next: T) => {
+    setChanged(next);
+    onInput(configOf(next));
+  };
   const submit = async () => {
     await onApply(configOf(item));
     onClose();
@@ -54,7 +61,7 @@ function ItemDialog<T>({ what, isNew, first, configOf, onApply, onClose, childre
       onSubmit={submit}
       onClose={onClose}
     >
-      <div class="dash-form">{children(item, setChanged)}</div>
+      <div class="dash-form">{children(item, change)}</div>
     </FormDialog>
   );
 }
@@ -105,7 +112,7 @@ function IntegrationFields({ item, global, onChange }: IntegrationProps) {
         onInput={(chosen) => onChange({ kind: chosen, json: {} })}
       />
       <YamlFields onChange={(changed) => onChange({ kind, json: changed })} {...{ json, settings }} />
-      {hasSecret && <p class="faint">Leave {'<secret>'} as it is to keep the stored value.</p>}
+      {hasSecret && <p class="faint">Leave {'<secret>#…'} as it is to keep the stored value.</p>}
       <OtherKeys {...{ json, settings }} />
     </>
   );

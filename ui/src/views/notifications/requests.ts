@@ -13,8 +13,11 @@ export const OWNER_LINE = '# managed-by: web-ui';
 
 export const withOwnerLine = (text: string) => `${OWNER_LINE}\n${text}`;
 
+/** The text as the API shows it by default. */
+export const withPlainMasks = (text: string) => text.replace(/<secret>#[0-9a-f]+/g, '<secret>');
+
 export async function fetchConfig(tenant: string, signal?: AbortSignal): Promise<StoredConfig | undefined> {
-  const version = await fetchVersion(URL, { tenant, signal });
+  const version = await fetchVersion(`${URL}?masks=named`, { tenant, signal });
   if (!version) return undefined;
   const body = storedYaml(version.text);
   const whole = textOf(body['alertmanager_config']);
@@ -22,7 +25,7 @@ export async function fetchConfig(tenant: string, signal?: AbortSignal): Promise
   const isFromWebUi = first.trimEnd() === OWNER_LINE;
   const files = Object.entries(object(body['template_files']));
   return {
-    etag: version.etag,
+    ...version,
     text: isFromWebUi ? whole.slice(first.length + 1) : whole,
     templates: Object.fromEntries(files.map(([name, content]) => [name, textOf(content)])),
     isFromWebUi,
@@ -47,7 +50,7 @@ export const saveConfig = (tenant: string, draft: ConfigDraft) =>
 export async function checkConfig(draft: ConfigDraft, signal?: AbortSignal): Promise<Checked> {
   const found = await get<Checked>('notification_check', {}, { method: 'POST', body: bodyOf(draft), signal });
   const shifted = (one: Diagnostic) => ({ ...one, line: Math.max(1, one.line - 1) });
-  return { errors: found.errors.map(shifted), warnings: found.warnings.map(shifted) };
+  return { ...found, errors: found.errors.map(shifted), warnings: found.warnings.map(shifted) };
 }
 
 export async function sendTest(receiver: string): Promise<TestedIntegration[]> {

@@ -3,6 +3,7 @@
 import { useState } from 'preact/hooks';
 import { get, request, withParams } from '../../api';
 import type { CalendarLink, OnCall, OnCallPerson } from '../../openapi';
+import { IfMayChange } from '../../roles';
 import { saveFile } from '../../save_file';
 import { Paged } from '../../status/parts';
 import { runAction } from '../alerts/actions';
@@ -43,14 +44,16 @@ function Calendar({ name: person, receiver, hasCalendarLink }: OnCallPerson) {
         <button type="button" onClick={download}>
           Download
         </button>
-        <button type="button" onClick={make}>
-          {hasCalendarLink ? 'Replace link' : 'Make link'}
-        </button>
-        {hasCalendarLink && (
-          <button type="button" onClick={revoke}>
-            Revoke link
+        <IfMayChange>
+          <button type="button" onClick={make}>
+            {hasCalendarLink ? 'Replace link' : 'Make link'}
           </button>
-        )}
+          {hasCalendarLink && (
+            <button type="button" onClick={revoke}>
+              Revoke link
+            </button>
+          )}
+        </IfMayChange>
       </div>
       {link && (
         <label class="note">

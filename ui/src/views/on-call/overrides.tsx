@@ -7,6 +7,7 @@ import { caller, withoutKind } from '../../caller';
 import { nodeNow } from '../../clock';
 import { ErrorMessage } from '../../components';
 import type { Override, Shift } from '../../openapi';
+import { IfMayChange } from '../../roles';
 import { Paged } from '../../status/parts';
 import { useStore } from '../../store';
 import type { Zone } from '../../zone';
@@ -131,9 +132,12 @@ function OverrideRow({ override, zone }: { override: Override; zone: Zone }) {
           {createdBy}
         </p>
       </div>
-      <button type="button" onClick={remove}>
-        {hasBegun ? 'End now' : 'Remove'}
-      </button>
+      <IfMayChange>
+        {' '}
+        <button type="button" onClick={remove}>
+          {hasBegun ? 'End now' : 'Remove'}
+        </button>
+      </IfMayChange>
     </li>
   );
 }

@@ -22,23 +22,43 @@ function outline(expression: string, keepsGroups: boolean): string {
     .matchAll(/\w+|\s+|./g)) {
     const isGroup = token === '(' && (!/^\w/.test(previous) || SET_OPERATOR.test(previous));
     if ('([{'.includes(token)) hides.push(!!hides.at(-1) || !(keepsGroups && isGroup));
-    else if (')]}'.includes(token)) hides.pop();
-    else if (!hides.at(-1)) kept += token;
-    if ('()[]{}'.includes(token)) kept += ' ';
+    if (!hides.at(-1)) kept += token;
+    else if ('()[]{}'.includes(token)) kept += ' ';
+    if (')]}'.includes(token)) hides.pop();
     if (token.trim()) previous = token;
   }
   return kept;
 }
 
-/** Whether a query already filters by a comparison. A second one would make `up == 0` never fire. */
-export const hasComparison = (query: string) => COMPARISON.test(outline(query, true));
+/** Stands for a group in parentheses that filters by a comparison. No outline has a quote. */
+const FILTERING = '"';
+
+/** Whether an outline without groups compares, or has an operand of a set operator that is just a filtering group. */
+const filters = (flat: string) =>
+  COMPARISON.test(flat) || flat.split(SET_OPERATOR).some((operand) => operand.trim() === FILTERING);
+
+/** Whether a query already filters its result by a comparison. One in an operand, as in `a / (b > 0)`, doesn't count. */
+export function hasComparison(query: string): boolean {
+  const innermost = /\(([^()]*)\)/;
+  let flat = outline(query, true).replaceAll(FILTERING, ' ');
+  while (innermost.test(flat))
+    flat = flat.replace(innermost, (_, inside) => (filters(inside) ? ` ${FILTERING} ` : ' group '));
+  return filters(flat);
+}
+
+/** The condition that a new rule begins with. A second comparison would make `up == 0` never fire. */
+export const suggestedFor = (query: string): Condition => ({
+  query,
+  operator: hasComparison(query) ? '' : '>',
+  threshold: '0',
+});
 
 export function expressionOf({ query, operator, threshold }: Condition): string {
-  if (!operator || !query.trim() || hasComparison(query)) return query;
+  if (!operator || !query.trim()) return query;
   // A comment at the end would swallow what follows it.
   const closed = /#.*$/.test(query) ? `${query}\n` : query;
   const operand = SET_OPERATOR.test(outline(query, false)) ? `(${closed})` : closed;
-  return `${operand} ${operator} ${threshold}`;
+  return `${operand}${operand.endsWith('\n') ? '' : ' '}${operator} ${threshold}`;
 }
 
 export function conditionOf(expression: string): Condition {

@@ -3,17 +3,18 @@
 import { useMemo, useState } from 'preact/hooks';
 import { ButtonGroup, Empty, ErrorMessage, Notes, Placeholder } from '../../components';
 import { objects, text as textOf } from '../../dashboard/read';
+import { useLeaving } from '../../drafts';
 import type { Diagnostic } from '../../openapi';
 import { useRequest } from '../../query';
-import { useMayChangeRules } from '../../roles';
+import { useMayChangeRules, useShownTenant } from '../../roles';
 import { useStore } from '../../store';
 import { navigate, urlOf, urlState, useUrlState } from '../../url_state';
 import { TextField } from '../dashboards/fields';
 import { useAction } from '../dashboards/parts';
 import { assertValid, Findings, useCheck } from '../editors/check';
 import { Conflict } from '../editors/conflict';
-import { type RuleDraft, ruleDrafts, useLeaving, type Version } from '../editors/drafts';
-import { groupNameOf, readYaml, storedYaml, writeYaml } from '../editors/yaml';
+import { type RuleDraft, ruleDrafts, type Version } from '../editors/drafts';
+import { groupNameOf, readYaml, storedYaml, withoutFile, writeYaml } from '../editors/yaml';
 import { YamlField } from '../editors/yaml_field';
 import { GroupForm, newRule } from './form';
 import { DEFAULT_NAMESPACE, isEditable, originOf, UI_PREFIX } from './origin';
@@ -114,7 +115,7 @@ function Editor({ draftKey, first, language, isCopy }: EditorProps) {
       <h1>{base ? `Edit the group “${base.name}”` : isCopy ? 'Copy a rule group' : 'New rule'}</h1>
       {isCopy && <Notes notes={['The original stays. Until you remove it, both groups are evaluated.']} />}
       {refusal && (
-        <Conflict reason={reasonOf(refusal, draft)} stored={stored?.text}>
+        <Conflict reason={reasonOf(refusal, draft)} stored={stored} own={text}>
           {!base && stored && rules && (
             <button type="button" onClick={() => run(() => append(refusal.name, stored))}>
               Add my rules to it
@@ -149,7 +150,7 @@ function Editor({ draftKey, first, language, isCopy }: EditorProps) {
             {tab === 'YAML' ? (
               <YamlField
                 label="Rule group as YAML"
-                onChange={(typed) => rename({ text: typed })}
+                onChange={(typed) => rename({ text: withoutFile(typed) })}
                 checked={check.checked}
                 {...{ text, place }}
               />
@@ -161,6 +162,9 @@ function Editor({ draftKey, first, language, isCopy }: EditorProps) {
                 isStored={!!base}
                 {...{ json, language }}
               />
+            )}
+            {tab === 'YAML' && (
+              <p class="faint">This is one group of a rule file. Comments are not stored.</p>
             )}
             {!base && (
               <TextField
@@ -219,7 +223,7 @@ export function RuleEditor() {
   const param = (name: string) => params.get(name) ?? '';
   const wanted: Wanted = {
     ...{ action: param('action'), query: param('q') },
-    ...{ tenant: param('tenant'), namespace: param('namespace'), name: param('group') },
+    ...{ tenant: useShownTenant(), namespace: param('namespace'), name: param('group') },
     language: param('language') === 'logql' ? 'logql' : 'promql',
   };
   const draftKey = JSON.stringify(wanted);

@@ -9,7 +9,14 @@ import { Expression } from '../../expression';
 import { logQl } from '../../logs/language';
 import { SelectField, TextField } from '../dashboards/fields';
 import { Fields, type FormProps, Items, type Setting } from '../dashboards/form';
-import { alertNameOf, type Condition, conditionOf, expressionOf, hasComparison } from './condition';
+import {
+  alertNameOf,
+  type Condition,
+  conditionOf,
+  expressionOf,
+  hasComparison,
+  suggestedFor,
+} from './condition';
 import type { Language } from './requests';
 
 /** Labels are completed from the lines of this time. */
@@ -34,20 +41,36 @@ const ALERT: Setting[] = [
     placeholder: '{{ $labels.instance }} is at {{ $value }}',
     isWide: true,
   },
+  { label: 'Description', path: 'annotations.description', isWide: true },
+  { label: 'Runbook URL', path: 'annotations.runbook_url', isWide: true },
+  { label: 'Keep firing for', path: 'keep_firing_for', placeholder: '0s' },
 ];
 
 export function newRule(query: string, language: Language): Json {
   return {
     // A log query has no metric to take a name from.
     alert: alertNameOf(language === 'logql' ? '' : query),
-    expr: expressionOf({ query, operator: '>', threshold: '0' }),
+    expr: expressionOf(suggestedFor(query)),
     for: '1m',
     labels: { severity: 'warning' },
   };
 }
 
-function ConditionFields({ json, onChange, language }: FormProps & { language: Language }) {
+interface RuleProps extends FormProps {
+  language: Language;
+  /** Whether its group is stored. */
+  isStored: boolean;
+}
+
+function ConditionFields({ json, onChange, language, isStored }: RuleProps) {
   const expression = text(json['expr']);
+  // Only a comparison that nobody has chosen gives way to one in the query.
+  const [isSuggested, setSuggested] = useState(() => {
+    const { query } = conditionOf(expression);
+    return (
+      !expression || (!isStored && expression === expressionOf(suggestedFor(query)) && query !== expression)
+    );
+  });
   const isAlert = !('record' in json);
   // What is being typed isn't split again, or a comparison would jump from the query to the other fields.
   const [typed, setTyped] = useState<Condition>();
@@ -55,7 +78,9 @@ function ConditionFields({ json, onChange, language }: FormProps & { language: L
   const condition =
     typed && expressionOf(typed) === expression ? typed : isAlert ? conditionOf(expression) : whole;
   const change = (part: Partial<Condition>) => {
-    const next = { ...condition, ...part };
+    const follows = isAlert && isSuggested && part.query !== undefined;
+    const next = follows ? suggestedFor(part.query ?? '') : { ...condition, ...part };
+    setSuggested(follows);
     setTyped(next);
     onChange({ ...json, expr: expressionOf(next) });
   };
@@ -79,9 +104,13 @@ function ConditionFields({ json, onChange, language }: FormProps & { language: L
         />
       </div>
       {isAlert && hasComparison(condition.query) && (
-        <p class="faint">The query has its own comparison. Each series that it returns is an alert.</p>
+        <p class="faint">
+          {condition.operator
+            ? 'The query has its own comparison, and a series has to pass the threshold as well.'
+            : 'The query has its own comparison. Each series that it returns is an alert.'}
+        </p>
       )}
-      {isAlert && !hasComparison(condition.query) && (
+      {isAlert && (
         <div class="dash-fields">
           <SelectField
             label="Alert if a series"
@@ -137,26 +166,24 @@ function LabelFields({ json, onChange, apart }: FormProps & { apart: string[] })
   );
 }
 
-function RuleFields({ language, ...form }: FormProps & { language: Language }) {
+function RuleFields({ language, isStored, ...form }: RuleProps) {
   const isAlert = !('record' in form.json);
   const name = isAlert ? { label: 'Name', path: 'alert' } : { label: 'Recorded metric', path: 'record' };
+  const hasField = (key: string) => ALERT.some(({ path }) => path === `annotations.${key}`);
+  const others = Object.keys(object(form.json['annotations'])).filter((key) => !hasField(key));
   return (
     <>
       <Fields {...form} settings={[{ ...name, usual: '', required: true }]} />
-      <ConditionFields {...form} language={language} />
+      <ConditionFields {...form} {...{ language, isStored }} />
       {isAlert && <Fields {...form} settings={ALERT} />}
+      {others.length > 0 && <p class="faint">Also set, and kept: the annotations {others.join(', ')}.</p>}
       <LabelFields {...form} apart={isAlert ? ['severity'] : []} />
     </>
   );
 }
 
-interface GroupFormProps extends FormProps {
-  language: Language;
-  /** A stored group keeps its name. */
-  isStored: boolean;
-}
-
-export function GroupForm({ json, onChange, language, isStored }: GroupFormProps) {
+/** A stored group keeps its name. */
+export function GroupForm({ json, onChange, language, isStored }: RuleProps) {
   const rules = objects(json['rules']);
   const changeRules = (changed: Json[]) => {
     // A new group is named after its first alert, until it gets a name of its own.
@@ -170,7 +197,7 @@ export function GroupForm({ json, onChange, language, isStored }: GroupFormProps
   return (
     <>
       <Items name="rule" items={rules} onChange={changeRules} create={() => newRule('', language)}>
-        {(rule, onRule) => <RuleFields json={rule} onChange={onRule} language={language} />}
+        {(rule, onRule) => <RuleFields json={rule} onChange={onRule} {...{ language, isStored }} />}
       </Items>
       <Fields {...{ json, onChange, settings }} />
     </>

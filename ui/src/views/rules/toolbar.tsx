@@ -2,14 +2,14 @@
 
 import { useState } from 'preact/hooks';
 import type { RuleGroup } from '../../openapi';
-import { useMayChangeRules } from '../../roles';
-import { urlOf, useUrlState } from '../../url_state';
+import { useMayChangeRules, useShownTenant } from '../../roles';
+import { urlOf } from '../../url_state';
 import { LazyEditors } from '../editors/lazy';
 import { isEditable } from './origin';
 import type { GroupId } from './requests';
 
 export function GroupToolbar({ group: { file: namespace, name, language } }: { group: RuleGroup }) {
-  const tenant = useUrlState().params.get('tenant') ?? '';
+  const tenant = useShownTenant();
   const mayChange = useMayChangeRules();
   const [action, setAction] = useState<'export' | 'delete'>();
   const id: GroupId = { tenant, namespace, name, language: language === 'logql' ? 'logql' : 'promql' };

@@ -1,0 +1,122 @@
+// The unsaved work of all editors. It outlives its view, a reload and a new sign-in, until the tab is closed or its
+// user signs out.
+
+import { useLayoutEffect } from 'preact/hooks';
+import { Store } from './store';
+
+/** How the drafts of one editor get into the browser's storage. */
+interface Keeping<T, K> {
+  /** Whether losing the draft would lose work. */
+  hasWork: (draft: T) => boolean;
+  /** What is stored of a draft, as JSON. It must have no secret. */
+  kept: (draft: T) => K;
+  /** Whether that is all of the draft. Without this, it always is. */
+  isWhole?: (draft: T) => boolean;
+  restored: (kept: K) => T;
+}
+
+const STORAGE_PREFIX = 'quorate-drafts ';
+
+/** The editors that are loaded. */
+const editors: { hasWork: () => boolean; areKept: boolean; clear: () => void }[] = [];
+let isComingBack = false;
+
+addEventListener('beforeunload', (event) => {
+  // A closed tab loses its storage, and the browser doesn't say whether it is being closed.
+  if (!isComingBack && hasUnsavedWork()) event.preventDefault();
+  isComingBack = false;
+});
+
+export const hasUnsavedWork = () => editors.some((editor) => editor.hasWork());
+
+/** Whether all unsaved work would be back after a reload. */
+export const isAllWorkKept = () => editors.every((editor) => editor.areKept);
+
+/** Lets the page be left once without a question, by a way that leads back to it. */
+export function expectReturn() {
+  isComingBack = true;
+}
+
+/** Leaves nothing to the next user of this tab. */
+export function discardAllDrafts() {
+  for (const editor of editors) editor.clear();
+  for (const key of Object.keys(sessionStorage))
+    if (key.startsWith(STORAGE_PREFIX)) sessionStorage.removeItem(key);
+}
+
+/** The drafts of one editor, each by a key that includes its tenant. */
+export class Drafts<T, K = T> extends Store<ReadonlyMap<string, T>> {
+  private readonly storageKey: string;
+  /** Whether the storage has all of the work. It may be full. */
+  areKept = true;
+
+  constructor(
+    name: string,
+    private readonly keeping: Keeping<T, K>,
+  ) {
+    super(new Map());
+    this.storageKey = STORAGE_PREFIX + name;
+    this.set(this.restore());
+    editors.push(this);
+  }
+
+  hasWork(): boolean {
+    return [...this.get().values()].some(this.keeping.hasWork);
+  }
+
+  clear() {
+    this.set(new Map());
+  }
+
+  put(key: string, draft: T | undefined) {
+    const all = new Map(this.get());
+    if (draft) all.set(key, draft);
+    else all.delete(key);
+    this.set(all);
+    this.keep();
+  }
+
+  private keep() {
+    const withWork = [...this.get()].filter(([, draft]) => this.keeping.hasWork(draft));
+    const kept = withWork.map(([key, draft]) => [key, this.keeping.kept(draft)]);
+    // An older state must not come back if this one doesn't fit.
+    sessionStorage.removeItem(this.storageKey);
+    try {
+      if (kept.length > 0) sessionStorage.setItem(this.storageKey, JSON.stringify(kept));
+      this.areKept = withWork.every(([, draft]) => this.keeping.isWhole?.(draft) ?? true);
+    } catch {
+      this.areKept = false;
+    }
+  }
+
+  private restore(): Map<string, T> {
+    try {
+      const kept: [string, K][] = JSON.parse(sessionStorage.getItem(this.storageKey) ?? '[]');
+      return new Map(kept.map(([key, draft]) => [key, this.keeping.restored(draft)]));
+    } catch {
+      // Another version of the web UI has written it.
+      return new Map();
+    }
+  }
+}
+
+/** Asks before a link leads away from unsaved changes, unless it `keepsDraft`. */
+export function useLeaving(
+  isUnsaved: boolean,
+  what: string,
+  discard: () => void,
+  keepsDraft = (link: HTMLAnchorElement) => link.hasAttribute('data-keeps-draft'),
+) {
+  useLayoutEffect(() => {
+    if (!isUnsaved) return;
+    const ask = (event: MouseEvent) => {
+      const link =
+        event.target instanceof Element && event.target.closest<HTMLAnchorElement>('a[href^="./"]');
+      if (!link || keepsDraft(link) || event.metaKey || event.ctrlKey || event.shiftKey) return;
+      if (confirm(`${what} has unsaved changes. Discard them?`)) discard();
+      else event.preventDefault();
+    };
+    addEventListener('click', ask, true);
+    return () => removeEventListener('click', ask, true);
+  }, [isUnsaved, what, discard, keepsDraft]);
+}
