@@ -213,12 +213,16 @@ fn a_rule_turns_to_the_replica_that_can_read_the_store() {
         writeln!(rules, "- {{name: g{group}, interval: 1s, rules: [{rule}]}}").unwrap();
     }
     nodes.apply("rules apply", &rules);
-    let whole = format!("count(all == {})", 120 * SERIES);
-    wait_until("the result of each rule", || {
+    // The first evaluations may all ask the node that has the store.
+    wait_until("a failed read of the store", || {
+        let failed = |node| metric(&nodes, node, "quorate_archive_failed_requests_total");
+        failed(1) + failed(2) > 0.0
+    });
+    let (sum, since_s) = (120 * SERIES, now_ms() / 1_000 + 1);
+    let whole = format!("count(all == {sum} and timestamp(all) > {since_s})");
+    wait_until("a later result of each rule", || {
         value(&nodes, 3, &whole) == f64::from(groups)
     });
-    let failed = [1, 2].map(|node| metric(&nodes, node, "quorate_archive_failed_requests_total"));
-    assert!(failed.iter().sum::<f64>() > 0.0);
 }
 
 #[derive(Default)]
