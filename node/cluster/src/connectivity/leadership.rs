@@ -77,9 +77,11 @@ impl LeaderChoice {
     ) {
         self.own = links.rating(links.own, voters, now);
         let gets_only_heartbeats = |node: u64| may_lead(node) && !links.is_usable(node);
-        let without_entries = voters.nodes.iter().filter(|node| gets_only_heartbeats(**node));
-        let cannot_commit =
-            without_entries.count() * 2 > voters.nodes.len() && !mutant!("leader_stays_in_black_hole");
+        // A voter that gets nothing at all counts too. A wrong MTU does that to a link which needs a new connection.
+        let without_entries = voters.nodes.iter().filter(|node| !links.is_usable(**node));
+        let cannot_commit = without_entries.count() * 2 > voters.nodes.len()
+            && voters.nodes.iter().copied().any(gets_only_heartbeats)
+            && !mutant!("leader_stays_in_black_hole");
         for node in voters.nodes.iter().copied().filter(|node| *node != links.own) {
             let rival = self.rivals.entry(node).or_default();
             let incarnation = links.incarnation(node);

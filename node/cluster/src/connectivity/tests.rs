@@ -20,6 +20,8 @@ struct Cluster {
     links: BTreeMap<(u64, u64), Option<Duration>>,
     /// A node that sends no reports.
     old_release: Option<u64>,
+    /// A node that responds not even to heartbeats.
+    silent: Option<u64>,
     /// A node of 0.7.0.
     other_rules: Option<u64>,
     /// What the CPUs of a node add to each probe that it sends or answers.
@@ -43,6 +45,7 @@ impl Cluster {
             choices: (1..=voters).map(|node| (node, LeaderChoice::default())).collect(),
             links: BTreeMap::new(),
             old_release: None,
+            silent: None,
             other_rules: None,
             cpu_delays: BTreeMap::new(),
             voters: Voters {
@@ -117,7 +120,8 @@ impl Cluster {
 
     fn choose(&mut self) {
         for (node, choice) in &mut self.choices {
-            choice.update(&self.tables[node], &self.voters, |_| true, self.now);
+            let may_lead = |other| Some(other) != self.silent;
+            choice.update(&self.tables[node], &self.voters, may_lead, self.now);
         }
     }
 
@@ -551,6 +555,21 @@ fn a_leader_whose_majority_gets_only_its_heartbeats_gives_way() {
         preferred: None,
     };
     assert_eq!(cluster.choices[&1].choose(&without_quorum), None);
+}
+
+#[test]
+fn a_leader_gives_way_if_one_voter_gets_only_its_heartbeats_and_the_other_nothing() {
+    let mut cluster = Cluster::new(3);
+    cluster.silent = Some(2);
+    cluster.set_all(2, None);
+    cluster.run(20);
+    assert_eq!(cluster.handover(1, 1), None);
+
+    cluster.links.clear();
+    cluster.set_all(1, None);
+    cluster.run(3);
+    let gives_way = Some(Handover::GiveWay(3, Drawback::CannotCommit));
+    assert_eq!(cluster.handover(1, 1), gives_way);
 }
 
 #[test]
