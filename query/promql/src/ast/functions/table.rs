@@ -77,7 +77,7 @@ pub static FUNCTIONS: &[FunctionSpec] = &[
     experimental("double_exponential_smoothing", &[M, S, S], Fixed, EACH_SERIES, Window(DoubleExponentialSmoothing)),
     experimental("end", &[], Fixed, OF_QUERY, Scalar(End)),
     stable("exp", &[V], Fixed, EACH_SERIES, Number(Exp)),
-    experimental("first_over_time", &[M], Fixed, CHOICE, Window(FirstOverTime)),
+    stable("first_over_time", &[M], Fixed, CHOICE, Window(FirstOverTime)),
     stable("floor", &[V], Fixed, EACH_SERIES, Number(Floor)),
     stable("forecast", &[V, S], Fixed, COMPARING, Baseline(Forecast)),
     stable("histogram_avg", &[V], Fixed, OF_TOTALS, Histogram(Avg)),
@@ -142,3 +142,37 @@ pub static FUNCTIONS: &[FunctionSpec] = &[
     stable("vector", &[S], Fixed, OF_ALL, Vector(FromScalar)),
     stable("year", &[V], UpTo(1), AT_STEP, Date(Year)),
 ];
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    const STABLE_IN_PROMETHEUS: &str = "abs absent absent_over_time acos acosh asin asinh atan atanh avg_over_time ceil \
+        changes clamp clamp_max clamp_min cos cosh count_over_time day_of_month day_of_week day_of_year days_in_month deg \
+        delta deriv exp first_over_time floor histogram_avg histogram_count histogram_fraction histogram_quantile \
+        histogram_stddev histogram_stdvar histogram_sum hour idelta increase irate label_join label_replace last_over_time \
+        ln log10 log2 max_over_time min_over_time minute month pi predict_linear present_over_time quantile_over_time rad \
+        rate resets round scalar sgn sin sinh sort sort_desc sqrt stddev_over_time stdvar_over_time sum_over_time tan tanh \
+        time timestamp vector year";
+    const EXPERIMENTAL_IN_PROMETHEUS: &str = "double_exponential_smoothing end histogram_quantiles info mad_over_time max_of \
+        min_of range sort_by_label sort_by_label_desc start start_timestamp step ts_of_first_over_time ts_of_last_over_time \
+        ts_of_max_over_time ts_of_min_over_time";
+    const OUR_OWN: &str = "anomaly_expected anomaly_lower anomaly_score anomaly_upper \
+        correlation_over_time covariance_over_time forecast outlier_score";
+
+    #[test]
+    fn the_functions_are_those_of_prometheus_3_14_and_our_own() {
+        for (is_experimental, names) in [(false, STABLE_IN_PROMETHEUS), (true, EXPERIMENTAL_IN_PROMETHEUS)] {
+            let shared = FUNCTIONS
+                .iter()
+                .filter(|function| !OUR_OWN.split(' ').any(|name| name == function.name));
+            let ours = shared.filter(|function| function.experimental == is_experimental);
+            assert_eq!(
+                BTreeSet::from_iter(ours.map(|function| function.name)),
+                BTreeSet::from_iter(names.split(' '))
+            );
+        }
+    }
+}
