@@ -115,12 +115,13 @@ fn instant_queries() {
             "sum(sum_over_time(S | json | unwrap duration(took) | __error__=`` [10s]))",
             "{} 1.5",
         ),
+        // The counter gains 5 in two seconds. A second before and half a second after them make that 8.75.
         (
-            "rate_counter({app=`a`} | json n | unwrap n [10s]) > bool 0.5 < 2",
+            "rate_counter({app=`a`} | json n | unwrap n [10s]) > bool 0.87499 < 2",
             "{app=a, env=x} 1",
         ),
         (
-            "rate_counter({app=`a`} | json n | unwrap n [10s]) < bool 0.50001",
+            "rate_counter({app=`a`} | json n | unwrap n [10s]) < bool 0.87501",
             "{app=a, env=x} 1",
         ),
     ] {

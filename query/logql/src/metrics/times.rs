@@ -111,6 +111,11 @@ impl Slices {
         position.filter(|position| *position < self.length_ns)
     }
 
+    /// The first position in the range of a step.
+    pub(super) fn start_of(&self, step: u64) -> u64 {
+        step * self.step_ns
+    }
+
     /// The slice of a position, and all positions in that slice.
     pub(super) fn slice(&self, position: u64) -> (u64, Range<u64>) {
         let step = position / self.step_ns;

@@ -88,10 +88,8 @@ pub(super) fn of_samples<E>(
     let mut values = Vec::new();
     slices.ranges(&numbers).try_for_each(|(step, places)| {
         let Some(phi) = range.quantile else {
-            return visit(
-                step,
-                counter_increase(&samples[places], range.range_ms) / range_seconds(range),
-            );
+            let increase = counter_increase(&samples[places], slices.start_of(step), range.range_ms);
+            return visit(step, increase / range_seconds(range));
         };
         values.clear();
         values.extend(samples[places].iter().map(|sample| sample.value));
@@ -99,21 +97,34 @@ pub(super) fn of_samples<E>(
     })
 }
 
-/// Loki extrapolates as Prometheus does, but takes the range's milliseconds for nanoseconds. So it adds next to nothing.
-fn counter_increase(samples: &[Sample], range_ms: i64) -> f64 {
+/// The increase over a range that begins at the position `start`. It is extrapolated as by PromQL's `rate`: to each end of
+/// the range that the samples come near, and otherwise by half their spacing.
+fn counter_increase(samples: &[Sample], start: u64, range_ms: i64) -> f64 {
     let [first, .., last] = samples else {
         return 0.0;
     };
     let resets = samples.windows(2).filter(|pair| pair[1].value < pair[0].value);
     let increase = resets.fold(last.value - first.value, |sum, pair| sum + pair[0].value);
     let covered_ns = (last.position - first.position) as f64;
+    if covered_ns == 0.0 {
+        return 0.0;
+    }
     let spacing_ns = covered_ns / (samples.len() - 1) as f64;
-    let mut added_ns = range_ms as f64;
+    let reach = |gap_ns: f64| {
+        if gap_ns < spacing_ns * 1.1 {
+            gap_ns
+        } else {
+            spacing_ns / 2.0
+        }
+    };
+    // A range is open at its start, which is a nanosecond before its first position.
+    let leading_ns = (first.position - start + 1) as f64;
+    let trailing_ns = range_ms as f64 * 1e6 - leading_ns - covered_ns;
+    let mut before_ns = reach(leading_ns);
     if increase > 0.0 && first.value >= 0.0 {
-        added_ns = added_ns.min(covered_ns * first.value / increase);
+        // A counter was never below zero.
+        before_ns = before_ns.min(covered_ns * first.value / increase);
     }
-    if added_ns >= spacing_ns * 1.1 {
-        added_ns = spacing_ns / 2.0;
-    }
+    let added_ns = before_ns + reach(trailing_ns);
     increase * ((covered_ns + added_ns) / covered_ns)
 }
