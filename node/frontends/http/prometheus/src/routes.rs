@@ -245,7 +245,7 @@ pub(super) fn raw_samples() -> Section {
             .guard(READ, "federate")
             .describe("Return the newest sample of each series", 200, exposition)
             .details(
-                "As in Prometheus, the text format leaves native histograms out. Names that Prometheus 2 can't read \
+                "As in Prometheus, the text format leaves exponential histograms out. Names that Prometheus 2 can't read \
                  get underscores, unless `Accept` names another `escaping`.",
             )
             .parameters(&[optional("match[]", TEXTS, "A series selector. Without one, the response is empty."), LOOKBACK])

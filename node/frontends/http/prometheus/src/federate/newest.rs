@@ -34,3 +34,17 @@ pub(super) fn newest(mut series: RawSeries) -> Option<Newest> {
 pub(super) fn name_of(labels: &Labels) -> &str {
     labels.get("__name__").unwrap_or_default()
 }
+
+/// The upper bounds of a histogram with custom buckets, each with the count up to it. The last bound, infinity, is left out.
+pub(super) fn classic_buckets(histogram: &Histogram) -> Vec<(f64, f64)> {
+    let mut buckets = histogram.positive().peekable();
+    let mut count = 0.0;
+    let mut classic = Vec::new();
+    for bound in histogram.custom_values.iter().copied() {
+        while let Some(bucket) = buckets.next_if(|bucket| bucket.upper <= bound) {
+            count += bucket.count;
+        }
+        classic.push((bound, count));
+    }
+    classic
+}

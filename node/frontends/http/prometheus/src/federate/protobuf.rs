@@ -5,7 +5,7 @@ use quorate_http_server::escape::Escaping;
 use quorate_series::histogram::Span;
 use quorate_series::{CounterResetHint, Histogram};
 
-use super::newest::{Newest, name_of};
+use super::newest::{Newest, classic_buckets, name_of};
 
 const UNTYPED: i32 = 3;
 const HISTOGRAM: i32 = 4;
@@ -51,6 +51,8 @@ struct Untyped {
 struct HistogramMessage {
     #[prost(double, optional, tag = "2")]
     sum: Option<f64>,
+    #[prost(message, repeated, tag = "3")]
+    classic_buckets: Vec<ClassicBucket>,
     #[prost(double, optional, tag = "4")]
     count: Option<f64>,
     #[prost(sint32, optional, tag = "5")]
@@ -70,6 +72,14 @@ struct HistogramMessage {
 }
 
 #[derive(Clone, PartialEq, Message)]
+struct ClassicBucket {
+    #[prost(double, optional, tag = "2")]
+    upper_bound: Option<f64>,
+    #[prost(double, optional, tag = "4")]
+    cumulative_count: Option<f64>,
+}
+
+#[derive(Clone, PartialEq, Message)]
 struct BucketSpan {
     #[prost(sint32, optional, tag = "1")]
     offset: Option<i32>,
@@ -78,13 +88,10 @@ struct BucketSpan {
 }
 
 /// A message for each run of series of one name and one type: a name whose series differ in type comes several times,
-/// as from Prometheus, which reads that. Histograms with custom buckets are left out, for the message has no bounds.
+/// as from Prometheus, which reads that.
 pub(super) fn families(series: &[Newest], escaping: Escaping) -> Vec<Vec<u8>> {
-    let sent: Vec<&Newest> = series
-        .iter()
-        .filter(|one| !one.histogram.as_ref().is_some_and(|h| h.uses_custom_buckets()))
-        .collect();
-    sent.chunk_by(|a, b| (name_of(&a.labels), kind(a)) == (name_of(&b.labels), kind(b)))
+    series
+        .chunk_by(|a, b| (name_of(&a.labels), kind(a)) == (name_of(&b.labels), kind(b)))
         .map(|all| family(all, escaping))
         .collect()
 }
@@ -97,12 +104,12 @@ fn kind(one: &Newest) -> i32 {
     }
 }
 
-fn family(all: &[&Newest], escaping: Escaping) -> Vec<u8> {
+fn family(all: &[Newest], escaping: Escaping) -> Vec<u8> {
     let family = MetricFamily {
         name: all
             .first()
             .map(|first| escaping.escape(name_of(&first.labels), true).into_owned()),
-        kind: all.first().map(|first| kind(first)),
+        kind: all.first().map(kind),
         metrics: all.iter().map(|one| metric(one, escaping)).collect(),
     };
     family.encode_length_delimited_to_vec()
@@ -130,6 +137,21 @@ fn metric(one: &Newest, escaping: Escaping) -> Metric {
 }
 
 fn histogram(histogram: &Histogram) -> HistogramMessage {
+    let totals = HistogramMessage {
+        sum: Some(histogram.sum),
+        count: Some(histogram.count),
+        ..HistogramMessage::default()
+    };
+    if histogram.uses_custom_buckets() {
+        let bucket = |(bound, count): (f64, f64)| ClassicBucket {
+            upper_bound: Some(bound),
+            cumulative_count: Some(count),
+        };
+        return HistogramMessage {
+            classic_buckets: classic_buckets(histogram).into_iter().map(bucket).collect(),
+            ..totals
+        };
+    }
     let spans = |spans: &[Span]| {
         let span = |span: &Span| BucketSpan {
             offset: Some(span.offset),
@@ -138,8 +160,6 @@ fn histogram(histogram: &Histogram) -> HistogramMessage {
         spans.iter().map(span).collect()
     };
     HistogramMessage {
-        sum: Some(histogram.sum),
-        count: Some(histogram.count),
         schema: Some(histogram.schema),
         zero_threshold: Some(histogram.zero_threshold),
         zero_count: Some(histogram.zero_count),
@@ -147,6 +167,7 @@ fn histogram(histogram: &Histogram) -> HistogramMessage {
         negative_counts: histogram.negative_buckets.clone(),
         positive_spans: spans(&histogram.positive_spans),
         positive_counts: histogram.positive_buckets.clone(),
+        ..totals
     }
 }
 
@@ -181,7 +202,9 @@ mod tests {
         };
         let custom = Histogram {
             schema: -53,
-            ..Histogram::default()
+            custom_values: vec![0.5],
+            positive_spans: vec![Span { offset: 0, length: 1 }],
+            ..counter.clone()
         };
         let all = [
             one("a", "1", None),
@@ -205,7 +228,13 @@ mod tests {
                 )
             })
             .collect();
-        assert_eq!(shape, [("a", 3, 1), ("b", 3, 1), ("b", 4, 2), ("b", 5, 1)]);
+        assert_eq!(shape, [("a", 3, 1), ("b", 3, 1), ("b", 4, 3), ("b", 5, 1)]);
+        let classic = read[2].metrics[2].histogram.as_ref().unwrap();
+        let bucket = &classic.classic_buckets[0];
+        assert_eq!(
+            (classic.schema, bucket.upper_bound, bucket.cumulative_count),
+            (None, Some(0.5), Some(2.0))
+        );
         let metric = &read[2].metrics[0];
         assert_eq!((metric.timestamp_ms, &metric.untyped), (Some(5), &None));
         let names: Vec<_> = metric

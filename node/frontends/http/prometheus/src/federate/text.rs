@@ -5,23 +5,37 @@ use std::fmt::Write as _;
 
 use quorate_http_server::escape::{Escaping, is_plain};
 
-use super::newest::{Newest, name_of};
+use super::newest::{Newest, classic_buckets, name_of};
 
-/// Numbers of one metric.
+/// The numbers of one metric, or its histograms with custom buckets.
 pub(super) fn family(all: &[Newest], escaping: Escaping) -> String {
     let mut out = String::new();
     let name = all.first().map_or("", |first| name_of(&first.labels));
     let name = escaping.escape(name, true);
-    let _infallible = writeln!(out, "# TYPE {} untyped", quoted_unless_plain(&name, true));
+    let is_histogram = all.iter().any(|one| one.histogram.is_some());
+    let kind = if is_histogram { "histogram" } else { "untyped" };
+    let _infallible = writeln!(out, "# TYPE {} {kind}", quoted_unless_plain(&name, true));
     for one in all {
-        push_line(&mut out, &name, one, escaping);
+        let mut push = |suffix: &str, bound: Option<f64>, value: f64| {
+            push_line(&mut out, &format!("{name}{suffix}"), one, bound, value, escaping);
+        };
+        let Some(histogram) = &one.histogram else {
+            push("", None, one.value);
+            continue;
+        };
+        for (bound, count) in classic_buckets(histogram) {
+            push("_bucket", Some(bound), count);
+        }
+        push("_bucket", Some(f64::INFINITY), histogram.count);
+        push("_sum", None, histogram.sum);
+        push("_count", None, histogram.count);
     }
     out
 }
 
 /// `name{label="value",…} value milliseconds`. Like Prometheus, gives each series an `instance`, so that the one that
 /// federates does not add its own.
-fn push_line(out: &mut String, name: &str, one: &Newest, escaping: Escaping) {
+fn push_line(out: &mut String, name: &str, one: &Newest, bound: Option<f64>, value: f64, escaping: Escaping) {
     let mut pairs: Vec<String> = Vec::new();
     if is_plain(name, true) {
         out.push_str(name);
@@ -36,7 +50,8 @@ fn push_line(out: &mut String, name: &str, one: &Newest, escaping: Escaping) {
     if one.labels.get("instance").is_none() {
         pairs.push("instance=\"\"".to_owned());
     }
-    let (value, time_ms) = (format_number(one.value), one.time_ms);
+    pairs.extend(bound.map(|bound| format!("le=\"{}\"", format_number(bound))));
+    let (value, time_ms) = (format_number(value), one.time_ms);
     let _infallible = writeln!(out, "{{{}}} {value} {time_ms}", pairs.join(","));
 }
 
@@ -56,9 +71,38 @@ fn escape(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use quorate_series::Labels;
+    use quorate_series::histogram::Span;
+    use quorate_series::{Histogram, Labels};
 
     use super::*;
+
+    #[test]
+    fn custom_buckets_become_a_classic_histogram() {
+        let histogram = Histogram {
+            schema: -53,
+            count: 7.0,
+            sum: 4.5,
+            custom_values: vec![0.1, 0.5, 1.0],
+            positive_spans: vec![Span { offset: 1, length: 1 }, Span { offset: 1, length: 1 }],
+            positive_buckets: vec![2.0, 5.0],
+            ..Histogram::default()
+        };
+        let one = Newest {
+            labels: Labels::from_pairs([("__name__", "s")]).unwrap(),
+            time_ms: 9,
+            value: 4.5,
+            histogram: Some(histogram.into()),
+        };
+        let expected = r#"# TYPE s histogram
+s_bucket{instance="",le="0.1"} 0 9
+s_bucket{instance="",le="0.5"} 2 9
+s_bucket{instance="",le="1"} 2 9
+s_bucket{instance="",le="+Inf"} 7 9
+s_sum{instance=""} 4.5 9
+s_count{instance=""} 7 9
+"#;
+        assert_eq!(family(&[one], Escaping::None), expected);
+    }
 
     #[test]
     fn lines() {
