@@ -29,11 +29,11 @@ tags:
     These routes follow the Pushgateway's API.
     [Protocols](protocols.md#pushgateway) lists the differences.
   name: Pushgateway
-- description: "[Protocols](protocols.md) describes each format and how its series are named. A body may be compressed with `gzip`, `deflate` or `zstd`."
+- description: "[Protocols](protocols.md) describes each format and how its series are named. A body may be compressed with `gzip`, `deflate`, `zstd`, `snappy` or `lz4`."
   name: Other write protocols
-- description: "[Protocols](protocols.md#spans) says which spans are rejected or truncated. A body may be compressed with `gzip`, `deflate` or `zstd`."
+- description: "[Protocols](protocols.md#spans) says which spans are rejected or truncated. A body may be compressed with `gzip`, `deflate`, `zstd`, `snappy` or `lz4`."
   name: Span ingestion
-- description: "[Log lines](logs.md) says how each protocol is mapped, and what is truncated. A body may be compressed with `gzip`, `deflate` or `zstd`."
+- description: "[Log lines](logs.md) says how each protocol is mapped, and what is truncated. A body may be compressed with `gzip`, `deflate`, `zstd`, `snappy` or `lz4`."
   name: Log ingestion
 - description: "[Elasticsearch](elasticsearch.md) says how documents are mapped, and what each sender does. Every response has the header `X-Elastic-Product`. A token may also be sent as `Authorization: ApiKey`."
   name: Elasticsearch's bulk API
@@ -12211,8 +12211,9 @@ paths:
   /federate:
     get:
       description: >-
-        As in Prometheus, the text format leaves native histograms out. Names that
-        Prometheus 2 can't read get underscores, unless `Accept` names another `escaping`.
+        As in Prometheus, the text format leaves exponential histograms out. Names that
+        Prometheus 2 can't read get underscores, unless `Accept` names another
+        `escaping`.
       operationId: get_federate
       parameters:
       - description: A series selector. Without one, the response is empty.

@@ -11,12 +11,16 @@ use crate::off_worker;
 pub const LARGE_BODY_BYTES: usize = 256 << 10;
 /// How much is unpacked at a time.
 const STEP_BYTES: u64 = 64 << 10;
+/// How Snappy's format for streams begins.
+const SNAPPY_STREAM: &[u8] = b"\xff\x06\0\0sNaPpY";
 
 /// How a body is compressed.
 #[derive(Debug, Clone, Copy)]
 pub enum Encoding {
     /// One or more members of gzip.
     Gzip,
+    /// A gzip stream of whole lines that was flushed and not closed.
+    FlushedGzip,
     /// zlib, as HTTP names it.
     Deflate,
     /// The same without zlib's header and checksum, as Loki takes it.
@@ -25,8 +29,8 @@ pub enum Encoding {
     Zstd,
     /// A frame of LZ4.
     Lz4,
-    /// Snappy's format for streams, not the block of remote write.
-    SnappyFrames,
+    /// A block of Snappy, or its format for streams. Senders have one name for both.
+    Snappy,
 }
 
 /// Why a body can't be decompressed.
@@ -57,6 +61,9 @@ impl Encoding {
         max_bytes: usize,
         account: &mut A,
     ) -> Result<Vec<u8>, A::Error> {
+        if matches!(self, Encoding::Snappy) && !body.is_empty() && !body.starts_with(SNAPPY_STREAM) {
+            return unpack_snappy_block(body, max_bytes, account);
+        }
         let mut reader = self.reader(body);
         let mut plain = Vec::new();
         // Returns whether the body has ended.
@@ -80,15 +87,52 @@ impl Encoding {
     fn reader(self, body: &[u8]) -> Box<dyn Read + '_> {
         match self {
             Encoding::Gzip => Box::new(MultiGzDecoder::new(body)),
+            Encoding::FlushedGzip => Box::new(FlushedGzip {
+                decoder: MultiGzDecoder::new(body),
+                is_in_line: false,
+            }),
             Encoding::Deflate => Box::new(ZlibDecoder::new(body)),
             Encoding::RawDeflate => Box::new(DeflateDecoder::new(body)),
             Encoding::Lz4 => Box::new(lz4_flex::frame::FrameDecoder::new(body)),
-            Encoding::SnappyFrames => Box::new(snap::read::FrameDecoder::new(body)),
+            Encoding::Snappy => Box::new(snap::read::FrameDecoder::new(body)),
             Encoding::Zstd => Box::new(Zstd {
                 context: DCtx::create(),
                 rest: body,
                 in_frame: false,
             }),
+        }
+    }
+}
+
+fn unpack_snappy_block<A: MemoryAccount>(
+    body: &[u8],
+    max_bytes: usize,
+    account: &mut A,
+) -> Result<Vec<u8>, A::Error> {
+    let invalid = |error: snap::Error| UnpackError::Invalid(Encoding::Snappy, error.into());
+    let plain_bytes = snap::raw::decompress_len(body).map_err(invalid)?;
+    if plain_bytes > max_bytes {
+        return Err(UnpackError::TooLarge(max_bytes).into());
+    }
+    account.charge(plain_bytes as u64)?;
+    let decompress = || snap::raw::Decoder::new().decompress_vec(body);
+    Ok(off_worker(plain_bytes >= LARGE_BODY_BYTES, decompress).map_err(invalid)?)
+}
+
+struct FlushedGzip<'a> {
+    decoder: MultiGzDecoder<&'a [u8]>,
+    is_in_line: bool,
+}
+
+impl Read for FlushedGzip<'_> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        match self.decoder.read(into) {
+            Ok(bytes @ 1..) => {
+                self.is_in_line = into[bytes - 1] != b'\n';
+                Ok(bytes)
+            }
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof && !self.is_in_line => Ok(0),
+            other => other,
         }
     }
 }

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use axum::extract::{Request, State};
 use axum::response::Response;
-use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
+use http::header::CONTENT_TYPE;
 use http::request::Parts;
 use http::{Method, StatusCode};
 use quorate_api::{ApiError, Caller, GroupPush, PushedGroup, WriteReport};
@@ -14,7 +14,7 @@ use quorate_http_server::body;
 use quorate_http_server::response::{self, plain, refused};
 use quorate_ingest::ExpositionFormat;
 use quorate_proto::ErrorCode;
-use quorate_runtime::{Encoding, off_worker};
+use quorate_runtime::off_worker;
 use quorate_series::show_time_ms;
 use serde_json::{Value, json};
 
@@ -55,10 +55,7 @@ async fn receive(app: &App, request: Request) -> Result<WriteReport, ApiError> {
         app.check_writers_tenant(&head)?;
         return apis.pushgateway.change(&caller, key, None).await;
     }
-    let encoding = match head.headers.get(CONTENT_ENCODING) {
-        Some(name) if name == "snappy" => Some(Encoding::SnappyFrames),
-        _ => encoding(&head.headers)?,
-    };
+    let encoding = encoding(&head.headers)?;
     let max_bytes = apis.write.decode_limits(&caller.tenant).max_decompressed_bytes;
     let unpacked = encoding
         .map(|encoding| encoding.unpack(&body, max_bytes, &mut charge))

@@ -14,11 +14,15 @@ pub(super) fn encoding(headers: &HeaderMap) -> Result<Option<Encoding>, ApiError
     match name.unwrap_or_default().to_ascii_lowercase().as_str() {
         "" | "identity" => Ok(None),
         "gzip" => Ok(Some(Encoding::Gzip)),
-        "deflate" => Ok(Some(Encoding::Deflate)),
+        "deflate" | "zlib" => Ok(Some(Encoding::Deflate)),
+        "snappy" | "x-snappy-framed" => Ok(Some(Encoding::Snappy)),
+        "lz4" => Ok(Some(Encoding::Lz4)),
         // The second is the name in Datadog's API.
         "zstd" | "zstd1" => Ok(Some(Encoding::Zstd)),
         other => {
-            let what = format!("expected Content-Encoding gzip, deflate or zstd, or none; found {other}");
+            let what = format!(
+                "expected Content-Encoding gzip, deflate, zstd, snappy or lz4, or none; found {other}"
+            );
             Err(ApiError::new(ErrorCode::UnsupportedMedia, what))
         }
     }

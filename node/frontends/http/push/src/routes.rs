@@ -161,7 +161,7 @@ pub(crate) fn samples() -> Section {
     Section {
         title: "Other write protocols",
         introduction: "[Protocols](protocols.md) describes each format and how its series are named. A body may be \
-                       compressed with `gzip`, `deflate` or `zstd`.",
+                       compressed with `gzip`, `deflate`, `zstd`, `snappy` or `lz4`.",
         error_format: ErrorFormat::OfProtocol,
         routes: of_agents().into_iter().chain(imports()).collect(),
     }
@@ -192,7 +192,7 @@ pub(crate) fn spans() -> Section {
     Section {
         title: "Span ingestion",
         introduction: "[Protocols](protocols.md#spans) says which spans are rejected or truncated. A body may be \
-                       compressed with `gzip`, `deflate` or `zstd`.",
+                       compressed with `gzip`, `deflate`, `zstd`, `snappy` or `lz4`.",
         error_format: ErrorFormat::OfProtocol,
         routes: vec![export, zipkin],
     }
@@ -236,7 +236,7 @@ pub(crate) fn lines() -> Section {
     Section {
         title: "Log ingestion",
         introduction: "[Log lines](logs.md) says how each protocol is mapped, and what is truncated. A body may be \
-                       compressed with `gzip`, `deflate` or `zstd`.",
+                       compressed with `gzip`, `deflate`, `zstd`, `snappy` or `lz4`.",
         error_format: ErrorFormat::OfProtocol,
         routes: routes.into(),
     }

@@ -65,6 +65,25 @@ fn documents_are_stored_with_the_index_of_the_path_and_the_fields_of_headers() {
 }
 
 #[test]
+fn a_gzip_stream_that_is_only_flushed_must_end_with_a_whole_line() {
+    use std::io::Write as _;
+
+    let (server, stored) = storing(1 << 20);
+    let flushed = |text: &str| {
+        let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        encoder.write_all(text.as_bytes()).unwrap();
+        encoder.flush().unwrap();
+        encoder.get_ref().clone()
+    };
+    let status = |body: &[u8]| send(&server, ("POST", BULK), &[("content-encoding", "gzip")], body).status;
+    let whole = flushed(&ONE.repeat(5_000));
+    assert_eq!((status(&whole), stored.take().len()), (200, 5_000));
+    assert_eq!(status(&flushed(&ONE[..ONE.len() - 3])), 400);
+    assert_eq!(status(&whole[..whole.len() - 1]), 400);
+    assert_eq!(stored.take(), []);
+}
+
+#[test]
 fn each_item_has_its_status_within_filter_path() {
     let (server, stored) = storing(1 << 20);
     let all = parsed(&post(&server, BULK, MIXED));

@@ -75,9 +75,16 @@ fn lines_are_stored_from_each_path_format_and_compression() {
                 "deflate",
                 packed(DeflateEncoder::new(&*body, Compression::none())),
             ),
+            ("zlib", packed(ZlibEncoder::new(&*body, Compression::fast()))),
+            ("x-snappy-framed", packed(snap::read::FrameEncoder::new(&*body))),
+            // In Loki's push, this header names the block that is a part of the format.
             (
-                if protocol == "loki" { "snappy" } else { "identity" },
-                body.clone(),
+                "snappy",
+                if protocol == "loki" {
+                    body.clone()
+                } else {
+                    snappy(&body)
+                },
             ),
         ] {
             for path in paths {

@@ -17,6 +17,8 @@ use quorate_proto::ErrorCode;
 
 use super::filter_path::Filter;
 use super::items::Pieces;
+use quorate_runtime::Encoding;
+
 use crate::headers::{encoding, media_type};
 use crate::{records, write};
 
@@ -27,6 +29,8 @@ const HEADERS: [(&str, &str); 4] = [
     ("quorate-label-fields", "labels"),
     ("quorate-extra-labels", "extra_label"),
 ];
+/// The empty block with which a flush ends.
+const DEFLATE_FLUSH: [u8; 4] = [0, 0, 0xff, 0xff];
 /// It has the form of Elasticsearch's warnings, which its clients log.
 const PIPELINE_WARNING: &str = "299 Quorate \"Quorate runs no ingest pipelines. The documents are stored as they came, with \
                                 the metadata ignored_pipeline. Parse them in the shipper or in LogQL.\"";
@@ -56,6 +60,10 @@ async fn store(app: &App, index: Option<String>, request: Request) -> Result<Res
     let described =
         check_media(&head).and_then(|()| Ok((Filter::of(&parameters)?, encoding(&head.headers)?)));
     let (filter, mut request, body) = records::read(app, described, Request::from_parts(head, body)).await?;
+    // Logstash divides a large batch, and closes the stream of the last part only.
+    if matches!(request.encoding, Some(Encoding::Gzip)) && body.ends_with(&DEFLATE_FLUSH) {
+        request.encoding = Some(Encoding::FlushedGzip);
+    }
     let options = Options {
         format: LineFormat::Bulk,
         parameters: &parameters,
