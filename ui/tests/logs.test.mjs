@@ -62,7 +62,7 @@ test('the newest lines show without a query, and wait for no count', async () =>
 
 test('details and top values filter by a click, and are accessible', async () => {
   await logs({ field: 'logfmt.path' });
-  assert.match(await page.locator('.histogram .legend').innerText(), /About 3\s008 lines\s+error\s+301/);
+  assert.match(await page.locator('.histogram .legend').innerText(), /About 3\s008 lines\s+error\s+300/);
   assert.match(await page.locator('.top-values').innerText(), /^\/product\s+899[\s\S]*whole time range/);
   await click(page.locator('.line-summary', { hasText: 'pool exhausted' }).first());
   await assertAccessible(page, 'logs');

@@ -14,7 +14,7 @@ const stream = pinoElasticsearch({ node: `${QUORATE_URL}/elasticsearch`, index: 
 // These events are the only sign of dropped lines.
 stream.on("error", (error) => console.error("Lines were dropped:", error));
 stream.on("insertError", (error) => console.error("A line was refused:", error));
-// By default, a level is a number, which detected_level doesn't know.
+// By default, a level is a number. A word is easier to read in a line's metadata.
 const logger = pino({ formatters: { level: (level) => ({ level }) } }, stream);
 
 readline

@@ -6,9 +6,11 @@ use std::sync::Arc;
 use quorate_attribute::Text;
 use quorate_line::{DETECTED_LEVEL, Label, Line, LineStream, SERVICE_NAME};
 
+use super::backlogs::Backlogs;
 use super::decoded::{DecodedLines, LineContext, LineLimits};
 use super::fields::{self, Room};
-use super::level::{self, LEVELS, Level};
+use super::guessed::{Guess, STATED_TIME, Verdict};
+use super::level::{self, LEVELS, Level, Stated};
 use super::time::Time;
 use crate::DecodeError;
 use crate::texts::{ALLOCATION_BYTES, Texts};
@@ -25,6 +27,8 @@ const MAX_LABEL_VALUE_BYTES: usize = 4 << 10;
 pub(super) const MAX_VALUE_BYTES: usize = 64 << 10;
 /// The most memory of a stream's shared metadata. With the labels and the longest text, it leaves 128 KiB for a line's own.
 const MAX_SHARED_BYTES: usize = 96 << 10;
+/// The most fields of shared metadata that are searched for the level of each line.
+const MAX_LEVEL_FIELDS: usize = 8;
 
 /// The labels that Loki takes the service from. The first that a stream has counts.
 pub(super) const SERVICE_LABELS: [&str; 14] = [
@@ -53,6 +57,8 @@ pub(super) struct Source {
     level: Option<Text>,
     /// The shared metadata that a level can come from.
     level_fields: Vec<Label>,
+    /// The label that tells the senders of one request apart.
+    host: Option<Text>,
 }
 
 /// The text of a line, within its limit.
@@ -78,6 +84,7 @@ pub(super) struct Builder {
     now_ns: u64,
     decoded: DecodedLines,
     lacks_a_time: bool,
+    backlogs: Backlogs,
     /// A buffer for normalized names.
     name: String,
     // Each request has its own, so that threads don't contend for their counts of references.
@@ -103,6 +110,7 @@ impl Builder {
             now_ns: context.now_ns,
             decoded: DecodedLines::default(),
             lacks_a_time: false,
+            backlogs: Backlogs::default(),
             name: String::new(),
             service_name: SERVICE_NAME.into(),
             detected_level: DETECTED_LEVEL.into(),
@@ -113,10 +121,12 @@ impl Builder {
     pub(super) fn finish(mut self, hash: impl FnOnce() -> u64) -> DecodedLines {
         let lines = &mut self.decoded.lines;
         lines.shrink_to_fit();
+        self.decoded.retimed -= self.backlogs.restore(lines);
+        let has_all_times = !self.lacks_a_time && self.decoded.retimed == 0;
         let is_distinct =
             |line: &Line| line.time_ns != lines[0].time_ns || !line.time_ns.is_multiple_of(1_000_000);
         DecodedLines {
-            fingerprint: (!self.lacks_a_time && lines.iter().any(is_distinct)).then(hash),
+            fingerprint: (has_all_times && lines.iter().any(is_distinct)).then(hash),
             memory_bytes: self.texts.memory_bytes,
             ..self.decoded
         }
@@ -189,9 +199,14 @@ impl Builder {
             };
             labels.push((self.service_name.clone(), service));
         }
-        let level = level::named(&labels).map(|(_, level)| level.clone());
-        let level_fields = [level::named(&shared), level::numbered(&shared)];
-        let level_fields = level_fields.into_iter().flatten().cloned().collect();
+        let level = level::stated(labels.iter().filter(|(name, _)| level::is_label(name)));
+        let level = level.map(|stated| self.level_text(stated));
+        let level_fields = shared
+            .iter()
+            .filter(|(name, _)| level::is_level_field(name.as_bytes()));
+        let level_fields = level_fields.take(MAX_LEVEL_FIELDS).cloned().collect();
+        let host = labels.iter().find(|(name, _)| **name == *"host");
+        let host = host.map(|(_, host)| host.clone());
         if labels.len() > MAX_LABELS
             || labels.iter().map(fields::memory_bytes).sum::<usize>() > MAX_LABELS_BYTES
         {
@@ -216,6 +231,7 @@ impl Builder {
             is_truncated: take(&mut self.texts.has_truncated),
             level,
             level_fields,
+            host,
         })
     }
 
@@ -279,6 +295,25 @@ impl Builder {
         std::mem::replace(&mut self.now_ns, next_ns)
     }
 
+    /// The time to store a line at. If that is its arrival, the guess is added to [`Builder::fields`].
+    #[inline]
+    fn guessed_time_ns(
+        &mut self,
+        source: &Source,
+        guess: Guess,
+        earliest_ns: u64,
+    ) -> Result<u64, DecodeError> {
+        let verdict = guess.verdict(earliest_ns, self.now_ns);
+        let number = self.decoded.lines.len();
+        self.backlogs.note(source.host.as_ref(), number, guess, verdict);
+        if matches!(verdict, Verdict::Recent | Verdict::Late) {
+            return Ok(guess.time_ns);
+        }
+        self.field(STATED_TIME.as_bytes(), guess.stated().as_bytes())?;
+        self.decoded.retimed += 1;
+        Ok(self.next_time_ns())
+    }
+
     /// Adds a line with [`Builder::fields`]. If they don't all fit, the last `preferred` of them are kept before the others.
     pub(super) fn add(
         &mut self,
@@ -292,9 +327,10 @@ impl Builder {
             Some(level) => self.levels[level as usize].clone(),
             None => self.level(source, &text.text),
         };
-        self.lacks_a_time |= !matches!(time, Time::Own(_));
+        self.lacks_a_time |= !time.is_valid();
         let time_ns = match time {
             Time::Own(time_ns) => time_ns,
+            Time::Guessed { guess, earliest_ns } => self.guessed_time_ns(source, guess, earliest_ns)?,
             Time::Missing => self.next_time_ns(),
             Time::Invalid(sent) => {
                 self.field(b"invalid_time", sent.as_bytes())?;
@@ -305,11 +341,9 @@ impl Builder {
             self.texts.has_truncated = true;
             self.field(b"truncated_bytes", text.truncated_bytes.to_string().as_bytes())?;
         }
-        if !level.is_empty() {
-            // A label's value is sent once, and stored with each line.
-            self.texts.spend(size_of::<Label>() + level.len())?;
-            self.fields.push((self.detected_level.clone(), level));
-        }
+        // A label's value is sent once, and stored with each line.
+        self.texts.spend(size_of::<Label>() + level.len())?;
+        self.fields.push((self.detected_level.clone(), level));
         self.texts.spend(size_of_val(&self.added_fields[..]))?;
         self.fields.extend_from_slice(&self.added_fields);
         let preferred = self.fields.len() - first_preferred;
@@ -347,14 +381,18 @@ impl Builder {
 
     #[inline]
     fn level(&self, source: &Source, text: &str) -> Text {
-        let fields = || self.fields.iter().chain(&source.level_fields);
-        if let Some(level) = source.level.as_ref().or_else(|| Some(&level::named(fields())?.1)) {
+        if let Some(level) = &source.level {
             return level.clone();
         }
-        let level = match level::numbered(fields()) {
-            Some((_, number)) if !number.is_empty() => level::of_number(number),
-            _ => level::of_text(text),
-        };
-        self.levels[level as usize].clone()
+        let of_fields = level::stated(self.fields.iter().chain(&source.level_fields));
+        self.level_text(of_fields.unwrap_or_else(|| Stated::Known(level::of_text(text))))
+    }
+
+    #[inline]
+    fn level_text(&self, stated: Stated<'_>) -> Text {
+        match stated {
+            Stated::Known(level) => self.levels[level as usize].clone(),
+            Stated::Other(text) => text.clone(),
+        }
     }
 }

@@ -10,8 +10,6 @@ use super::builder::{Builder, MAX_VALUE_BYTES, SERVICE_LABELS, Source};
 use super::decoded::DecodedLines;
 use super::index_name::without_date;
 use super::json_lines::{self, Options, Sources, Wanted};
-use super::level;
-use super::time::Time;
 use crate::DecodeError;
 use crate::canonical::shown;
 use crate::push::json::{Json, of_request};
@@ -25,15 +23,6 @@ const MAX_INDEX_BYTES: usize = 255;
 /// These follow the default fields of JSON lines.
 const MORE_TIMES: &[&str] = &["timereported", "ISODATE"];
 const MESSAGES: &[&str] = &["message", "log", "msg", "MESSAGE", "body.text"];
-const LEVELS: &[&str] = &[
-    "log.level",
-    "level",
-    "severity",
-    "severity_text",
-    "levelname",
-    "priority",
-    "PRIORITY",
-];
 const LABELS: [(&str, &[&str]); 5] = [
     (
         SERVICE_NAME,
@@ -219,17 +208,19 @@ pub(super) fn decode(
     Ok(decoded)
 }
 
-/// The action of a line, with its index, id and pipeline.
+/// The action of a line, with its index, id and pipeline. Like Elasticsearch 8, it ignores further keys, such as the counter
+/// that winston-elasticsearch adds. A second action is refused, because nothing would come of it.
 fn action(line: &str) -> Option<(BulkAction, [Json<'_>; 3])> {
-    let (mut found, mut keys) = (None, 0);
+    let (mut first, mut actions) = (None, 0);
     let each = |name: &str, value| {
         let action = BulkAction::ALL.into_iter().find(|action| action.name() == name);
-        (found, keys) = (action.zip(Some(value)), keys + 1);
+        actions += usize::from(action.is_some());
+        first.get_or_insert((action, value));
         Ok(())
     };
     Json::read(line.as_bytes()).ok()?.fields(each).ok()?;
-    let (action, details) = found.filter(|_| keys == 1)?;
-    Some((action, details.get(["_index", "_id", "pipeline"]).ok()?))
+    let (action, details) = first.filter(|_| actions == 1)?;
+    Some((action?, details.get(["_index", "_id", "pipeline"]).ok()?))
 }
 
 /// Where the fields that may have one value are among the wanted paths.
@@ -240,7 +231,6 @@ struct Reader<'a> {
     wanted: Vec<Wanted<'a>>,
     times: Candidates,
     messages: Candidates,
-    levels: Candidates,
     labels: Vec<(&'a str, Candidates)>,
     links: [(Text, Candidates); LINKS.len()],
     options: &'a Options<'a>,
@@ -270,7 +260,6 @@ impl<'a> Reader<'a> {
                 [] => MESSAGES,
                 paths => paths,
             }),
-            levels: want(LEVELS),
             labels,
             links: LINKS.map(|(name, paths)| (name.into(), want(paths))),
             wanted,
@@ -331,10 +320,8 @@ impl<'a> Reader<'a> {
                 builder.named_field(name.clone(), value.as_bytes())?;
             }
         }
-        builder.known_level =
-            values(&self.levels).find_map(|value| level::of_name(value.loose_text(&mut self.buffer)));
         let text = message.map_or(document.as_bytes(), |it| it.loose_text(&mut self.buffer));
-        let (has_time, preferred) = (matches!(time, Time::Own(_)), builder.fields.len() - plain_fields);
+        let (has_time, preferred) = (time.is_valid(), builder.fields.len() - plain_fields);
         builder.add(source, time, builder.text(text, text.len()), preferred)?;
         Ok(has_time)
     }

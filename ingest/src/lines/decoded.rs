@@ -47,6 +47,8 @@ pub struct DecodedLines {
     pub only_missing: bool,
     /// How many of `lines` lost something to the limits.
     pub truncated: u64,
+    /// How many of `lines` have the time of their arrival, because the one that they state is implausible.
+    pub retimed: u64,
     /// About how much memory `lines` take.
     pub memory_bytes: usize,
 }

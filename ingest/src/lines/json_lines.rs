@@ -6,7 +6,8 @@ use quorate_line::Label;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::builder::{Builder, MAX_LABELS, Source};
-use super::time::Time;
+use super::guessed::MIN_SET_NS;
+use super::time::{Time, has_zone};
 use crate::DecodeError;
 use crate::canonical::shown;
 use crate::push::json::{Json, of_request};
@@ -165,7 +166,10 @@ impl<'a> Reader<'a, '_> {
             let labels = self::labels(labels.iter().copied(), &self.options.extra_labels, builder)?;
             builder.source(labels, Vec::new())
         })?;
-        let (time, time_field) = time(times, self.options.is_time_guessed, &mut self.buffer);
+        let (mut time, time_field) = time(times, self.options.is_time_guessed, &mut self.buffer);
+        if let Some(field) = time_field.filter(|_| self.options.is_time_guessed) {
+            time = time.into_guess(has_zone(field.raw().as_bytes()), MIN_SET_NS);
+        }
         let text = match (object, messages.iter().find_map(|(_, value)| *value)) {
             (Some(object), Some(message)) => {
                 let of_labels = labels.iter().filter_map(|(_, value)| *value);

@@ -64,7 +64,8 @@ fn string<'a: 'b, 'b>(text: &'a [u8], buffer: &'b mut Vec<u8>) -> Option<(&'b [u
     match text {
         [quote @ (b'"' | b'\''), rest @ ..] => {
             let (content, rest) = quoted::split(rest, *quote)?;
-            Some((quoted::unescaped(content, buffer), rest))
+            // Vector escapes nothing. One wrong escape in `C:\logs\app.log` shows that `\a` is none either.
+            Some((quoted::unescaped_if_valid(content, buffer), rest))
         }
         [b'`', rest @ ..] => memchr::memchr(b'`', rest).map(|end| (&rest[..end], &rest[end + 1..])),
         _ => None,

@@ -8,7 +8,7 @@ use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqA
 use serde_json::value::RawValue;
 
 use super::builder::{Builder, Source};
-use super::time::Time;
+use super::time::{Time, unit_of_nanoseconds};
 use crate::DecodeError;
 use crate::canonical::shown;
 use crate::push::json::{Json, of_request};
@@ -84,7 +84,7 @@ impl Reader<'_> {
         while let Some(metadata) = next()? {
             self.metadata(metadata).map_err(|error| self.stop(error))?;
         }
-        let time = Time::parse(time.loose_text(&mut self.of_value), |_| 1);
+        let time = Time::parse(time.loose_text(&mut self.of_value), unit_of_nanoseconds);
         let text = text.loose_text(&mut self.of_value);
         let added = self
             .builder

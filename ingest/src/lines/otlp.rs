@@ -9,7 +9,7 @@ use quorate_line::{Label, SERVICE_NAME};
 use super::builder::{Builder, MAX_VALUE_BYTES, SERVICE_LABELS, Source};
 use super::json_text::JsonText;
 use super::level::SEVERITY_NUMBER;
-use super::time::Time;
+use super::time::{Time, unit_of_nanoseconds};
 use crate::DecodeError;
 use crate::message::{Field, Fields, Message};
 use crate::push::otlp::fields::any_value::{ARRAY, KVLIST};
@@ -170,8 +170,9 @@ impl Reader<'_> {
             }
         };
         let preferred = self.builder.fields.len() - attributes;
-        self.builder
-            .add(source, Time::of_ns(time_ns.into()), text, preferred)
+        let sent = i128::from(time_ns);
+        let time = Time::of_ns(sent * unit_of_nanoseconds(sent));
+        self.builder.add(source, time, text, preferred)
     }
 
     fn attributes(

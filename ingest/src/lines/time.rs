@@ -3,6 +3,7 @@
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
 
+use super::guessed::Guess;
 use crate::push::scan;
 
 /// How much of an invalid time is kept.
@@ -11,12 +12,31 @@ const MAX_SHOWN_BYTES: usize = 128;
 pub(super) enum Time {
     /// Nanoseconds since the Unix epoch.
     Own(u64),
+    /// A time that is used only if it is plausible for a line that was written at `earliest_ns` or later.
+    Guessed {
+        guess: Guess,
+        earliest_ns: u64,
+    },
     Missing,
     /// What was sent in place of a time that a query can ask for.
     Invalid(String),
 }
 
 impl Time {
+    pub(super) fn is_valid(&self) -> bool {
+        matches!(self, Time::Own(_) | Time::Guessed { .. })
+    }
+
+    /// Makes a guess of a valid time.
+    #[inline]
+    pub(super) fn into_guess(self, has_zone: bool, earliest_ns: u64) -> Time {
+        let Time::Own(time_ns) = self else {
+            return self;
+        };
+        let guess = Guess { time_ns, has_zone };
+        Time::Guessed { guess, earliest_ns }
+    }
+
     /// Senders write 0 for no time. Loki's API has no way to ask for a time that an `i64` can't hold.
     #[inline]
     pub(super) fn of_ns(time_ns: i128) -> Time {
@@ -44,6 +64,27 @@ impl Time {
             Some(time) => time,
         }
     }
+}
+
+/// The nanoseconds in the unit of a number that ought to count nanoseconds. If it would be in 1970, and another unit makes
+/// it a time from 2001 to 2096, the sender has used that unit.
+#[inline]
+pub(super) fn unit_of_nanoseconds(number: i128) -> i128 {
+    match number {
+        1_000_000_000..4_000_000_000 => 1_000_000_000,
+        1_000_000_000_000..4_000_000_000_000 => 1_000_000,
+        1_000_000_000_000_000..4_000_000_000_000_000 => 1_000,
+        _ => 1,
+    }
+}
+
+/// Whether a valid time is a number, or ends with `Z` or an offset.
+#[inline]
+pub(super) fn has_zone(time: &[u8]) -> bool {
+    let Some(colon) = memchr::memchr(b':', time) else {
+        return true;
+    };
+    time[colon..].iter().any(|byte| b"Zz+-".contains(byte))
 }
 
 /// The digits of a fraction are read exactly, because a float has no room for nanoseconds.

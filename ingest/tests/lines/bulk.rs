@@ -182,10 +182,17 @@ fn only_documents_with_an_id_and_a_time_are_compared_with_stored_lines() {
 }
 
 #[test]
+fn further_keys_of_an_action_are_ignored() {
+    let decoded = bulk("", "{\"index\":{\"_index\":\"a\"},\"attempts\":0}\n{}\n").unwrap();
+    assert_eq!((&*decoded.items[0].index, decoded.lines.lines.len()), ("a", 1));
+}
+
+#[test]
 fn a_body_without_its_actions_is_refused_with_the_line() {
     for wrong in [
         r#"{"message":"a"}"#,
         r#"{"index":{},"create":{}}"#,
+        r#"{"attempts":0,"index":{}}"#,
         r#"{"index":1}"#,
         "null",
         "text",

@@ -83,7 +83,7 @@ fn parameters_name_the_message_and_the_labels() {
     assert!(lines[0].stream == lines[1].stream && std::sync::Arc::ptr_eq(&lines[0].stream, &lines[2].stream));
     assert_eq!(
         (&*lines[0].text, &*shown(&lines[0].metadata)),
-        ("a\n", "detected_level=INFO k8s_uid=7 level=INFO tags=[1]")
+        ("a\n", "detected_level=info k8s_uid=7 level=INFO tags=[1]")
     );
     assert_eq!(
         (&*lines[1].text, &*shown(&lines[1].metadata)),

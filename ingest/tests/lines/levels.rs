@@ -2,65 +2,137 @@
 
 use super::*;
 
-#[test]
-fn a_field_in_the_text_comes_before_a_word() {
-    for (text, level) in [
-        (r#" {"msg":"info", "level" : "WRN"} "#, "warn"),
-        (
-            r#"{"lvl":"fatal","severity":"trc","Severity":"Critical"}"#,
-            "critical",
-        ),
-        (
-            r#"{"a":{"level":"fatal"},"b":[{"level":"fatal"}],"c":"\"level\":\"fatal\""}"#,
-            "unknown",
-        ),
-        (r#"{"level":30,"lvl":"fatal"}"#, "unknown"),
-        (r#"{"level":"notice","msg":"an error"}"#, "error"),
-        (r#"{"leVel":"fatal"}"#, "unknown"),
-        (r#"{"level":"fatal"} and more"#, "unknown"),
-        (r#"lvl=fatal msg="level=trace \" info" sEverity="dbg""#, "debug"),
-        ("plain words before LEVEL=Err level=trace", "error"),
-        ("a=b=c level=fatal", "unknown"),
-        (r#""GET /" level=fatal"#, "unknown"),
-        (r#"a="\d" level=fatal"#, "unknown"),
-        (r#"lvl=fatal a="open level=trace"#, "fatal"),
-        ("é=1 lvl=trace a\u{fffd}=1 level=fatal", "trace"),
-        ("level lvl=fatal", "unknown"),
-        ("ERROR: no information", "info"),
-        ("WARNING err: a", "error"),
-        ("debug: critical: warn: a", "warn"),
-        ("DEBUG: CRITICAL: a", "critical"),
-        ("debug: a", "debug"),
-        ("Error WARN DEBUG fatal", "unknown"),
-        ("", "unknown"),
-    ] {
+#[track_caller]
+fn expect_levels(texts: &[(&str, &str)]) {
+    let level_of = |text: &str| {
         let line = pushed(json!({}), json!(["1", text]));
-        assert_eq!(find(&line.metadata, "detected_level"), Some(level), "{text}");
-    }
+        find(&line.metadata, "detected_level").unwrap().to_owned()
+    };
+    let found = texts.iter().map(|(text, level)| (*text, *level, level_of(text)));
+    let wrong = Vec::from_iter(found.filter(|(_, level, found)| level != found));
+    assert_eq!(wrong, []);
+}
+
+#[test]
+fn the_first_whole_word_counts() {
+    expect_levels(&[
+        ("10:00:00,120 ERROR [main] could not load user info", "error"),
+        ("10:00:00,121 FATAL out of memory", "fatal"),
+        (
+            "10:00:00,122 WARN  [pool] connection broken, error = reset",
+            "warn",
+        ),
+        (
+            r#"10:00:00 [error] 7#7: open() "/www/phpinfo.php" failed"#,
+            "error",
+        ),
+        (
+            "[Tue Mar 05 14:07:09 2024] [core:notice] [pid 1] no error",
+            "info",
+        ),
+        ("[2024-03-05T14:07:09] app.CRITICAL: no info", "critical"),
+        ("[2024-03-05 14:07:09,250: WARNING/MainProcess] a", "warn"),
+        ("2024-03-05 14:07:09 UTC [12] LOG:  a warning", "info"),
+        ("\x1b[31mERRO\x1b[0m[0000] a", "error"),
+        ("2024-03-05T14:07:09Z\tdpanic\ta", "critical"),
+        ("fail: Shop.Orders[0]", "error"),
+        ("panic: runtime error", "fatal"),
+        ("NetworkManager[7]: <warn>  a", "warn"),
+        ("INFO setting level=debug", "info"),
+        ("An error occurred.", "error"),
+        ("[12.5] I/O error, dev sda", "error"),
+        (r#"{"log":"14:07:09Z\tWARN\ta"}"#, "warn"),
+        (r#"{"log":"\u001b[33mWARN\u001b[0m a"}"#, "warn"),
+        ("14:07:09Z#011#033[33mWARN#033[0m a", "warn"),
+        ("【WARN】失败", "warn"),
+        (&("\x1b[".repeat(100_000) + " WARN"), "warn"),
+        ("", "unknown"),
+    ]);
+}
+
+#[test]
+fn a_part_of_a_word_a_name_or_a_path_is_no_level() {
+    let texts = [
+        "0 errors, and no information",
+        "opened error.log and app/debug",
+        "the header x-debug-id",
+        r#"10.0.0.1 - - "GET /api/info?level=error HTTP/1.1" 200 "https://a/ERROR""#,
+        r#"10.0.0.1 - - "TRACE / HTTP/1.1" 405"#,
+        "sent an alert with a stack trace: none",
+        "done error=nil priority=critical_path",
+        r#"{"error":null,"priority":3}"#,
+        "éinfo",
+        "I am here",
+    ];
+    expect_levels(&texts.map(|text| (text, "unknown")));
+}
+
+#[test]
+fn a_letter_counts_where_loggers_put_it() {
+    expect_levels(&[
+        ("E0305 14:07:09.250000 1 main.go:1] no info", "error"),
+        ("2024-03-05T14:07:09Z W! [agent] a", "warn"),
+        ("03-05 14:07:09.250  812  812 D Power: error 0", "debug"),
+        ("V/Power( 812): a", "trace"),
+        ("2024/03/05 14:07:09 web.go:1:f() [E] a", "error"),
+        ("[W 2024-03-05 14:07:09 ServerApp] a", "warn"),
+    ]);
+}
+
+#[test]
+fn a_field_in_the_text_comes_before_the_words_of_its_message() {
+    expect_levels(&[
+        (r#" {"msg":"info", "level" : "WRN"} "#, "warn"),
+        (r#"{"lvl":"fatal","Severity":"Critical"}"#, "critical"),
+        (r#"{"a":{"level":"trace"},"b":[{"level":"trace"}]}"#, "unknown"),
+        (r#"{"level":50,"msg":"no info"}"#, "error"),
+        (r#"{"level":400,"level_name":"WARNING"}"#, "warn"),
+        (r#"{"level":"notice","msg":"an error"}"#, "info"),
+        (r#"{"@l":"Warning"}"#, "warn"),
+        (r#"{"PRIORITY":"3"}"#, "error"),
+        (
+            r#"{"message":"error","log":{"origin":{"level":"info"},"level":"warn"}}"#,
+            "warn",
+        ),
+        (
+            r#"{"text":"error","record":{"file":{"name":"info"},"level":{"name":"DEBUG"}}}"#,
+            "debug",
+        ),
+        (r#"{"t":{"$date":"2024"},"s":"W","msg":"error"}"#, "warn"),
+        (r#"lvl=fatal msg="level=trace \" info" sEverity="dbg""#, "debug"),
+        (r#"msg="an ERROR" level=info"#, "info"),
+        ("an error before LEVEL=Wrn level=trace", "warn"),
+        (r#"lvl=fatal a="open level=trace"#, "fatal"),
+    ]);
 }
 
 #[test]
 fn labels_come_before_metadata_and_that_before_the_text() {
     for (labels, metadata, level) in [
-        (json!({"lvl": "Notice"}), json!({"level": "b"}), Some("Notice")),
+        (json!({"lvl": "Notice"}), json!({"level": "warn"}), "info"),
+        (json!({"level": "audit"}), json!({"level": "warn"}), "audit"),
+        (json!({"priority": "critical"}), json!({}), "error"),
+        (json!({}), json!({"lvl": "a", "Level": "B"}), "B"),
+        (json!({}), json!({"level": "B", "severity_number": "1"}), "trace"),
+        (json!({}), json!({"level": ""}), "error"),
         (
             json!({}),
-            json!({"lvl": "a", "Level": "B", "severity_number": "1"}),
-            Some("B"),
+            json!({"severity.number": "13", "severity_text": "INFO"}),
+            "warn",
         ),
-        (json!({}), json!({"level": ""}), None),
-        (json!({}), json!({"severity.number": "4"}), Some("trace")),
-        (json!({}), json!({"severity_number": "13"}), Some("warn")),
-        (json!({}), json!({"severity_number": "24"}), Some("fatal")),
-        (json!({}), json!({"severity_number": "25"}), Some("unknown")),
-        (json!({}), json!({"severity_number": "high"}), Some("info")),
+        (json!({}), json!({"severity_number": "24"}), "fatal"),
+        (
+            json!({}),
+            json!({"severity_number": "0", "severity_text": "Debug"}),
+            "debug",
+        ),
         (
             json!({}),
             json!({"severity_number": "", "detected_level": "a"}),
-            Some("error"),
+            "error",
         ),
     ] {
         let line = pushed(labels, json!(["1", "an error", metadata]));
-        assert_eq!(find(&line.metadata, "detected_level"), level, "{metadata}");
+        assert_eq!(find(&line.metadata, "detected_level"), Some(level), "{metadata}");
     }
 }

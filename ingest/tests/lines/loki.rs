@@ -23,7 +23,7 @@ fn any_string_of_labels_gives_a_stream() {
     for (sent, stored) in [
         ("", ""),
         (r#" { b = "1" ,a='\'',c=`\n`, } "#, r"a=' b=1 c=\n"),
-        (r#"{a="\x41\102\u00e4\U0001f600\t\\\d"}"#, "a=ABä😀\t\\\\d"),
+        (r#"{a="\x41\102\u00e4\U0001f600\t\\"}"#, "a=ABä😀\t\\"),
         (r#"{a="1",a="2",b=""}"#, "a=2"),
         (r#"up{_a="}"}"#, "__name__=up _a=}"),
         (
@@ -32,6 +32,7 @@ fn any_string_of_labels_gives_a_stream() {
         ),
         (r#"{a="\xff"}"#, "a=\u{fffd}"),
         (r#"{a="1" b="2"}"#, r#"invalid_labels={a="1" b="2"}"#),
+        (r#"{a="C:\logs\app.log"}"#, r"a=C:\logs\app.log"),
         (r#"{a=1}"#, "invalid_labels={a=1}"),
         (r#"{a="1}"#, r#"invalid_labels={a="1}"#),
         ("a", "invalid_labels=a"),

@@ -1,6 +1,7 @@
 //! The decoders of log lines.
 
 mod bulk;
+mod guessed_times;
 mod json_lines;
 mod levels;
 mod limits;

@@ -38,7 +38,7 @@ fn records_are_mapped_as_loki_maps_them() {
     assert_eq!(find(lines[2].stream.labels(), "service_name"), Some("nightly"));
     assert_eq!(
         (&*lines[2].text, &*shown(&lines[2].metadata)),
-        ("7", "detected_level=Notice severity_number=17")
+        ("7", "detected_level=info severity_number=17")
     );
 }
 

@@ -24,11 +24,12 @@ fn read_at(now: &str, zone: &str, message: &[u8], cut_bytes: usize) -> Line {
     decoded.lines.remove(0)
 }
 
-/// The time, the host, the app, the metadata without the level and the severity, and the text.
+/// The time, the host, the app, the metadata without the level and the sender, and the text.
 fn parts(message: &str) -> String {
     let mut line = read_at("2024-10-12T00:00:00Z", "Europe/Berlin", message.as_bytes(), 0);
+    assert_eq!(find(&line.metadata, "sender_address"), Some("192.0.2.1"));
     line.metadata
-        .retain(|(name, _)| !["detected_level", "severity"].contains(&&**name));
+        .retain(|(name, _)| !["detected_level", "severity", "sender_address"].contains(&&**name));
     let label = |name| find(line.stream.labels(), name).unwrap_or_default();
     let time = jiff::Timestamp::from_nanosecond(line.time_ns.into())
         .unwrap()
@@ -124,7 +125,15 @@ fn rfc_3164_is_read_as_senders_write_it() {
         ("<14>just a text", "now|192.0.2.1|||just a text"),
         (
             "<189>52: r1: 000048: *Oct  1 18:46:11.12 UTC: %SYS-5-CONFIG_I: b",
-            "2024-10-01T18:46:11.12Z|r1||msgid=SYS-5-CONFIG_I sequence=52|%SYS-5-CONFIG_I: b",
+            "now|r1||msgid=SYS-5-CONFIG_I sequence=52 stated_time=2024-10-01T18:46:11.12Z|%SYS-5-CONFIG_I: b",
+        ),
+        (
+            "<189>52: 00:00:46: %A-5-B: c",
+            "now|192.0.2.1||msgid=A-5-B sequence=52 uptime=00:00:46|%A-5-B: c",
+        ),
+        (
+            "<189>52: r1: 000048: 1w2d: %A-5-B: c",
+            "now|r1||msgid=A-5-B sequence=52 uptime=1w2d|%A-5-B: c",
         ),
         (
             "<189>52: %LINK-3-UPDOWN: b",
@@ -269,7 +278,8 @@ fn a_time_without_a_year_is_near_its_arrival() {
         ),
     ] {
         let line = read_at(now, zone, format!("<13>{sent} h a: b").as_bytes(), 0);
-        assert_eq!(line.time_ns, ns(expected), "{sent} at {now}");
+        let read_ns = find(&line.metadata, "stated_time").map_or(line.time_ns, ns);
+        assert_eq!(read_ns, ns(expected), "{sent} at {now}");
     }
 }
 

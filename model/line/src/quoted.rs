@@ -54,6 +54,15 @@ pub fn unescaped<'a>(content: &'a [u8], buffer: &'a mut Vec<u8>) -> &'a [u8] {
     }
 }
 
+/// The same, but a content with an unknown escape stands for itself as a whole.
+#[inline]
+pub fn unescaped_if_valid<'a>(content: &'a [u8], buffer: &'a mut Vec<u8>) -> &'a [u8] {
+    match copy_if_escaped(content, buffer, escape) {
+        Some(true) => buffer,
+        _ => content,
+    }
+}
+
 /// Whether `content` has escapes. If so, it is in `buffer`, with what `read` appends for each. `None` if `read` fails.
 #[inline(always)]
 fn copy_if_escaped<'a>(

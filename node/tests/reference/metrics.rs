@@ -84,6 +84,7 @@ const SECTIONS: &[(&str, &[&str])] = &[
             "line_",
             "accepted_lines",
             "truncated_lines",
+            "retimed_lines",
             "stored_lines",
             "own_lines_",
         ],

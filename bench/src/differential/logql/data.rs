@@ -126,6 +126,10 @@ impl Data {
 
 fn metadata(text: &str, random: &mut Random) -> Vec<(&'static str, String)> {
     let mut fields = Vec::new();
+    // Loki 3.4 misreads the levels of these texts, which docs/reference/logs.md lists as a difference.
+    if text.starts_with(['\x1b', '[', '=']) {
+        fields.push(("severity", "warn".to_owned()));
+    }
     if random.percent(30) {
         fields.push((
             "trace_id",

@@ -27,6 +27,8 @@ pub(super) struct Batch {
     pub lines: u64,
     /// The number of texts that were split.
     pub split: u64,
+    /// The number of texts whose own time is implausible.
+    pub retimed: u64,
 }
 
 impl Batch {
@@ -113,7 +115,7 @@ impl Batch {
     pub(super) fn clear(&mut self) {
         self.closed.clear();
         self.stream.clear();
-        (self.lines, self.split) = (0, 0);
+        (self.lines, self.split, self.retimed) = (0, 0, 0);
     }
 
     /// Divides the lines of a body that [`Batch::compressed`] has made. The second half is empty if there is one line.

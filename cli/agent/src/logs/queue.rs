@@ -94,6 +94,7 @@ impl Queue {
         self.stats.buffer_bytes.set(buffer.bytes);
         self.stats.lines.add(batch.lines);
         self.stats.split_lines.add(batch.split);
+        self.stats.retimed_lines.add(batch.retimed);
         self.committed.notify_one();
         batch.clear();
         Ok(())

@@ -25,6 +25,7 @@ impl Figure {
 pub(crate) struct Stats {
     pub(super) lines: Figure,
     pub(super) split_lines: Figure,
+    pub(super) retimed_lines: Figure,
     pub(super) refused_lines: Figure,
     pub(super) files: Figure,
     pub(super) unreadable_files: Figure,
@@ -36,10 +37,11 @@ pub(crate) struct Stats {
 
 impl Stats {
     /// The name and value of each metric.
-    pub(crate) fn metrics(&self) -> [(&'static str, u64); 9] {
+    pub(crate) fn metrics(&self) -> [(&'static str, u64); 10] {
         [
             ("quorate_agent_log_lines_total", &self.lines),
             ("quorate_agent_log_split_lines_total", &self.split_lines),
+            ("quorate_agent_log_retimed_lines_total", &self.retimed_lines),
             ("quorate_agent_log_refused_lines_total", &self.refused_lines),
             ("quorate_agent_log_files", &self.files),
             ("quorate_agent_log_unreadable_files", &self.unreadable_files),

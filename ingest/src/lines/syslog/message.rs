@@ -15,6 +15,8 @@ pub(super) struct Message<'a> {
     pub(super) msgid: &'a [u8],
     /// The number that Cisco's devices put first.
     pub(super) sequence: &'a [u8],
+    /// What they may write in place of the time.
+    pub(super) uptime: &'a [u8],
     /// The card that has logged, on Cisco's IOS XR.
     pub(super) node_id: &'a [u8],
     /// Well-formed elements of RFC 5424.
@@ -31,6 +33,7 @@ impl<'a> Message<'a> {
             procid: b"",
             msgid: b"",
             sequence: b"",
+            uptime: b"",
             node_id: b"",
             structured_data: b"",
             text,

@@ -10,7 +10,7 @@ use super::{rfc3164, rfc5424};
 use crate::DecodeError;
 use crate::lines::builder::{Builder, Source};
 use crate::lines::decoded::{DecodedLines, LineContext};
-use crate::lines::level::{self, LEVELS};
+use crate::lines::level::{self, LEVELS, SEVERITIES};
 
 /// By their numbers.
 const FACILITIES: [&str; 24] = [
@@ -39,14 +39,10 @@ const FACILITIES: [&str; 24] = [
     "local6",
     "local7",
 ];
-/// By their numbers, with the names of `syslog.conf`.
-const SEVERITIES: [&str; 8] = [
-    "emerg", "alert", "crit", "err", "warning", "notice", "info", "debug",
-];
 
 /// The `detected_level` of a severity from 0 to 7.
 pub fn level_of_severity(severity: usize) -> Option<&'static str> {
-    Some(LEVELS[level::of_name(SEVERITIES.get(severity)?.as_bytes())? as usize])
+    Some(LEVELS[level::of_severity(severity as u64)? as usize])
 }
 
 /// A message as it has arrived.
@@ -56,7 +52,7 @@ pub struct Frame<'a> {
     pub message: &'a [u8],
     /// How many bytes are missing at its end.
     pub cut_bytes: usize,
-    /// Where it came from. This is the host of a message that names none.
+    /// Where it came from. This is also the host of a message that names none.
     pub sender: Option<IpAddr>,
 }
 
@@ -97,6 +93,7 @@ pub(in crate::lines) fn decode_one(
 
 fn read(frames: &[Frame<'_>], times: &Times<'_>, builder: &mut Builder) -> Result<(), DecodeError> {
     let mut sources = HashMap::new();
+    let mut addresses = HashMap::new();
     for frame in frames {
         let last = frame.message.iter().rposition(|byte| !b"\n\r\0".contains(byte));
         let whole = without_bom(&frame.message[..last.map_or(0, |last| last + 1)]);
@@ -105,15 +102,21 @@ fn read(frames: &[Frame<'_>], times: &Times<'_>, builder: &mut Builder) -> Resul
         }
         let (priority, message) = parse(whole, times);
         let facility = priority.map_or("", |priority| FACILITIES[priority / 8]);
-        let sender = frame.sender.filter(|_| message.host.is_empty());
-        let source = match sources.entry((message.host, sender, message.app, facility)) {
+        let address: &str = addresses.entry(frame.sender).or_insert_with(|| {
+            let sender = frame.sender.map(|sender| sender.to_canonical().to_string());
+            sender.unwrap_or_default()
+        });
+        let unnamed_sender = frame.sender.filter(|_| message.host.is_empty());
+        let source = match sources.entry((message.host, unnamed_sender, message.app, facility)) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => new.insert(source(&message, sender, facility, builder)?),
+            Entry::Vacant(new) => new.insert(source(&message, address, facility, builder)?),
         };
         rfc5424::add_fields(message.structured_data, builder)?;
         let severity = priority.map(|priority| SEVERITIES[priority % 8]);
-        let header: [(&[u8], &[u8]); 5] = [
+        let header: [(&[u8], &[u8]); 7] = [
+            (b"sender_address", address.as_bytes()),
             (b"node_id", message.node_id),
+            (b"uptime", message.uptime),
             (b"sequence", message.sequence),
             (b"msgid", message.msgid),
             (b"procid", message.procid),
@@ -124,7 +127,7 @@ fn read(frames: &[Frame<'_>], times: &Times<'_>, builder: &mut Builder) -> Resul
             builder.field(name, value)?;
             preferred += 1;
         }
-        builder.known_level = severity.and_then(|name| level::of_name(name.as_bytes()));
+        builder.known_level = priority.and_then(|priority| level::of_severity(priority as u64 % 8));
         let mut text = builder.text(message.text, message.text.len());
         text.truncated_bytes = text.truncated_bytes.saturating_add(frame.cut_bytes);
         builder.add(source, message.time, text, preferred)?;
@@ -147,13 +150,16 @@ fn parse<'a>(whole: &'a [u8], times: &Times<'_>) -> (Option<usize>, Message<'a>)
 
 fn source(
     message: &Message<'_>,
-    sender: Option<IpAddr>,
+    address: &str,
     facility: &str,
     builder: &mut Builder,
 ) -> Result<Source, DecodeError> {
-    let address = sender.map(|sender| sender.to_canonical().to_string());
+    let host = match message.host {
+        [] => address.as_bytes(),
+        named => named,
+    };
     let labels = vec![
-        builder.label(b"host", address.as_ref().map_or(message.host, String::as_bytes))?,
+        builder.label(b"host", host)?,
         builder.label(b"app", message.app)?,
         builder.label(b"facility", facility.as_bytes())?,
     ];

@@ -72,7 +72,7 @@ fn host(message: &mut Message<'_>) {
 fn cisco<'a>(mut text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>> {
     let mut message = Message::of_text(text);
     let mut has_number = false;
-    for _ in 0..3 {
+    for _ in 0..4 {
         if let Some(of_ios_xr) = ios_xr(text, times) {
             let sequence = message.sequence;
             return Some(Message {
@@ -87,6 +87,13 @@ fn cisco<'a>(mut text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>> {
                 if message.sequence.is_empty() {
                     message.sequence = digits;
                 }
+            }
+            uptime if has_number && is_uptime(uptime) => {
+                return Some(Message {
+                    uptime,
+                    text: rest,
+                    ..message
+                });
             }
             name if message.host.is_empty() && is_host(name) => message.host = name,
             _ => return None,
@@ -105,6 +112,15 @@ fn cisco<'a>(mut text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>> {
         }
     }
     None
+}
+
+/// Whether a word is the time since a start as Cisco writes it: `00:00:46`, `1d02h`, `1w2d` or `2y13w`.
+fn is_uptime(word: &[u8]) -> bool {
+    let mut shape = Vec::new();
+    for run in word.chunk_by(|one, other| one.is_ascii_digit() && other.is_ascii_digit()) {
+        shape.push(if run[0].is_ascii_digit() { b'0' } else { run[0] });
+    }
+    matches!(&shape[..], b"0:0:0" | b"0:0:0.0" | b"0d0h" | b"0w0d" | b"0y0w")
 }
 
 /// Reads `router1 RP/0/RSP0/CPU0:Mar  1 18:46:11.123 : `, where the host may be missing.

@@ -8,10 +8,13 @@ use super::message::{number, split_while, word};
 use crate::DecodeError;
 use crate::canonical::shown;
 use crate::lines::calendar;
-use crate::lines::time::Time;
+use crate::lines::guessed::MAX_AHEAD_NS;
+use crate::lines::time::{Time, has_zone};
 
-/// A time without a year may be this far in the future, because the sender's clock may be wrong. Otherwise it is in the past.
-const MAX_AHEAD_S: i64 = 31 * 86_400;
+/// A time without a year is in the year that brings it this near to the arrival, and is implausible if none does.
+const MAX_DISTANCE_S: i64 = 31 * 86_400;
+/// September 2001. No backlog is older, and many clocks begin in 2000.
+const MIN_TIME_NS: u64 = 1_000_000_000 * 1_000_000_000;
 /// No time of RFC 3339 is longer.
 const MAX_TIME_BYTES: usize = 40;
 
@@ -62,7 +65,9 @@ impl<'a> Times<'a> {
         let text = std::str::from_utf8(word).ok();
         let text = text.filter(|text| text.len() <= MAX_TIME_BYTES)?;
         let local = || self.instant(text.parse().ok()?, self.zone);
-        Some(own_or_invalid(text.parse().ok().or_else(local), word))
+        let time = own_or_invalid(text.parse().ok().or_else(local), word);
+        let may_be_unset = text.get(4..10) == Some("-01-01") && text.get(11..13) == Some("00");
+        Some(time.into_guess(has_zone(word), self.earliest_ns(may_be_unset, true)))
     }
 
     /// Reads the time like `Oct 11 22:14:15` that a text begins with, and returns the rest. It may have a fraction, a year
@@ -98,10 +103,25 @@ impl<'a> Times<'a> {
             let local = DateTime::new(year, month, day, hour, minute, second, nanosecond);
             self.instant(local.ok()?, zone)
         };
-        let latest_s = self.now.as_second() + MAX_AHEAD_S;
+        let latest_s = self.now.as_second() + MAX_DISTANCE_S;
         let guessed = || calendar::year_until(self.year, latest_s, |year| Some(in_year(year)?.as_second()));
         let instant = year.or_else(guessed).and_then(in_year);
-        Some((own_or_invalid(instant, &text[..text.len() - rest.len()]), rest))
+        let time = own_or_invalid(instant, &text[..text.len() - rest.len()]);
+        // Cisco's devices put `*` before the time until their clock is set.
+        let may_be_unset = text.starts_with(b"*") || (month, day, hour) == (1, 1, 0);
+        let earliest_ns = self.earliest_ns(may_be_unset, year.is_some());
+        Some((time.into_guess(is_utc, earliest_ns), rest))
+    }
+
+    /// The earliest plausible time of a message. A clock that is not set begins with the first hour of some year, and it is
+    /// trusted only while it is about right.
+    fn earliest_ns(&self, may_be_unset: bool, has_year: bool) -> u64 {
+        let now_ns = u64::try_from(self.now.as_nanosecond()).unwrap_or(0);
+        match (may_be_unset, has_year) {
+            (true, _) => now_ns.saturating_sub(MAX_AHEAD_NS),
+            (false, false) => now_ns.saturating_sub(MAX_DISTANCE_S.cast_unsigned() * 1_000_000_000),
+            (false, true) => MIN_TIME_NS,
+        }
     }
 
     /// A number after the time may also begin the text, so it is a year only if it is about the current one.

@@ -6,6 +6,7 @@ use quorate_metrics::{ByProtocol, Metrics};
 pub(crate) struct LineMetrics {
     pub(crate) accepted: ByProtocol,
     pub(crate) truncated: ByProtocol,
+    pub(crate) retimed: ByProtocol,
 }
 
 impl LineMetrics {
@@ -16,6 +17,8 @@ impl LineMetrics {
             registry.register("quorate_accepted_lines", help, metrics.accepted.clone());
             let help = "Accepted log lines that exceeded a limit and were truncated";
             registry.register("quorate_truncated_lines", help, metrics.truncated.clone());
+            let help = "Accepted log lines that are stored at their arrival, because the time in them is implausible";
+            registry.register("quorate_retimed_lines", help, metrics.retimed.clone());
         });
         metrics
     }

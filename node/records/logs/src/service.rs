@@ -222,6 +222,7 @@ impl LineApi for Logs {
                 .get_or_create(&labels)
                 .inc_by(request.lines.len() as u64);
             metrics.truncated.get_or_create(&labels).inc_by(request.truncated);
+            metrics.retimed.get_or_create(&labels).inc_by(request.retimed);
             Ok(())
         })
     }

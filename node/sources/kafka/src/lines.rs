@@ -77,6 +77,7 @@ impl Signal for Lines<'_> {
         let mut streams = HashSet::new();
         for message in messages {
             request.truncated += message.truncated;
+            request.retimed += message.retimed;
             request.memory_bytes += message.memory_bytes;
             for mut line in message.lines {
                 match streams.get(&line.stream) {

@@ -8,14 +8,15 @@ use std::rc::Rc;
 use std::time::{Duration, Instant, SystemTime};
 
 use quorate_fault::mutant;
+use quorate_ingest::lines::guessed::STATED_TIME;
 
 use super::content::{self, HEAD_BYTES, key_of};
 use super::listing::{Stamp, age, explain};
-use crate::logs::batch::Batch;
+use crate::logs::batch::{self, Batch};
 use crate::logs::clock::{Clock, unix_ns};
 use crate::logs::config::{Encoding, Reading};
 use crate::logs::places::{Mark, Place, Position};
-use crate::logs::text::{Chunk, Flush, Notice, Parser, encoding};
+use crate::logs::text::{Chunk, Flush, LineTime, Notice, Parser, Past, encoding};
 
 /// How often a file that changes is looked at.
 pub(in crate::logs) const POLL: Duration = Duration::from_millis(500);
@@ -29,6 +30,10 @@ const CHUNK_BYTES: u64 = 256 << 10;
 const LONG_CHUNK_BYTES: u64 = 2 << 20;
 /// The most bytes of a waiting line that are kept in memory, in case the file is truncated.
 const MAX_HELD_BYTES: usize = 4 << 10;
+/// The buffers of C's stdio and its like are multiples of this. A full one is written wherever in a line it ends.
+const BUFFER_UNIT_BYTES: u64 = 512;
+/// How long a line waits for the rest that is in such a buffer. The size may be chance, and the writer may have died.
+const BUFFER_TIMEOUT: Duration = Duration::from_hours(1);
 
 /// What a file shares with those that were rotated from its path.
 pub(super) struct Stream {
@@ -80,11 +85,14 @@ pub(super) struct Followed {
     /// The bytes after the offset that wait for a continuation.
     pub held: Vec<u8>,
     pub due: Instant,
+    /// Whether the last poll has left bytes unread.
+    pub is_behind: bool,
     /// The last stamp, when it was first seen, and how old it was then.
     seen: Option<(Stamp, Instant, Duration)>,
     /// With what flush the file was read to its end while it had that stamp.
     finished: Option<Flush>,
     encoding: Option<Encoding>,
+    past: Past,
     noticed: Vec<Notice>,
 }
 
@@ -92,6 +100,7 @@ impl Followed {
     pub(super) fn new(place: Place, stream: Rc<Stream>, now: Instant) -> Followed {
         Followed {
             location: place.origin.clone(),
+            past: Past::after(place.position.clock.latest_ns),
             place,
             stream,
             unsaved: Unsaved::Place,
@@ -100,6 +109,7 @@ impl Followed {
             refusal: None,
             held: Vec::new(),
             due: now,
+            is_behind: false,
             seen: None,
             finished: None,
             encoding: None,
@@ -181,6 +191,15 @@ impl Followed {
         Polled::Lost
     }
 
+    /// Opens a file that has to wait for its turn, so that it can be read even if it is deleted meanwhile.
+    pub(super) fn keep_open(&mut self, shared: &mut Shared) {
+        if let (None, Some(key), 1..) = (&self.handle, self.place.key, shared.free_descriptors) {
+            // Its next poll reports why it can't be opened.
+            self.handle = content::open(&self.location, key).ok();
+            shared.free_descriptors -= usize::from(self.handle.is_some());
+        }
+    }
+
     /// Adds at most one chunk of lines to `batch`.
     pub(super) fn poll(
         &mut self,
@@ -189,6 +208,7 @@ impl Followed {
         batch: &mut Batch,
         now: Instant,
     ) -> Polled {
+        self.is_behind = false;
         if self.lost.is_some() && self.handle.is_none() {
             return Polled::Done;
         }
@@ -205,6 +225,7 @@ impl Followed {
                 Polled::Done
             }
         };
+        self.is_behind = polled == Polled::More;
         let (idle, is_rotated) = (self.idle(now), self.place.is_rotated);
         let longest = if is_rotated { IDLE_ROTATED_POLL } else { IDLE_POLL };
         self.due = match polled {
@@ -235,14 +256,14 @@ impl Followed {
             let age = self.seen.map_or_else(|| age(&metadata), |_| Duration::ZERO);
             (self.seen, self.finished) = (Some((stamp, now, age)), None);
         }
-        let flush = match self.idle(now) {
-            _ if shared.is_final => Flush::All,
-            idle if idle < reading.multiline_timeout => Flush::Nothing,
-            idle if idle < reading.line_end_timeout => Flush::Ended,
-            _ => Flush::All,
+        let flush = if shared.is_final {
+            Flush::All
+        } else {
+            self.flush(stamp.size, reading, now)
         };
         if self.finished >= Some(flush) {
             self.confirm();
+            self.catch_up();
             return Ok(Polled::Done);
         }
         if stamp.size < self.place.position.size {
@@ -267,6 +288,26 @@ impl Followed {
             self.handle = Some(file);
         }
         Ok(polled.unwrap_or(Polled::More))
+    }
+
+    /// What may no longer wait at the end of the file.
+    fn flush(&self, size: u64, reading: &Reading, now: Instant) -> Flush {
+        let is_rotated = self.location != self.place.origin;
+        let may_be_buffered = size.is_multiple_of(BUFFER_UNIT_BYTES) && !is_rotated && self.lost.is_none();
+        match self.idle(now) {
+            // The last line of a rotated file doesn't wait, because the first lines of the next file would overtake it.
+            idle if idle < reading.multiline_timeout && !is_rotated => Flush::Nothing,
+            idle if idle < reading.line_end_timeout => Flush::Ended,
+            idle if idle < BUFFER_TIMEOUT && may_be_buffered => Flush::Ended,
+            _ => Flush::All,
+        }
+    }
+
+    /// Notes that all of the file is known. That says nothing of one without a line so far, which may be about to get history.
+    fn catch_up(&mut self) {
+        if self.place.position.offset > 0 {
+            self.past.catch_up(unix_ns(SystemTime::now()));
+        }
     }
 
     /// Returns `None` if `max_bytes` hold no complete line, and the file has more.
@@ -344,6 +385,7 @@ impl Followed {
         if new.len() - consumed <= MAX_HELD_BYTES {
             self.held.extend_from_slice(&new[consumed..]);
         }
+        self.catch_up();
         self.finished = Some(if consumed == new.len() { Flush::All } else { flush });
         Ok(Some(Polled::Done))
     }
@@ -385,14 +427,18 @@ impl Followed {
         batch: &mut Batch,
     ) -> usize {
         let (labels, mut clock) = (self.stream.labels.borrow(), self.stream.clock.get());
-        let consumed = parser.parse(chunk, reading, |stream, time_ns, text| {
-            batch.push(
-                &labels[stream],
-                &mut clock,
-                time_ns.unwrap_or(chunk.now_ns),
-                text,
-                &[],
-            );
+        let consumed = parser.parse(chunk, reading, &mut self.past, |stream, time, text| {
+            let mut metadata = Vec::new();
+            let time_ns = match time {
+                LineTime::At(time_ns) => time_ns,
+                LineTime::Missing => chunk.now_ns,
+                LineTime::Implausible(guess) => {
+                    batch::metadata(&mut metadata, STATED_TIME, guess.stated().as_bytes());
+                    batch.retimed += 1;
+                    chunk.now_ns
+                }
+            };
+            batch.push(&labels[stream], &mut clock, time_ns, text, &metadata);
         });
         self.stream.clock.set(clock);
         for notice in &parser.notices {

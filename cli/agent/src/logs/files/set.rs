@@ -183,10 +183,17 @@ impl<'a> Files<'a> {
         self.shared.free_descriptors = self.max_open.saturating_sub(open);
         let first = std::mem::take(&mut self.next_polled);
         let mut has_more = first > 0;
+        // A file waits for those that were rotated from its path, because lines without a time are stored as they are read.
+        let earlier = self.files.range(..first).filter(|(_, file)| file.is_behind);
+        let mut behind: HashSet<*const Stream> = earlier.map(|(_, file)| Rc::as_ptr(&file.stream)).collect();
         for (id, file) in self.files.range_mut(first..).filter(|(_, file)| file.due <= now) {
             if batch.is_full() {
                 self.next_polled = *id;
                 return true;
+            }
+            if behind.contains(&Rc::as_ptr(&file.stream)) {
+                file.keep_open(&mut self.shared);
+                continue;
             }
             let polled = file.poll(
                 &self.sources[file.stream.source].reading,
@@ -194,7 +201,10 @@ impl<'a> Files<'a> {
                 batch,
                 now,
             );
-            has_more |= polled == Polled::More;
+            if file.is_behind {
+                behind.insert(Rc::as_ptr(&file.stream));
+                has_more = true;
+            }
             self.needs_scan |= polled == Polled::Lost;
         }
         let refused = self.files.values().filter(|file| file.refusal.is_some()).count();
@@ -237,11 +247,13 @@ impl<'a> Files<'a> {
         }
         // An original must be followed before its copy can be recognized.
         let (related, unrelated) = unknown.into_iter().partition(|met| met.relative.is_some());
+        let first_new_id = self.next_id;
         for unknown in [unrelated, related] {
             for met in self.without_copies(unknown, &mut survey.listing, batch, now) {
                 self.follow(met, &origins, &mut survey.listing, now);
             }
         }
+        self.put_rotated_first(first_new_id);
         self.forget_lost(&survey, batch, now);
         for (path, why) in &survey.listing.failures {
             if self.failures.get(path) != Some(why) {
@@ -255,6 +267,14 @@ impl<'a> Files<'a> {
             self.unsaved.push(Change::Globs(globs.clone()));
             self.expanded = globs;
         }
+    }
+
+    /// Numbers the files from `first_id` on again, which are not stored yet. The rotated ones stay in the order of their birth.
+    fn put_rotated_first(&mut self, first_id: u64) {
+        let new = self.files.split_off(&first_id).into_values();
+        let (rotated, live): (Vec<Followed>, Vec<Followed>) = new.partition(|file| file.place.is_rotated);
+        self.files
+            .extend((first_id..).zip(rotated.into_iter().chain(live)));
     }
 
     /// Updates where each followed file is, and returns the others.

@@ -173,6 +173,62 @@ fn a_renamed_file_is_read_on_whether_or_not_the_agent_runs() {
 }
 
 #[test]
+fn rotated_files_are_read_to_their_end_before_later_ones() {
+    let mut host = Host::started("*.log");
+    host.append("a.log", "0\n");
+    host.expect("0", 0);
+    // Each file takes several reads. The last one is deleted while it waits for its turn.
+    let numbers = Vec::from_iter((0..30_000).map(|number| format!("{number:0100}")));
+    for (part, rotated) in numbers
+        .chunks(10_000)
+        .zip([Some("a.log.2"), Some("a.log.1"), None])
+    {
+        host.append("a.log", part.join("\n") + "\n");
+        rotated.inspect(|name| host.rename("a.log", name));
+    }
+    host.restart();
+    let mut batch = Batch::default();
+    host.files.scan_if_due(&mut batch, host.now);
+    assert!(host.files.read(&mut batch, host.now));
+    host.lines = decoded(batch.encoded());
+    fs::remove_file(host.path("a.log")).unwrap();
+    let mut lines = host.settled();
+    lines.sort_by_key(|line| line.time_ns);
+    assert!(lines.iter().map(|line| &line.text).eq(&numbers));
+}
+
+#[test]
+fn half_a_line_waits_for_the_rest_of_its_writers_buffer() {
+    let (mut host, half) = (Host::started("*.log"), "x".repeat(4_094));
+    host.append("a.log", format!("1\n{half}"));
+    host.expect("1", 0);
+    host.append("a.log", format!("y\n{half}"));
+    host.expect(&format!("{half}y"), 0);
+    host.now += Duration::from_hours(1);
+    host.expect(&half, 0);
+    host.append("a.log", "z".repeat(512));
+    host.expect("", 0);
+    host.rename("a.log", "a.log.1");
+    host.expect(&"z".repeat(512), 0);
+}
+
+#[test]
+fn a_line_that_loses_its_time_has_it_as_metadata() {
+    let mut host = Host::started("*.log");
+    let old = "2019-04-01T10:00:00Z";
+    let mut stated_and_time = |text: &str| {
+        host.append("a.log", text);
+        let line = host.settled().remove(0);
+        let stated = line.metadata.iter().find(|(name, _)| &**name == "stated_time");
+        (stated.map(|(_, time)| time.to_string()), line.time_ns)
+    };
+    let (stated, first_ns) = stated_and_time("started\n");
+    assert_eq!(stated, None);
+    let (stated, time_ns) = stated_and_time(&format!("{old} was the order's date\n"));
+    assert_eq!((stated.as_deref(), time_ns > first_ns), (Some(old), true));
+}
+
+#[test]
 fn a_file_is_found_whose_rotated_name_keeps_the_extension() {
     for (first, second) in [
         ("a-2024-03-05T01-00-00.000.log", "a-2024-03-05T02-00-00.000.log"),

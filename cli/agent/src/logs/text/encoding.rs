@@ -46,7 +46,8 @@ pub(in crate::logs) fn detect(head: &[u8], setting: Option<Encoding>) -> Result<
         ([9..=126, 0, 9..=126, 0, ..], _) => Encoding::Utf16Le,
         ([0, 9..=126, 0, 9..=126, ..], _) => Encoding::Utf16Be,
         _ => {
-            let is_control = |pair: &&[u8]| matches!(pair, [_, 2..=6 | 14..=26] | [1..=255, 0]);
+            // 15 is left out, because `tput sgr0` ends a colour with it.
+            let is_control = |pair: &&[u8]| matches!(pair, [_, 2..=6 | 14 | 16..=26] | [1..=255, 0]);
             if head.windows(2).filter(is_control).count() >= BINARY_CONTROLS {
                 return Err(NotText::Binary);
             }

@@ -2,8 +2,11 @@
 
 use std::ops::Range;
 
+use quorate_ingest::lines::guessed::{Guess, MAX_AHEAD_NS};
+
 use super::container::{self, Record, STREAMS};
 use super::encoding;
+use super::past::Past;
 use super::stack_trace::Trace;
 use super::time::{NoTime, Times};
 use crate::logs::batch::MAX_LINE_BYTES;
@@ -46,12 +49,27 @@ pub(in crate::logs) enum Notice {
         "the order of day, month and year is unclear, so lines get the time of reading; set `time_format`"
     )]
     AmbiguousTime,
-    #[error("a line's time is in the future, so it gets the time of reading; check `time_zone`")]
-    TimeAhead,
+    #[error(
+        "a line's time is implausible, so it gets the time of reading and the metadata `stated_time`; check `time_zone`"
+    )]
+    ImplausibleTime,
+    #[error("the rest of a container's long line is missing, so its start is sent as a line")]
+    Partial,
     #[error("a line's time names another zone, so it gets the time of reading; set `time_zone`")]
     OtherZone,
     #[error("a line has no time in `time_format`, so it gets the time of reading")]
     NoTime,
+}
+
+/// The time to store a line at.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::logs) enum LineTime {
+    /// Its own, or that of the line before it.
+    At(u64),
+    /// That of reading, because it has none.
+    Missing,
+    /// That of reading, because its own is implausible.
+    Implausible(Guess),
 }
 
 /// Bytes of a file that begin with a line.
@@ -91,54 +109,63 @@ pub(in crate::logs) struct Parser {
     streams: [Stream; STREAMS.len()],
     lines: Vec<Line>,
     converted: String,
+    /// Whether the texts of the last chunk are converted after they are joined.
+    converts_late: bool,
     unescaped: Vec<u8>,
     /// What the last chunk has shown.
     pub notices: Vec<Notice>,
 }
 
 impl Parser {
-    /// Passes the stream, own time and text of each complete line to `emit`. Returns how many bytes these lines had.
+    /// Passes the stream, time and text of each complete line to `emit`. Returns how many bytes these lines had.
     pub(in crate::logs) fn parse(
         &mut self,
         chunk: &Chunk<'_>,
         reading: &Reading,
-        mut emit: impl FnMut(usize, Option<u64>, &[u8]),
+        past: &mut Past,
+        mut emit: impl FnMut(usize, LineTime, &[u8]),
     ) -> usize {
         self.notices.clear();
         self.lines.clear();
         let mut times = Times::new(&reading.time_zone, chunk.now_ns);
         let read = self.read_records(chunk, reading, &mut times);
         let consumed = self.finish(read, chunk.flush);
-        let mut previous_ns = None;
+        let mut previous = LineTime::Missing;
         for line in self.lines.iter().filter(|line| line.records.end <= consumed) {
-            let text = &self.streams[line.stream].text[line.text.clone()];
-            let first = &text[..line.first_line_bytes];
-            let time_ns = match &reading.time_format {
-                _ if line.times_ns.0 > 0 => Ok(line.times_ns.0),
-                TimeFormat::Auto => times.find(first),
-                TimeFormat::Strftime(format) => times.find_by(format, first),
-                TimeFormat::Off => Err(NoTime::Missing),
-            };
-            match time_ns {
-                Ok(time_ns) => previous_ns = Some(time_ns),
-                // It belongs with the line before it.
-                Err(NoTime::Missing) if previous_ns.is_some() => {}
-                Err(NoTime::Missing) if !matches!(reading.time_format, TimeFormat::Strftime(_)) => {}
-                Err(why) => {
-                    previous_ns = None;
-                    let notice = match why {
-                        NoTime::Missing => Notice::NoTime,
-                        NoTime::Ambiguous => Notice::AmbiguousTime,
-                        NoTime::Ahead => Notice::TimeAhead,
-                        NoTime::OtherZone => Notice::OtherZone,
+            let mut text = &self.streams[line.stream].text[line.text.clone()];
+            let time = match line.times_ns.0 {
+                0 => {
+                    let first = &text[..line.first_line_bytes];
+                    let found = match &reading.time_format {
+                        TimeFormat::Auto => times.find(first),
+                        TimeFormat::Strftime(format) => times.find_by(format, first),
+                        TimeFormat::Off => Err(NoTime::Missing),
                     };
-                    note(&mut self.notices, notice);
+                    match found {
+                        Ok(guess) if past.allows(guess, chunk.now_ns) => LineTime::At(guess.time_ns),
+                        Ok(guess) => {
+                            note(&mut self.notices, Notice::ImplausibleTime);
+                            LineTime::Implausible(guess)
+                        }
+                        Err(why) => without_time(why, previous, reading, &mut self.notices),
+                    }
                 }
+                of_runtime_ns => LineTime::At(of_runtime_ns),
+            };
+            if self.converts_late {
+                text = converted(
+                    text,
+                    chunk.encoding,
+                    reading,
+                    &mut self.converted,
+                    &mut self.notices,
+                );
             }
             if text.len() > MAX_LINE_BYTES {
                 note(&mut self.notices, Notice::Overlong);
             }
-            emit(line.stream, previous_ns, text);
+            emit(line.stream, time, text);
+            previous = time;
         }
         consumed
     }
@@ -154,6 +181,8 @@ impl Parser {
             Encoding::Utf8 => std::str::from_utf8(bytes).map_or_else(|error| error.valid_up_to(), str::len),
             _ => 0,
         };
+        // CRI divides a long line after a number of bytes, also within a character.
+        self.converts_late = format == Format::Cri && encoding == Encoding::Utf8 && valid_bytes < bytes.len();
         self.streams.iter_mut().for_each(|stream| stream.text.clear());
         // CRI doesn't escape a CR that a container has written.
         let ends_at_cr = format != Format::Cri || !bytes.contains(&b'\n');
@@ -171,19 +200,8 @@ impl Parser {
                 (None, _) => break,
             };
             let mut line = &rest[..length];
-            if at + length > valid_bytes {
-                let is_detected = reading.encoding.is_none();
-                if encoding::convert(line, encoding, is_detected, &mut self.converted) {
-                    note(
-                        &mut self.notices,
-                        if is_detected {
-                            Notice::NotUtf8
-                        } else {
-                            Notice::InvalidUtf8
-                        },
-                    );
-                }
-                line = self.converted.as_bytes();
+            if at + length > valid_bytes && !self.converts_late {
+                line = converted(line, encoding, reading, &mut self.converted, &mut self.notices);
             }
             let mut line = encoding::without_padding(line);
             if end.is_none() && chunk.flush == Flush::All {
@@ -201,9 +219,9 @@ impl Parser {
             if record.is_none() && format != Format::Plain && !line.is_empty() {
                 note(&mut self.notices, Notice::WrongFormat);
             }
-            let time_ns = record
-                .as_ref()
-                .map_or(0, |record| times.written(record.time).unwrap_or(0));
+            let of_runtime = record.as_ref().and_then(|record| times.written(record.time).ok());
+            let of_runtime = of_runtime.filter(|time| time.time_ns <= chunk.now_ns + MAX_AHEAD_NS);
+            let time_ns = of_runtime.map_or(0, |time| time.time_ns);
             let record = record.unwrap_or(Record {
                 text: line,
                 stream: 0,
@@ -237,6 +255,9 @@ impl Parser {
     fn finish(&mut self, read: usize, flush: Flush) -> usize {
         let mut consumed = read;
         for stream in &mut self.streams {
+            if stream.partial.is_some() && flush == Flush::All {
+                note(&mut self.notices, Notice::Partial);
+            }
             let parts = [
                 (stream.open.take(), Flush::Ended),
                 (stream.partial.take(), Flush::Overlong),
@@ -325,6 +346,41 @@ fn continued(trace: Trace, text: &[u8], multiline: &Multiline) -> Option<Trace> 
         }
         Multiline::Off => None,
     }
+}
+
+/// The time of a line in which none was found.
+#[inline]
+fn without_time(why: NoTime, previous: LineTime, reading: &Reading, notices: &mut Vec<Notice>) -> LineTime {
+    let notice = match (why, &reading.time_format) {
+        // It belongs with the line before it.
+        (NoTime::Missing, _) if matches!(previous, LineTime::At(_)) => return previous,
+        (NoTime::Missing, TimeFormat::Strftime(_)) if previous == LineTime::Missing => Notice::NoTime,
+        (NoTime::Missing, _) => return LineTime::Missing,
+        (NoTime::Ambiguous, _) => Notice::AmbiguousTime,
+        (NoTime::OtherZone, _) => Notice::OtherZone,
+    };
+    note(notices, notice);
+    LineTime::Missing
+}
+
+/// A text as UTF-8.
+fn converted<'a>(
+    text: &[u8],
+    encoding: Encoding,
+    reading: &Reading,
+    buffer: &'a mut String,
+    notices: &mut Vec<Notice>,
+) -> &'a [u8] {
+    let is_detected = reading.encoding.is_none();
+    match (
+        encoding::convert(text, encoding, is_detected, buffer),
+        is_detected,
+    ) {
+        (true, true) => note(notices, Notice::NotUtf8),
+        (true, false) => note(notices, Notice::InvalidUtf8),
+        (false, _) => {}
+    }
+    buffer.as_bytes()
 }
 
 fn note(notices: &mut Vec<Notice>, notice: Notice) {

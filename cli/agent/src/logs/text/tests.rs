@@ -2,8 +2,8 @@ use proptest::prelude::*;
 
 use super::container::STREAMS;
 use super::encoding::{NotText, detect};
-use super::{Chunk, Flush, Notice, Parser};
-use crate::logs::config::{Multiline, Reading};
+use super::{Chunk, Flush, LineTime, Notice, Parser, Past};
+use crate::logs::config::{Encoding, Multiline, Reading};
 
 const NOW_NS: u64 = 1_800_000_000_000_000_000;
 
@@ -37,7 +37,7 @@ fn read(bytes: &[u8], sizes: &[usize], reading: &Reading) -> (Lines, Vec<Notice>
             flush,
             now_ns: NOW_NS,
         };
-        offset += parser.parse(&chunk, reading, |stream, _, text| {
+        offset += parser.parse(&chunk, reading, &mut Past::default(), |stream, _, text| {
             lines.push((STREAMS[stream], String::from_utf8(text.into()).unwrap()));
         });
     }
@@ -86,6 +86,10 @@ fn what_is_no_text_is_recognized() {
     assert_eq!(
         detect(&b"\x07\0\0\0pts/1\0\0".repeat(4), None),
         Err(NotText::Binary)
+    );
+    assert_eq!(
+        detect(&b"\x1b[32mok\x1b[m\x0f\n".repeat(9), None),
+        Ok(Encoding::Utf8)
     );
 }
 
@@ -137,6 +141,94 @@ fn partial_records_and_traces_of_a_container_are_joined_across_the_other_stream(
             assert_eq!(notices, []);
         }
     }
+}
+
+#[test]
+fn a_container_line_is_whole_wherever_it_was_divided() {
+    let text = "5 € 日本";
+    let record =
+        |tag: &str, part: &[u8]| [b"2024-03-05T14:07:09Z stdout ", tag.as_bytes(), part, b"\n"].concat();
+    for at in 1..text.len() {
+        let (start, end) = text.as_bytes().split_at(at);
+        let file = [record("P ", start), record("F ", end)].concat();
+        let (lines, notices) = read(&file, &[file.len() - 1], &Reading::default());
+        assert_eq!((lines, notices), (vec![("stdout", text.into())], vec![]));
+    }
+    let (lines, notices) = read(&record("P ", b"\x80 5"), &[], &Reading::default());
+    assert_eq!(
+        (&*lines[0].1, notices),
+        ("€ 5", vec![Notice::Partial, Notice::NotUtf8])
+    );
+}
+
+/// Which lines keep their time, if they are read at 08:00:00 on 15 January 2027 in UTC.
+fn kept(past: &mut Past, lines: &[&str]) -> Vec<bool> {
+    let text = lines.join("\n") + "\n";
+    let chunk = Chunk {
+        bytes: text.as_bytes(),
+        encoding: Encoding::Utf8,
+        flush: Flush::All,
+        now_ns: NOW_NS,
+    };
+    let reading = Reading {
+        time_zone: jiff::tz::TimeZone::UTC,
+        ..Reading::default()
+    };
+    let mut kept = Vec::new();
+    Parser::default().parse(&chunk, &reading, past, |_, time, _| {
+        kept.push(matches!(time, LineTime::At(_)))
+    });
+    past.catch_up(NOW_NS);
+    kept
+}
+
+#[test]
+fn an_appended_line_with_an_implausible_time_gets_that_of_reading() {
+    let mut past = Past::default();
+    assert_eq!(kept(&mut past, &["2027-01-15 07:59:58 a"]), [true]);
+    for (line, is_kept) in [
+        ("2019-04-01 10:00:00 a date at the start of a message", false),
+        ("2027-01-15 17:00:00 Tokyo", false),
+        ("2027-01-15 08:10:00 a clock that is ahead", true),
+        ("2027-01-15 07:00:00 the Azores", false),
+        ("2027-01-15 07:00:00Z a slow request", true),
+    ] {
+        assert_eq!(
+            kept(&mut past, &[line, "its second line"]),
+            [is_kept; 2],
+            "{line}"
+        );
+    }
+}
+
+#[test]
+fn another_zone_is_recognized_from_the_first_append_on() {
+    let (mut past, in_new_york) = (Past::default(), ["2027-01-15 03:00:00 a"]);
+    assert_eq!(kept(&mut past, &in_new_york), [true]);
+    assert_eq!(kept(&mut past, &in_new_york), [false]);
+}
+
+#[test]
+fn history_goes_on_after_a_restart() {
+    let mut past = Past::after(1_554_112_800_000_000_000);
+    past.catch_up(NOW_NS);
+    assert_eq!(kept(&mut past, &["2019-04-01 10:00:01 a"]), [true]);
+}
+
+#[test]
+fn a_backlog_keeps_its_times_also_while_it_is_appended() {
+    let mut past = Past::default();
+    let first = [
+        "2019-04-01 10:00:00 a",
+        "1970-01-01 00:00:09 a clock that is not set",
+    ];
+    assert_eq!(kept(&mut past, &first), [true, false]);
+    let appended = [
+        "2019-04-01 09:59:00 b",
+        "2027-01-15 02:40:00 c",
+        "2027-01-15 03:00:00 d",
+    ];
+    assert_eq!(kept(&mut past, &appended), [true; 3]);
 }
 
 proptest! {

@@ -5,8 +5,10 @@ use jiff::civil::DateTime;
 use jiff::fmt::strtime::BrokenDownTime;
 use jiff::tz::{Offset, TimeZone};
 use quorate_ingest::lines::calendar::{self, fraction};
+use quorate_ingest::lines::guessed::{Guess, MAX_AHEAD_NS};
 
 use super::backwards::{Backwards, Date};
+use super::header::{TIME_KEYS, WEAK_TIME_KEYS, is_place_of_time};
 use super::nesting::Nesting;
 
 const SECOND_NS: u64 = 1_000_000_000;
@@ -15,7 +17,7 @@ const SEARCHED_BYTES: usize = 128;
 /// That, with room for the rest of the time.
 const EXAMINED_BYTES: usize = SEARCHED_BYTES + 48;
 /// How far a line's time may be ahead of the machine's.
-const MAX_AHEAD_S: i64 = 600;
+const MAX_AHEAD_S: i64 = (MAX_AHEAD_NS / SECOND_NS).cast_signed();
 /// The same for a time without a year, beyond which it is of the last year. It is more than any wrong zone makes.
 const MAX_AHEAD_WITHOUT_YEAR_S: i64 = 2 * 86_400;
 /// The usual abbreviations of zones. Most of them have several meanings, so they only show that `time_zone` is wrong.
@@ -24,23 +26,8 @@ const ZONES: [&[u8]; 28] = [
     b"WEST", b"BST", b"CET", b"CEST", b"EET", b"EEST", b"MSK", b"IST", b"HKT", b"JST", b"KST", b"AWST",
     b"AEST", b"AEDT", b"NZST", b"NZDT",
 ];
-const JSON_KEYS: [&[u8]; 11] = [
-    b"time",
-    b"ts",
-    b"timestamp",
-    b"@timestamp",
-    b"@t",
-    b"t",
-    b"date",
-    b"datetime",
-    b"asctime",
-    b"$date",
-    b"requestReceivedTimestamp",
-];
-/// Lower-case words that may stand before a time. After any other, a date is a part of the message.
-const LEVELS: [&[u8]; 7] = [
-    b"trace", b"debug", b"info", b"warn", b"warning", b"error", b"fatal",
-];
+/// How MongoDB and loguru wrap the time of a line in an object, up to the quote that ends the inner key.
+const WRAPPED_KEYS: [&[u8]; 2] = [br#""t":{"$date"#, br#""time": {"repr"#];
 
 /// Why a time in a line is not used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,7 +35,6 @@ pub(super) enum NoTime {
     Missing,
     /// Day and month may be in either order.
     Ambiguous,
-    Ahead,
     /// It names a zone other than the configured one.
     OtherZone,
 }
@@ -75,20 +61,13 @@ impl<'a> Times<'a> {
 
     /// Finds a time in one of the common formats.
     #[inline]
-    pub(super) fn find(&mut self, line: &[u8]) -> Result<u64, NoTime> {
+    pub(super) fn find(&mut self, line: &[u8]) -> Result<Guess, NoTime> {
         if line.first() == Some(&b'{') {
             return self.in_json(line);
         }
         let line = &line[..line.len().min(EXAMINED_BYTES)];
-        if line.get(10) == Some(&b'.') && line[0] == b'1' {
-            return self.number(line);
-        }
-        if let Some(at) = line
-            .starts_with(b"type=")
-            .then(|| memchr::memchr(b'(', line))
-            .flatten()
-        {
-            return self.number(&line[at + 1..]);
+        if let Some(found) = unix_time_in(line).and_then(|text| number(text).ok()) {
+            return Ok(found);
         }
         if line.is_ascii() {
             return self.written(line);
@@ -107,20 +86,20 @@ impl<'a> Times<'a> {
 
     /// Reads a date with a time of day.
     #[inline]
-    pub(super) fn written(&mut self, text: &[u8]) -> Result<u64, NoTime> {
+    pub(super) fn written(&mut self, text: &[u8]) -> Result<Guess, NoTime> {
         let mut colons = memchr::memchr_iter(b':', text).take_while(|colon| *colon < SEARCHED_BYTES);
         let found = colons.find_map(|colon| self.around(text, colon));
         found.unwrap_or(Err(NoTime::Missing))
     }
 
     /// Finds a time in a format of strftime, at the start of one of the first words.
-    pub(super) fn find_by(&mut self, format: &str, line: &[u8]) -> Result<u64, NoTime> {
+    pub(super) fn find_by(&mut self, format: &str, line: &[u8]) -> Result<Guess, NoTime> {
         let is_start = |at: &usize| *at == 0 || !line[at - 1].is_ascii_alphanumeric() && line[*at] != b' ';
         let mut starts = (0..line.len().min(SEARCHED_BYTES)).filter(is_start);
         let found = starts.find_map(|at| {
             let (time, _) = BrokenDownTime::parse_prefix(format, &line[at..]).ok()?;
             if let Some(exact) = time.timestamp() {
-                return Some((exact.as_second(), exact.subsec_nanosecond()));
+                return Some((exact.as_second(), exact.subsec_nanosecond(), true));
             }
             let (date, clock) = (
                 (time.year().unwrap_or(0), time.month()?, time.day()?),
@@ -135,15 +114,17 @@ impl<'a> Times<'a> {
             Some((
                 self.seconds(minute)? + i64::from(clock.second()),
                 clock.subsec_nanosecond(),
+                time.offset().is_some(),
             ))
         });
-        let (seconds, nanos) = found.ok_or(NoTime::Missing)?;
-        self.checked(seconds, nanos.unsigned_abs())
+        let (seconds, nanos, has_zone) = found.ok_or(NoTime::Missing)?;
+        guess(seconds, nanos.unsigned_abs(), has_zone)
     }
 
-    /// A time within an inner object counts only if the outermost has none, because it may be that of something else.
-    fn in_json(&mut self, line: &[u8]) -> Result<u64, NoTime> {
-        let (mut nesting, mut inner) = (Nesting::of(line), None);
+    /// Reads a field of the outermost object. A time in an inner one is that of something else.
+    fn in_json(&mut self, line: &[u8]) -> Result<Guess, NoTime> {
+        let mut nesting = Nesting::of(line);
+        let mut weak = None;
         for colon in memchr::memchr_iter(b':', line) {
             let Some(before) = line[..colon].strip_suffix(b"\"") else {
                 continue;
@@ -153,39 +134,26 @@ impl<'a> Times<'a> {
                     .strip_suffix(*key)
                     .is_some_and(|rest| rest.ends_with(b"\""))
             };
-            if !JSON_KEYS.iter().any(is_key) {
+            let is_weak = WEAK_TIME_KEYS.iter().any(is_key);
+            let is_outer = (is_weak || TIME_KEYS.iter().any(is_key)) && !nesting.is_inner(colon);
+            if !is_outer && !WRAPPED_KEYS.iter().any(|key| before.ends_with(key)) {
                 continue;
             }
             let value = line[colon + 1..].trim_ascii_start();
             let value = value.strip_prefix(b"\"").unwrap_or(value);
             let value = &value[..memchr::memchr(b'"', value).unwrap_or(value.len())];
-            match self.number(value).or_else(|_| self.written(value)) {
+            match number(value).or_else(|_| self.written(value)) {
                 Err(NoTime::Missing) => {}
-                // MongoDB wraps its time in an object.
-                found if before.ends_with(b"\"t\":{\"$date") || !nesting.is_inner(colon) => return found,
-                found => inner = inner.or(Some(found)),
+                found if is_weak => weak = weak.or(Some(found)),
+                found => return found,
             }
         }
-        inner.unwrap_or(Err(NoTime::Missing))
+        weak.unwrap_or(Err(NoTime::Missing))
     }
 
-    /// Seconds, milliseconds, microseconds or nanoseconds since 1970, of a time after 2001.
-    fn number(&self, text: &[u8]) -> Result<u64, NoTime> {
-        let digits = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
-        if !matches!(digits, 10 | 13 | 16 | 19) {
-            return Err(NoTime::Missing);
-        }
-        let nanos = match &text[10..] {
-            [b'.', rest @ ..] => fraction(rest).0,
-            rest => fraction(rest).0,
-        };
-        let seconds = (text[..10].iter()).fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0'));
-        self.checked(seconds, nanos)
-    }
-
-    /// Reads the time whose hour ends at `colon`. `None` means that no time of day is there.
+    /// Reads the time whose hour ends at `colon`. `None` means that the time of the line is not there.
     #[inline]
-    fn around(&mut self, text: &[u8], colon: usize) -> Option<Result<u64, NoTime>> {
+    fn around(&mut self, text: &[u8], colon: usize) -> Option<Result<Guess, NoTime>> {
         let (minute, rest) = (two_digits(&text[colon + 1..])?, &text[colon + 3..]);
         let (mut before, mut rest) = (Backwards(&text[..colon]), rest);
         let mut hour = before.number(1, 2)? as i8;
@@ -200,12 +168,13 @@ impl<'a> Times<'a> {
         if let [b' ', half @ (b'A' | b'P'), b'M', after @ ..] = rest {
             (hour, rest) = (hour % 12 + if *half == b'P' { 12 } else { 0 }, after);
         }
-        let Some(mut date) = before.date()? else {
+        let date = before.date()?;
+        if second > 60 || !is_place_of_time(before.0, &text[before.0.len()..]) {
+            return None;
+        }
+        let Some(mut date) = date else {
             return Some(Err(NoTime::Ambiguous));
         };
-        if !allows_time(before.0) || second > 60 {
-            return Some(Err(NoTime::Missing));
-        }
         let (offset, rest) = offset(rest);
         if date.0 == 0 {
             date.0 = year_after(rest).unwrap_or(0);
@@ -214,7 +183,7 @@ impl<'a> Times<'a> {
         if offset.is_none() && self.names_other_zone(rest, seconds) {
             return Some(Err(NoTime::OtherZone));
         }
-        Some(self.checked(seconds + i64::from(second), nanos))
+        Some(guess(seconds + i64::from(second), nanos, offset.is_some()))
     }
 
     #[inline]
@@ -282,29 +251,40 @@ impl<'a> Times<'a> {
             in_year,
         )?)
     }
-
-    #[inline]
-    fn checked(&self, seconds: i64, nanos: u32) -> Result<u64, NoTime> {
-        match seconds {
-            ..=0 => Err(NoTime::Missing),
-            _ if seconds > self.now_s + MAX_AHEAD_S => Err(NoTime::Ahead),
-            _ => Ok(seconds.cast_unsigned() * SECOND_NS + u64::from(nanos)),
-        }
-    }
 }
 
-/// Whether a date after this text is the time of the line, and not a part of its message.
 #[inline]
-fn allows_time(before: &[u8]) -> bool {
-    let before = before.strip_suffix(b"\"").unwrap_or(before);
-    let Some((&last @ (b' ' | b'='), before)) = before.split_last() else {
-        return true;
-    };
-    let word = before.rsplit(|byte| *byte == b' ').next().unwrap_or_default();
-    match last {
-        b'=' => JSON_KEYS.contains(&word),
-        _ => word.is_empty() || !word.iter().all(u8::is_ascii_lowercase) || LEVELS.contains(&word),
+fn guess(seconds: i64, nanos: u32, has_zone: bool) -> Result<Guess, NoTime> {
+    if seconds <= 0 {
+        return Err(NoTime::Missing);
     }
+    let whole_ns = seconds.cast_unsigned().saturating_mul(SECOND_NS);
+    let time_ns = whole_ns.saturating_add(nanos.into());
+    Ok(Guess { time_ns, has_zone })
+}
+
+/// Where Squid and auditd have a Unix time.
+#[inline]
+fn unix_time_in(line: &[u8]) -> Option<&[u8]> {
+    const AUDIT: &[u8] = b" msg=audit(";
+    if line.starts_with(b"type=") || line.starts_with(b"node=") {
+        return Some(&line[memchr::memmem::find(line, AUDIT)? + AUDIT.len()..]);
+    }
+    (line.get(10) == Some(&b'.') && line[0] == b'1').then_some(line)
+}
+
+/// Seconds, milliseconds, microseconds or nanoseconds since 1970, of a time after 2001.
+fn number(text: &[u8]) -> Result<Guess, NoTime> {
+    let digits = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
+    if !matches!(digits, 10 | 13 | 16 | 19) {
+        return Err(NoTime::Missing);
+    }
+    let nanos = match &text[10..] {
+        [b'.', rest @ ..] => fraction(rest).0,
+        rest => fraction(rest).0,
+    };
+    let seconds = (text[..10].iter()).fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0'));
+    guess(seconds, nanos, true)
 }
 
 #[inline]
@@ -362,7 +342,8 @@ mod tests {
     }
 
     fn find(line: &str, now: &str) -> Result<u64, NoTime> {
-        Times::new(&TimeZone::get("Europe/Berlin").unwrap(), ns(now)).find(line.as_bytes())
+        let found = Times::new(&TimeZone::get("Europe/Berlin").unwrap(), ns(now)).find(line.as_bytes());
+        found.map(|guess| guess.time_ns)
     }
 
     #[test]
@@ -376,6 +357,16 @@ mod tests {
             "2024-03-05T08:07:09-05:00 a",
             "20240305 14:07:09 a",
             "2001:db8::12:34 - bob [05/Mar/2024:15:07:09 +0200] \"GET /\"",
+            "192.168.10.5 - - [05/Mar/2024:15:07:09 +0200] \"GET /\"",
+            "shop:443 172.16.100.9 - \"\" [05/Mar/2024:15:07:09 +0200] \"GET /\"",
+            "https 2024-03-05T13:07:09Z app/shop",
+            "# Time: 2024-03-05T13:07:09Z",
+            "web-1  | [ERROR] Tuesday, 05 Mar 2024 14:07:09 a",
+            " INFO [pool (1)] 2024-03-05 14:07:09 a",
+            "\x1b[2m2024-03-05T13:07:09Z\x1b[0m a",
+            "\"2024-03-05 14:07:09\",\"shop\"",
+            "E, [2024-03-05T14:07:09 #1] ERROR -- : a",
+            "type=order until=2019-01-01T00:00:00Z ts=2024-03-05T13:07:09Z",
             "Mar  5 14:07:09 host sshd[1]: a",
             "[Tue Mar 05 14:07:09 2024] [error] a",
             "Tue, 05 Mar 2024 13:07:09 GMT a",
@@ -395,10 +386,11 @@ mod tests {
             "1709644029.250 12 TCP_MISS",
             "type=LOGIN msg=audit(1709644029.250:7): a",
             r#"{"level":30,"time":1709644029250,"msg":"a"}"#,
-            r#"{"ts":1709644029.25}"#,
+            r#"{"ts":1709644029.25,"time":1500000000}"#,
             r#"{"t":{"$date":"2024-03-05T13:07:09.250+00:00"},"attr":{"time":1609644029}}"#,
             r#"{"a":"\"}","pod":{"time":"2020-01-01T00:00:00Z"},"requestReceivedTimestamp":"2024-03-05T13:07:09.25Z"}"#,
-            r#"{"record":{"time":1709644029.25}}"#,
+            r#"{"record": {"elapsed": {"repr": "0:00:01"}, "time": {"repr": "2024-03-05 13:07:09.25+00:00"}}}"#,
+            r#"{"date":"2019-01-01 00:00:00","t":1609644029,"time":"2024-03-05T13:07:09.25Z"}"#,
             r#"{"until":"2020-01-01T00:00:00Z", "@timestamp": "2024-03-05T13:07:09.25Z"}"#,
         ];
         for (lines, time) in [
@@ -416,13 +408,31 @@ mod tests {
         for (line, why) in [
             ("03/05/2024 14:07:09 a", NoTime::Ambiguous),
             ("24/03/05 14:07:09 a", NoTime::Ambiguous),
-            ("2024-06-01T05:00:00Z a", NoTime::Ahead),
             ("the certificate expired at 2019-01-01 00:00:00", NoTime::Missing),
             ("msg=a until=2019-01-01T00:00:00Z", NoTime::Missing),
             ("2024-03-05 05:07:09.123 PST [12] LOG: a", NoTime::OtherZone),
             ("2024-02-30 14:07:09 a", NoTime::Missing),
         ] {
             assert_eq!(find(line, "2024-06-01T00:00Z"), Err(why), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_date_in_a_message_is_no_time() {
+        for line in [
+            r#"  Parameters: {"since"=>"2019-04-01T10:00:00Z"}"#,
+            "SELECT * FROM t WHERE created > '2019-04-01 10:00:00'",
+            "WARNING:root:invoice is overdue (2019-04-01 10:00:00)",
+            "Last-Modified: Mon, 01 Apr 2019 10:00:00 GMT",
+            "    2019-04-01 10:00:00",
+            "booked for 04/01/2019 10:00:00",
+            "booked date=2019-04-01T10:00:00Z",
+            r#"level=info msg="sent time=2019-04-01T10:00:00Z""#,
+            r#"GET "/a [01/Apr/2019:10:00:00 +0000]""#,
+            r#"{"order":{"time":"2019-04-01T10:00:00Z"}}"#,
+            "type=order id=(1554112800)",
+        ] {
+            assert_eq!(find(line, "2024-06-01T00:00Z"), Err(NoTime::Missing), "{line}");
         }
     }
 
@@ -442,7 +452,7 @@ mod tests {
         let zone = TimeZone::UTC;
         let mut times = Times::new(&zone, ns("2024-06-01T00:00Z"));
         let found = times.find_by("%m/%d/%Y %I:%M:%S %p", b"WARN [03/05/2024 02:07:09 PM] a");
-        assert_eq!(found, Ok(ns("2024-03-05T14:07:09Z")));
+        assert_eq!(found.unwrap().time_ns, ns("2024-03-05T14:07:09Z"));
     }
 
     proptest! {

@@ -97,6 +97,7 @@ impl LineRules {
         }
         let request = DecodedLines {
             truncated: truncated.min(lines.len() as u64),
+            retimed: sent.retimed.min(lines.len() as u64),
             lines,
             fingerprint: sent.fingerprint,
             only_missing: sent.only_missing,

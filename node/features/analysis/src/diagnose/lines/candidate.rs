@@ -15,7 +15,7 @@ use super::rise::{History, MIN_DEVIATIONS, Rise, first_step, service_of};
 const MAX_CANDIDATES: usize = 300;
 /// Onsets this many steps apart count as the same.
 pub(super) const SLACK_STEPS: usize = 3;
-/// A line with one of these reports trouble, whatever its `detected_level`, which misses a bare `WARN`.
+/// A line with one of these reports trouble, whatever its `detected_level` is.
 const TROUBLE: [&str; 14] = [
     "warn",
     "fatal",

@@ -1,0 +1,107 @@
+//! Tells the time of a line from a date in its message, by what stands before it.
+
+use quorate_ingest::lines::is_level_name;
+
+/// The names of fields that have the time of their line. Loggers write theirs before the fields of the application.
+pub(super) const TIME_KEYS: [&[u8]; 10] = [
+    b"@timestamp",
+    b"time",
+    b"timestamp",
+    b"ts",
+    b"@t",
+    b"Timestamp",
+    b"timeMillis",
+    b"asctime",
+    b"requestReceivedTimestamp",
+    b"log_time",
+];
+/// These count only if a line has none of the others, because applications use them too.
+pub(super) const WEAK_TIME_KEYS: [&[u8]; 3] = [b"datetime", b"t", b"date"];
+/// The starts of MySQL's slow log, and of the logs of Amazon's load balancers.
+const KNOWN_STARTS: [&[u8]; 8] = [
+    b"# Time: ",
+    b"http ",
+    b"https ",
+    b"h2 ",
+    b"grpcs ",
+    b"ws ",
+    b"wss ",
+    b"(",
+];
+const WEEKDAYS: [&[u8]; 7] = [b"Mon", b"Tue", b"Wed", b"Thu", b"Fri", b"Sat", b"Sun"];
+const ESCAPE: u8 = 0x1b;
+
+/// Whether `date`, which follows `before` in its line, is where a known format has the time of the line.
+#[inline]
+pub(super) fn is_place_of_time(before: &[u8], date: &[u8]) -> bool {
+    before.is_empty()
+        || is_header(before)
+        || is_access_log(before, date)
+        || is_logfmt_key(before)
+        || KNOWN_STARTS.contains(&before)
+}
+
+/// A header has only levels, weekdays, numbers, single letters, colours and anything in brackets. It may follow the name of
+/// a service of Docker Compose, or be the first quote of CSV.
+fn is_header(before: &[u8]) -> bool {
+    let mut rest = match before {
+        b"\"" => return true,
+        // An indented line continues a message, unless its level is padded.
+        [b' ' | b'\t', ..] if !before.iter().any(u8::is_ascii_uppercase) => return false,
+        _ => without_service(before),
+    };
+    while let [byte, after @ ..] = rest {
+        rest = match byte {
+            b'[' => memchr::memchr(b']', after).map_or(after, |end| &after[end + 1..]),
+            &ESCAPE => memchr::memchr(b'm', after).map_or(after, |end| &after[end + 1..]),
+            b' ' | b'\t' | b':' | b',' | b'|' | b'-' | b'<' | b'>' | b'#' | b'.' => after,
+            _ => {
+                let length = rest
+                    .iter()
+                    .take_while(|byte| byte.is_ascii_alphanumeric())
+                    .count();
+                if !is_header_word(&rest[..length]) {
+                    return false;
+                }
+                &rest[length..]
+            }
+        };
+    }
+    true
+}
+
+fn is_header_word(word: &[u8]) -> bool {
+    let is_weekday = |short: &&[u8]| word == *short || word.starts_with(short) && word.ends_with(b"day");
+    match word {
+        [] => false,
+        [letter] if letter.is_ascii_uppercase() => true,
+        _ => word.iter().all(u8::is_ascii_digit) || is_level_name(word) || WEEKDAYS.iter().any(is_weekday),
+    }
+}
+
+/// Skips `web-1  | `.
+fn without_service(before: &[u8]) -> &[u8] {
+    let name = before.iter().take_while(|byte| **byte != b' ').count();
+    let rest = before[name..].trim_ascii_start();
+    rest.strip_prefix(b"| ").unwrap_or(before)
+}
+
+/// The Common Log Format has `[05/Mar/2024:` after its first fields, and before the request in its quotes.
+fn is_access_log(before: &[u8], date: &[u8]) -> bool {
+    let has_form = matches!(date, [_, _, b'/', _, _, _, b'/', _, _, _, _, b':', ..]);
+    let quotes = memchr::memchr_iter(b'"', before).count();
+    has_form && before.ends_with(b" [") && quotes.is_multiple_of(2)
+}
+
+/// The line begins with a field, and `before` ends with the name of one for the time that is within no other's value.
+fn is_logfmt_key(before: &[u8]) -> bool {
+    let Some(before) = before.strip_suffix(b"=").or_else(|| before.strip_suffix(b"=\"")) else {
+        return false;
+    };
+    let (earlier, key) = before.split_at(memchr::memrchr(b' ', before).map_or(0, |space| space + 1));
+    let first_word = earlier.split(|byte| *byte == b' ').next().unwrap_or_default();
+    let is_logfmt = earlier.is_empty() || first_word.contains(&b'=');
+    let quotes = memchr::memchr_iter(b'"', earlier).count();
+    let is_time = TIME_KEYS.contains(&key) || earlier.is_empty() && WEAK_TIME_KEYS.contains(&key);
+    is_logfmt && quotes.is_multiple_of(2) && is_time
+}

@@ -1,0 +1,49 @@
+//! What the earlier reads of a file say about the time of its next lines.
+
+use quorate_ingest::lines::guessed::{Guess, MIN_SET_NS, Verdict};
+
+/// How much older than an earlier line a line may be. An access log has the starts of requests, in the order of their ends.
+const MAX_DISORDER_NS: u64 = 3_600 * 1_000_000_000;
+
+/// After a start, all that a file has is a backlog.
+#[derive(Debug, Clone, Copy, Default)]
+pub(in crate::logs) struct Past {
+    /// When all of the file was last known. The lines that follow were appended after that.
+    caught_up_ns: Option<u64>,
+    /// The time of the last line that has kept its own.
+    stated_ns: Option<u64>,
+    /// Whether a line was late since then, as in a backlog or from a writer with a buffer.
+    is_late: bool,
+}
+
+impl Past {
+    /// Of a file whose latest line was stored at `latest_ns`, which is 0 if there was none.
+    pub(in crate::logs) fn after(latest_ns: u64) -> Past {
+        Past {
+            stated_ns: Some(latest_ns).filter(|latest_ns| *latest_ns > 0),
+            ..Past::default()
+        }
+    }
+
+    pub(in crate::logs) fn catch_up(&mut self, now_ns: u64) {
+        self.caught_up_ns = Some(now_ns);
+        self.is_late = false;
+    }
+
+    /// Whether a line that is read at `now_ns` is stored at the time that it states.
+    #[inline]
+    pub(super) fn allows(&mut self, guess: Guess, now_ns: u64) -> bool {
+        // History that is being copied into the file is old too, but it goes on from where it was.
+        let latest_ns =
+            (self.caught_up_ns).map(|caught_up_ns| caught_up_ns.min(self.stated_ns.unwrap_or(u64::MAX)));
+        let earliest_ns = latest_ns.unwrap_or(0).saturating_sub(MAX_DISORDER_NS);
+        self.is_late = match guess.verdict(earliest_ns.max(MIN_SET_NS), now_ns) {
+            Verdict::Implausible => return false,
+            Verdict::OtherZone if self.caught_up_ns.is_some() && !self.is_late => return false,
+            Verdict::OtherZone | Verdict::Late => true,
+            Verdict::Recent => false,
+        };
+        self.stated_ns = Some(guess.time_ns);
+        true
+    }
+}

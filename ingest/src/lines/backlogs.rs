@@ -1,0 +1,58 @@
+//! Tells a sender in another zone from one that sends a backlog, whose lines are whole hours old only by chance.
+
+use std::collections::HashMap;
+
+use quorate_attribute::Text;
+use quorate_line::Line;
+
+use super::guessed::{Guess, STATED_TIME, Verdict};
+
+/// The lines of a request that are written as they are sent are no further apart than this.
+const MAX_LIVE_SPAN_NS: u64 = 10_000_000_000;
+
+/// The late lines of one request, by the label `host`.
+#[derive(Default)]
+pub(super) struct Backlogs {
+    senders: HashMap<Option<Text>, Sender>,
+}
+
+#[derive(Default)]
+struct Sender {
+    has_late_lines: bool,
+    /// The number in the request and the stated time of each line that was taken for one from another zone.
+    suspects: Vec<(usize, u64)>,
+}
+
+impl Backlogs {
+    /// Notes the line that will have this number.
+    pub(super) fn note(&mut self, host: Option<&Text>, number: usize, guess: Guess, verdict: Verdict) {
+        if guess.has_zone || matches!(verdict, Verdict::Recent | Verdict::Implausible) {
+            return;
+        }
+        let sender = self.senders.entry(host.cloned()).or_default();
+        match verdict {
+            Verdict::OtherZone => sender.suspects.push((number, guess.time_ns)),
+            _ => sender.has_late_lines = true,
+        }
+    }
+
+    /// Gives the lines of backlogs their stated times back, and returns how many these are.
+    pub(super) fn restore(self, lines: &mut [Line]) -> u64 {
+        let backlogs = self.senders.into_values().filter(Sender::sends_backlog);
+        let mut restored = 0;
+        for (number, time_ns) in backlogs.flat_map(|sender| sender.suspects) {
+            lines[number].time_ns = time_ns;
+            lines[number].metadata.retain(|(name, _)| **name != *STATED_TIME);
+            restored += 1;
+        }
+        restored
+    }
+}
+
+impl Sender {
+    fn sends_backlog(&self) -> bool {
+        let times_ns = || self.suspects.iter().map(|(_, time_ns)| *time_ns);
+        let span_ns = times_ns().max().unwrap_or(0) - times_ns().min().unwrap_or(0);
+        self.has_late_lines || span_ns > MAX_LIVE_SPAN_NS
+    }
+}

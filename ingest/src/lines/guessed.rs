@@ -1,0 +1,73 @@
+//! The rule for a time that was read from a line, and that its sender doesn't vouch for: a line that is written now can be
+//! found now. The agent, syslog, Kafka and JSON lines share it.
+
+use jiff::Timestamp;
+
+const MINUTE_NS: u64 = 60_000_000_000;
+/// How far a clock may be ahead.
+pub const MAX_AHEAD_NS: u64 = 10 * MINUTE_NS;
+/// The start of 1971. A clock that was never set counts from 1970.
+pub const MIN_SET_NS: u64 = 365 * 24 * 60 * MINUTE_NS;
+/// A line that arrives later than this is late.
+const MAX_DELAY_NS: u64 = MINUTE_NS;
+/// Zones differ by multiples of this.
+const ZONE_STEP_NS: u64 = 30 * MINUTE_NS;
+/// No zones are further apart. Half an hour is left out, because outages are far more often that long.
+const ZONE_DISTANCES_NS: std::ops::RangeInclusive<u64> = 60 * MINUTE_NS..=26 * 60 * MINUTE_NS;
+
+/// The structured metadata with the time of a line that is stored at its arrival instead.
+pub const STATED_TIME: &str = "stated_time";
+
+/// A time that a line states.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Guess {
+    /// Nanoseconds since the Unix epoch.
+    pub time_ns: u64,
+    /// Whether the line says in which zone it is.
+    pub has_zone: bool,
+}
+
+/// What a [`Guess`] looks like, given the arrival of its line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Verdict {
+    /// It is about the time of the arrival.
+    Recent,
+    /// It is earlier, as in a backlog.
+    Late,
+    /// It would be recent in another zone. That is chance if the lines around it are late.
+    OtherZone,
+    /// The line can't be from that time.
+    Implausible,
+}
+
+impl Guess {
+    /// Judges the time of a line that can't have been written before `earliest_ns`.
+    #[inline]
+    pub fn verdict(self, earliest_ns: u64, arrival_ns: u64) -> Verdict {
+        // An arrival in 1970 says nothing. A message of Kafka has one if its producer's clock is not set.
+        if arrival_ns < MIN_SET_NS {
+            return Verdict::Recent;
+        }
+        if self.time_ns < earliest_ns || self.time_ns > arrival_ns.saturating_add(MAX_AHEAD_NS) {
+            return Verdict::Implausible;
+        }
+        let delay_ns = arrival_ns.saturating_sub(self.time_ns);
+        if delay_ns <= MAX_DELAY_NS {
+            return Verdict::Recent;
+        }
+        let distance_ns = (delay_ns + ZONE_STEP_NS / 2) / ZONE_STEP_NS * ZONE_STEP_NS;
+        let is_a_zone_away =
+            ZONE_DISTANCES_NS.contains(&distance_ns) && delay_ns.abs_diff(distance_ns) <= MAX_DELAY_NS;
+        if is_a_zone_away && !self.has_zone {
+            Verdict::OtherZone
+        } else {
+            Verdict::Late
+        }
+    }
+
+    /// The value of [`STATED_TIME`].
+    pub fn stated(self) -> String {
+        let time = Timestamp::from_nanosecond(self.time_ns.into());
+        time.map_or_else(|_| self.time_ns.to_string(), |time| time.to_string())
+    }
+}

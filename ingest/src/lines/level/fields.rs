@@ -1,0 +1,125 @@
+//! The fields in which loggers put the level, and which of several counts.
+
+use quorate_attribute::Text;
+use quorate_line::Label;
+
+use super::names::{self, Level};
+use crate::push::scan;
+
+/// The structured metadata that has OTLP's number of the level.
+pub(in crate::lines) const SEVERITY_NUMBER: &str = "severity_number";
+
+/// In any case, and the best first.
+const NAMES: [&str; 18] = [
+    "level",
+    "severity",
+    "lvl",
+    SEVERITY_NUMBER,
+    "log.level",
+    "log_level",
+    "loglevel",
+    "severity_text",
+    "severitytext",
+    "levelname",
+    "level_name",
+    "@l",
+    "@level",
+    // The two before, as names of metadata.
+    "key_l",
+    "key_level",
+    "error_severity",
+    "syslog_severity",
+    "priority",
+];
+/// A label or metadata with one of the first names gives its value as the level, even if no table has it.
+const VERBATIM_NAMES: usize = 3;
+
+#[inline]
+fn rank(name: &[u8]) -> Option<usize> {
+    NAMES
+        .iter()
+        .position(|known| known.as_bytes().eq_ignore_ascii_case(name))
+}
+
+#[inline]
+pub(in crate::lines) fn is_level_field(name: &[u8]) -> bool {
+    rank(name).is_some()
+}
+
+/// Whether a label of this name is about the lines. The priority of a stream is that of its workload.
+#[inline]
+pub(in crate::lines) fn is_label(name: &str) -> bool {
+    !name.eq_ignore_ascii_case("priority")
+}
+
+/// The best level among the fields that were offered, with its rank.
+#[derive(Default)]
+pub(super) struct Best(Option<(usize, Level)>);
+
+impl Best {
+    #[inline]
+    pub(super) fn offer(&mut self, name: &[u8], value: &[u8]) {
+        if let Some(found) = ranked_level(name, value)
+            && self.0.is_none_or(|(best, _)| found.0 < best)
+        {
+            self.0 = Some(found);
+        }
+    }
+
+    /// Whether no better field can follow.
+    pub(super) fn is_final(&self) -> bool {
+        matches!(self.0, Some((0, _)))
+    }
+
+    pub(super) fn level(&self) -> Option<Level> {
+        self.0.map(|(_, level)| level)
+    }
+}
+
+/// A number ranks after all words, because libraries use the same numbers for different levels.
+#[inline]
+fn ranked_level(name: &[u8], value: &[u8]) -> Option<(usize, Level)> {
+    let rank = rank(name)?;
+    let Some(number) = scan::digits(value) else {
+        let level = match value.trim_ascii() {
+            [letter] => names::of_letter(*letter)?,
+            word => names::word(word)?.level,
+        };
+        return Some((rank, level));
+    };
+    let level = match NAMES[rank] {
+        SEVERITY_NUMBER => return Some((rank, names::of_opentelemetry_number(number)?)),
+        "severity" | "syslog_severity" => names::of_severity(number),
+        // Only the journal writes it in capitals. Other priorities are those of jobs or tickets.
+        "priority" if name == b"PRIORITY" => names::of_severity(number),
+        "priority" => None,
+        _ => names::of_logger_number(number),
+    };
+    Some((NAMES.len() + rank, level?))
+}
+
+/// What labels or metadata say.
+pub(in crate::lines) enum Stated<'a> {
+    Known(Level),
+    /// A level of the sender's own, such as `audit`.
+    Other(&'a Text),
+}
+
+#[inline]
+pub(in crate::lines) fn stated<'a>(fields: impl Iterator<Item = &'a Label> + Clone) -> Option<Stated<'a>> {
+    let (mut best, mut has_candidates) = (Best::default(), false);
+    for (name, value) in fields.clone().filter(|(name, _)| is_level_field(name.as_bytes())) {
+        best.offer(name.as_bytes(), value.as_bytes());
+        has_candidates = true;
+    }
+    if !has_candidates {
+        return None;
+    }
+    if let Some(level) = best.level() {
+        return Some(Stated::Known(level));
+    }
+    let ranked = fields.filter_map(|(name, value)| Some((rank(name.as_bytes())?, value)));
+    let verbatim = ranked.filter(|(rank, value)| *rank < VERBATIM_NAMES && !value.is_empty());
+    let (_, value) = verbatim.min_by_key(|(rank, _)| *rank)?;
+    Some(Stated::Other(value))
+}

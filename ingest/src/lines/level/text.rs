@@ -1,0 +1,87 @@
+//! Finds the level in the text of a line: in its fields, or else in its words.
+
+use quorate_line::logfmt::Pairs;
+use quorate_line::quoted;
+
+use super::fields::{Best, is_level_field};
+use super::names::Level;
+use super::words;
+
+pub(in crate::lines) fn of_text(text: &str) -> Level {
+    let bytes = text.as_bytes();
+    let mut best = Best::default();
+    if let [b'{', fields @ .., b'}'] = bytes.trim_ascii() {
+        in_json(fields, &mut best);
+    } else if let Some(equals) = memchr::memchr(b'=', bytes) {
+        // In `INFO setting level=debug`, the field is a part of the message.
+        if let Some(found) = words::first(&bytes[..=equals]).filter(|found| found.is_marked) {
+            return found.level;
+        }
+        in_logfmt(text, &mut best);
+    }
+    let of_words = || Some(words::first(bytes)?.level);
+    best.level().or_else(of_words).unwrap_or(Level::Unknown)
+}
+
+/// Offers the fields of the outermost object, without checking that the text is valid. Of the inner objects, it reads the
+/// `log` of the Elastic Common Schema, and the `record` of loguru.
+fn in_json(mut rest: &[u8], best: &mut Best) -> Option<()> {
+    // The fields of an object count while all objects around it are among those that are read.
+    let (mut depth, mut read_depth) = (0_usize, 0);
+    let mut is_in_level = false;
+    while !best.is_final() {
+        let byte;
+        (byte, rest) = rest.split_first()?;
+        match byte {
+            b'"' => {
+                let name;
+                (name, rest) = quoted::split(rest, b'"')?;
+                let ([b':', value @ ..], true) = (rest.trim_ascii_start(), depth == read_depth) else {
+                    continue;
+                };
+                rest = value.trim_ascii_start();
+                if rest.starts_with(b"{") {
+                    is_in_level = name == b"level";
+                    read_depth += usize::from(is_in_level || matches!(name, b"log" | b"record"));
+                } else if is_in_level && name == b"name" {
+                    best.offer(b"level_name", scalar(rest)?);
+                } else if is_level_field(name) {
+                    best.offer(name, scalar(rest)?);
+                } else if name == b"s" && rest.get(2) == Some(&b'"') {
+                    // MongoDB's severity is one letter.
+                    best.offer(b"level_name", scalar(rest)?);
+                }
+            }
+            b'{' | b'[' => depth += 1,
+            b'}' | b']' => {
+                depth = depth.checked_sub(1)?;
+                read_depth = read_depth.min(depth);
+                is_in_level = false;
+            }
+            _ => {}
+        }
+    }
+    Some(())
+}
+
+/// The content of the string at the start, or the number there.
+fn scalar(json: &[u8]) -> Option<&[u8]> {
+    if let [b'"', rest @ ..] = json {
+        return Some(quoted::split(rest, b'"')?.0);
+    }
+    let digits = json.iter().take_while(|byte| byte.is_ascii_digit());
+    Some(&json[..digits.count()])
+}
+
+/// Offers the fields before the first syntax error.
+fn in_logfmt(text: &str, best: &mut Best) -> Option<()> {
+    let (mut pairs, mut buffer) = (Pairs::of(text), Vec::new());
+    while !best.is_final() {
+        let (name, value) = pairs.read(&mut buffer).ok()??;
+        // An application's `priority=critical` is too common to be taken for a level.
+        if name != "priority" {
+            best.offer(name.as_bytes(), value.as_bytes());
+        }
+    }
+    Some(())
+}

@@ -1,0 +1,137 @@
+//! Finds the first word of a text that names a level.
+
+use super::names::{self, Level};
+
+const ESCAPE: u8 = 0x1b;
+/// How the code of a colour begins: as it is, in JSON, and after rsyslog.
+const COLOUR_STARTS: [&[u8]; 3] = [b"\x1b[", b"\\u001b[", b"#033["];
+
+pub(super) struct Found {
+    pub(super) level: Level,
+    /// Whether it is written as loggers write a level, and not as a word of a sentence.
+    pub(super) is_marked: bool,
+}
+
+/// A word, and the text on both sides of it.
+struct Place<'a> {
+    before: &'a [u8],
+    word: &'a [u8],
+    after: &'a [u8],
+    /// Whether nothing but numbers, times and punctuation is before it.
+    is_first: bool,
+}
+
+/// Characters of two bytes are letters. Longer ones are punctuation, or of scripts that put no spaces between words.
+#[inline]
+fn is_in_word(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || matches!(byte, b'_' | 0x80..=0xdf)
+}
+
+pub(super) fn first(text: &[u8]) -> Option<Found> {
+    let (mut at, mut is_first) = (0, true);
+    while let rest @ [byte, ..] = &text[at..] {
+        if !is_in_word(*byte) {
+            at += separator_length(&text[..at], rest);
+            continue;
+        }
+        let length = rest.iter().take_while(|byte| is_in_word(**byte)).count();
+        if !byte.is_ascii_digit() {
+            let (word, after) = rest.split_at(length);
+            let place = Place {
+                before: &text[..at],
+                word,
+                after,
+                is_first,
+            };
+            if let Some(found) = place.as_word().or_else(|| place.as_letter()) {
+                return Some(found);
+            }
+            is_first = false;
+        }
+        at += length;
+    }
+    None
+}
+
+/// How many bytes to skip at one that begins no word. Colours, escapes, paths and URLs are skipped as a whole.
+#[inline]
+fn separator_length(before: &[u8], rest: &[u8]) -> usize {
+    match (before, rest) {
+        (_, [b'\\', b't' | b'n', ..]) => 2,
+        (_, [b'#', b'0', b'1', b'1' | b'2', ..]) => 4,
+        (_, [ESCAPE | b'\\' | b'#', ..]) => colour_length(rest).unwrap_or(1),
+        (_, [0xe0..=0xef, _, _, ..]) => 3,
+        (_, [0xf0..=0xff, _, _, _, ..]) => 4,
+        ([] | [.., b' ' | b'"'], [b'/', ..]) | ([.., b':'], [b'/', b'/', ..]) => {
+            let is_in_path = |byte: &&u8| !byte.is_ascii_whitespace() && !b"\"]".contains(byte);
+            rest.iter().take_while(is_in_path).count()
+        }
+        _ => 1,
+    }
+}
+
+fn colour_length(text: &[u8]) -> Option<usize> {
+    let start = COLOUR_STARTS.iter().find(|start| text.starts_with(start))?;
+    let code = &text[start.len()..];
+    let numbers = code
+        .iter()
+        .take_while(|byte| matches!(byte, b'0'..=b'9' | b';'))
+        .count();
+    code.get(numbers)?
+        .is_ascii_alphabetic()
+        .then_some(start.len() + numbers + 1)
+}
+
+impl Place<'_> {
+    #[inline]
+    fn as_word(&self) -> Option<Found> {
+        let word = names::word(self.word)?;
+        // It is the name of a field, or HTTP's method TRACE.
+        if matches!(self.after, [b'=', ..] | [b'"', b':', ..])
+            || self.word == b"TRACE" && self.after.starts_with(b" /")
+        {
+            return None;
+        }
+        let is_capitals = self.word.iter().all(u8::is_ascii_uppercase);
+        let is_prefix = self.is_first && matches!(self.after, [b':' | b'\t' | ESCAPE, ..]);
+        let is_marked = is_capitals || is_prefix || self.is_in_brackets();
+        let counts = is_marked || word.counts_in_prose && !self.is_in_name();
+        counts.then_some(Found {
+            level: word.level,
+            is_marked,
+        })
+    }
+
+    /// As in `[error]`, `[info ]`, `<warn>`, `|info|` and Apache's `[core:error]`.
+    fn is_in_brackets(&self) -> bool {
+        let sides = (self.before.trim_ascii_end(), self.after.trim_ascii_start());
+        matches!(
+            sides,
+            ([.., b'[' | b':'], [b']', ..]) | ([.., b'<'], [b'>', ..]) | ([.., b'|'], [b'|', ..])
+        )
+    }
+
+    /// As in `error.log`, `x-debug-id` and `app/info`.
+    fn is_in_name(&self) -> bool {
+        let is_continued = matches!(self.after, [b'.' | b'-' | b'/' | b'@', next, ..] if is_in_word(*next));
+        is_continued || matches!(self.before, [.., b'.' | b'-' | b'/' | b'\\' | b'$' | b'@'])
+    }
+
+    /// As in klog's `E0305 `, Telegraf's `W! `, Android's `14:07:09.250 812 812 D ` and Gitea's `[E]`.
+    #[inline]
+    fn as_letter(&self) -> Option<Found> {
+        let (letter, rest) = self.word.split_first()?;
+        let level = names::of_letter(*letter)?;
+        let is_marked = match (self.before, rest, self.after) {
+            ([.., b'['], [], [b']', ..] | [b' ', b'0'..=b'9', ..]) => true,
+            _ if !self.is_first => false,
+            ([], [_, _, _, _], [b' ', ..]) => rest.iter().all(u8::is_ascii_digit),
+            ([] | [.., b' '], [], [b'!', ..]) => true,
+            // Android's tag follows, unless this is `I/O`.
+            ([] | [.., b' '], [], [b'/', _, second, ..]) => is_in_word(*second),
+            ([.., b'0'..=b'9' | b'Z' | b' ', b' '], [], [b' ', ..]) => true,
+            _ => false,
+        };
+        is_marked.then_some(Found { level, is_marked })
+    }
+}
