@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use quorate_attribute::Text;
-use quorate_line::Line;
+use quorate_line::{Line, LineStream};
 
 use super::guessed::{Guess, STATED_TIME, Verdict};
 
@@ -25,11 +25,15 @@ struct Sender {
 
 impl Backlogs {
     /// Notes the line that will have this number.
-    pub(super) fn note(&mut self, host: Option<&Text>, number: usize, guess: Guess, verdict: Verdict) {
+    pub(super) fn note(&mut self, stream: &LineStream, number: usize, guess: Guess, verdict: Verdict) {
         if guess.has_zone || matches!(verdict, Verdict::Recent | Verdict::Implausible) {
             return;
         }
-        let sender = self.senders.entry(host.cloned()).or_default();
+        let host = stream.labels().iter().find(|(name, _)| **name == *"host");
+        let sender = self
+            .senders
+            .entry(host.map(|(_, host)| host.clone()))
+            .or_default();
         match verdict {
             Verdict::OtherZone => sender.suspects.push((number, guess.time_ns)),
             _ => sender.has_late_lines = true,

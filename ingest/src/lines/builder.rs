@@ -10,7 +10,7 @@ use super::backlogs::Backlogs;
 use super::decoded::{DecodedLines, LineContext, LineLimits};
 use super::fields::{self, Room};
 use super::guessed::{Guess, STATED_TIME, Verdict};
-use super::level::{self, LEVELS, Level, Stated};
+use super::level::{self, LEVELS, Stated};
 use super::time::Time;
 use crate::DecodeError;
 use crate::texts::{ALLOCATION_BYTES, Texts};
@@ -57,8 +57,6 @@ pub(super) struct Source {
     level: Option<Text>,
     /// The shared metadata that a level can come from.
     level_fields: Vec<Label>,
-    /// The label that tells the senders of one request apart.
-    host: Option<Text>,
 }
 
 /// The text of a line, within its limit.
@@ -74,8 +72,6 @@ pub(super) struct Builder {
     pub(super) fields: Vec<Label>,
     /// How many of the first `fields` are those of a document, which all count even if their names have become equal.
     pub(super) distinct_fields: usize,
-    /// The level of the next line, if its protocol says what it is.
-    pub(super) known_level: Option<Level>,
     /// Labels that every stream gets, in place of its own of these names.
     added_labels: Vec<Label>,
     /// The same for the structured metadata of every line.
@@ -99,7 +95,6 @@ impl Builder {
             texts: Texts::new(MEMORY_LIMIT, context.max_memory_bytes, request_bytes),
             fields: Vec::new(),
             distinct_fields: 0,
-            known_level: None,
             added_labels: Vec::new(),
             added_fields: Vec::new(),
             limits: LineLimits {
@@ -203,10 +198,8 @@ impl Builder {
         let level = level.map(|stated| self.level_text(stated));
         let level_fields = shared
             .iter()
-            .filter(|(name, _)| level::is_level_field(name.as_bytes()));
+            .filter(|(name, _)| level::LevelField::named(name.as_bytes()).is_some());
         let level_fields = level_fields.take(MAX_LEVEL_FIELDS).cloned().collect();
-        let host = labels.iter().find(|(name, _)| **name == *"host");
-        let host = host.map(|(_, host)| host.clone());
         if labels.len() > MAX_LABELS
             || labels.iter().map(fields::memory_bytes).sum::<usize>() > MAX_LABELS_BYTES
         {
@@ -231,7 +224,6 @@ impl Builder {
             is_truncated: take(&mut self.texts.has_truncated),
             level,
             level_fields,
-            host,
         })
     }
 
@@ -305,7 +297,7 @@ impl Builder {
     ) -> Result<u64, DecodeError> {
         let verdict = guess.verdict(earliest_ns, self.now_ns);
         let number = self.decoded.lines.len();
-        self.backlogs.note(source.host.as_ref(), number, guess, verdict);
+        self.backlogs.note(&source.stream, number, guess, verdict);
         if matches!(verdict, Verdict::Recent | Verdict::Late) {
             return Ok(guess.time_ns);
         }
@@ -323,10 +315,7 @@ impl Builder {
         preferred: usize,
     ) -> Result<(), DecodeError> {
         let first_preferred = self.fields.len() - preferred;
-        let level = match self.known_level.take() {
-            Some(level) => self.levels[level as usize].clone(),
-            None => self.level(source, &text.text),
-        };
+        let level = self.level(source, &text.text);
         self.lacks_a_time |= !time.is_valid();
         let time_ns = match time {
             Time::Own(time_ns) => time_ns,

@@ -8,6 +8,8 @@ const MINUTE_NS: u64 = 60_000_000_000;
 pub const MAX_AHEAD_NS: u64 = 10 * MINUTE_NS;
 /// The start of 1971. A clock that was never set counts from 1970.
 pub const MIN_SET_NS: u64 = 365 * 24 * 60 * MINUTE_NS;
+/// September 2001. No backlog is older, and many clocks begin in 2000.
+pub(super) const MIN_BACKLOG_NS: u64 = 1_000_000_000 * 1_000_000_000;
 /// A line that arrives later than this is late.
 const MAX_DELAY_NS: u64 = MINUTE_NS;
 /// Zones differ by multiples of this.

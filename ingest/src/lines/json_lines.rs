@@ -6,7 +6,7 @@ use quorate_line::Label;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::builder::{Builder, MAX_LABELS, Source};
-use super::guessed::MIN_SET_NS;
+use super::guessed::{MIN_BACKLOG_NS, MIN_SET_NS};
 use super::time::{Time, has_zone};
 use crate::DecodeError;
 use crate::canonical::shown;
@@ -16,8 +16,6 @@ use crate::push::sink::PushError;
 
 /// Where loggers and shippers put the time. The first that is one counts.
 const TIME_FIELDS: [&str; 5] = ["@timestamp", "time", "timestamp", "ts", "date"];
-/// In a field that only may have the time, a number before 2001 is a duration or a count.
-const MIN_GUESSED_NS: u64 = 1_000_000_000 * 1_000_000_000;
 /// How deep objects are followed. A deeper one is a value.
 const MAX_DEPTH: usize = 8;
 /// The most fields that one parameter names, and the most fixed labels. Each is compared with every field of every line.
@@ -247,7 +245,8 @@ pub(super) fn time<'a>(
     for field in candidates.iter().filter_map(|(_, value)| *value) {
         let text = field.loose_text(buffer);
         match Time::parse(text, unit_by_size) {
-            Time::Own(..MIN_GUESSED_NS) if is_guessed && !text.contains(&b':') => {}
+            // In a field that only may have the time, a small number is a duration or a count.
+            Time::Own(..MIN_BACKLOG_NS) if is_guessed && !text.contains(&b':') => {}
             time @ Time::Own(_) => return (time, Some(field)),
             time if matches!(first, Time::Missing) => first = time,
             _ => {}

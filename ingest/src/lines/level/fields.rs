@@ -34,16 +34,25 @@ const NAMES: [&str; 18] = [
 /// A label or metadata with one of the first names gives its value as the level, even if no table has it.
 const VERBATIM_NAMES: usize = 3;
 
-#[inline]
-fn rank(name: &[u8]) -> Option<usize> {
-    NAMES
-        .iter()
-        .position(|known| known.as_bytes().eq_ignore_ascii_case(name))
+/// A field whose name is one of [`NAMES`].
+#[derive(Clone, Copy)]
+pub(in crate::lines) struct LevelField {
+    rank: usize,
+    /// Only the journal writes `PRIORITY` in capitals. Other priorities are those of jobs or tickets.
+    is_of_journal: bool,
 }
 
-#[inline]
-pub(in crate::lines) fn is_level_field(name: &[u8]) -> bool {
-    rank(name).is_some()
+impl LevelField {
+    #[inline]
+    pub(in crate::lines) fn named(name: &[u8]) -> Option<LevelField> {
+        let rank = NAMES
+            .iter()
+            .position(|known| known.as_bytes().eq_ignore_ascii_case(name))?;
+        Some(LevelField {
+            rank,
+            is_of_journal: name == b"PRIORITY",
+        })
+    }
 }
 
 /// Whether a label of this name is about the lines. The priority of a stream is that of its workload.
@@ -58,8 +67,8 @@ pub(super) struct Best(Option<(usize, Level)>);
 
 impl Best {
     #[inline]
-    pub(super) fn offer(&mut self, name: &[u8], value: &[u8]) {
-        if let Some(found) = ranked_level(name, value)
+    pub(super) fn offer(&mut self, field: LevelField, value: &[u8]) {
+        if let Some(found) = ranked_level(field, value)
             && self.0.is_none_or(|(best, _)| found.0 < best)
         {
             self.0 = Some(found);
@@ -78,8 +87,8 @@ impl Best {
 
 /// A number ranks after all words, because libraries use the same numbers for different levels.
 #[inline]
-fn ranked_level(name: &[u8], value: &[u8]) -> Option<(usize, Level)> {
-    let rank = rank(name)?;
+fn ranked_level(field: LevelField, value: &[u8]) -> Option<(usize, Level)> {
+    let rank = field.rank;
     let Some(number) = scan::digits(value) else {
         let level = match value.trim_ascii() {
             [letter] => names::of_letter(*letter)?,
@@ -90,8 +99,7 @@ fn ranked_level(name: &[u8], value: &[u8]) -> Option<(usize, Level)> {
     let level = match NAMES[rank] {
         SEVERITY_NUMBER => return Some((rank, names::of_opentelemetry_number(number)?)),
         "severity" | "syslog_severity" => names::of_severity(number),
-        // Only the journal writes it in capitals. Other priorities are those of jobs or tickets.
-        "priority" if name == b"PRIORITY" => names::of_severity(number),
+        "priority" if field.is_of_journal => names::of_severity(number),
         "priority" => None,
         _ => names::of_logger_number(number),
     };
@@ -106,20 +114,19 @@ pub(in crate::lines) enum Stated<'a> {
 }
 
 #[inline]
-pub(in crate::lines) fn stated<'a>(fields: impl Iterator<Item = &'a Label> + Clone) -> Option<Stated<'a>> {
-    let (mut best, mut has_candidates) = (Best::default(), false);
-    for (name, value) in fields.clone().filter(|(name, _)| is_level_field(name.as_bytes())) {
-        best.offer(name.as_bytes(), value.as_bytes());
-        has_candidates = true;
+pub(in crate::lines) fn stated<'a>(fields: impl Iterator<Item = &'a Label>) -> Option<Stated<'a>> {
+    let mut best = Best::default();
+    let mut verbatim: Option<(usize, &Text)> = None;
+    for (name, value) in fields {
+        let Some(field) = LevelField::named(name.as_bytes()) else {
+            continue;
+        };
+        best.offer(field, value.as_bytes());
+        let best_rank = verbatim.map_or(VERBATIM_NAMES, |(rank, _)| rank);
+        if field.rank < best_rank && !value.is_empty() {
+            verbatim = Some((field.rank, value));
+        }
     }
-    if !has_candidates {
-        return None;
-    }
-    if let Some(level) = best.level() {
-        return Some(Stated::Known(level));
-    }
-    let ranked = fields.filter_map(|(name, value)| Some((rank(name.as_bytes())?, value)));
-    let verbatim = ranked.filter(|(rank, value)| *rank < VERBATIM_NAMES && !value.is_empty());
-    let (_, value) = verbatim.min_by_key(|(rank, _)| *rank)?;
-    Some(Stated::Other(value))
+    let other = verbatim.map(|(_, value)| Stated::Other(value));
+    best.level().map(Stated::Known).or(other)
 }

@@ -5,7 +5,8 @@ mod names;
 mod text;
 mod words;
 
-pub(super) use fields::{SEVERITY_NUMBER, Stated, is_label, is_level_field, stated};
+pub(super) use fields::{LevelField, SEVERITY_NUMBER, Stated, is_label, stated};
 pub use names::is_level_name;
-pub(super) use names::{LEVELS, Level, SEVERITIES, of_severity};
+pub(super) use names::{LEVELS, SEVERITIES, of_severity};
 pub(super) use text::of_text;
+pub use words::colour_length;

@@ -3,7 +3,7 @@
 use quorate_line::logfmt::Pairs;
 use quorate_line::quoted;
 
-use super::fields::{Best, is_level_field};
+use super::fields::{Best, LevelField};
 use super::names::Level;
 use super::words;
 
@@ -44,12 +44,12 @@ fn in_json(mut rest: &[u8], best: &mut Best) -> Option<()> {
                     is_in_level = name == b"level";
                     read_depth += usize::from(is_in_level || matches!(name, b"log" | b"record"));
                 } else if is_in_level && name == b"name" {
-                    best.offer(b"level_name", scalar(rest)?);
-                } else if is_level_field(name) {
-                    best.offer(name, scalar(rest)?);
+                    best.offer(LevelField::named(b"level_name")?, scalar(rest)?);
+                } else if let Some(field) = LevelField::named(name) {
+                    best.offer(field, scalar(rest)?);
                 } else if name == b"s" && rest.get(2) == Some(&b'"') {
                     // MongoDB's severity is one letter.
-                    best.offer(b"level_name", scalar(rest)?);
+                    best.offer(LevelField::named(b"level_name")?, scalar(rest)?);
                 }
             }
             b'{' | b'[' => depth += 1,
@@ -79,8 +79,8 @@ fn in_logfmt(text: &str, best: &mut Best) -> Option<()> {
     while !best.is_final() {
         let (name, value) = pairs.read(&mut buffer).ok()??;
         // An application's `priority=critical` is too common to be taken for a level.
-        if name != "priority" {
-            best.offer(name.as_bytes(), value.as_bytes());
+        if let Some(field) = LevelField::named(name.as_bytes()).filter(|_| name != "priority") {
+            best.offer(field, value.as_bytes());
         }
     }
     Some(())

@@ -70,7 +70,8 @@ fn separator_length(before: &[u8], rest: &[u8]) -> usize {
     }
 }
 
-fn colour_length(text: &[u8]) -> Option<usize> {
+/// The length of the code of a colour with which a text begins, if it does.
+pub fn colour_length(text: &[u8]) -> Option<usize> {
     let start = COLOUR_STARTS.iter().find(|start| text.starts_with(start))?;
     let code = &text[start.len()..];
     let numbers = code

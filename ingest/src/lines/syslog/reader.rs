@@ -127,7 +127,6 @@ fn read(frames: &[Frame<'_>], times: &Times<'_>, builder: &mut Builder) -> Resul
             builder.field(name, value)?;
             preferred += 1;
         }
-        builder.known_level = priority.and_then(|priority| level::of_severity(priority as u64 % 8));
         let mut text = builder.text(message.text, message.text.len());
         text.truncated_bytes = text.truncated_bytes.saturating_add(frame.cut_bytes);
         builder.add(source, message.time, text, preferred)?;

@@ -116,11 +116,10 @@ fn cisco<'a>(mut text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>> {
 
 /// Whether a word is the time since a start as Cisco writes it: `00:00:46`, `1d02h`, `1w2d` or `2y13w`.
 fn is_uptime(word: &[u8]) -> bool {
-    let mut shape = Vec::new();
-    for run in word.chunk_by(|one, other| one.is_ascii_digit() && other.is_ascii_digit()) {
-        shape.push(if run[0].is_ascii_digit() { b'0' } else { run[0] });
-    }
-    matches!(&shape[..], b"0:0:0" | b"0:0:0.0" | b"0d0h" | b"0w0d" | b"0y0w")
+    const SHAPES: [&[u8]; 5] = [b"0:0:0", b"0:0:0.0", b"0d0h", b"0w0d", b"0y0w"];
+    let runs = word.chunk_by(|one, other| one.is_ascii_digit() && other.is_ascii_digit());
+    let shape = runs.map(|run| if run[0].is_ascii_digit() { b'0' } else { run[0] });
+    SHAPES.iter().any(|known| shape.clone().eq(known.iter().copied()))
 }
 
 /// Reads `router1 RP/0/RSP0/CPU0:Mar  1 18:46:11.123 : `, where the host may be missing.

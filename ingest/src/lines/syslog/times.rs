@@ -8,13 +8,11 @@ use super::message::{number, split_while, word};
 use crate::DecodeError;
 use crate::canonical::shown;
 use crate::lines::calendar;
-use crate::lines::guessed::MAX_AHEAD_NS;
+use crate::lines::guessed::{MAX_AHEAD_NS, MIN_BACKLOG_NS};
 use crate::lines::time::{Time, has_zone};
 
 /// A time without a year is in the year that brings it this near to the arrival, and is implausible if none does.
 const MAX_DISTANCE_S: i64 = 31 * 86_400;
-/// September 2001. No backlog is older, and many clocks begin in 2000.
-const MIN_TIME_NS: u64 = 1_000_000_000 * 1_000_000_000;
 /// No time of RFC 3339 is longer.
 const MAX_TIME_BYTES: usize = 40;
 
@@ -120,7 +118,7 @@ impl<'a> Times<'a> {
         match (may_be_unset, has_year) {
             (true, _) => now_ns.saturating_sub(MAX_AHEAD_NS),
             (false, false) => now_ns.saturating_sub(MAX_DISTANCE_S.cast_unsigned() * 1_000_000_000),
-            (false, true) => MIN_TIME_NS,
+            (false, true) => MIN_BACKLOG_NS,
         }
     }
 

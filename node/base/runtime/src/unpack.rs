@@ -3,6 +3,7 @@
 use std::io::{self, Read};
 
 use flate2::bufread::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
+use quorate_ingest::{DecodeError, decompress_snappy, decompressed_snappy_bytes};
 use zstd_safe::{DCtx, InBuffer, OutBuffer};
 
 use crate::off_worker;
@@ -109,14 +110,15 @@ fn unpack_snappy_block<A: MemoryAccount>(
     max_bytes: usize,
     account: &mut A,
 ) -> Result<Vec<u8>, A::Error> {
-    let invalid = |error: snap::Error| UnpackError::Invalid(Encoding::Snappy, error.into());
-    let plain_bytes = snap::raw::decompress_len(body).map_err(invalid)?;
-    if plain_bytes > max_bytes {
-        return Err(UnpackError::TooLarge(max_bytes).into());
-    }
+    let plain_bytes = decompressed_snappy_bytes(body, max_bytes);
     account.charge(plain_bytes as u64)?;
-    let decompress = || snap::raw::Decoder::new().decompress_vec(body);
-    Ok(off_worker(plain_bytes >= LARGE_BODY_BYTES, decompress).map_err(invalid)?)
+    let mut plain = Vec::new();
+    let decompress = || decompress_snappy(body, max_bytes, &mut plain);
+    match off_worker(plain_bytes >= LARGE_BODY_BYTES, decompress) {
+        Ok(()) => Ok(plain),
+        Err(DecodeError::TooLarge { .. }) => Err(UnpackError::TooLarge(max_bytes).into()),
+        Err(error) => Err(UnpackError::Invalid(Encoding::Snappy, io::Error::other(error)).into()),
+    }
 }
 
 struct FlushedGzip<'a> {

@@ -1,6 +1,6 @@
 //! Tells the time of a line from a date in its message, by what stands before it.
 
-use quorate_ingest::lines::is_level_name;
+use quorate_ingest::lines::{colour_length, is_level_name};
 
 /// The names of fields that have the time of their line. Loggers write theirs before the fields of the application.
 pub(super) const TIME_KEYS: [&[u8]; 10] = [
@@ -29,7 +29,6 @@ const KNOWN_STARTS: [&[u8]; 8] = [
     b"(",
 ];
 const WEEKDAYS: [&[u8]; 7] = [b"Mon", b"Tue", b"Wed", b"Thu", b"Fri", b"Sat", b"Sun"];
-const ESCAPE: u8 = 0x1b;
 
 /// Whether `date`, which follows `before` in its line, is where a known format has the time of the line.
 #[inline]
@@ -51,9 +50,12 @@ fn is_header(before: &[u8]) -> bool {
         _ => without_service(before),
     };
     while let [byte, after @ ..] = rest {
+        if let Some(length) = colour_length(rest) {
+            rest = &rest[length..];
+            continue;
+        }
         rest = match byte {
             b'[' => memchr::memchr(b']', after).map_or(after, |end| &after[end + 1..]),
-            &ESCAPE => memchr::memchr(b'm', after).map_or(after, |end| &after[end + 1..]),
             b' ' | b'\t' | b':' | b',' | b'|' | b'-' | b'<' | b'>' | b'#' | b'.' => after,
             _ => {
                 let length = rest

@@ -134,22 +134,10 @@ impl Parser {
         for line in self.lines.iter().filter(|line| line.records.end <= consumed) {
             let mut text = &self.streams[line.stream].text[line.text.clone()];
             let time = match line.times_ns.0 {
-                0 => {
-                    let first = &text[..line.first_line_bytes];
-                    let found = match &reading.time_format {
-                        TimeFormat::Auto => times.find(first),
-                        TimeFormat::Strftime(format) => times.find_by(format, first),
-                        TimeFormat::Off => Err(NoTime::Missing),
-                    };
-                    match found {
-                        Ok(guess) if past.allows(guess, chunk.now_ns) => LineTime::At(guess.time_ns),
-                        Ok(guess) => {
-                            note(&mut self.notices, Notice::ImplausibleTime);
-                            LineTime::Implausible(guess)
-                        }
-                        Err(why) => without_time(why, previous, reading, &mut self.notices),
-                    }
-                }
+                0 => match find_time(&text[..line.first_line_bytes], reading, &mut times) {
+                    Ok(guess) => with_time(guess, past, chunk.now_ns, &mut self.notices),
+                    Err(why) => without_time(why, previous, reading, &mut self.notices),
+                },
                 of_runtime_ns => LineTime::At(of_runtime_ns),
             };
             if self.converts_late {
@@ -346,6 +334,22 @@ fn continued(trace: Trace, text: &[u8], multiline: &Multiline) -> Option<Trace> 
         }
         Multiline::Off => None,
     }
+}
+
+fn find_time(first_line: &[u8], reading: &Reading, times: &mut Times<'_>) -> Result<Guess, NoTime> {
+    match &reading.time_format {
+        TimeFormat::Auto => times.find(first_line),
+        TimeFormat::Strftime(format) => times.find_by(format, first_line),
+        TimeFormat::Off => Err(NoTime::Missing),
+    }
+}
+
+fn with_time(guess: Guess, past: &mut Past, now_ns: u64, notices: &mut Vec<Notice>) -> LineTime {
+    if past.allows(guess, now_ns) {
+        return LineTime::At(guess.time_ns);
+    }
+    note(notices, Notice::ImplausibleTime);
+    LineTime::Implausible(guess)
 }
 
 /// The time of a line in which none was found.

@@ -22,6 +22,7 @@ use quorate_http_server::app::App;
 use quorate_http_server::body;
 use quorate_http_server::query_call::{self, QueryCall};
 use quorate_http_server::response::refused;
+use quorate_ingest::decompress_snappy;
 use quorate_promql::parse::MAX_REGEX_BYTES;
 use quorate_proto::ErrorCode;
 use quorate_series::{MatchOp, Matcher, SampleColumns};
@@ -71,15 +72,8 @@ async fn respond(app: &App, request: Request) -> Result<Response, ApiError> {
 
 fn decode(bytes: &[u8], max_bytes: u64) -> Result<ReadRequest, ApiError> {
     let bad = |what: String| ApiError::new(ErrorCode::BadData, what);
-    let length =
-        snap::raw::decompress_len(bytes).map_err(|e| bad(format!("the body is no snappy block: {e}")))?;
-    if length as u64 > max_bytes {
-        let message = format!("expected a request of at most {max_bytes} bytes, found {length}");
-        return Err(ApiError::new(ErrorCode::TooLarge, message));
-    }
-    let plain = snap::raw::Decoder::new()
-        .decompress_vec(bytes)
-        .map_err(|e| bad(format!("the body is no snappy block: {e}")))?;
+    let mut plain = Vec::new();
+    decompress_snappy(bytes, max_bytes as usize, &mut plain)?;
     let request = ReadRequest::decode(plain.as_slice())
         .map_err(|e| bad(format!("the body is no prometheus.ReadRequest: {e}")))?;
     if request.queries.len() > MAX_QUERIES {
