@@ -34,6 +34,10 @@ impl<'a> Content<'a> {
         self.timestamps.iter().copied().zip(self.values.iter().copied())
     }
 
+    pub(super) fn has_numbers(&self) -> bool {
+        !self.timestamps.is_empty()
+    }
+
     pub(super) fn samples(&self) -> u64 {
         (self.timestamps.len() + self.histograms.len()) as u64
     }

@@ -4,6 +4,7 @@ mod content;
 pub(crate) mod deltas;
 mod extras;
 mod histogram;
+mod order;
 mod split;
 mod starts;
 
@@ -24,6 +25,7 @@ use super::series_cache::{KnownSeries, LookUp, SeriesCache};
 use content::Content;
 pub use extras::InvalidExtras;
 use extras::metadata_of;
+use order::Rounds;
 use split::{PartSplitter, Piece};
 
 /// What placing needs to know of the node.
@@ -121,7 +123,7 @@ impl Placer<'_> {
     /// Places every series of `batch`.
     pub fn place(&self, batch: &Batch) -> PlacedRequest {
         let mut request = PlacedRequest::default();
-        let mut parts = PartSplitter::new(self.tenant, self.ring.epoch(), false);
+        let mut rounds = Rounds::new(self.tenant, self.ring.epoch());
         // A shard refuses archived days to a part with deltas, so those of a backfill get parts of their own.
         let mut delta_parts = PartSplitter::new(self.tenant, self.ring.epoch(), false);
         let mut cached = self.cache.look_up();
@@ -142,7 +144,8 @@ impl Placer<'_> {
                 && series.has_only_floats()
                 && !batch.is_delta(position)
             {
-                let (part, name, piece) = (parts.for_sample(shard), Name::Known(id), Piece::SINGLE);
+                let part = rounds.for_piece(key, true, false).for_sample(shard);
+                let (name, piece) = (Name::Known(id), Piece::SINGLE);
                 part.builder.known(id, *timestamp_ms, *value);
                 part.series.push(Placed {
                     position,
@@ -152,7 +155,7 @@ impl Placer<'_> {
                 });
                 continue;
             }
-            for piece in Piece::all(&series) {
+            for piece in order::pieces(&series) {
                 let source = Source {
                     position,
                     key,
@@ -167,10 +170,11 @@ impl Placer<'_> {
                 if samples + exemplars == 0 {
                     continue;
                 }
-                let parts = if source.is_delta && batch.is_backfill() {
-                    &mut delta_parts
-                } else {
-                    &mut parts
+                let has_histograms = !source.content.histograms.is_empty();
+                let parts = match source.is_delta {
+                    true if batch.is_backfill() => &mut delta_parts,
+                    true => rounds.first(),
+                    false => rounds.for_piece(key, source.content.has_numbers(), has_histograms),
                 };
                 match self.add(&source, known, &mut cached, &mut canonical, parts) {
                     Ok(()) => request.exemplars += exemplars,
@@ -185,8 +189,8 @@ impl Placer<'_> {
         }
         let learnt = cached.finish();
         self.cache.insert(learnt);
-        self.place_metadata(batch, salt, &mut request, &mut parts);
-        request.parts = parts.all;
+        self.place_metadata(batch, salt, &mut request, rounds.first());
+        request.parts = rounds.into_parts();
         request.parts.append(&mut delta_parts.all);
         request
             .parts

@@ -68,6 +68,12 @@ impl Piece {
         })
     }
 
+    /// What it has of these items, if anything.
+    pub(super) fn within(self, items: &Range<usize>) -> Option<Piece> {
+        let shared = (self.from as usize).max(items.start)..(self.to as usize).min(items.end);
+        (!shared.is_empty()).then(|| Piece::of(shared))
+    }
+
     /// Which of `count` items it has, if `before` others come first.
     pub(super) fn among(self, before: usize, count: usize) -> Range<usize> {
         let place = |item: u32| (item as usize).saturating_sub(before).min(count);

@@ -73,7 +73,7 @@ fn one_series_is_split_whatever_it_has_much_of() {
         offset: 0,
         length: counts.len() as u32,
     }];
-    for timestamp_ms in 0..40 {
+    for timestamp_ms in i64::MAX - 40..i64::MAX {
         let histogram = HistogramRef {
             timestamp_ms,
             count: WireCount::Float(2_000.0),
