@@ -220,9 +220,7 @@ impl Compiled {
             }
             labels.build()
         };
-        let due = before
-            .iter()
-            .filter(|alert| alert.state == AlertState::Firing || time_ms - alert.active_at_ms >= self.for_ms);
+        let due = before.iter().filter(|alert| self.is_due(time_ms, alert));
         let due: BTreeSet<Labels> = due.map(|alert| of_series(&alert.labels)).collect();
         let series = result.iter().map(|sample| &sample.labels);
         series
@@ -364,9 +362,18 @@ impl Compiled {
                 }),
         );
         for alert in &mut alerts {
-            if alert.state == AlertState::Pending && time_ms - alert.active_at_ms >= self.for_ms {
-                alert.state = AlertState::Firing;
-                alert.fired_at_ms = time_ms;
+            match (alert.state, self.is_due(time_ms, alert)) {
+                (AlertState::Pending, true) => {
+                    alert.state = AlertState::Firing;
+                    alert.fired_at_ms = time_ms;
+                }
+                // The rule's `for` was raised.
+                (AlertState::Firing, false) => {
+                    alert.state = AlertState::Pending;
+                    alert.fired_at_ms = 0;
+                    alert.keep_firing_since_ms = 0;
+                }
+                _ => {}
             }
         }
         self.check_limit(alerts.len(), "alerts")?;
@@ -374,6 +381,15 @@ impl Compiled {
             samples: alerts.iter().flat_map(samples_of).collect(),
             alerts,
         })
+    }
+
+    /// Whether an alert has been active for as long as the rule's `for`. A clock that goes back doesn't undo that.
+    fn is_due(&self, time_ms: i64, alert: &ActiveAlert) -> bool {
+        let latest_ms = match alert.state {
+            AlertState::Firing => time_ms.max(alert.fired_at_ms),
+            AlertState::Pending => time_ms,
+        };
+        latest_ms - alert.active_at_ms >= self.for_ms
     }
 
     /// The alert that `keep_firing_for` keeps after its expression has stopped holding, if any.

@@ -37,6 +37,32 @@ fn groups_are_written_as_they_were_read() {
     assert_eq!(read_rule_group(&written, READING).unwrap(), group);
 }
 
+#[test]
+fn an_alert_fires_only_while_it_has_been_active_for_as_long_as_the_rule_asks() {
+    let mut alerts = Vec::new();
+    let mut state_at = |second: i64, wait: &str| {
+        let text = format!("{{name: g, rules: [{{alert: A, expr: up, for: {wait}}}]}}");
+        let group = read_rule_group(&text, READING).unwrap();
+        let result = quorate_promql::value::Value::Scalar {
+            timestamp_ms: 0,
+            value: 1.0,
+        };
+        let (time_ms, context) = (second * 1_000, GroupContext::default());
+        let rule = Compiled::new(&group, &group.rules[0]);
+        let evaluated = rule.evaluate(time_ms, result, &alerts, &|_| unreachable!(), context);
+        alerts = evaluated.unwrap().alerts;
+        assert_eq!(alerts[0].active_at_ms, 100_000);
+        (alerts[0].state, alerts[0].fired_at_ms / 1_000)
+    };
+    assert_eq!(state_at(100, "2s"), (AlertState::Pending, 0));
+    assert_eq!(state_at(102, "2s"), (AlertState::Firing, 102));
+    // The clock of a new leader is behind.
+    assert_eq!(state_at(101, "2s"), (AlertState::Firing, 102));
+    assert_eq!(state_at(110, "10s"), (AlertState::Firing, 102));
+    assert_eq!(state_at(111, "1m"), (AlertState::Pending, 0));
+    assert_eq!(state_at(160, "1m"), (AlertState::Firing, 160));
+}
+
 const BOTH: &str = r#"sum(rate({app="shop"}[5m])) > 1"#;
 const ONLY_LOGQL: &str = r#"sum(rate({app="shop"} |= "error" [5m])) > 1"#;
 

@@ -4,7 +4,7 @@ use std::sync::{Arc, LazyLock};
 
 use quorate_alerting::Rows;
 use quorate_alerting::notify::{Fragment, Notifications, NotifyConfig};
-use quorate_alerting::rules::{ActiveAlert, RuleGroup};
+use quorate_alerting::rules::{ActiveAlert, AlertState, RuleGroup};
 use quorate_ruler_api::on_call::LinkHash;
 use quorate_ruler_api::{NotifySource, config_revision};
 use serde::{Deserialize, Serialize};
@@ -100,9 +100,14 @@ impl Tenant {
         self.active.change_all(|alerts| {
             if alerts.iter().any(is_later) {
                 for alert in Arc::make_mut(alerts) {
+                    let waited_ms = alert.fired_at_ms - alert.active_at_ms;
                     set_back(&mut alert.active_at_ms);
                     set_back(&mut alert.fired_at_ms);
                     set_back(&mut alert.keep_firing_since_ms);
+                    // An alert that seemed to have waited for less than its `for` would be pending again.
+                    if alert.state == AlertState::Firing {
+                        alert.active_at_ms = alert.fired_at_ms - waited_ms;
+                    }
                 }
             }
         });
@@ -157,4 +162,43 @@ pub(crate) fn listed(fragments: &Rows<String, String>) -> Vec<Fragment> {
         text: text.clone(),
     };
     fragments.iter().map(fragment).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_firing_alert_keeps_how_long_it_has_waited_when_the_clock_is_set_back() {
+        let alert = |state, active_at_ms, fired_at_ms| ActiveAlert {
+            labels: quorate_series::Labels::empty(),
+            annotations: Default::default(),
+            value: 1.0,
+            state,
+            active_at_ms,
+            fired_at_ms,
+            keep_firing_since_ms: 0,
+        };
+        let (mut tenant, rule) = (
+            Tenant::default(),
+            (
+                GroupName {
+                    namespace: "n".into(),
+                    group: "g".into(),
+                },
+                0,
+            ),
+        );
+        let alerts = [
+            alert(AlertState::Firing, 9_000, 9_300),
+            alert(AlertState::Pending, 9_000, 0),
+        ];
+        tenant.active.put(rule.clone(), alerts.into());
+        tenant.set_rules_back(1_000, 2_000);
+        let expected = [
+            alert(AlertState::Firing, 700, 1_000),
+            alert(AlertState::Pending, 1_000, 0),
+        ];
+        assert_eq!(**tenant.active.get(&rule).unwrap(), expected);
+    }
 }
