@@ -42,5 +42,7 @@ pub const TRACE_REACH_NS: u64 = 3_600_000_000_000;
 pub(crate) const MAX_TRACES_AT_ONCE: usize = 1 << 17;
 /// On each side of its time range, a search looks at this many traces that may reach into the range.
 pub const MAX_OUTSIDE_TRACES: usize = 1 << 16;
+/// A search looks at this many traces of its time range that may match by spans beyond [`TRACE_REACH_NS`].
+pub const MAX_LONG_TRACES: usize = 1 << 12;
 /// After this many traces of one source, whose ids it has to remember, a search ends and says how far back it got.
 pub const MAX_SEARCHED_TRACES: usize = 2_000_000;

@@ -178,10 +178,18 @@ pub(crate) fn each(stage: &Stage) -> Filter {
     bounds(stage).each
 }
 
+pub(crate) fn is_same(one: &Filter, other: &Filter) -> bool {
+    text(one) == text(other)
+}
+
+/// Filters are compared by this, because their regular expressions have no order.
+fn text(filter: &Filter) -> String {
+    format!("{filter:?}")
+}
+
 /// The filter that seems to match the fewest spans. Their order doesn't matter, so that it can't change a result.
 fn rarest(filters: impl IntoIterator<Item = Filter>) -> Filter {
     let shares = filters.into_iter().map(|filter| (share(&filter), filter));
-    let text = |filter: &Filter| format!("{filter:?}");
     let rarest = shares.min_by(|left, right| {
         left.0
             .total_cmp(&right.0)

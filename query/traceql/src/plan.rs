@@ -15,6 +15,8 @@ use crate::{necessary, simple, traceql};
 pub struct Plan {
     pub(crate) program: Program,
     filter: Filter,
+    /// A filter for the spans that the query returns, unless that is `filter`.
+    pub(crate) returned: Option<Filter>,
     /// Whether each trace that the filter finds matches.
     pub(crate) is_exact: bool,
     pub(crate) screen: Screen,
@@ -28,13 +30,19 @@ impl Plan {
             Query::Simple(query) => simple::compile(query)?,
         };
         let exact = exact_filter(&program).ok();
+        let is_exact = exact.is_some();
+        let filter = exact.unwrap_or_else(|| necessary::filter(&program.stage));
+        let returned = necessary::each(&program.stage);
+        let returns_others = !is_exact && !necessary::is_same(&returned, &filter);
         Ok(Plan {
-            is_exact: exact.is_some(),
-            screen: match exact {
-                Some(_) => Screen::default(),
-                None => Screen::new(&program.stage),
+            is_exact,
+            screen: if is_exact {
+                Screen::default()
+            } else {
+                Screen::new(&program.stage)
             },
-            filter: exact.unwrap_or_else(|| necessary::filter(&program.stage)),
+            returned: returns_others.then_some(returned),
+            filter,
             program,
         })
     }

@@ -10,8 +10,8 @@ use quorate_span::{Field, Filter, Span, TraceId};
 
 use crate::evaluate::{Set, Trace};
 use crate::limits::{
-    MAX_OUTSIDE_TRACES, MAX_RESULT_BYTES, MAX_SEARCHED_TRACES, MAX_SPAN_SETS, MAX_TRACE_RESULT_BYTES,
-    MAX_TRACES_AT_ONCE, TRACE_REACH_NS,
+    MAX_LONG_TRACES, MAX_OUTSIDE_TRACES, MAX_RESULT_BYTES, MAX_SEARCHED_TRACES, MAX_SPAN_SETS,
+    MAX_TRACE_RESULT_BYTES, MAX_TRACES_AT_ONCE, TRACE_REACH_NS,
 };
 use crate::overview::summarize;
 use crate::plan::Plan;
@@ -101,7 +101,7 @@ struct Chunk {
     /// By the place of its candidate.
     found: BTreeMap<usize, Found>,
     around: Window,
-    /// Whether their spans match the plan's filter. Otherwise they only last into the window.
+    /// Whether their spans match the plan's filter. Otherwise they were found by another.
     is_by_filter: bool,
 }
 
@@ -161,20 +161,42 @@ impl<S: Source> Run<'_, S> {
         if let Some(starts) = before(0, TRACE_REACH_NS) {
             self.walk_outside(None, starts, MAX_OUTSIDE_TRACES)?;
         }
+        self.walk_long_traces()
+    }
+
+    /// The plan's filter misses a trace whose span lies further from the window than [`TRACE_REACH_NS`]. Such a trace is found
+    /// as a metrics query finds it: by the spans in the window that the query returns.
+    fn walk_long_traces(&mut self) -> Result<(), End<S::Error>> {
+        let window = self.search.window;
+        let Some(returned) = self.plan.returned.as_ref().filter(|_| window != Window::ALL) else {
+            return Ok(());
+        };
+        let walked = self.walk(Some(returned), window, MAX_LONG_TRACES);
+        // The plan's filter has been through the whole window, however this walk has ended.
+        self.reached_ns = window.start_ns;
+        if walked?.0 == MAX_LONG_TRACES {
+            self.note_reach(TRACE_REACH_NS);
+        }
         Ok(())
+    }
+
+    /// Notes that traces may be missing which match only by spans further than this from the window.
+    fn note_reach(&mut self, reach_ns: u64) {
+        let known = self.result.outside_reach_ns;
+        self.result.outside_reach_ns = Some(known.map_or(reach_ns, |known_ns| known_ns.min(reach_ns)));
     }
 
     /// Like [`Run::walk`], on one side of the window. If it has to stop, it notes how far from the window it got.
     fn walk_outside(
         &mut self,
-        long: Option<&Filter>,
+        instead: Option<&Filter>,
         starts: Window,
         max_traces: usize,
     ) -> Result<usize, End<S::Error>> {
         if max_traces == 0 {
             return Ok(0);
         }
-        let (window, (taken, oldest_ns)) = (self.search.window, self.walk(long, starts, max_traces)?);
+        let (window, (taken, oldest_ns)) = (self.search.window, self.walk(instead, starts, max_traces)?);
         if taken == max_traces {
             // Candidates come newest first, so after the window it has missed the nearest ones of `starts`.
             let reach_ns = if starts.start_ns > window.end_ns {
@@ -182,17 +204,16 @@ impl<S: Source> Run<'_, S> {
             } else {
                 window.start_ns - oldest_ns - 1
             };
-            let known = self.result.outside_reach_ns;
-            self.result.outside_reach_ns = Some(known.map_or(reach_ns, |known_ns| known_ns.min(reach_ns)));
+            self.note_reach(reach_ns);
         }
         Ok(taken)
     }
 
-    /// Inspects at most `max_traces` of the traces with a span in `starts` that matches `long`, or else the plan's filter.
+    /// Inspects at most `max_traces` of the traces with a span in `starts` that matches `instead`, or else the plan's filter.
     /// Returns their number, and the start of the span by which it has found the last.
     fn walk(
         &mut self,
-        long: Option<&Filter>,
+        instead: Option<&Filter>,
         starts: Window,
         max_traces: usize,
     ) -> Result<(usize, u64), End<S::Error>> {
@@ -202,7 +223,7 @@ impl<S: Source> Run<'_, S> {
             move |next: &(u64, TraceId)| matches!(start, Start::Page(Some(after)) if *next >= after);
         let mut candidates = self
             .source
-            .candidates(long.unwrap_or(self.plan.filter()), starts)
+            .candidates(instead.unwrap_or(self.plan.filter()), starts)
             .skip_while(move |next| next.as_ref().is_ok_and(is_passed))
             .take(max_traces);
         let (mut at_once, mut taken) = (self.search.limit.min(MAX_TRACES_AT_ONCE), 0);
@@ -213,7 +234,7 @@ impl<S: Source> Run<'_, S> {
                 (candidates.by_ref().take(at_once)).try_for_each(|next| next.map(|next| chunk.push(next)));
             let count = chunk.len();
             oldest_ns = chunk.last().map_or(oldest_ns, |(start_ns, _)| *start_ns);
-            self.inspect_chunk(chunk, long.is_none())?;
+            self.inspect_chunk(chunk, instead.is_none())?;
             outcome.map_err(End::Failed)?;
             taken += count;
             if count < at_once {

@@ -3,7 +3,8 @@
 use quorate_attribute::Window;
 use quorate_span::{Filter, Span, TraceId};
 use quorate_traceql::{
-    MAX_OUTSIDE_TRACES, Outline, Query, Search, SearchResult, SimpleQuery, Source, TRACE_REACH_NS, merge, run,
+    MAX_LONG_TRACES, MAX_OUTSIDE_TRACES, Outline, Query, Search, SearchResult, SimpleQuery, Source,
+    TRACE_REACH_NS, merge, run,
 };
 
 use crate::memory::{Memory, answer, plan, search, span, span_ids};
@@ -154,6 +155,65 @@ fn traceql_finds_the_traces_that_overlap_the_window() {
             }),
             times
         ));
+    }
+}
+
+/// A trace whose root `order` began a day before the window, and whose child `ship` is in it.
+fn long_trace(trace: u128, window: Window) -> [Span; 2] {
+    let named = |name: &str, start_ns, span| Span {
+        trace_id: TraceId(trace),
+        name: name.into(),
+        start_ns,
+        duration_ns: 1,
+        ..span
+    };
+    [
+        named("order", window.start_ns - 24 * TRACE_REACH_NS, span(1, 0)),
+        named("ship", window.start_ns, span(2, 1)),
+    ]
+}
+
+const LATE_WINDOW: Window = Window {
+    start_ns: 100 * TRACE_REACH_NS,
+    end_ns: 101 * TRACE_REACH_NS,
+};
+
+#[test]
+fn a_long_trace_is_found_by_the_span_that_a_metrics_query_counts() {
+    let spans = long_trace(1, LATE_WINDOW);
+    for (query, traces) in [
+        ("{ name = `order` } > { name = `ship` }", 1),
+        ("{ name = `order` } && { name = `ship` }", 1),
+        ("{ name = `ship` } && { name = `order` }", 1),
+        ("{ name = `order` } >> {}", 1),
+        ("{ rootName = `order` }", 1),
+        ("{ name = `other` } > { name = `ship` }", 0),
+    ] {
+        let search = Search {
+            window: LATE_WINDOW,
+            ..search(query)
+        };
+        let result = answer(&search, &Memory(&spans));
+        assert_eq!(
+            (result.traces.len(), result.outside_reach_ns),
+            (traces, None),
+            "{query}"
+        );
+    }
+}
+
+#[test]
+fn a_search_says_so_if_it_has_not_looked_at_all_traces_that_may_be_long() {
+    let search = Search {
+        window: LATE_WINDOW,
+        ..search("{ rootName = `other` }")
+    };
+    for (traces, reach_ns) in [
+        (MAX_LONG_TRACES - 1, None),
+        (MAX_LONG_TRACES, Some(TRACE_REACH_NS)),
+    ] {
+        let spans = Vec::from_iter((1..=traces as u128).flat_map(|trace| long_trace(trace, LATE_WINDOW)));
+        assert_eq!(answer(&search, &Memory(&spans)).outside_reach_ns, reach_ns);
     }
 }
 
