@@ -2,13 +2,14 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use hashbrown::HashMap;
 use quorate_attribute::Text;
 use quorate_fault::mutant;
 use quorate_records::select::keep;
 use quorate_records::{Arrival, Extent, Result, RunKeys, Scanner, Source, StoreError, Table};
-use quorate_span::Span;
+use quorate_span::{Span, Status};
 
 use crate::fields::property;
 use crate::items;
@@ -28,6 +29,54 @@ pub enum Wanted<'a> {
     Attributes(&'a [&'a str]),
     /// They are whole.
     Everything,
+}
+
+/// Which spans [`Spans::visit_arrivals`] gives.
+#[derive(Debug, Clone)]
+pub struct Arrivals {
+    /// The spans are in the entries after this one.
+    pub after_index: u64,
+    /// The last entry with spans.
+    pub through_index: u64,
+    /// How long before them the earlier spans of their traces may have arrived.
+    pub lookback_ms: i64,
+    /// Earlier entries whose spans without a duration are given too. With it, a span whose first copy
+    /// [may be unfinished](may_be_unfinished) also appears with its first finished copy.
+    pub unfinished: Option<RangeInclusive<u64>>,
+}
+
+impl Arrivals {
+    /// The spans of the entries after `after_index` through `through_index`.
+    pub fn new(after_index: u64, through_index: u64, lookback_ms: i64) -> Arrivals {
+        Arrivals {
+            after_index,
+            through_index,
+            lookback_ms,
+            unfinished: None,
+        }
+    }
+
+    fn has(&self, index: u64, duration_ns: u64) -> bool {
+        let is_new = index > self.after_index && index <= self.through_index;
+        is_new
+            || duration_ns == 0
+                && self
+                    .unfinished
+                    .as_ref()
+                    .is_some_and(|range| range.contains(&index))
+    }
+
+    fn may_be_in(&self, extent: &Extent) -> bool {
+        let (min, max) = (extent.index.min, extent.index.max);
+        let overlaps = |range: &RangeInclusive<u64>| max.min(*range.end()) >= min.max(*range.start());
+        let has_new = max > self.after_index && min <= self.through_index;
+        has_new || self.unfinished.as_ref().is_some_and(overlaps)
+    }
+}
+
+/// Whether a span looks as one does that is sent when it starts: it has neither a duration nor a status.
+pub fn may_be_unfinished(span: &Span) -> bool {
+    span.duration_ns == 0 && span.status == Status::Unset
 }
 
 struct Trace {
@@ -52,7 +101,7 @@ impl Trace {
 type Traces = HashMap<u128, Trace>;
 
 impl Spans<'_> {
-    /// Visits each trace with a span in the entries after `after_index` through `through_index`, by tenant and id.
+    /// Visits each trace with a span among the arrivals, by tenant and id.
     ///
     /// It gives those spans, and the trace's spans of earlier entries that arrived at most `lookback_ms` before its first
     /// entry in the range, up to [`Spans::max_lookback_spans`] of the latest. They
@@ -62,25 +111,21 @@ impl Spans<'_> {
     /// The whole range is in memory. `wanted_of` is asked for each tenant.
     pub fn visit_arrivals<'a>(
         &self,
-        after_index: u64,
-        through_index: u64,
-        lookback_ms: i64,
+        arrivals: &Arrivals,
         wanted_of: &dyn Fn(&str) -> Wanted<'a>,
         visit: &mut VisitTrace<'_>,
     ) -> Result<(), StoreError> {
         let (scanner, max_earlier) = (self.store.scanner(), self.max_lookback_spans);
         let mut tenants: BTreeMap<Text, Traces> = BTreeMap::new();
-        let is_in_range =
-            |extent: &Extent| extent.index.max > after_index && extent.index.min <= through_index;
+        let (after_index, lookback_ms) = (arrivals.after_index, arrivals.lookback_ms);
+        let is_in_range = |extent: &Extent| arrivals.may_be_in(extent);
         scanner.each_source(is_in_range, |source| {
             let only = wanted_of(source.tenant());
             if matches!(only, Wanted::Nothing) {
                 return Ok(());
             }
             let traces = tenants.entry(source.tenant().clone()).or_default();
-            add_new(&scanner, &source, only, traces, |arrival| {
-                arrival.index > after_index && arrival.index <= through_index
-            })
+            add_new(&scanner, &source, only, traces, arrivals)
         })?;
         let Some(first_ms) = tenants
             .values()
@@ -115,7 +160,11 @@ impl Spans<'_> {
                 trace.spans.sort_by_cached_key(|(arrival, span)| {
                     (span.span_id, span.kind, arrival.index, span.start_ns)
                 });
-                trace.spans.dedup_by_key(|(_, span)| (span.span_id, span.kind));
+                trace.spans.dedup_by(|(_, later), (_, kept)| {
+                    let is_copy = (later.span_id, later.kind) == (kept.span_id, kept.kind);
+                    let finishes = may_be_unfinished(kept) && !may_be_unfinished(later);
+                    is_copy && !(finishes && arrivals.unfinished.is_some())
+                });
                 visit(&tenant, &trace.spans);
             }
         }
@@ -154,11 +203,15 @@ fn add_new(
     source: &Source,
     only: Wanted<'_>,
     traces: &mut Traces,
-    wanted: impl Fn(&Arrival) -> bool,
+    wanted: &Arrivals,
 ) -> Result<()> {
     let table = scanner.table(source)?;
-    let (arrivals, mut selection) = (table.arrivals()?, vec![true; table.rows]);
-    keep(&mut selection, arrivals, wanted);
+    let (arrivals, durations_ns) = (table.arrivals()?, table.durations()?);
+    let is_wanted = |row: usize| wanted.has(arrivals[row].index, durations_ns[row]);
+    let mut selection: Vec<bool> = (0..table.rows).map(is_wanted).collect();
+    if !selection.contains(&true) {
+        return Ok(());
+    }
     let Some(mut decoder) = decoder(scanner, source, &table, only, &mut selection)? else {
         return Ok(());
     };

@@ -20,8 +20,8 @@ pub struct Calls<'a> {
     pub after_index: u64,
     /// The last entry with calls.
     pub through_index: u64,
-    /// The calls have the attribute with this key.
-    pub key: &'a str,
+    /// The calls have an attribute with one of these keys.
+    pub keys: &'a [&'a str],
     /// The last entry with answers.
     pub answers_through_index: u64,
     /// An answer arrives at most this long before or after its call.
@@ -98,22 +98,21 @@ fn kind_of(kinds: &Dictionary, row: usize) -> Option<Kind> {
     Kind::from_number((*kinds.of_row(row).first()?).into())
 }
 
-/// Visits the row, the ids and the arrival of each call in a table.
+/// Visits the row, the ids and the arrival of each call in a table, once for each of the keys that it has.
 fn each_call(
     table: &Table,
     calls: Calls<'_>,
     mut visit: impl FnMut(usize, (u128, u64), Arrival),
 ) -> Result<()> {
-    let Some(attribute) = table.find_attribute(calls.key) else {
-        return Ok(());
-    };
-    let (runs, ids) = (table.runs()?, table.ids(SPAN_IDS)?);
-    let (kinds, arrivals) = (table.property(property::KIND)?, table.arrivals()?);
-    for row in table.rows_with(attribute)? {
-        let is_in_range = (calls.after_index + 1..=calls.through_index).contains(&arrivals[row].index);
-        if is_in_range && matches!(kind_of(kinds, row), Some(Kind::Client | Kind::Producer)) {
-            let run = &runs[runs.partition_point(|run| run.rows.end <= row)];
-            visit(row, (run.key, ids[row]), arrivals[row]);
+    for attribute in calls.keys.iter().filter_map(|key| table.find_attribute(key)) {
+        let (runs, ids) = (table.runs()?, table.ids(SPAN_IDS)?);
+        let (kinds, arrivals) = (table.property(property::KIND)?, table.arrivals()?);
+        for row in table.rows_with(attribute)? {
+            let is_in_range = (calls.after_index + 1..=calls.through_index).contains(&arrivals[row].index);
+            if is_in_range && matches!(kind_of(kinds, row), Some(Kind::Client | Kind::Producer)) {
+                let run = &runs[runs.partition_point(|run| run.rows.end <= row)];
+                visit(row, (run.key, ids[row]), arrivals[row]);
+            }
         }
     }
     Ok(())

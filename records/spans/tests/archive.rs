@@ -11,7 +11,7 @@ use quorate_golden as golden;
 use quorate_memory_archive::MemoryArchive;
 use quorate_records::{Command, Need, Options, Store, StoreError, describe_entry, encode_entry};
 use quorate_span::{Field, Filter, Span, SpanId, TraceId};
-use quorate_span_store::{Reader, SPANS, Spans, Wanted};
+use quorate_span_store::{Arrivals, Reader, SPANS, Spans, Wanted};
 
 use crate::random::Random;
 use crate::replica::{Replica, TENANT, at, chunks, part, reader, scrub, small, span};
@@ -477,7 +477,11 @@ fn reads_of_local_times_make_no_request() {
     reader.keys(&Filter::EVERY_RECORD, window, 9).unwrap();
     let (spans, last) = (Spans::of(group.store()), group.store().last_arrival());
     assert!(spans.missing(TENANT, &recent).unwrap().is_empty());
-    let counted = spans.visit_arrivals(last - 1, last, 60_000, &|_| Wanted::Everything, &mut |_, _| ());
+    let counted = spans.visit_arrivals(
+        &Arrivals::new(last - 1, last, 60_000),
+        &|_| Wanted::Everything,
+        &mut |_, _| (),
+    );
     counted.unwrap();
     assert_eq!(group.archive.reads.load(Relaxed), 0);
     assert_eq!(

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use quorate_attribute::{Attribute, Stream, Window};
 use quorate_records::{Arrival, Command, Options, PartOutcome, Store, StoreError};
 use quorate_span::{Event, Field, Filter, Scope, Span, Status, TraceId};
-use quorate_span_store::{MAX_FURTHER_FAILED_SPANS, Reader, SPANS, Spans, Wanted};
+use quorate_span_store::{Arrivals, MAX_FURTHER_FAILED_SPANS, Reader, SPANS, Spans, Wanted};
 
 use crate::replica::{Replica, TENANT, at, part, reader, small, span};
 
@@ -289,7 +289,7 @@ fn arrivals_are_taken_in_steps_with_a_bounded_lookback() {
             ..Spans::of(&replica.store)
         };
         spans
-            .visit_arrivals(8, 9, HOUR_MS, &|_| Wanted::Everything, &mut visit)
+            .visit_arrivals(&Arrivals::new(8, 9, HOUR_MS), &|_| Wanted::Everything, &mut visit)
             .unwrap();
         assert_eq!(indexes, [7, 8, 9]);
         replica.flush();
@@ -435,7 +435,11 @@ fn large_resources_count_for_the_memory_of_a_trace_and_are_left_out_of_arrivals(
     let mut visit =
         |_: &str, spans: &[(Arrival, Span)]| visited.extend(spans.iter().map(|(_, span)| span.clone()));
     Spans::of(&replica.store)
-        .visit_arrivals(0, u64::MAX, 0, &|_| Wanted::Attributes(&["kept"]), &mut visit)
+        .visit_arrivals(
+            &Arrivals::new(0, u64::MAX, 0),
+            &|_| Wanted::Attributes(&["kept"]),
+            &mut visit,
+        )
         .unwrap();
     let kept = [Attribute::new("kept", 1)];
     assert_eq!(visited.len(), 20);

@@ -10,7 +10,7 @@ use quorate_records::{
     Checkpoint, Command, Extension, Options, PartOutcome, Signal, Store, StoreError, encode_entry,
 };
 use quorate_span::{Event, Field, Filter, Kind, Link, Scope, Span, SpanId, Status, TraceId};
-use quorate_span_store::{SPANS, Spans, Wanted, decode_spans, encode_spans, stored_filter};
+use quorate_span_store::{Arrivals, SPANS, Spans, Wanted, decode_spans, encode_spans, stored_filter};
 
 use crate::random::Random;
 use crate::replica::{Replica, TENANT, at, chunks, part, reader, scrub, small, span};
@@ -178,11 +178,18 @@ fn formats_are_those_of_the_golden_files() {
             delayed_after_index: 5,
             delayed_through_index: 6,
             revision: 7,
+            revised_after_index: None,
         }),
     };
     golden::check(
         "entry-mark-extended",
         &encode_entry(&SPANS, 1_000, &Command::Checkpoint(extended)),
+    );
+    let mut revised = extended;
+    revised.extension.as_mut().unwrap().revised_after_index = Some(8);
+    golden::check(
+        "entry-mark-revised",
+        &encode_entry(&SPANS, 1_000, &Command::Checkpoint(revised)),
     );
     let replica = example_replica();
     for (name, magic) in [
@@ -280,7 +287,11 @@ fn malformed_entries_and_parts_never_fail_apply_reads_or_flushes() {
     }
     let before = replica.store.checksum().unwrap();
     Spans::of(&replica.store)
-        .visit_arrivals(0, u64::MAX, 0, &|_| Wanted::Everything, &mut |_, _| ())
+        .visit_arrivals(
+            &Arrivals::new(0, u64::MAX, 0),
+            &|_| Wanted::Everything,
+            &mut |_, _| (),
+        )
         .unwrap();
     replica.flush();
     assert_eq!(replica.store.checksum().unwrap(), before);

@@ -13,7 +13,7 @@ use quorate_attribute::{RecordField, Value, ValueRef, Window, find};
 use quorate_memory_archive::MemoryArchive;
 use quorate_records::{Arrival, Checkpoint, Command, Extension, Options, PartOutcome, Store, encode_entry};
 use quorate_span::{Field, Filter, Scope, Span, Status, TraceId};
-use quorate_span_store::{SPANS, Spans, TraceLimits, Wanted, stored_filter};
+use quorate_span_store::{Arrivals, SPANS, Spans, TraceLimits, Wanted, stored_filter};
 
 use crate::random::{Random, TRACES, trace_id};
 use crate::replica::{Replica, at, part, reader, scrub, small};
@@ -147,6 +147,7 @@ impl Model {
                         delayed_after_index: index / 3,
                         delayed_through_index: index / 2,
                         revision: u64::MAX,
+                        revised_after_index: index.is_multiple_of(2).then_some(index / 4),
                     }),
                 };
                 if !is_stale {
@@ -439,7 +440,11 @@ impl Model {
         let mut visit =
             |tenant: &str, spans: &[(Arrival, Span)]| visited.push((tenant.to_owned(), spans.to_vec()));
         Spans::of(store)
-            .visit_arrivals(after, through, lookback_ms, &|_| Wanted::Everything, &mut visit)
+            .visit_arrivals(
+                &Arrivals::new(after, through, lookback_ms),
+                &|_| Wanted::Everything,
+                &mut visit,
+            )
             .unwrap();
         assert_eq!(visited, expected);
         let before_ms = self.now_ms - lookback_ms;

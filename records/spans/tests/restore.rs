@@ -2,7 +2,7 @@
 
 use quorate_records::{Arrival, Command, Omitted, PartOutcome, StoreError};
 use quorate_span::{Field, Filter, Kind, Span};
-use quorate_span_store::{Spans, Wanted};
+use quorate_span_store::{Arrivals, Spans, Wanted};
 
 use crate::replica::{Replica, TENANT, part, small, span};
 
@@ -19,7 +19,11 @@ fn counted(replica: &Replica) -> Vec<u64> {
     let mut visit =
         |_: &str, spans: &[(Arrival, Span)]| ids.extend(spans.iter().map(|(_, span)| span.span_id.0));
     Spans::of(&replica.store)
-        .visit_arrivals(0, u64::MAX, 0, &|_| Wanted::Everything, &mut visit)
+        .visit_arrivals(
+            &Arrivals::new(0, u64::MAX, 0),
+            &|_| Wanted::Everything,
+            &mut visit,
+        )
         .unwrap();
     ids
 }

@@ -7,7 +7,7 @@ use quorate_attribute::Attribute;
 use quorate_records::field::Filter as StoredFilter;
 use quorate_records::{Result, Signal, Store, TableBuilder};
 use quorate_span::{Field, Filter, Scope, Span, SpanId, TraceId};
-use quorate_span_store::{Reader, SPANS, Spans, Wanted, span_table, stored_filter};
+use quorate_span_store::{Arrivals, Reader, SPANS, Spans, Wanted, span_table, stored_filter};
 
 use super::record::{Choice, Shown, SimulatedSignal, name_of, shade_of, time_ns_of};
 
@@ -54,9 +54,7 @@ impl SimulatedSignal for SimulatedSpans {
     fn arrivals(&self, store: &Store, (after, through): (u64, u64)) -> Result<Vec<Shown>> {
         let (mut all, no_lookback_ms) = (BTreeMap::new(), i64::MIN);
         Spans::of(store).visit_arrivals(
-            after,
-            through,
-            no_lookback_ms,
+            &Arrivals::new(after, through, no_lookback_ms),
             &|_| Wanted::Everything,
             &mut |tenant, spans| {
                 for (arrival, found) in spans {

@@ -8,21 +8,23 @@ use quorate_ingest::spans::{TRUNCATION_MARK, ZIPKIN_SHARED};
 use quorate_records::Arrival;
 use quorate_span::{Kind, Span, SpanId, Status, TraceId};
 
+use super::copies::{Bounds, Chosen, Turn};
 use super::settings::Settings;
 
 /// The two spans of an edge are paired if they arrive within this time.
 pub(super) const PAIRING_MS: i64 = 60_000;
 /// The attribute that names the other end of a request.
 pub(super) const PEER: &str = "peer.service";
+/// The attributes by which a client names its server, the best first. Before format level 8, only the first does.
+pub(super) const SERVER_KEYS: [&str; 3] = [PEER, "service.peer.name", "server.service.name"];
+/// The same for a server that names its client.
+const CLIENT_KEYS: [&str; 3] = [PEER, "service.peer.name", "client.service.name"];
 /// The longest value of a label that a tenant has chosen. Each of dozens of series repeats it.
 const MAX_LABEL_BYTES: usize = 128;
 /// What stands for names beyond the limit.
 const OTHER: &str = "other";
-/// The attributes that are always read: the service, and then those that name a database, the best first.
-const KEYS: [&str; 8] = [
-    SERVICE_NAME,
-    PEER,
-    ZIPKIN_SHARED,
+/// The attributes that name a database if no peer does, the best first.
+const DATABASE_NAMES: [&str; 5] = [
     "server.address",
     "db.namespace",
     "db.name",
@@ -34,9 +36,17 @@ const DATABASE_KEYS: [&str; 4] = ["db.system.name", "db.system", "db.namespace",
 
 /// The attributes that are read of a tenant's spans.
 pub(super) fn keys(settings: &Settings) -> Vec<&str> {
-    KEYS.into_iter()
-        .chain(settings.labels.iter().map(String::as_str))
-        .collect()
+    let mut keys = [
+        &[SERVICE_NAME, ZIPKIN_SHARED][..],
+        &SERVER_KEYS,
+        &CLIENT_KEYS,
+        &DATABASE_NAMES,
+    ]
+    .concat();
+    keys.extend(settings.labels.iter().map(String::as_str));
+    keys.sort_unstable();
+    keys.dedup();
+    keys
 }
 
 /// What one set of series describes.
@@ -160,19 +170,6 @@ pub(super) struct Counted {
     pub(super) old_spans: u64,
 }
 
-/// What a [`Counter`] has to know of its step.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Bounds {
-    /// Earlier steps have counted the spans through this entry.
-    pub(super) after_index: u64,
-    /// The same for unanswered calls. It is `None` before format level 7: a node of an earlier release may repeat such a step,
-    /// so it has to be counted as that release does.
-    pub(super) calls_after_index: Option<u64>,
-    pub(super) time_ms: i64,
-}
-
-type Arrived = (Arrival, Span);
-
 /// Counts the spans of one tenant.
 #[derive(Debug)]
 pub(super) struct Counter<'a> {
@@ -180,6 +177,8 @@ pub(super) struct Counter<'a> {
     settings: &'a Settings,
     counts: HashMap<Subject, Counts>,
     old_spans: u64,
+    /// The finished copies of calls that were first sent unfinished.
+    finished_calls: HashMap<(TraceId, SpanId), Span>,
 }
 
 impl<'a> Counter<'a> {
@@ -189,15 +188,17 @@ impl<'a> Counter<'a> {
             settings,
             counts: HashMap::new(),
             old_spans: 0,
+            finished_calls: HashMap::new(),
         }
     }
 
     /// Counts what the step adds to a trace.
-    pub(super) fn count_trace(&mut self, spans: &[Arrived]) {
-        let is_caller = |span: &Span| matches!(span.kind, Kind::Client | Kind::Producer);
-        let callers = spans.iter().filter(|(_, span)| is_caller(span));
-        let callers: HashMap<SpanId, &Arrived> = callers.map(|caller| (caller.1.span_id, caller)).collect();
-        for arrived @ (arrival, span) in spans {
+    pub(super) fn count_trace(&mut self, spans: &[(Arrival, Span)]) {
+        let spans = self.bounds.choose(spans);
+        let callers = spans.iter().filter(|chosen| is_caller(chosen.span));
+        let callers: HashMap<SpanId, &Chosen<'_>> =
+            callers.map(|caller| (caller.span.span_id, caller)).collect();
+        for chosen @ &Chosen { span, .. } in &spans {
             // In Zipkin's model, a server shares the id of its client. Its parent is then that of its client.
             let is_shared = self.is_extended() && find(&span.attributes, ZIPKIN_SHARED).is_some();
             let caller = callers
@@ -205,61 +206,89 @@ impl<'a> Counter<'a> {
                 .or_else(|| callers.get(&span.parent_id.filter(|_| !is_shared)?));
             let caller = caller.filter(|_| matches!(span.kind, Kind::Server | Kind::Consumer));
             if let Some(caller) = caller {
-                self.count_pair(caller, arrived);
+                self.count_pair(caller, chosen);
             }
-            if arrival.index <= self.bounds.after_index {
-                continue;
+            if is_caller(span) && chosen.arrival != chosen.first {
+                self.finished_calls
+                    .insert((span.trace_id, span.span_id), span.clone());
             }
-            if self.is_old(*arrival, span) {
-                self.old_spans += 1;
-                continue;
-            }
-            let operation = Topic::Operation {
-                service: service_of(span),
-                name: span.name.clone(),
-                kind: span.kind,
-                status: span.status,
-            };
-            self.count(operation, None, Some(span));
-            let handles = span.kind == Kind::Server || span.kind == Kind::Consumer && self.is_extended();
-            if handles && caller.is_none() && span.parent_id.is_none() && !is_shared {
-                let client = peer_of(span).filter(|_| self.is_extended()).unwrap_or("user");
-                let edge = edge(client.into(), service_of(span), Connection::Virtual);
-                self.count(edge, None, Some(span));
-            } else if let Some(database) = self.database_of(span) {
-                let edge = edge(service_of(span), database.into(), Connection::Database);
-                self.count(edge, Some(span), Some(span));
+            if chosen.turn == Turn::Now {
+                let is_root = caller.is_none() && span.parent_id.is_none() && !is_shared;
+                self.count_span(chosen, is_root);
             }
         }
     }
 
-    /// An edge counts when the later of its two spans arrives.
-    fn count_pair(&mut self, (called, caller): &Arrived, (answered, callee): &Arrived) {
-        if called.index.max(answered.index) <= self.bounds.after_index {
+    /// Counts an operation, and the edge that needs no other span, if it has one.
+    fn count_span(&mut self, chosen: &Chosen<'_>, is_root: bool) {
+        let span = chosen.span;
+        if self.is_old(chosen.arrival, span) {
+            self.old_spans += 1;
             return;
         }
-        if let Some(calls_after_index) = self.bounds.calls_after_index {
-            let is_late = called.index <= calls_after_index
-                || called.time_ms.abs_diff(answered.time_ms) > PAIRING_MS.unsigned_abs();
+        let operation = Topic::Operation {
+            service: service_of(span),
+            name: span.name.clone(),
+            kind: span.kind,
+            status: span.status,
+        };
+        self.count(operation, None, Some(span));
+        let handles = span.kind == Kind::Server || span.kind == Kind::Consumer && self.is_extended();
+        if handles && is_root {
+            let named = self.peer_of(chosen.first, span).filter(|_| self.is_extended());
+            let edge = edge(
+                named.unwrap_or("user").into(),
+                service_of(span),
+                Connection::Virtual,
+            );
+            self.count(edge, None, Some(span));
+        } else if let Some(database) = self.database_of(chosen.first, span) {
+            let edge = edge(service_of(span), database.into(), Connection::Database);
+            self.count(edge, Some(span), Some(span));
+        }
+    }
+
+    /// An edge counts with the later of its two spans.
+    fn count_pair(&mut self, caller: &Chosen<'_>, callee: &Chosen<'_>) {
+        let turns = [caller.turn, callee.turn];
+        if turns.contains(&Turn::Later) || !turns.contains(&Turn::Now) {
+            return;
+        }
+        if let Some(extension) = self.bounds.extension {
+            let called = caller.first;
+            // The search for unanswered calls decides alike, so that a call counts as one or the other.
+            let is_in_time = |answered: Arrival| {
+                let has_waited_in_vain =
+                    called.index <= extension.delayed_after_index && answered.index > self.bounds.after_index;
+                !has_waited_in_vain && called.time_ms.abs_diff(answered.time_ms) <= PAIRING_MS.unsigned_abs()
+            };
+            let is_late = !is_in_time(callee.first) && !is_in_time(callee.arrival);
             // These count by the client's span alone.
-            let counts_alone = self.database_of(caller).is_some() || is_late && peer_of(caller).is_some();
-            if counts_alone || self.is_old(*called, caller) && self.is_old(*answered, callee) {
+            let counts_alone = self.database_of(called, caller.span).is_some()
+                || is_late && self.peer_of(called, caller.span).is_some();
+            let are_old =
+                self.is_old(caller.arrival, caller.span) && self.is_old(callee.arrival, callee.span);
+            if counts_alone || are_old {
                 return;
             }
         }
-        let connection = if callee.kind == Kind::Server {
+        let connection = if callee.span.kind == Kind::Server {
             Connection::Direct
         } else {
             Connection::Messaging
         };
-        let edge = edge(service_of(caller), service_of(callee), connection);
-        self.count(edge, Some(caller), Some(callee));
+        let edge = edge(service_of(caller.span), service_of(callee.span), connection);
+        self.count(edge, Some(caller.span), Some(callee.span));
     }
 
-    /// Counts a call that has waited for its answer in vain.
-    pub(super) fn count_unanswered(&mut self, arrival: Arrival, call: &Span) {
-        if let Some(peer) = peer_of(call)
-            && self.database_of(call).is_none()
+    /// Counts a call that has waited for its answer in vain. It follows [`Counter::count_trace`].
+    pub(super) fn count_unanswered(&mut self, arrival: Arrival, first_copy: &Span) {
+        let finished = self
+            .finished_calls
+            .remove(&(first_copy.trace_id, first_copy.span_id));
+        let call = finished.as_ref().unwrap_or(first_copy);
+        if let Some(peer) = self.peer_of(arrival, call)
+            && self.database_of(arrival, call).is_none()
             && !self.is_old(arrival, call)
         {
             self.count(
@@ -283,7 +312,7 @@ impl<'a> Counter<'a> {
     }
 
     fn is_extended(&self) -> bool {
-        self.bounds.calls_after_index.is_some()
+        self.bounds.extension.is_some()
     }
 
     /// Both times are in the log, so every leader decides alike.
@@ -294,10 +323,23 @@ impl<'a> Counter<'a> {
         self.is_extended() && self.settings.max_age_ms > 0 && age_ms > self.settings.max_age_ms
     }
 
-    fn database_of<'s>(&self, span: &'s Span) -> Option<&'s str> {
+    /// The service at the other end of a request, if the span names it.
+    fn peer_of<'s>(&self, arrival: Arrival, span: &'s Span) -> Option<&'s str> {
+        let keys: &[&str] = match self.bounds.is_revised(arrival) {
+            true if is_caller(span) => &SERVER_KEYS,
+            true => &CLIENT_KEYS,
+            false => &[PEER],
+        };
+        first_text_of(span, keys)
+    }
+
+    fn database_of<'s>(&self, arrival: Arrival, span: &'s Span) -> Option<&'s str> {
         let markers = &DATABASE_KEYS[..if self.is_extended() { 4 } else { 2 }];
-        let is_query = span.kind == Kind::Client && markers.iter().any(|key| text_of(span, key).is_some());
-        is_query.then(|| KEYS[1..].iter().find_map(|key| text_of(span, key)))?
+        if span.kind != Kind::Client || first_text_of(span, markers).is_none() {
+            return None;
+        }
+        self.peer_of(arrival, span)
+            .or_else(|| first_text_of(span, &DATABASE_NAMES))
     }
 
     pub(super) fn finish(self) -> Counted {
@@ -324,14 +366,16 @@ fn service_of(span: &Span) -> Text {
     }
 }
 
-fn text_of<'a>(span: &'a Span, key: &str) -> Option<&'a str> {
-    find(&span.attributes, key)?
-        .as_text()
-        .filter(|text| !text.is_empty())
+fn is_caller(span: &Span) -> bool {
+    matches!(span.kind, Kind::Client | Kind::Producer)
 }
 
-fn peer_of(span: &Span) -> Option<&str> {
-    text_of(span, PEER)
+/// The first of these attributes that has a text.
+fn first_text_of<'a>(span: &'a Span, keys: &[&str]) -> Option<&'a str> {
+    let mut texts = keys
+        .iter()
+        .filter_map(|key| find(&span.attributes, key)?.as_text());
+    texts.find(|text| !text.is_empty())
 }
 
 /// As in Tempo, the resource goes before the span.

@@ -5,6 +5,7 @@
 //! count once (TRC-5).
 
 mod active;
+mod copies;
 mod count;
 mod series;
 pub(crate) mod settings;
@@ -21,7 +22,6 @@ use futures_util::stream::FuturesUnordered;
 use quorate_api::limits::MAX_SPAN_OPERATIONS;
 use quorate_api::{ApiError, Caller};
 use quorate_cluster::groups::Replica;
-use quorate_cluster::level;
 use quorate_fault::{crash_point, mutant};
 use quorate_proto::ErrorCode;
 use quorate_raft_log::{GroupId, Lane, run_in_lane};
@@ -148,10 +148,8 @@ impl Pass<'_> {
             Some(step) => return Ok(Some(step)),
             None => {}
         }
-        // This node may learn of the level later than the previous leader did.
-        let is_extended = view.level >= level::SPAN_METRIC_SETTINGS || checkpoint.extension.is_some();
-        let revision = is_extended.then(|| view.documents.revision());
-        let step = Step::next(self.store, checkpoint, goal, time_ms, revision);
+        let revision = view.documents.revision();
+        let step = Step::next(self.store, checkpoint, goal, time_ms, view.level, revision);
         if let Some(step) = step {
             self.commit(step.begun(checkpoint)).await?;
         }

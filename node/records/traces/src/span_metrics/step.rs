@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 
 use quorate_api::ApiError;
+use quorate_cluster::level;
 use quorate_cluster::meta::Documents;
 use quorate_proto::ErrorCode;
 use quorate_records::{Checkpoint, Extension, Store, StoreError};
-use quorate_span_store::{Calls, Spans, Wanted};
+use quorate_span_store::{Arrivals, Calls, Spans, Wanted};
 
-use super::count::{Bounds, Counted, Counter, PAIRING_MS, PEER, keys};
+use super::copies::Bounds;
+use super::count::{Counted, Counter, PAIRING_MS, SERVER_KEYS, keys};
 use super::settings::Settings;
 
 /// The most spans that are counted at a time, which bounds the memory of their counts.
@@ -45,16 +47,23 @@ impl Step {
     }
 
     /// The step after `checkpoint`. `None` if it would have no spans: checkpoints are entries too, so an idle group would
-    /// never stop writing them. `revision` is that of the documents, from format level 7 on.
+    /// never stop writing them. `revision` is that of the documents.
     pub(super) fn next(
         store: &Store,
         checkpoint: Checkpoint,
         goal: Goal,
         time_ms: i64,
-        revision: Option<u64>,
+        format_level: u32,
+        revision: u64,
     ) -> Option<Step> {
         let through_index = store.arrivals(checkpoint.index, RANGE_SPANS);
-        let extension = revision.map(|revision| {
+        // This node may learn of a level later than the previous leader did.
+        let is_extended = format_level >= level::SPAN_METRIC_SETTINGS || checkpoint.extension.is_some();
+        let revised_before = checkpoint
+            .extension
+            .and_then(|previous| previous.revised_after_index);
+        let revised_now = (format_level >= level::FINAL_SPAN_STATES).then_some(checkpoint.index);
+        let extension = is_extended.then(|| {
             let calls_after_index = match checkpoint.extension {
                 Some(previous) => previous.delayed_through_index,
                 // The first such step takes over the calls that may still get an answer.
@@ -68,6 +77,7 @@ impl Step {
                 delayed_after_index: calls_after_index,
                 delayed_through_index: calls_through_index.max(calls_after_index),
                 revision,
+                revised_after_index: revised_before.or(revised_now),
             }
         });
         let has_calls = extension.is_some_and(|new| new.delayed_through_index > new.delayed_after_index);
@@ -117,6 +127,19 @@ impl Step {
             .map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))
     }
 
+    /// The spans that it reads.
+    fn arrivals(self) -> Arrivals {
+        let mut arrivals = Arrivals::new(self.after_index, self.through_index, PAIRING_MS);
+        if let Some(extension) = self.extension
+            && extension.revised_after_index.is_some()
+        {
+            arrivals.unfinished = Some(extension.delayed_after_index + 1..=extension.delayed_through_index);
+            // Each span of an edge may have two copies, and all four may be a minute apart.
+            arrivals.lookback_ms = 3 * PAIRING_MS;
+        }
+        arrivals
+    }
+
     fn count_by(
         self,
         store: &Store,
@@ -124,7 +147,7 @@ impl Step {
     ) -> Result<BTreeMap<String, Counted>, StoreError> {
         let bounds = Bounds {
             after_index: self.after_index,
-            calls_after_index: self.extension.map(|extension| extension.delayed_after_index),
+            extension: self.extension,
             time_ms: self.time_ms,
         };
         let (mut keys_of, mut counters) = (BTreeMap::new(), BTreeMap::new());
@@ -136,24 +159,17 @@ impl Step {
             Some(keys) => Wanted::Attributes(keys),
             None => Wanted::Nothing,
         };
-        let (after_index, through_index) = (self.after_index, self.through_index);
-        Spans::of(store).visit_arrivals(
-            after_index,
-            through_index,
-            PAIRING_MS,
-            &wanted_of,
-            &mut |tenant, spans| {
-                if let Some(counter) = counters.get_mut(tenant) {
-                    counter.count_trace(spans);
-                }
-            },
-        )?;
+        Spans::of(store).visit_arrivals(&self.arrivals(), &wanted_of, &mut |tenant, spans| {
+            if let Some(counter) = counters.get_mut(tenant) {
+                counter.count_trace(spans);
+            }
+        })?;
         if let Some(extension) = self.extension {
             let calls = Calls {
                 after_index: extension.delayed_after_index,
                 through_index: extension.delayed_through_index,
-                key: PEER,
-                answers_through_index: through_index,
+                keys: &SERVER_KEYS,
+                answers_through_index: self.through_index,
                 pairing_ms: PAIRING_MS,
             };
             Spans::of(store).visit_unanswered(calls, &wanted_of, &mut |tenant, arrival, call| {

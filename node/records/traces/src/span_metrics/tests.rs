@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 use quorate_attribute::{Attribute, SERVICE_NAME, Stream};
+use quorate_cluster::level;
 use quorate_cluster::meta::Documents;
 use quorate_ingest::spans::ZIPKIN_SHARED;
 use quorate_proto::v1::SetSpanMetricsSettingsRequest;
@@ -25,7 +26,7 @@ struct Group {
     _dir: TempDir,
     now_ms: i64,
     documents: Documents,
-    is_finalized: bool,
+    level: u32,
     is_counted: bool,
     /// The failed and all requests of each subject.
     totals: BTreeMap<String, (u64, u64)>,
@@ -42,7 +43,7 @@ impl Group {
             _dir: dir,
             now_ms: START_MS,
             documents: Documents::default(),
-            is_finalized: true,
+            level: level::HIGHEST,
             is_counted: true,
             totals: BTreeMap::new(),
             old_spans: 0,
@@ -66,13 +67,7 @@ impl Group {
         };
         let (checkpoint, revision) = (self.store.checkpoint(), self.documents.revision());
         Step::pending(checkpoint).or_else(|| {
-            let step = Step::next(
-                &self.store,
-                checkpoint,
-                goal,
-                self.now_ms,
-                self.is_finalized.then_some(revision),
-            )?;
+            let step = Step::next(&self.store, checkpoint, goal, self.now_ms, self.level, revision)?;
             self.apply(&Command::Checkpoint(step.begun(checkpoint)));
             Some(step)
         })
@@ -140,6 +135,7 @@ fn span(service: &str, kind: Kind, (trace, id, parent): (u128, u64, u64)) -> Spa
         parent_id: (parent > 0).then_some(SpanId(parent)),
         kind,
         start_ns: START_MS.cast_unsigned() * 1_000_000,
+        duration_ns: 1,
         ..Span::default()
     }
 }
@@ -151,6 +147,12 @@ fn with(key: &str, value: &str, mut span: Span) -> Span {
 
 fn failed(mut span: Span) -> Span {
     span.status = Status::Error;
+    span
+}
+
+/// The copy that is sent when a span starts.
+fn started(mut span: Span) -> Span {
+    span.duration_ns = 0;
     span
 }
 
@@ -252,16 +254,16 @@ fn an_answer_that_was_on_its_way_when_the_wait_ended_adds_no_edge() {
         log_ms: START_MS + 61_000,
     };
     let checkpoint = group.store.checkpoint();
-    let step = Step::next(&group.store, checkpoint, goal, group.now_ms, Some(0)).unwrap();
+    let step = Step::next(&group.store, checkpoint, goal, group.now_ms, group.level, 0).unwrap();
     group.apply(&Command::Checkpoint(step.begun(checkpoint)));
     group.write(&[answer(1)]);
     group.pass_after(100);
     assert_eq!(group.edges(), ["shop>pay Virtual 0/1"]);
 }
 
-fn graph_of_all_kinds(is_finalized: bool) -> Group {
+fn graph_of_all_kinds(level: u32) -> Group {
     let mut group = Group::new();
-    group.is_finalized = is_finalized;
+    group.level = level;
     group.write(&[
         span("shop", Kind::Server, (1, 1, 0)),
         with(
@@ -290,17 +292,17 @@ fn users_queues_and_databases_have_one_edge_each() {
         "user>mail Virtual 0/1",
         "user>shop Virtual 0/1",
     ];
-    assert_eq!(graph_of_all_kinds(true).edges(), expected);
+    assert_eq!(graph_of_all_kinds(level::HIGHEST).edges(), expected);
 }
 
 #[test]
 fn steps_count_as_the_last_release_does_until_the_upgrade_is_finalized() {
-    let mut group = graph_of_all_kinds(false);
+    let mut group = graph_of_all_kinds(level::SPAN_METRIC_SETTINGS - 1);
     assert_eq!(group.store.checkpoint().extension, None);
     // A step that began before is finished the same way, and its calls still find their answers.
     group.write(&[call(6), span("mail", Kind::Consumer, (7, 1, 0))]);
     group.begin().unwrap();
-    group.is_finalized = true;
+    group.level = level::HIGHEST;
     group.write(&[answer(6)]);
     group.pass_after(100);
     let expected = [
@@ -395,6 +397,96 @@ fn spans_from_while_metrics_were_off_are_not_counted_later() {
     assert_eq!(group.edges(), ["shop>pay Virtual 0/1"]);
 }
 
+#[test]
+fn a_span_that_is_sent_at_its_start_counts_once_and_as_it_has_ended() {
+    let root = span("shop", Kind::Server, (1, 1, 0));
+    let spans = [root, call(1), answer(1), call(2)];
+    let mut group = Group::new();
+    group.write(&spans.clone().map(started));
+    group.pass_after(9);
+    assert_eq!(group.totals, BTreeMap::new());
+    group.write(&spans.map(failed));
+    group.pass_after(1);
+    assert_eq!(group.operations(), ["pay 1/1", "shop 3/3"]);
+    group.pass_after(100);
+    assert_eq!(group.operations(), ["pay 1/1", "shop 3/3"]);
+    let edges = [
+        "shop>pay Direct 1/1",
+        "shop>pay Virtual 1/1",
+        "user>shop Virtual 1/1",
+    ];
+    assert_eq!(group.edges(), edges);
+}
+
+#[test]
+fn a_span_without_a_duration_counts_after_a_minute_and_again_if_it_ends_later() {
+    let mut group = Group::new();
+    group.write(&[started(answer(1))]);
+    group.pass_after(60);
+    assert_eq!(group.operations(), [""; 0]);
+    group.pass_after(1);
+    assert_eq!(group.operations(), ["pay 0/1"]);
+    group.write(&[failed(answer(1))]);
+    group.pass_after(100);
+    assert_eq!(group.operations(), ["pay 1/2"]);
+}
+
+#[test]
+fn a_peer_is_known_by_each_of_its_attributes() {
+    let client = |trace| span("shop", Kind::Client, (trace, 2, 1));
+    let root = |trace| span("shop", Kind::Server, (trace, 1, 0));
+    let mut group = Group::new();
+    group.write(&[
+        with("service.peer.name", "a", client(1)),
+        with("server.service.name", "b", client(2)),
+        with("server.service.name", "c", with("db.system", "mysql", client(3))),
+        with("server.service.name", "pay", client(4)),
+        answer(4),
+        with("client.service.name", "d", root(5)),
+        // These attributes name the span's own service.
+        with("server.service.name", "shop", root(6)),
+        with("client.service.name", "shop", client(7)),
+    ]);
+    group.pass_after(100);
+    let expected = [
+        "d>shop Virtual 0/1",
+        "shop>a Virtual 0/1",
+        "shop>b Virtual 0/1",
+        "shop>c Database 0/1",
+        "shop>pay Direct 0/1",
+        "user>shop Virtual 0/1",
+    ];
+    assert_eq!(group.edges(), expected);
+}
+
+#[test]
+fn spans_from_before_format_level_8_keep_the_rules_of_their_level() {
+    let named = |trace| {
+        with(
+            "server.service.name",
+            "bank",
+            span("shop", Kind::Client, (trace, 2, 1)),
+        )
+    };
+    let mut group = Group::new();
+    group.level = level::FINAL_SPAN_STATES - 1;
+    group.write(&[started(answer(1)), named(2)]);
+    group.pass_after(1);
+    assert_eq!(
+        group.store.checkpoint().extension.unwrap().revised_after_index,
+        None
+    );
+    assert_eq!(group.operations(), ["pay 0/1", "shop 0/1"]);
+    group.level = level::FINAL_SPAN_STATES;
+    group.write(&[failed(answer(1)), named(3)]);
+    group.pass_after(1);
+    // A successor has not heard of the level yet.
+    group.level = level::FINAL_SPAN_STATES - 1;
+    group.pass_after(100);
+    assert_eq!(group.operations(), ["pay 0/1", "shop 0/2"]);
+    assert_eq!(group.edges(), ["shop>bank Virtual 0/1"]);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
@@ -402,16 +494,20 @@ proptest! {
     #[test]
     fn each_call_counts_once_wherever_steps_and_flushes_fall(
         calls in prop::collection::vec((0..20i64, prop::option::of(0..20i64)), 1..12),
-        events in prop::collection::vec(0..6u8, 20),
+        events in prop::collection::vec(0..6u8, 26),
+        // After how many ticks each span is sent again as finished. With 0 it is finished at once, and with 7 never.
+        lengths in prop::collection::vec([0..=7i64, 0..=7i64], 12),
     ) {
         let mut group = Group::new();
         for (tick, event) in (0..).zip(events) {
             for (trace, (called, answered)) in (1..).zip(&calls) {
-                if *called == tick {
-                    group.write(&[call(trace)]);
-                }
-                if *answered == Some(tick) {
-                    group.write(&[answer(trace)]);
+                let spans = [(call(trace), Some(*called)), (answer(trace), *answered)];
+                for ((span, first_tick), length) in spans.into_iter().zip(lengths[trace as usize]) {
+                    if length < 7 && first_tick == Some(tick - length) {
+                        group.write(&[span]);
+                    } else if first_tick == Some(tick) {
+                        group.write(&[started(span)]);
+                    }
                 }
             }
             match event {
@@ -424,8 +520,11 @@ proptest! {
             group.now_ms += 10_000;
         }
         group.pass_after(100);
-        let is_paired = |(called, answered): &&(i64, Option<i64>)| answered.is_some_and(|at| at.abs_diff(*called) <= 6);
-        let paired = calls.iter().filter(is_paired).count();
+        let is_paired = |((called, answered), [_, length]): (&(i64, Option<i64>), &[i64; 2])| {
+            let mut copies = answered.iter().flat_map(|at| [*at, at + length % 7]);
+            copies.any(|at| at.abs_diff(*called) <= 6)
+        };
+        let paired = calls.iter().zip(&lengths[1..]).filter(|call| is_paired(*call)).count();
         let total = |name: &str| group.totals.get(name).map_or(0, |(_, total)| *total as usize);
         prop_assert_eq!(
             ["shop", "shop>pay Direct", "shop>pay Virtual"].map(total),
