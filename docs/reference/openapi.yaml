@@ -27104,6 +27104,7 @@ components:
           type: string
         state:
           enum:
+          - unknown
           - inactive
           - pending
           - firing

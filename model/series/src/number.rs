@@ -43,6 +43,13 @@ pub fn push_decimal(out: &mut String, value: f64) {
     }
 }
 
+/// A float as Go's `FormatFloat(v, 'f', -1, 64)`: the shortest digits that read back the same, never with an exponent.
+pub fn format_decimal(value: f64) -> String {
+    let mut text = String::new();
+    push_decimal(&mut text, value);
+    text
+}
+
 /// A float as Go's `%v`: the shortest digits that read back the same, with an exponent below 1e-4 and from 1e+06 on.
 pub fn format_number(value: f64) -> String {
     if let Some(text) = non_finite(value) {

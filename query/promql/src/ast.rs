@@ -230,6 +230,20 @@ pub enum DurationOp {
     Pow,
 }
 
+impl DurationOp {
+    /// The operator as it is written.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            DurationOp::Add => "+",
+            DurationOp::Sub => "-",
+            DurationOp::Mul => "*",
+            DurationOp::Div => "/",
+            DurationOp::Mod => "%",
+            DurationOp::Pow => "^",
+        }
+    }
+}
+
 /// The `@` modifier.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum At {

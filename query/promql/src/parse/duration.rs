@@ -162,15 +162,20 @@ impl DurationExpr {
         let millis = (self.seconds(context)? * 1000.0).trunc();
         if millis.abs() <= LONGEST_MS as f64 {
             Ok(millis as i64)
+        } else if millis.is_finite() {
+            Err(self.error("duration is out of range"))
         } else {
-            Err(DurationExprError {
-                span: self.span(),
-                message: "duration is out of range",
-            })
+            Err(self.error("duration is NaN or infinite"))
         }
     }
 
     fn seconds(&self, context: DurationContext) -> Result<f64, DurationExprError> {
+        // Rust's `min` and `max` would hide an argument that is not a number.
+        let pick = |choose: fn(f64, f64) -> f64, lhs: &DurationExpr, rhs: &DurationExpr| {
+            let (left, right) = (lhs.seconds(context)?, rhs.seconds(context)?);
+            let has_nan = left.is_nan() || right.is_nan();
+            Ok(if has_nan { f64::NAN } else { choose(left, right) })
+        };
         Ok(match self {
             DurationExpr::Number(number) => number.value,
             DurationExpr::Step(_) => context.step_ms as f64 / 1000.0,
@@ -179,17 +184,17 @@ impl DurationExpr {
                 negative: true, expr, ..
             } => -expr.seconds(context)?,
             DurationExpr::Unary { expr, .. } | DurationExpr::Paren { expr, .. } => expr.seconds(context)?,
-            DurationExpr::MinOf { lhs, rhs, .. } => lhs.seconds(context)?.min(rhs.seconds(context)?),
-            DurationExpr::MaxOf { lhs, rhs, .. } => lhs.seconds(context)?.max(rhs.seconds(context)?),
+            DurationExpr::MinOf { lhs, rhs, .. } => pick(f64::min, lhs, rhs)?,
+            DurationExpr::MaxOf { lhs, rhs, .. } => pick(f64::max, lhs, rhs)?,
             DurationExpr::Binary { op, lhs, rhs } => {
                 let (left, right) = (lhs.seconds(context)?, rhs.seconds(context)?);
                 match op {
                     DurationOp::Add => left + right,
                     DurationOp::Sub => left - right,
                     DurationOp::Mul => left * right,
-                    DurationOp::Div if right == 0.0 => return Err(self.by_zero("division by zero")),
+                    DurationOp::Div if right == 0.0 => return Err(self.error("division by zero")),
                     DurationOp::Div => left / right,
-                    DurationOp::Mod if right == 0.0 => return Err(self.by_zero("modulo by zero")),
+                    DurationOp::Mod if right == 0.0 => return Err(self.error("modulo by zero")),
                     DurationOp::Mod => left % right,
                     DurationOp::Pow => left.powf(right),
                 }
@@ -197,7 +202,7 @@ impl DurationExpr {
         })
     }
 
-    fn by_zero(&self, message: &'static str) -> DurationExprError {
+    fn error(&self, message: &'static str) -> DurationExprError {
         DurationExprError {
             span: self.span(),
             message,
@@ -208,6 +213,32 @@ impl DurationExpr {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ast::{DurationValue, Expr};
+
+    #[test]
+    fn a_duration_that_is_not_a_number_is_refused() {
+        let root = "(0 - step()) ^ 0.5";
+        for text in [
+            root.to_owned(),
+            format!("min_of(1m, {root})"),
+            format!("max_of({root}, 1m)"),
+        ] {
+            let Expr::MatrixSelector(selector) = crate::parse(&format!("m[{text}]")).unwrap() else {
+                panic!("{text} is no range");
+            };
+            let DurationValue::Expr(range) = &selector.range else {
+                panic!("{text} is no expression");
+            };
+            let context = DurationContext {
+                step_ms: 1_000,
+                range_ms: 0,
+            };
+            assert_eq!(
+                range.resolve_ms(context).unwrap_err().message,
+                "duration is NaN or infinite"
+            );
+        }
+    }
 
     #[test]
     fn durations_read_and_write() {

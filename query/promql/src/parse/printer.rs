@@ -2,13 +2,13 @@
 
 use std::fmt::{self, Display, Formatter, Write};
 
-use quorate_series::number::format_number;
+use quorate_series::number::{format_decimal, format_number};
 use quorate_series::quote::quote;
 use quorate_series::{MatchOp, Matcher};
 
 use crate::ast::{
-    AggregateExpr, At, BinaryExpr, BinaryOp, Cardinality, DurationExpr, DurationOp, DurationValue, Expr,
-    Grouping, NumberLiteral, Subquery, UnaryOp, VectorMatching, VectorSelector,
+    AggregateExpr, At, BinaryExpr, BinaryOp, Cardinality, DurationExpr, DurationValue, Expr, Grouping,
+    NumberLiteral, Subquery, UnaryOp, VectorMatching, VectorSelector,
 };
 use crate::parse::duration::format_duration;
 use crate::parse::selector::METRIC_NAME;
@@ -62,7 +62,7 @@ impl Display for NumberLiteral {
             // It was read from whole milliseconds.
             f.write_str(&format_duration((self.value * 1000.0).round() as i64))
         } else {
-            f.write_str(&format_number(self.value))
+            f.write_str(&format_decimal(self.value))
         }
     }
 }
@@ -270,17 +270,7 @@ impl Display for DurationExpr {
             DurationExpr::MinOf { lhs, rhs, .. } => write!(f, "min_of({lhs}, {rhs})"),
             DurationExpr::MaxOf { lhs, rhs, .. } => write!(f, "max_of({lhs}, {rhs})"),
             DurationExpr::Paren { expr, .. } => write!(f, "({expr})"),
-            DurationExpr::Binary { op, lhs, rhs } => {
-                let op = match op {
-                    DurationOp::Add => '+',
-                    DurationOp::Sub => '-',
-                    DurationOp::Mul => '*',
-                    DurationOp::Div => '/',
-                    DurationOp::Mod => '%',
-                    DurationOp::Pow => '^',
-                };
-                write!(f, "{lhs} {op} {rhs}")
-            }
+            DurationExpr::Binary { op, lhs, rhs } => write!(f, "{lhs} {} {rhs}", op.as_str()),
         }
     }
 }

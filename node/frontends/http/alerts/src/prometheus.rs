@@ -17,6 +17,7 @@ use quorate_runtime::off_worker;
 use quorate_series::Labels;
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::call::RulerCall;
 use crate::json::{LabelSet, Time, exponent};
@@ -128,7 +129,7 @@ struct RuleJson<'a> {
 #[derive(Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Alerting<'a> {
-    #[schemars(extend("enum" = ["inactive", "pending", "firing"]))]
+    #[schemars(extend("enum" = ["unknown", "inactive", "pending", "firing"]))]
     state: &'static str,
     duration: f64,
     keep_firing_for: f64,
@@ -221,7 +222,7 @@ fn show_alerts(params: &Params, groups: &[LoadedGroup]) -> JsonResult<RuleAlerts
 }
 
 fn show_rules(params: &Params, groups: &[LoadedGroup]) -> JsonResult<RuleGroups<'static>> {
-    let kind = match params.get("type") {
+    let kind = match params.get("type").map(str::to_ascii_lowercase).as_deref() {
         None => None,
         Some("alert") => Some(RuleKind::Alerting),
         Some("record") => Some(RuleKind::Recording),
@@ -236,8 +237,8 @@ fn show_rules(params: &Params, groups: &[LoadedGroup]) -> JsonResult<RuleGroups<
     let (is_rule, is_group, is_file) = (names("rule_name[]"), names("rule_group[]"), names("file[]"));
     let without_alerts = params.flag("exclude_alerts")?.unwrap_or(false);
     let limit = params.count("limit_alerts")?;
-    let is_wanted = |rule: &Rule| {
-        let labels = Labels::from_pairs(&rule.labels).unwrap_or_else(|_| Labels::empty());
+    let is_wanted = |group: &LoadedGroup, rule: &Rule| {
+        let labels = Labels::from_pairs(labels_of(group, rule)).unwrap_or_else(|_| Labels::empty());
         is_rule(&rule.name)
             && kind.is_none_or(|kind| kind == rule.kind)
             && (matches.is_empty() || matches.iter().any(|matchers| all_match(matchers, &labels)))
@@ -248,10 +249,12 @@ fn show_rules(params: &Params, groups: &[LoadedGroup]) -> JsonResult<RuleGroups<
             continue;
         }
         let rules = group.group.rules.iter().zip(&group.rules);
-        let rules = rules.filter(|(rule, _)| is_wanted(rule)).map(|(rule, state)| {
-            let alerts = (!without_alerts).then(|| RuleAlerts::of(alerts_of(group, state), limit));
-            show_rule(group, rule, state, alerts.unwrap_or_default())
-        });
+        let rules = rules
+            .filter(|(rule, _)| is_wanted(group, rule))
+            .map(|(rule, state)| {
+                let alerts = (!without_alerts).then(|| RuleAlerts::of(alerts_of(group, state), limit));
+                show_rule(group, rule, state, alerts.unwrap_or_default())
+            });
         let rules: Vec<RuleJson<'_>> = rules.collect();
         if rules.is_empty() && !group.group.rules.is_empty() {
             continue;
@@ -272,19 +275,40 @@ fn show_rules(params: &Params, groups: &[LoadedGroup]) -> JsonResult<RuleGroups<
 
 /// One page of the groups and the token of the next, if the request has `group_limit`.
 fn page<'a>(params: &Params, mut groups: Vec<RuleGroup<'a>>) -> Result<RuleGroups<'a>, ApiError> {
-    let mut group_next_token = None;
-    if let Some(limit) = params.count("group_limit")? {
-        let start = params.count("group_next_token")?.unwrap_or(0).min(groups.len());
-        groups.drain(..start);
-        if groups.len() > limit {
-            groups.truncate(limit);
-            group_next_token = Some((start + limit).to_string());
-        }
+    let (limit, token) = (params.count("group_limit")?, params.get("group_next_token"));
+    if limit == Some(0) {
+        return Err(invalid("group_limit", "expected a whole number from 1, found 0"));
     }
+    if let Some(token) = token {
+        if limit.is_none() {
+            return Err(invalid("group_next_token", "it needs group_limit"));
+        }
+        let start = groups.iter().position(|group| token_of(group) == token);
+        let unknown = || {
+            invalid(
+                "group_next_token",
+                "its group is gone; start again without a token",
+            )
+        };
+        groups.drain(..start.ok_or_else(unknown)?);
+    }
+    let limit = limit.unwrap_or(usize::MAX);
+    let group_next_token = groups.get(limit).map(token_of);
+    groups.truncate(limit);
     Ok(RuleGroups {
         groups,
         group_next_token,
     })
+}
+
+/// It names a group and not its place, so that a change between two pages skips no group.
+fn token_of(group: &RuleGroup<'_>) -> String {
+    let file_hash = xxh3_64(group.file.as_bytes());
+    format!("{:016x}", xxh3_64_with_seed(group.name.as_bytes(), file_hash))
+}
+
+fn labels_of<'a>(group: &'a LoadedGroup, rule: &'a Rule) -> BTreeMap<&'a String, &'a String> {
+    group.group.labels.iter().chain(&rule.labels).collect()
 }
 
 fn seconds(millis: i64) -> f64 {
@@ -298,11 +322,16 @@ fn show_rule<'a>(
     alerts: RuleAlerts<'a>,
 ) -> RuleJson<'a> {
     let has = |wanted: &AlertState| state.alerts.iter().any(|alert| alert.state == *wanted);
+    let without_alerts = if group.last_tick_ms == 0 {
+        "unknown"
+    } else {
+        "inactive"
+    };
     let alerting = (rule.kind == RuleKind::Alerting).then(|| Alerting {
         state: [AlertState::Firing, AlertState::Pending]
             .into_iter()
             .find(has)
-            .map_or("inactive", AlertState::as_str),
+            .map_or(without_alerts, AlertState::as_str),
         duration: seconds(rule.for_ms),
         keep_firing_for: seconds(rule.keep_firing_for_ms),
         annotations: &rule.annotations,
@@ -314,7 +343,7 @@ fn show_rule<'a>(
             Language::PromQl => parse(&rule.expr).map_or_else(|_| rule.expr.clone(), |expr| expr.to_string()),
             Language::LogQl => rule.expr.trim().to_owned(),
         },
-        labels: group.group.labels.iter().chain(&rule.labels).collect(),
+        labels: labels_of(group, rule),
         // A group can be suspended before any of its evaluations has ended.
         health: match (group.last_tick_ms, state.last_error.as_str()) {
             (0, "") => "unknown",

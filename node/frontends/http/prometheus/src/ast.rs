@@ -1,17 +1,18 @@
 //! Expressions as JSON, in the shape of Prometheus's `parse_query`.
 
 use quorate_promql::ast::{
-    At, BinaryExpr, Boundary, Cardinality, DurationValue, Expr, Grouping, UnaryOp, VectorMatching,
-    VectorSelector,
+    At, BinaryExpr, Boundary, Cardinality, DurationExpr, DurationValue, Expr, Grouping, UnaryOp,
+    VectorMatching, VectorSelector,
 };
 use quorate_promql::parse::functions::Variadic;
 use quorate_series::Matcher;
+use quorate_series::number::format_decimal;
 use serde_json::{Value, json};
 
 /// Recurses as deep as the tree is high.
 pub(super) fn translate(expr: &Expr) -> Value {
     match expr {
-        Expr::Number(node) => json!({"type": "numberLiteral", "val": decimal(node.value)}),
+        Expr::Number(node) => json!({"type": "numberLiteral", "val": format_decimal(node.value)}),
         Expr::String(node) => json!({"type": "stringLiteral", "val": String::from_utf8_lossy(&node.value)}),
         Expr::Paren(node) => json!({"type": "parenExpr", "expr": translate(&node.expr)}),
         Expr::Unary(node) => json!({
@@ -27,6 +28,9 @@ pub(super) fn translate(expr: &Expr) -> Value {
             "range": millis(Some(&node.range)),
             "offset": millis(node.offset.as_ref()),
             "step": millis(node.step.as_ref()),
+            "rangeExpr": arithmetic(Some(&node.range)),
+            "offsetExpr": arithmetic(node.offset.as_ref()),
+            "stepExpr": arithmetic(node.step.as_ref()),
             "timestamp": timestamp(node.at),
             "startOrEnd": start_or_end(node.at),
         }),
@@ -85,8 +89,8 @@ fn matching(matching: &VectorMatching) -> Value {
         "on": matching.on,
         "include": matching.include,
         "fillValues": {
-            "lhs": matching.fill_left.map(decimal),
-            "rhs": matching.fill_right.map(decimal),
+            "lhs": matching.fill_left.map(format_decimal),
+            "rhs": matching.fill_right.map(format_decimal),
         },
     })
 }
@@ -97,6 +101,7 @@ fn selector(kind: &str, selector: &VectorSelector, range: Option<&DurationValue>
         "type": kind,
         "name": selector.name.as_deref().unwrap_or_default(),
         "offset": millis(selector.offset.as_ref()),
+        "offsetExpr": arithmetic(selector.offset.as_ref()),
         "matchers": selector.matchers.iter().map(matcher).collect::<Vec<_>>(),
         "timestamp": timestamp(selector.at),
         "startOrEnd": start_or_end(selector.at),
@@ -105,6 +110,7 @@ fn selector(kind: &str, selector: &VectorSelector, range: Option<&DurationValue>
     });
     if let (Some(range), Some(object)) = (range, value.as_object_mut()) {
         object.insert("range".to_owned(), millis(Some(range)));
+        object.insert("rangeExpr".to_owned(), arithmetic(Some(range)));
     }
     value
 }
@@ -114,6 +120,44 @@ fn millis(duration: Option<&DurationValue>) -> Value {
     match duration {
         Some(DurationValue::Millis(millis)) => (*millis).into(),
         Some(DurationValue::Expr(_)) | None => 0.into(),
+    }
+}
+
+/// Null for a plain duration.
+fn arithmetic(duration: Option<&DurationValue>) -> Value {
+    match duration {
+        Some(DurationValue::Expr(expr)) => duration_expr(expr),
+        Some(DurationValue::Millis(_)) | None => Value::Null,
+    }
+}
+
+fn duration_expr(expr: &DurationExpr) -> Value {
+    let node = |op: &str, lhs: Option<&DurationExpr>, rhs: Option<&DurationExpr>| {
+        let (lhs, rhs) = (lhs.map(duration_expr), rhs.map(duration_expr));
+        json!({"type": "durationExpr", "op": op, "lhs": lhs, "rhs": rhs, "wrapped": false})
+    };
+    match expr {
+        DurationExpr::Number(number) => {
+            json!({"type": "numberLiteral", "val": format_decimal(number.value), "duration": number.is_duration})
+        }
+        DurationExpr::Step(_) => node("step", None, None),
+        DurationExpr::Range(_) => node("range", None, None),
+        DurationExpr::Unary {
+            negative: true, expr, ..
+        } => node("-", None, Some(expr)),
+        DurationExpr::Unary { expr, .. } => duration_expr(expr),
+        DurationExpr::Binary { op, lhs, rhs } => node(op.as_str(), Some(lhs), Some(rhs)),
+        DurationExpr::MinOf { lhs, rhs, .. } => node("min_of", Some(lhs), Some(rhs)),
+        DurationExpr::MaxOf { lhs, rhs, .. } => node("max_of", Some(lhs), Some(rhs)),
+        DurationExpr::Paren { expr, .. } => {
+            // A number has no flag for parentheses, so it becomes the operand of a plus sign.
+            let mut inner = match **expr {
+                DurationExpr::Number(_) => node("+", None, Some(expr)),
+                _ => duration_expr(expr),
+            };
+            inner["wrapped"] = true.into();
+            inner
+        }
     }
 }
 
@@ -130,13 +174,6 @@ fn start_or_end(at: Option<At>) -> Value {
         Some(At::End) => "end".into(),
         _ => Value::Null,
     }
-}
-
-/// All digits, never an exponent.
-fn decimal(value: f64) -> String {
-    let mut out = String::new();
-    quorate_series::number::push_decimal(&mut out, value);
-    out
 }
 
 #[cfg(test)]
@@ -157,7 +194,7 @@ mod tests {
         assert_eq!(
             call["args"][0],
             json!({
-                "type": "matrixSelector", "name": "m", "range": 300_000, "offset": 0,
+                "type": "matrixSelector", "name": "m", "range": 300_000, "offset": 0, "rangeExpr": null, "offsetExpr": null,
                 "matchers": [
                     {"name": "b", "type": "=~", "value": "c"},
                     {"name": "__name__", "type": "=", "value": "m"},
@@ -166,5 +203,18 @@ mod tests {
             })
         );
         assert_eq!(value["rhs"]["offset"], 60_000);
+    }
+
+    #[test]
+    fn the_arithmetic_of_a_duration_is_shown() {
+        let value = translate(&quorate_promql::parse("m[(step() + 1m) * 2]").unwrap());
+        let sum = json!({
+            "type": "durationExpr", "op": "+", "wrapped": true,
+            "lhs": {"type": "durationExpr", "op": "step", "lhs": null, "rhs": null, "wrapped": false},
+            "rhs": {"type": "numberLiteral", "val": "60", "duration": true},
+        });
+        let two = json!({"type": "numberLiteral", "val": "2", "duration": false});
+        let product = json!({"type": "durationExpr", "op": "*", "lhs": sum, "rhs": two, "wrapped": false});
+        assert_eq!(value["rangeExpr"], product);
     }
 }

@@ -84,6 +84,7 @@ fn stats(params: &Params, cost: &QueryCost) -> Option<String> {
         },
         "samples": {
             "totalQueryableSamples": cost.samples,
+            "samplesRead": cost.samples,
             "peakSamples": cost.peak_samples,
             "peakMemoryBytes": cost.peak_memory_bytes,
         },

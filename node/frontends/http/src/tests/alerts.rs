@@ -568,3 +568,48 @@ fn lists_of_rules_and_alerts_can_be_cut_and_then_have_totals() {
         (2_001, None)
     );
 }
+
+/// Each group has one alerting rule that was never evaluated, and its name as the label `team`.
+fn with_groups(names: &[&str]) -> Server {
+    let group = |name: &&str| LoadedGroup {
+        namespace: "file".into(),
+        group: RuleGroup {
+            name: name.to_string(),
+            labels: [("team".to_owned(), name.to_string())].into(),
+            rules: vec![Rule {
+                kind: RuleKind::Alerting,
+                ..Rule::default()
+            }],
+            ..RuleGroup::default()
+        },
+        interval_ms: 1_000,
+        last_tick_ms: 0,
+        rules: vec![LoadedRule::default()],
+    };
+    answering([RulerResponse::Rules(names.iter().map(group).collect())])
+}
+
+#[test]
+fn a_rule_is_selected_by_the_labels_of_its_group_and_has_no_state_before_its_evaluation() {
+    let listed = with_groups(&["a", "b"]).json("/api/v1/rules?type=Alert&match[]=%7Bteam%3D%22b%22%7D");
+    assert_eq!(each(&listed["data"]["groups"], "/name"), ["b"]);
+    assert_eq!(each(&listed["data"]["groups"], "/rules/0/state"), ["unknown"]);
+}
+
+#[test]
+fn a_page_of_rule_groups_goes_on_with_the_group_that_was_next() {
+    let first = &with_groups(&["a", "b", "c", "d"]).json("/api/v1/rules?group_limit=2")["data"];
+    assert_eq!(each(&first["groups"], "/name"), ["a", "b"]);
+    let token = format!("group_next_token={}", first["groupNextToken"].as_str().unwrap());
+    let next = format!("/api/v1/rules?group_limit=2&{token}");
+    let second = &with_groups(&["b", "c", "d"]).json(&next)["data"];
+    assert_eq!(each(&second["groups"], "/name"), ["c", "d"]);
+    assert_eq!(second.get("groupNextToken"), None);
+    assert_eq!(with_groups(&["a", "b", "d"]).get(&next).status, 400);
+    for query in [token.as_str(), "group_limit=0"] {
+        assert_eq!(
+            with_groups(&["c"]).get(&format!("/api/v1/rules?{query}")).status,
+            400
+        );
+    }
+}

@@ -12,7 +12,7 @@ fn json(reply: &Reply) -> serde_json::Value {
 fn expressions_are_formatted_and_parsed() {
     let server = server();
     let reply = server.get("/api/v1/format_query?query=sum+by(job)(%20rate(a%5B5m%5D))%3E1e6");
-    assert_eq!(json(&reply)["data"], "sum by (job) (rate(a[5m])) > 1e+06");
+    assert_eq!(json(&reply)["data"], "sum by (job) (rate(a[5m])) > 1000000");
     let form = [("content-type", "application/x-www-form-urlencoded")];
     let reply = server.post("/api/v1/parse_query", &form, b"query=-a");
     assert_eq!(json(&reply)["data"]["type"], "unaryExpr");
@@ -99,6 +99,11 @@ fn experimental_parts_follow_the_configuration() {
     assert_eq!(features["data"]["promql_functions"]["rate"], true);
     let features = json(&server().get("/api/v1/features"));
     assert_eq!(features["data"]["promql_functions"]["info"], false);
+    let operators = &features["data"]["promql_operators"];
+    assert_eq!(
+        [&operators["limitk"], &operators["topk"], &operators["</"]],
+        [false, true, true]
+    );
 }
 
 #[test]
@@ -172,6 +177,7 @@ fn a_query_tells_what_it_cost_when_it_is_asked() {
     let reply = server.get("/api/v1/query?query=1&stats=all");
     let stats = &json(&reply)["data"]["stats"];
     assert_eq!(stats["samples"]["totalQueryableSamples"], 12);
+    assert_eq!(stats["samples"]["samplesRead"], 12);
     assert!(stats["timings"]["execTotalTime"].is_number());
     assert!(json(&server.get("/api/v1/query?query=1"))["data"]["stats"].is_null());
 }
@@ -182,7 +188,11 @@ fn a_remote_read_that_is_none_is_refused() {
     let reply = server.post("/api/v1/read", &[], b"junk");
     assert_eq!(reply.status, 400);
     // Text, which a Prometheus that reads puts into its own error.
-    assert!(reply.text().contains("no snappy block"), "{}", reply.text());
+    assert!(
+        reply.text().contains("not a valid snappy block"),
+        "{}",
+        reply.text()
+    );
     assert!(reply.header("content-type").starts_with("text/plain"));
     let reply = server.get("/api/v1/read");
     assert_eq!(

@@ -2,11 +2,6 @@
 
 use quorate_series::number::{format_number, non_finite};
 
-/// `strconv.FormatFloat(value, 'f', -1, 64)`: the shortest digits that read back as `value`, never an exponent.
-pub(super) fn decimal(value: f64) -> String {
-    non_finite(value).map_or_else(|| format!("{value}"), str::to_owned)
-}
-
 /// `%f`.
 pub(super) fn fixed_six(value: f64) -> String {
     non_finite(value).map_or_else(|| format!("{value:.6}"), str::to_owned)
@@ -23,13 +18,15 @@ pub(super) fn open_metrics(value: f64) -> String {
 
 #[cfg(test)]
 mod tests {
+    use quorate_series::number::format_decimal;
+
     use super::*;
 
     #[test]
     fn as_go_does() {
-        assert_eq!(decimal(1e21), "1000000000000000000000");
-        assert_eq!(decimal(f64::INFINITY), "+Inf");
-        assert_eq!(decimal(-0.5), "-0.5");
+        assert_eq!(format_decimal(1e21), "1000000000000000000000");
+        assert_eq!(format_decimal(f64::INFINITY), "+Inf");
+        assert_eq!(format_decimal(-0.5), "-0.5");
         assert_eq!(fixed_six(f64::NAN), "NaN");
         assert_eq!(fixed_six(1.0), "1.000000");
         assert_eq!(format_number(1e-7), "1e-07");

@@ -2,13 +2,13 @@
 
 use std::collections::HashMap;
 
+use quorate_series::number::format_decimal;
 use quorate_series::{Labels, LabelsBuilder};
 
 use super::group_labels;
 use crate::ast::{AggregateExpr, Expr, Grouping};
 use crate::eval::column::Column;
 use crate::eval::context::Context;
-use crate::eval::format::decimal;
 use crate::eval::grid::Grid;
 use crate::eval::memory::{Charge, labels_bytes};
 use crate::eval::packed::Packed;
@@ -47,7 +47,7 @@ pub(super) fn evaluate<'q>(
             let group = match known.get(&value.to_bits()) {
                 Some(group) => *group,
                 None => {
-                    let key = group_labels(&builder.set(label, &decimal(value)).build(), &grouping);
+                    let key = group_labels(&builder.set(label, &format_decimal(value)).build(), &grouping);
                     let group = groups.of(key)?;
                     known.insert(value.to_bits(), group);
                     group

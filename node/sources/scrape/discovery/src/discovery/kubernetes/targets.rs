@@ -184,6 +184,10 @@ impl<'a> TargetBuilder<'a> {
     }
 
     fn slice(&mut self, mut group: Meta, slice: &Value) {
+        let service = self.find(Resource::Service, self.namespace, &text(slice, SERVICE_OF_SLICE));
+        if service.is_some_and(|service| is_of_second_family(slice, service)) {
+            return;
+        }
         add_object(&mut group, "endpointslice", slice);
         group.copy(slice, &[("endpointslice_address_type", "/addressType")]);
         self.add_service(&mut group, &text(slice, SERVICE_OF_SLICE));
@@ -311,6 +315,13 @@ impl<'a> TargetBuilder<'a> {
     }
 }
 
+/// A dual-stack service has each of its pods in a slice of each family of addresses. Only those of the first become targets.
+fn is_of_second_family(slice: &Value, service: &Value) -> bool {
+    let is_dual_stack = text(service, "/spec/ipFamilyPolicy").ends_with("DualStack");
+    let first_family = text(service, "/spec/ipFamilies/0");
+    is_dual_stack && !first_family.is_empty() && text(slice, "/addressType") != first_family
+}
+
 /// A port of a container; null if the container has none.
 struct Port<'a> {
     container: &'a Value,
@@ -413,5 +424,46 @@ fn add_mapping(meta: &mut Meta, prefix: &str, present: &str, mapping: &Value) {
     meta.copy_all(prefix, mapping);
     for (name, _) in mapping.as_object().into_iter().flatten() {
         meta.set(&format!("{prefix}{present}_{name}"), "true");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_pod_of_a_dual_stack_service_is_one_target() {
+        let addresses_with = |policy: &str, families: &[&str]| {
+            let key = |resource, name: &str| (resource, "shop".to_owned(), name.to_owned());
+            let service = json!({"spec": {"ipFamilyPolicy": policy, "ipFamilies": families}});
+            let mut objects = Objects::default();
+            objects.insert(key(Resource::Service, "web"), service.into());
+            for (family, address) in [("IPv4", "10.0.0.1"), ("IPv6", "fd00::1")] {
+                let slice = json!({
+                    "metadata": {"labels": {"kubernetes.io/service-name": "web"}},
+                    "addressType": family,
+                    "endpoints": [{"addresses": [address]}],
+                    "ports": [{"port": 80}],
+                });
+                objects.insert(key(Resource::EndpointSlice, family), slice.into());
+            }
+            let targets = targets_of(Resource::EndpointSlice, &objects, false);
+            Vec::from_iter(
+                targets
+                    .iter()
+                    .map(|target| target.get("__address__").unwrap().to_owned()),
+            )
+        };
+        assert_eq!(
+            addresses_with("PreferDualStack", &["IPv4", "IPv6"]),
+            ["10.0.0.1:80"]
+        );
+        assert_eq!(
+            addresses_with("RequireDualStack", &["IPv6", "IPv4"]),
+            ["[fd00::1]:80"]
+        );
+        assert_eq!(addresses_with("SingleStack", &["IPv4"]).len(), 2);
     }
 }
