@@ -1,7 +1,5 @@
 //! How a new leader finds out what its followers have.
 
-use std::sync::atomic::Ordering::SeqCst;
-
 use futures_util::future::join_all;
 
 use crate::support::Cluster;
@@ -15,7 +13,7 @@ async fn with_long_log() -> (Cluster<Rt>, Node) {
     cluster.config.max_append_entries = 4;
     cluster.form().await;
     for number in 0..1_000 {
-        cluster.commit(format!("{number}")).await;
+        cluster.commit(format!("before {number}")).await;
     }
     cluster.converge(&cluster.ids()).await;
     let leader = cluster.leader().await;
@@ -25,18 +23,26 @@ async fn with_long_log() -> (Cluster<Rt>, Node) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_leader_sends_no_entries_that_its_followers_have() {
     let (cluster, leader) = with_long_log().await;
-    let successor = cluster.others(leader)[0];
-    let before = cluster.hub.opened_streams.load(SeqCst);
+    let (successor, third) = (cluster.others(leader)[0], cluster.others(leader)[1]);
+    // The news of a commit ends the shortcut for a follower that the majority didn't need. So only one follower takes part.
+    cluster.hub.isolate(third);
+    *cluster.hub.append_frames.lock() = Some(Vec::new());
     let transferred = cluster
         .group(leader)
         .transfer_leader(cluster.replica(successor), LIMIT)
         .await;
     transferred.unwrap();
-    cluster.commit("after").await;
+    cluster.commit_among(&[leader, successor], "after").await;
+    let frames = cluster.hub.append_frames.lock().take().unwrap();
+    let is_sent = |text: &str| {
+        frames
+            .iter()
+            .any(|frame| String::from_utf8_lossy(frame).contains(text))
+    };
+    assert!(is_sent("after"));
+    assert!(!is_sent("before"));
+    cluster.hub.heal();
     assert_eq!(cluster.converge(&cluster.ids()).await.last().unwrap(), "after");
-    // Each step of a search is a stream, and a search over the network takes about ten for each follower.
-    let streams = cluster.hub.opened_streams.load(SeqCst) - before;
-    assert!(streams <= 8, "{streams} streams");
     cluster.shutdown().await;
 }
 

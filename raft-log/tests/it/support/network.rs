@@ -29,6 +29,8 @@ pub struct Hub<R: AsyncRuntime> {
     pub opened_streams: AtomicU64,
     /// The lanes of those streams.
     pub lanes: Mutex<HashSet<Lane>>,
+    /// The frames of those streams, once a test has put a list here.
+    pub append_frames: Mutex<Option<Vec<Bytes>>>,
     /// Frames of snapshots delivered.
     pub snapshot_frames: watch::Sender<u64>,
 }
@@ -79,6 +81,7 @@ impl<R: AsyncRuntime> Hub<R> {
             state: Mutex::new(state),
             opened_streams: AtomicU64::new(0),
             lanes: Mutex::default(),
+            append_frames: Mutex::default(),
             snapshot_frames,
         })
     }
@@ -247,6 +250,9 @@ impl<R: AsyncRuntime> Network for Link<R> {
                 async move {
                     let sent = |appends: &mut BTreeMap<_, u64>| *appends.entry((from, to)).or_default() += 1;
                     hub.state.lock().appends.send_modify(sent);
+                    if let Some(frames) = hub.append_frames.lock().as_mut() {
+                        frames.push(request.clone());
+                    }
                     let _ = stalled.wait_for(|stalled| !stalled).await;
                     hub.passes(from, to).await;
                     request
