@@ -26,7 +26,7 @@ const EVICT: u8 = 9;
 /// The flags of a checkpoint.
 const PENDING: u8 = 1;
 const EXTENDED: u8 = 2;
-const REVISED: u8 = 4;
+const OF_LEVEL_8: u8 = 4;
 
 const ALL: u8 = 0;
 const ANY: u8 = 1;
@@ -82,7 +82,7 @@ pub struct Extension {
     /// The revision of the meta group's documents whose settings the step follows.
     pub revision: u64,
     /// The entries after this one are processed by the rules of format level 8. `None` before that level.
-    pub revised_after_index: Option<u64>,
+    pub level_8_after_index: Option<u64>,
 }
 
 impl Checkpoint {
@@ -242,12 +242,12 @@ pub(crate) fn put_checkpoint(out: &mut Vec<u8>, checkpoint: &Checkpoint) {
         put_i64(out, time_ms);
     };
     put(out, (checkpoint.index, checkpoint.time_ms));
-    let revised_after_index = checkpoint
+    let level_8_after_index = checkpoint
         .extension
-        .and_then(|extension| extension.revised_after_index);
+        .and_then(|extension| extension.level_8_after_index);
     let mut flags = checkpoint.pending.map_or(0, |_| PENDING);
     flags |= checkpoint.extension.map_or(0, |_| EXTENDED);
-    flags |= revised_after_index.map_or(0, |_| REVISED);
+    flags |= level_8_after_index.map_or(0, |_| OF_LEVEL_8);
     out.push(flags);
     if let Some(pending) = checkpoint.pending {
         put(out, pending);
@@ -257,7 +257,7 @@ pub(crate) fn put_checkpoint(out: &mut Vec<u8>, checkpoint: &Checkpoint) {
         put_u64(out, extension.delayed_through_index);
         put_u64(out, extension.revision);
     }
-    if let Some(index) = revised_after_index {
+    if let Some(index) = level_8_after_index {
         put_u64(out, index);
     }
 }
@@ -270,7 +270,7 @@ pub(crate) fn checkpoint(reader: &mut Reader<'_>) -> Option<Checkpoint> {
     };
     let flags = reader
         .u8()
-        .filter(|flags| *flags <= (PENDING | EXTENDED | REVISED))?;
+        .filter(|flags| *flags <= (PENDING | EXTENDED | OF_LEVEL_8))?;
     if flags & PENDING != 0 {
         checkpoint.pending = Some((reader.varint()?, reader.varint_i64()?));
     }
@@ -279,11 +279,11 @@ pub(crate) fn checkpoint(reader: &mut Reader<'_>) -> Option<Checkpoint> {
             delayed_after_index: reader.varint()?,
             delayed_through_index: reader.varint()?,
             revision: reader.varint()?,
-            revised_after_index: None,
+            level_8_after_index: None,
         });
     }
-    if flags & REVISED != 0 {
-        checkpoint.extension.as_mut()?.revised_after_index = Some(reader.varint()?);
+    if flags & OF_LEVEL_8 != 0 {
+        checkpoint.extension.as_mut()?.level_8_after_index = Some(reader.varint()?);
     }
     Some(checkpoint)
 }

@@ -105,7 +105,7 @@ impl Spans<'_> {
     ///
     /// It gives those spans, and the trace's spans of earlier entries that arrived at most `lookback_ms` before its first
     /// entry in the range, up to [`Spans::max_lookback_spans`] of the latest. They
-    /// are in the order of their ids. A span that came twice appears once, with its first entry. Spans of different
+    /// are in the order of their ids. A span that came twice appears once, with its first entry, but see [`Arrivals::unfinished`]. Spans of different
     /// kinds are distinct, because Zipkin's clients and servers share an id. Restored spans are left out.
     ///
     /// The whole range is in memory. `wanted_of` is asked for each tenant.

@@ -26,6 +26,8 @@ pub struct Calls<'a> {
     pub answers_through_index: u64,
     /// An answer arrives at most this long before or after its call.
     pub pairing_ms: i64,
+    /// A call that arrives again within this time is a copy. It is not shorter than `pairing_ms`.
+    pub copies_ms: i64,
 }
 
 /// The calls of a tenant for which no answer was found so far.
@@ -38,7 +40,7 @@ struct Open {
 }
 
 impl Spans<'_> {
-    /// Visits each call without an answer, with its tenant. A call that came twice within `pairing_ms` appears only with its
+    /// Visits each call without an answer, with its tenant. A call that came twice within `copies_ms` appears only with its
     /// first entry. Restored calls are left out. `wanted_of` is asked for each tenant.
     pub fn visit_unanswered<'a>(
         &self,
@@ -63,7 +65,7 @@ impl Spans<'_> {
         };
         let has_answers = |extent: &Extent| {
             extent.index.min <= calls.answers_through_index
-                && extent.arrival_ms.max >= first_ms.saturating_sub(calls.pairing_ms)
+                && extent.arrival_ms.max >= first_ms.saturating_sub(calls.copies_ms)
         };
         let ids = RunKeys::new(tenants.values().flat_map(|open| &open.traces).copied());
         scanner.each_source(has_answers, |source| match tenants.get_mut(source.tenant()) {
@@ -136,10 +138,9 @@ impl Open {
             let (kinds, arrivals) = (table.property(property::KIND)?, table.arrivals()?);
             for row in run.rows.clone() {
                 let arrival = arrivals[row];
-                let mut remove = |id: u64, is_in_time: &dyn Fn(&Arrival) -> bool| {
+                let mut remove = |id: u64, within_ms: i64, is_in_time: &dyn Fn(&Arrival) -> bool| {
                     let is_paired = |call: &Arrival| {
-                        call.time_ms.abs_diff(arrival.time_ms) <= calls.pairing_ms.unsigned_abs()
-                            && is_in_time(call)
+                        call.time_ms.abs_diff(arrival.time_ms) <= within_ms.unsigned_abs() && is_in_time(call)
                     };
                     if self.calls.get(&(run.key, id)).is_some_and(is_paired) {
                         self.calls.remove(&(run.key, id));
@@ -147,11 +148,13 @@ impl Open {
                 };
                 match kind_of(kinds, row) {
                     Some(Kind::Client | Kind::Producer) => {
-                        remove(ids[row], &|call| arrival.index < call.index)
+                        remove(ids[row], calls.copies_ms, &|call| arrival.index < call.index)
                     }
                     Some(Kind::Server | Kind::Consumer) => {
                         for id in [ids[row], parents[row]] {
-                            remove(id, &|_| arrival.index <= calls.answers_through_index);
+                            remove(id, calls.pairing_ms, &|_| {
+                                arrival.index <= calls.answers_through_index
+                            });
                         }
                     }
                     _ => {}

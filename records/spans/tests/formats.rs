@@ -178,7 +178,7 @@ fn formats_are_those_of_the_golden_files() {
             delayed_after_index: 5,
             delayed_through_index: 6,
             revision: 7,
-            revised_after_index: None,
+            level_8_after_index: None,
         }),
     };
     golden::check(
@@ -186,7 +186,7 @@ fn formats_are_those_of_the_golden_files() {
         &encode_entry(&SPANS, 1_000, &Command::Checkpoint(extended)),
     );
     let mut revised = extended;
-    revised.extension.as_mut().unwrap().revised_after_index = Some(8);
+    revised.extension.as_mut().unwrap().level_8_after_index = Some(8);
     golden::check(
         "entry-mark-revised",
         &encode_entry(&SPANS, 1_000, &Command::Checkpoint(revised)),

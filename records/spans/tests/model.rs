@@ -147,7 +147,7 @@ impl Model {
                         delayed_after_index: index / 3,
                         delayed_through_index: index / 2,
                         revision: u64::MAX,
-                        revised_after_index: index.is_multiple_of(2).then_some(index / 4),
+                        level_8_after_index: index.is_multiple_of(2).then_some(index / 4),
                     }),
                 };
                 if !is_stale {

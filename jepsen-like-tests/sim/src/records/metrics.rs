@@ -21,7 +21,7 @@ const STEP_SPANS: usize = 60;
 /// Steps that begin after this entry have an extension, as if the format level were raised there.
 const EXTENDED_AFTER: u64 = 20;
 /// The same for the next format level.
-const REVISED_AFTER: u64 = 40;
+const LEVEL_8_AFTER: u64 = 40;
 
 /// Takes one step, or finishes the pending one. It pauses between its stages, so that other leaders overtake it.
 pub async fn step(world: Arc<World>, node: Address, group: Group<R>, store: Arc<Store>, mut random: Random) {
@@ -42,7 +42,7 @@ pub async fn step(world: Arc<World>, node: Address, group: Group<R>, store: Arc<
                 .map_or(0, |previous| previous.delayed_through_index),
             delayed_through_index: step.index,
             revision: random.below(1_000),
-            revised_after_index: (step.index > REVISED_AFTER).then_some(REVISED_AFTER),
+            level_8_after_index: (step.index > LEVEL_8_AFTER).then_some(LEVEL_8_AFTER),
         });
         R::sleep(Duration::from_millis(random.below(100))).await;
         if !commit(step).await {

@@ -34,12 +34,23 @@ pub(super) struct Chosen<'a> {
     /// When the first copy arrived.
     pub(super) first: Arrival,
     pub(super) turn: Turn,
+    /// Whether it may be unfinished.
+    pub(super) waits: bool,
+    /// The step in which the wait of the first copy ends. `None` if that copy didn't have to wait.
+    pub(super) end_of_wait: Option<Turn>,
+}
+
+impl Chosen<'_> {
+    /// Whether it has ended so late that its unfinished copy was counted already.
+    pub(super) fn counts_again(&self) -> bool {
+        self.turn == Turn::Now && self.end_of_wait == Some(Turn::Earlier)
+    }
 }
 
 impl Bounds {
     /// Whether a span is counted by the rules of format level 8.
-    pub(super) fn is_revised(&self, arrival: Arrival) -> bool {
-        let after_index = self.extension.and_then(|extension| extension.revised_after_index);
+    pub(super) fn is_of_level_8(&self, arrival: Arrival) -> bool {
+        let after_index = self.extension.and_then(|extension| extension.level_8_after_index);
         after_index.is_some_and(|after_index| arrival.index > after_index)
     }
 
@@ -55,19 +66,36 @@ impl Bounds {
     }
 
     fn choose_among<'a>(&self, copies: &'a [(Arrival, Span)]) -> Chosen<'a> {
-        let waits = |(arrival, span): &(Arrival, Span)| self.is_revised(*arrival) && may_be_unfinished(span);
-        let copy @ (arrival, span) = copies.iter().find(|copy| !waits(copy)).unwrap_or(&copies[0]);
-        let turn = match self.extension.filter(|_| waits(copy)) {
-            Some(extension) if arrival.index > extension.delayed_through_index => Turn::Later,
-            Some(extension) if arrival.index > extension.delayed_after_index => Turn::Now,
-            None if arrival.index > self.after_index => Turn::Now,
-            _ => Turn::Earlier,
+        let first = &copies[0];
+        let finished = copies.iter().find(|copy| self.end_of_wait(copy).is_none());
+        let chosen @ (arrival, span) = finished.unwrap_or(first);
+        let on_arrival = if arrival.index > self.after_index {
+            Turn::Now
+        } else {
+            Turn::Earlier
         };
         Chosen {
             span,
             arrival: *arrival,
-            first: copies[0].0,
-            turn,
+            first: first.0,
+            turn: self.end_of_wait(chosen).unwrap_or(on_arrival),
+            waits: finished.is_none(),
+            end_of_wait: self.end_of_wait(first),
         }
+    }
+
+    /// `None` for a copy that counts at once.
+    fn end_of_wait(&self, (arrival, span): &(Arrival, Span)) -> Option<Turn> {
+        if !self.is_of_level_8(*arrival) || !may_be_unfinished(span) {
+            return None;
+        }
+        let extension = self.extension?;
+        Some(if arrival.index > extension.delayed_through_index {
+            Turn::Later
+        } else if arrival.index > extension.delayed_after_index {
+            Turn::Now
+        } else {
+            Turn::Earlier
+        })
     }
 }

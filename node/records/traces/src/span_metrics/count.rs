@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hashbrown::HashMap;
+use hashbrown::{HashMap, HashSet};
 use quorate_attribute::{SERVICE_NAME, Text, Value, find};
 use quorate_ingest::spans::{TRUNCATION_MARK, ZIPKIN_SHARED};
 use quorate_records::Arrival;
@@ -177,8 +177,8 @@ pub(super) struct Counter<'a> {
     settings: &'a Settings,
     counts: HashMap<Subject, Counts>,
     old_spans: u64,
-    /// The finished copies of calls that were first sent unfinished.
-    finished_calls: HashMap<(TraceId, SpanId), Span>,
+    /// The calls that were first sent unfinished. They are judged with their traces, which have their finished copies.
+    judged_calls: HashSet<(TraceId, SpanId)>,
 }
 
 impl<'a> Counter<'a> {
@@ -188,7 +188,7 @@ impl<'a> Counter<'a> {
             settings,
             counts: HashMap::new(),
             old_spans: 0,
-            finished_calls: HashMap::new(),
+            judged_calls: HashSet::new(),
         }
     }
 
@@ -198,6 +198,7 @@ impl<'a> Counter<'a> {
         let callers = spans.iter().filter(|chosen| is_caller(chosen.span));
         let callers: HashMap<SpanId, &Chosen<'_>> =
             callers.map(|caller| (caller.span.span_id, caller)).collect();
+        let mut answered = HashSet::new();
         for chosen @ &Chosen { span, .. } in &spans {
             // In Zipkin's model, a server shares the id of its client. Its parent is then that of its client.
             let is_shared = self.is_extended() && find(&span.attributes, ZIPKIN_SHARED).is_some();
@@ -207,16 +208,35 @@ impl<'a> Counter<'a> {
             let caller = caller.filter(|_| matches!(span.kind, Kind::Server | Kind::Consumer));
             if let Some(caller) = caller {
                 self.count_pair(caller, chosen);
-            }
-            if is_caller(span) && chosen.arrival != chosen.first {
-                self.finished_calls
-                    .insert((span.trace_id, span.span_id), span.clone());
+                if self.is_answer_in_time(caller, chosen) {
+                    answered.insert(caller.span.span_id);
+                }
             }
             if chosen.turn == Turn::Now {
                 let is_root = caller.is_none() && span.parent_id.is_none() && !is_shared;
                 self.count_span(chosen, is_root);
             }
         }
+        for call in callers.values() {
+            if call.end_of_wait == Some(Turn::Now) || call.counts_again() {
+                if !answered.contains(&call.span.span_id) {
+                    self.count_unanswered(call.first, call.span);
+                }
+                self.judged_calls.insert((call.span.trace_id, call.span.span_id));
+            }
+        }
+    }
+
+    /// The store's search for unanswered calls decides alike, so that a call counts as answered or as unanswered.
+    fn is_answer_in_time(&self, caller: &Chosen<'_>, callee: &Chosen<'_>) -> bool {
+        let called = caller.first;
+        let is_judged =
+            (self.bounds.extension).is_some_and(|extension| called.index <= extension.delayed_after_index);
+        let is_in_time = |answered: Arrival| {
+            let has_waited_in_vain = is_judged && answered.index > self.bounds.after_index;
+            !has_waited_in_vain && called.time_ms.abs_diff(answered.time_ms) <= PAIRING_MS.unsigned_abs()
+        };
+        is_in_time(callee.first) || is_in_time(callee.arrival)
     }
 
     /// Counts an operation, and the edge that needs no other span, if it has one.
@@ -254,15 +274,12 @@ impl<'a> Counter<'a> {
         if turns.contains(&Turn::Later) || !turns.contains(&Turn::Now) {
             return;
         }
-        if let Some(extension) = self.bounds.extension {
-            let called = caller.first;
-            // The search for unanswered calls decides alike, so that a call counts as one or the other.
-            let is_in_time = |answered: Arrival| {
-                let has_waited_in_vain =
-                    called.index <= extension.delayed_after_index && answered.index > self.bounds.after_index;
-                !has_waited_in_vain && called.time_ms.abs_diff(answered.time_ms) <= PAIRING_MS.unsigned_abs()
-            };
-            let is_late = !is_in_time(callee.first) && !is_in_time(callee.arrival);
+        // An edge that was counted unfinished counts again only when both of its spans have ended.
+        if caller.counts_again() && callee.waits || callee.counts_again() && caller.waits {
+            return;
+        }
+        if self.is_extended() {
+            let (called, is_late) = (caller.first, !self.is_answer_in_time(caller, callee));
             // These count by the client's span alone.
             let counts_alone = self.database_of(called, caller.span).is_some()
                 || is_late && self.peer_of(called, caller.span).is_some();
@@ -282,12 +299,9 @@ impl<'a> Counter<'a> {
     }
 
     /// Counts a call that has waited for its answer in vain. It follows [`Counter::count_trace`].
-    pub(super) fn count_unanswered(&mut self, arrival: Arrival, first_copy: &Span) {
-        let finished = self
-            .finished_calls
-            .remove(&(first_copy.trace_id, first_copy.span_id));
-        let call = finished.as_ref().unwrap_or(first_copy);
+    pub(super) fn count_unanswered(&mut self, arrival: Arrival, call: &Span) {
         if let Some(peer) = self.peer_of(arrival, call)
+            && !self.judged_calls.contains(&(call.trace_id, call.span_id))
             && self.database_of(arrival, call).is_none()
             && !self.is_old(arrival, call)
         {
@@ -325,7 +339,7 @@ impl<'a> Counter<'a> {
 
     /// The service at the other end of a request, if the span names it.
     fn peer_of<'s>(&self, arrival: Arrival, span: &'s Span) -> Option<&'s str> {
-        let keys: &[&str] = match self.bounds.is_revised(arrival) {
+        let keys: &[&str] = match self.bounds.is_of_level_8(arrival) {
             true if is_caller(span) => &SERVER_KEYS,
             true => &CLIENT_KEYS,
             false => &[PEER],

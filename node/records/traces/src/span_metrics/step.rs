@@ -10,7 +10,7 @@ use quorate_records::{Checkpoint, Extension, Store, StoreError};
 use quorate_span_store::{Arrivals, Calls, Spans, Wanted};
 
 use super::copies::Bounds;
-use super::count::{Counted, Counter, PAIRING_MS, SERVER_KEYS, keys};
+use super::count::{Counted, Counter, PAIRING_MS, PEER, SERVER_KEYS, keys};
 use super::settings::Settings;
 
 /// The most spans that are counted at a time, which bounds the memory of their counts.
@@ -59,10 +59,10 @@ impl Step {
         let through_index = store.arrivals(checkpoint.index, RANGE_SPANS);
         // This node may learn of a level later than the previous leader did.
         let is_extended = format_level >= level::SPAN_METRIC_SETTINGS || checkpoint.extension.is_some();
-        let revised_before = checkpoint
+        let known_index = checkpoint
             .extension
-            .and_then(|previous| previous.revised_after_index);
-        let revised_now = (format_level >= level::FINAL_SPAN_STATES).then_some(checkpoint.index);
+            .and_then(|previous| previous.level_8_after_index);
+        let new_index = (format_level >= level::FINAL_SPAN_STATES).then_some(checkpoint.index);
         let extension = is_extended.then(|| {
             let calls_after_index = match checkpoint.extension {
                 Some(previous) => previous.delayed_through_index,
@@ -77,7 +77,7 @@ impl Step {
                 delayed_after_index: calls_after_index,
                 delayed_through_index: calls_through_index.max(calls_after_index),
                 revision,
-                revised_after_index: revised_before.or(revised_now),
+                level_8_after_index: known_index.or(new_index),
             }
         });
         let has_calls = extension.is_some_and(|new| new.delayed_through_index > new.delayed_after_index);
@@ -131,7 +131,7 @@ impl Step {
     fn arrivals(self) -> Arrivals {
         let mut arrivals = Arrivals::new(self.after_index, self.through_index, PAIRING_MS);
         if let Some(extension) = self.extension
-            && extension.revised_after_index.is_some()
+            && extension.level_8_after_index.is_some()
         {
             arrivals.unfinished = Some(extension.delayed_after_index + 1..=extension.delayed_through_index);
             // Each span of an edge may have two copies, and all four may be a minute apart.
@@ -159,18 +159,21 @@ impl Step {
             Some(keys) => Wanted::Attributes(keys),
             None => Wanted::Nothing,
         };
-        Spans::of(store).visit_arrivals(&self.arrivals(), &wanted_of, &mut |tenant, spans| {
+        let arrivals = self.arrivals();
+        Spans::of(store).visit_arrivals(&arrivals, &wanted_of, &mut |tenant, spans| {
             if let Some(counter) = counters.get_mut(tenant) {
                 counter.count_trace(spans);
             }
         })?;
         if let Some(extension) = self.extension {
+            let is_of_level_8 = extension.level_8_after_index.is_some();
             let calls = Calls {
                 after_index: extension.delayed_after_index,
                 through_index: extension.delayed_through_index,
-                keys: &SERVER_KEYS,
+                keys: if is_of_level_8 { &SERVER_KEYS } else { &[PEER] },
                 answers_through_index: self.through_index,
                 pairing_ms: PAIRING_MS,
+                copies_ms: arrivals.lookback_ms,
             };
             Spans::of(store).visit_unanswered(calls, &wanted_of, &mut |tenant, arrival, call| {
                 if let Some(counter) = counters.get_mut(tenant) {

@@ -432,6 +432,44 @@ fn a_span_without_a_duration_counts_after_a_minute_and_again_if_it_ends_later() 
 }
 
 #[test]
+fn a_call_of_over_a_minute_counts_a_second_time_when_both_of_its_spans_have_ended() {
+    let mut group = Group::new();
+    group.write(&[call(1), answer(1), call(2), call(3)].map(started));
+    group.write(&[answer(3)]);
+    group.pass_after(80);
+    assert_eq!(group.edges(), ["shop>pay Direct 0/2", "shop>pay Virtual 0/1"]);
+    group.write(&[failed(answer(1))]);
+    group.pass_after(10);
+    group.write(&[call(1), call(2), call(3)].map(failed));
+    group.pass_after(1);
+    group.pass_after(200);
+    assert_eq!(group.edges(), ["shop>pay Direct 2/4", "shop>pay Virtual 1/2"]);
+}
+
+#[test]
+fn a_call_that_is_resent_within_three_minutes_counts_once() {
+    let mut group = Group::new();
+    group.write(&[call(1), answer(1), call(2)]);
+    group.pass_after(180);
+    group.write(&[call(1), call(2)]);
+    group.pass_after(100);
+    assert_eq!(group.operations(), ["pay 0/1", "shop 0/2"]);
+    assert_eq!(group.edges(), ["shop>pay Direct 0/1", "shop>pay Virtual 0/1"]);
+}
+
+#[test]
+fn an_unanswered_call_has_the_peer_and_the_status_of_its_finished_copy() {
+    let mut group = Group::new();
+    let unnamed = span("shop", Kind::Client, (2, 2, 1));
+    group.write(&[started(call(1)), failed(call(1)), started(unnamed)]);
+    group.pass_after(10);
+    group.write(&[failed(call(2))]);
+    group.pass_after(51);
+    group.pass_after(100);
+    assert_eq!(group.edges(), ["shop>pay Virtual 2/2"]);
+}
+
+#[test]
 fn a_peer_is_known_by_each_of_its_attributes() {
     let client = |trace| span("shop", Kind::Client, (trace, 2, 1));
     let root = |trace| span("shop", Kind::Server, (trace, 1, 0));
@@ -473,7 +511,7 @@ fn spans_from_before_format_level_8_keep_the_rules_of_their_level() {
     group.write(&[started(answer(1)), named(2)]);
     group.pass_after(1);
     assert_eq!(
-        group.store.checkpoint().extension.unwrap().revised_after_index,
+        group.store.checkpoint().extension.unwrap().level_8_after_index,
         None
     );
     assert_eq!(group.operations(), ["pay 0/1", "shop 0/1"]);

@@ -73,6 +73,7 @@ fn one_series_is_split_whatever_it_has_much_of() {
         offset: 0,
         length: counts.len() as u32,
     }];
+    // The histograms follow all numbers, so that the pieces are in the order of their items.
     for timestamp_ms in i64::MAX - 40..i64::MAX {
         let histogram = HistogramRef {
             timestamp_ms,
