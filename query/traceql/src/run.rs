@@ -171,11 +171,18 @@ impl<S: Source> Run<'_, S> {
         let Some(returned) = self.plan.returned.as_ref().filter(|_| window != Window::ALL) else {
             return Ok(());
         };
+        let (inspected, truncated) = (self.result.inspected_traces, self.result.truncated_traces);
+        let found = self.found.len();
         let walked = self.walk(Some(returned), window, MAX_LONG_TRACES);
-        // The plan's filter has been through the whole window, however this walk has ended.
+        // The plan's filter has been through the whole window, so most of these traces were counted already.
         self.reached_ns = window.start_ns;
-        if walked?.0 == MAX_LONG_TRACES {
-            self.note_reach(TRACE_REACH_NS);
+        self.result.inspected_traces = inspected + (self.found.len() - found) as u64;
+        self.result.truncated_traces = truncated;
+        match walked {
+            Ok((taken, _)) if taken < MAX_LONG_TRACES => {}
+            Err(End::Full) => {}
+            Err(End::Failed(error)) if !self.source.is_timeout(&error) => return Err(End::Failed(error)),
+            Ok(_) | Err(End::Limited | End::Failed(_)) => self.note_reach(TRACE_REACH_NS),
         }
         Ok(())
     }

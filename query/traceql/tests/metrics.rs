@@ -226,7 +226,7 @@ fn buckets_are_powers_of_two_and_quantiles_interpolate_their_exponents() {
             "__bucket=64.0 100:0 110:2 120:0"
         ]
     );
-    assert!(try_run(&histogram, &spans).unwrap().warnings[0].starts_with("1 of the values were left out"));
+    assert!(try_run(&histogram, &spans).unwrap().warnings[0].starts_with("3 of the values were left out"));
     assert_eq!(
         lines(
             &query("{} | quantile_over_time(.size, 1, 0, .4, 0.8) by (.missing)"),

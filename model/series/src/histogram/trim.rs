@@ -76,11 +76,12 @@ impl Histogram {
         }
     }
 
-    /// The zero bucket reaches to one side only if the histogram has buckets on that side alone.
+    /// The zero bucket reaches to one side only if the histogram has observations on that side alone.
     fn rest_of_zero_bucket(&self, value: f64, keep: Keep) -> Rest {
+        let has_counts = |buckets: &[f64]| buckets.iter().any(|count| *count != 0.0);
         let (has_positive, has_negative) = (
-            !self.positive_buckets.is_empty(),
-            !self.negative_buckets.is_empty(),
+            has_counts(&self.positive_buckets),
+            has_counts(&self.negative_buckets),
         );
         let bucket = Bucket {
             lower: if has_positive && !has_negative {
@@ -232,6 +233,22 @@ mod tests {
         assert!((count - 3.0).abs() < 1e-12);
         assert_eq!(trimmed(&histogram, f64::INFINITY, Keep::Below), (12.0, 99.0));
         assert_eq!(trimmed(&histogram, f64::INFINITY, Keep::Above), (0.0, 0.0));
+    }
+
+    #[test]
+    fn empty_buckets_do_not_extend_the_zero_bucket_to_their_side() {
+        let spans = vec![crate::histogram::Span { offset: 0, length: 1 }];
+        let histogram = Histogram {
+            zero_threshold: 0.001,
+            zero_count: 10.0,
+            count: 15.0,
+            positive_spans: spans.clone(),
+            positive_buckets: vec![5.0],
+            negative_spans: spans,
+            negative_buckets: vec![0.0],
+            ..Histogram::default()
+        };
+        assert_eq!(trimmed(&histogram, 0.0, Keep::Below).0, 0.0);
     }
 
     #[test]

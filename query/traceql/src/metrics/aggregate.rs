@@ -78,8 +78,9 @@ fn counted(table: &mut Table<'_>, operand: Option<Operand>) -> Option<(u8, f64)>
         return Some((0, value));
     }
     // Tempo has no buckets for floats, nor for integers below 2.
-    table.tally.floats += u64::from(is_float);
-    (!is_float && value >= 2.0).then(|| ((value as u64 - 1).ilog2() as u8 + 1, value))
+    let has_bucket = !is_float && value >= 2.0;
+    table.tally.without_bucket += u64::from(!has_bucket);
+    has_bucket.then(|| ((value as u64 - 1).ilog2() as u8 + 1, value))
 }
 
 /// The group of a span that has these values of the properties in `by()`.

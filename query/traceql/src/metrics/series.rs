@@ -128,12 +128,12 @@ pub fn finish(plan: &MetricsPlan, partials: Vec<PartialMetrics>) -> Result<Metri
 fn warnings(tally: Tally) -> Vec<String> {
     let Tally {
         truncated_traces: traces,
-        floats,
+        without_bucket,
         ..
     } = tally;
     let warnings = [
         (traces > 0).then(|| format!("{traces} of the traces were too large: only their first spans were counted")),
-        (floats > 0).then(|| format!("{floats} of the values were left out: only integers and durations have buckets")),
+        (without_bucket > 0).then(|| format!("{without_bucket} of the values were left out: only integers and durations from 2 on have buckets")),
         tally.is_pruned.then(|| {
             "compare() met too many distinct values: the counts of rare ones may be too low; narrow the query or the time range"
                 .to_owned()

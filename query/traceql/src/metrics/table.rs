@@ -101,7 +101,7 @@ pub(super) struct Tally {
     /// Only the first spans of these were read.
     pub(super) truncated_traces: u64,
     /// Operands for which there are no buckets.
-    pub(super) floats: u64,
+    pub(super) without_bucket: u64,
     /// Whether `compare()` has forgotten rare values.
     pub(super) is_pruned: bool,
 }
@@ -254,7 +254,7 @@ impl<'a> Table<'a> {
         }
         self.tally.matched_spans += partial.tally.matched_spans;
         self.tally.truncated_traces += partial.tally.truncated_traces;
-        self.tally.floats += partial.tally.floats;
+        self.tally.without_bucket += partial.tally.without_bucket;
         self.tally.is_pruned |= partial.tally.is_pruned;
     }
 
