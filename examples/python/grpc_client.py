@@ -1,9 +1,10 @@
 """Writes a minute of samples by gRPC and reads them back. docs/guides/grpc.md says how to make the stubs.
 
-python3 grpc_client.py 10.0.0.1:7401,10.0.0.2:7401
+python3 grpc_client.py host-1:7401,10.0.0.2:7401
 """
 
 import json
+import socket
 import struct
 import sys
 import time
@@ -30,11 +31,20 @@ SERVICE_CONFIG = {
 TIMEOUT_S = 30
 
 
+def resolved(address: str) -> str:
+    host, _, port = address.rpartition(":")
+    try:
+        return f"{socket.gethostbyname(host)}:{port}"
+    except OSError as error:
+        sys.exit(f"expected HOST:PORT with an IPv4 address, found {address}: {error}")
+
+
 def connect(addresses: str) -> grpc.Channel:
     """`ipv4:` takes a list of addresses. `dns:///name:7401` takes all addresses of a name."""
     # Without an authority, the library sends the whole list as one, which HTTP/2 doesn't allow.
     options = [("grpc.service_config", json.dumps(SERVICE_CONFIG)), ("grpc.default_authority", "quorate")]
-    return grpc.insecure_channel(f"ipv4:{addresses}", options, compression=grpc.Compression.Gzip)
+    target = "ipv4:" + ",".join(map(resolved, addresses.split(",")))
+    return grpc.insecure_channel(target, options, compression=grpc.Compression.Gzip)
 
 
 def write(channel: grpc.Channel, now_ms: int) -> None:

@@ -34,7 +34,7 @@ pub enum DecodeError {
     )]
     RemoteWrite1,
     /// A limit of [`crate::DecodeLimits`] is exceeded.
-    #[error("the request exceeds {limit}: {value} > {max}")]
+    #[error("the request exceeds {limit}: {value} > {max}{}", advice_on(limit))]
     TooLarge {
         /// Name of the limit, as in [`crate::DecodeLimits`].
         limit: &'static str,
@@ -55,7 +55,31 @@ impl DecodeError {
     }
 }
 
+/// The limits on series and samples are no keys of the configuration.
+fn advice_on(limit: &str) -> &'static str {
+    match limit {
+        "max_series_per_request" | "max_samples_per_request" => {
+            "; send smaller requests, or raise write.max_decompressed_bytes, from which this limit follows"
+        }
+        _ => "",
+    }
+}
+
 #[cold]
 pub(crate) fn too_many_samples(max: usize) -> DecodeError {
     DecodeError::too_large("max_samples_per_request", max + 1, max)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_limit_that_is_no_key_names_the_key_from_which_it_follows() {
+        let message = too_many_samples(5).to_string();
+        assert!(
+            message.contains("6 > 5; send smaller requests, or raise write.max_decompressed_bytes"),
+            "{message}"
+        );
+    }
 }

@@ -174,7 +174,11 @@ fn the_python_example_works_beside_an_address_that_does_not_answer(cluster: &Clu
     ];
     python(&[&protoc[..], &["quorate/v1/write.proto", "quorate/v1/query.proto"]].concat());
     let frozen = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let addresses = format!("{},{}", frozen.local_addr().unwrap(), cluster.grpc(0));
+    let addresses = format!(
+        "localhost:{},{}",
+        frozen.local_addr().unwrap().port(),
+        cluster.grpc(0)
+    );
     assert_eq!(
         python(&[&format!("{root}/examples/python/grpc_client.py"), &addresses]),
         "stored 3\nnow {'__name__': 'room_celsius', 'room': 'lab'} 21.5\nrange (23.5, 22.5, 21.5)\n"

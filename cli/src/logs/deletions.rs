@@ -60,7 +60,10 @@ fn describe(pending: &[PendingErasure]) -> String {
             "Node {node} has yet to erase the lines of {}.",
             print::counted(*count, "deletion")
         ),
-        None => format!("Node {node} doesn't respond, and may still have deleted lines."),
+        None => format!(
+            "Node {node} doesn't respond, and may still have deleted lines. The other nodes keep them in their Raft logs \
+             until it has caught up or is removed."
+        ),
     };
     Vec::from_iter(pending.iter().map(sentence)).join("\n")
 }

@@ -54,13 +54,16 @@ pub(super) async fn run(args: ImportArgs) -> anyhow::Result<()> {
 fn read(input: impl Read, store: &mut dyn FnMut(Together) -> bool) -> anyhow::Result<()> {
     let objects = serde_json::Deserializer::from_reader(BufReader::new(input)).into_iter::<JsonLine>();
     let mut simultaneous = Vec::<LogLine>::new();
+    // An export of the web UI may have its newest line first.
+    let mut is_oldest_first = None;
     for (object, number) in objects.zip(1u64..) {
         let line = object?.into_stored().with_context(|| format!("line {number}"))?;
         if let Some(last) = simultaneous.last().filter(|last| last.time_ns != line.time_ns) {
+            let is_newer = last.time_ns < line.time_ns;
             // Otherwise equal lines could be in different requests, and be taken for one.
             ensure!(
-                last.time_ns < line.time_ns,
-                "line {number} is older than the one before it; sort the lines, or import each export by itself"
+                *is_oldest_first.get_or_insert(is_newer) == is_newer,
+                "line {number} is out of the order of times; sort the lines, or import each export by itself"
             );
             ensure!(
                 divide(std::mem::take(&mut simultaneous), store),
@@ -89,11 +92,15 @@ mod tests {
             outcome.map(|()| parts).map_err(|error| format!("{error:#}"))
         };
         assert_eq!(parts(&["01", "01", "02"]), Ok(2));
-        for (wrong, why) in [
-            ("00", "line 2 is older"),
-            ("x", "line 2: expected a time"),
-            ("\"", "at line 2"),
-        ] {
+        assert_eq!(parts(&["02", "01", "01"]), Ok(2));
+        for unordered in [["01", "02", "01"], ["02", "01", "02"]] {
+            assert!(
+                parts(&unordered)
+                    .unwrap_err()
+                    .contains("line 3 is out of the order")
+            );
+        }
+        for (wrong, why) in [("x", "line 2: expected a time"), ("\"", "at line 2")] {
             let error = parts(&["01", wrong]).unwrap_err();
             assert!(error.contains(why), "{error}");
         }

@@ -11,7 +11,7 @@ use super::decoded::{DecodedLines, LineContext, LineLimits};
 use super::fields::{self, Room};
 use super::guessed::{Guess, STATED_TIME, Verdict};
 use super::level::{self, LEVELS, Stated};
-use super::time::Time;
+use super::time::{StatedTimes, Time};
 use crate::DecodeError;
 use crate::texts::{ALLOCATION_BYTES, Texts};
 
@@ -79,7 +79,7 @@ pub(super) struct Builder {
     pub(super) limits: LineLimits,
     now_ns: u64,
     decoded: DecodedLines,
-    lacks_a_time: bool,
+    stated_times: StatedTimes,
     backlogs: Backlogs,
     /// A buffer for normalized names.
     name: String,
@@ -104,7 +104,7 @@ impl Builder {
             },
             now_ns: context.now_ns,
             decoded: DecodedLines::default(),
-            lacks_a_time: false,
+            stated_times: StatedTimes::default(),
             backlogs: Backlogs::default(),
             name: String::new(),
             service_name: SERVICE_NAME.into(),
@@ -117,11 +117,8 @@ impl Builder {
         let lines = &mut self.decoded.lines;
         lines.shrink_to_fit();
         self.decoded.retimed -= self.backlogs.restore(lines);
-        let has_all_times = !self.lacks_a_time && self.decoded.retimed == 0;
-        let is_distinct =
-            |line: &Line| line.time_ns != lines[0].time_ns || !line.time_ns.is_multiple_of(1_000_000);
         DecodedLines {
-            fingerprint: (has_all_times && lines.iter().any(is_distinct)).then(hash),
+            fingerprint: self.stated_times.identify_request().then(hash),
             memory_bytes: self.texts.memory_bytes,
             ..self.decoded
         }
@@ -316,7 +313,7 @@ impl Builder {
     ) -> Result<(), DecodeError> {
         let first_preferred = self.fields.len() - preferred;
         let level = self.level(source, &text.text);
-        self.lacks_a_time |= !time.is_valid();
+        self.stated_times.note(&time);
         let time_ns = match time {
             Time::Own(time_ns) => time_ns,
             Time::Guessed { guess, earliest_ns } => self.guessed_time_ns(source, guess, earliest_ns)?,

@@ -247,6 +247,8 @@ pub(super) fn time<'a>(
         match Time::parse(text, unit_by_size) {
             // In a field that only may have the time, a small number is a duration or a count.
             Time::Own(..MIN_BACKLOG_NS) if is_guessed && !text.contains(&b':') => {}
+            // A day without a time of day is a part of the message.
+            Time::Own(_) if is_guessed && matches!(text, [_, _, _, _, b'-', _, _, b'-', _, _]) => {}
             time @ Time::Own(_) => return (time, Some(field)),
             time if matches!(first, Time::Missing) => first = time,
             _ => {}

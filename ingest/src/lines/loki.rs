@@ -2,7 +2,7 @@
 
 use super::builder::{Builder, Source};
 use super::label_string;
-use super::time::Time;
+use super::time::{Time, unit_of_nanoseconds};
 use crate::DecodeError;
 use crate::message::{Field, Message};
 
@@ -49,5 +49,6 @@ fn entry(mut message: Message<'_>, source: &Source, builder: &mut Builder) -> Re
             _ => {}
         }
     }
-    builder.add(source, Time::of_ns(time_ns), builder.text(text, text.len()), 0)
+    let time = Time::of_ns(time_ns * unit_of_nanoseconds(time_ns));
+    builder.add(source, time, builder.text(text, text.len()), 0)
 }

@@ -105,3 +105,30 @@ fn date_ns(text: &str) -> Option<i128> {
     let in_utc = || Offset::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok();
     Some(scan::date(text).or_else(in_utc)?.as_nanosecond())
 }
+
+/// Whether the times in a request tell it from another with the same lines. Only then is an equal request a repeat.
+#[derive(Default)]
+pub(super) struct StatedTimes {
+    first_ns: Option<u64>,
+    are_distinct: bool,
+    is_one_missing: bool,
+}
+
+impl StatedTimes {
+    #[inline]
+    pub(super) fn note(&mut self, time: &Time) {
+        self.is_one_missing |= !time.is_valid();
+        let time_ns = match time {
+            Time::Own(time_ns) => *time_ns,
+            // A clock that was never set shows the same times after each start.
+            Time::Guessed { guess, earliest_ns } if guess.time_ns >= *earliest_ns => guess.time_ns,
+            _ => return,
+        };
+        let first_ns = *self.first_ns.get_or_insert(time_ns);
+        self.are_distinct |= time_ns != first_ns || !time_ns.is_multiple_of(1_000_000);
+    }
+
+    pub(super) fn identify_request(&self) -> bool {
+        self.are_distinct && !self.is_one_missing
+    }
+}

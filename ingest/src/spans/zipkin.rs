@@ -133,7 +133,7 @@ fn translate(span: Json<'_>, out: &mut Translated) -> Result<(), PushError> {
     if !text_of(parent)?.is_empty() && span_id(parent)? != id {
         out.span.bytes(4, &span_id(parent)?.to_bytes());
     }
-    let kind = Kind::from_name(&text_of(kind)?.to_ascii_lowercase()).unwrap_or_default();
+    let kind = kind_of(&text_of(kind)?, tags, &mut out.span)?;
     out.span.number(6, kind as u32);
     let start_ns = nanoseconds(timestamp)?.max(ABSENT_START_NS);
     out.span.time(7, start_ns);
@@ -147,6 +147,25 @@ fn translate(span: Json<'_>, out: &mut Translated) -> Result<(), PushError> {
     let written = write_endpoints(local, remote, &mut out.span)?;
     write_tags(tags, kind, &written, out)?;
     annotations.items(|annotation| out.span.message(11, |out| write_event(annotation, out)))
+}
+
+/// Keeps a kind that Zipkin doesn't have as an attribute.
+fn kind_of(sent: &str, tags: Json<'_>, span: &mut Writer) -> Result<Kind, PushError> {
+    let name = sent.trim().to_ascii_lowercase();
+    if let Some(kind) = Kind::from_name(&name) {
+        return Ok(kind);
+    }
+    if !name.is_empty() {
+        span.attribute(9, "zipkin.kind", &Value::from(sent));
+        return Ok(Kind::Unspecified);
+    }
+    // OpenTelemetry's exporters name their scope, and send an internal span without a kind.
+    let [scope] = tags.get(["otel.scope.name"])?;
+    Ok(if scope.is_null() {
+        Kind::Unspecified
+    } else {
+        Kind::Internal
+    })
 }
 
 /// Returns the keys of the attributes that it has written.
@@ -193,6 +212,9 @@ fn write_tags(tags: Json<'_>, kind: Kind, written: &[&str], out: &mut Translated
         let value = text_of(value)?;
         // Whatever its value is: Zipkin's tracers put the message there.
         has_failed |= key == "error";
+        if key == "error" && value != "true" && message.is_empty() {
+            message.clone_from(&value);
+        }
         match key {
             "error" if value == "true" => {}
             "otlp.service.name.source" => {}
@@ -264,10 +286,33 @@ fn write_event(annotation: Json<'_>, out: &mut Writer) -> Result<(), PushError> 
     let [timestamp, value] = annotation.get(["timestamp", "value"])?;
     out.time(1, nanoseconds(timestamp)?);
     let value = text_of(value)?;
-    let parts = value.split_once('|');
-    let packed = parts.and_then(|(name, rest)| Some((name, Packed::of(rest)?)));
-    out.text(2, packed.map_or(&*value, |(name, _)| name));
-    packed.map_or(Ok(()), |(_, attributes)| attributes.write(3, out))
+    let Some((name, attributes)) = event_of_collector(&value).or_else(|| event_of_sdk(&value)) else {
+        out.text(2, &value);
+        return Ok(());
+    };
+    out.text(2, &name);
+    attributes.write(3, out)
+}
+
+/// Reads `NAME|{…}|DROPPED`.
+fn event_of_collector(annotation: &str) -> Option<(String, Packed<'_>)> {
+    let (name, rest) = annotation.split_once('|')?;
+    Some((name.to_owned(), Packed::of(rest)?))
+}
+
+/// Reads `"NAME": {…}`, as OpenTelemetry's specification has it. Python's exporter puts that in braces.
+fn event_of_sdk(annotation: &str) -> Option<(String, Packed<'_>)> {
+    let in_braces = annotation
+        .strip_prefix('{')
+        .and_then(|rest| rest.strip_suffix('}'));
+    let (name, attributes) = in_braces.unwrap_or(annotation).split_once("\":")?;
+    let name = name
+        .strip_prefix('"')
+        .filter(|name| !name.contains(['"', '\\']))?;
+    let attributes = Json::parse(attributes.trim().as_bytes()).ok()?;
+    attributes
+        .is_object()
+        .then(|| (name.to_owned(), Packed(attributes, 0)))
 }
 
 /// Tracers send late tags and annotations as a span without a timestamp, which would stretch its trace back to 1970. It gets the

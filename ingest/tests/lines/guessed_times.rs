@@ -94,7 +94,7 @@ fn json_lines_trust_a_field_that_the_request_names() {
         let body = json!({"ts": time}).to_string();
         let guessed = decode(LineFormat::JsonLines, &body);
         assert_eq!(stated(&guessed), [expected], "{time}");
-        assert_eq!(guessed.fingerprint.is_none(), expected.is_some());
+        assert_eq!(guessed.fingerprint.is_none(), time.starts_with("1970"), "{time}");
         let context = LineContext {
             parameters: &named,
             ..CONTEXT
@@ -102,6 +102,20 @@ fn json_lines_trust_a_field_that_the_request_names() {
         let explicit = LineFormat::JsonLines.decode(body.as_bytes(), &context);
         assert_eq!(stated(&explicit.unwrap()), [None]);
     }
+}
+
+#[test]
+fn a_clock_that_was_never_set_does_not_hide_the_repeat_of_other_lines() {
+    let lines =
+        ["1970-01-01T00:00:09Z", "2024-03-05T14:07:09.000001Z"].map(|time| json!({"ts": time}).to_string());
+    let decoded = decode(LineFormat::JsonLines, lines.join("\n"));
+    assert_eq!((decoded.retimed, decoded.fingerprint.is_some()), (1, true));
+}
+
+#[test]
+fn a_day_without_a_time_of_day_is_not_taken_for_the_time() {
+    let decoded = decode(LineFormat::JsonLines, r#"{"date":"2020-01-01","msg":"birthday"}"#);
+    assert_eq!(decoded.lines[0].time_ns, CONTEXT.now_ns);
 }
 
 #[test]

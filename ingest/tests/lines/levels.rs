@@ -39,6 +39,8 @@ fn the_first_whole_word_counts() {
         ("panic: runtime error", "fatal"),
         ("NetworkManager[7]: <warn>  a", "warn"),
         ("INFO setting level=debug", "info"),
+        ("12:00:00 [req=7] ERROR set level=debug failed", "error"),
+        ("12:00:00 [trace:4bf9] ERROR x", "error"),
         ("An error occurred.", "error"),
         ("[12.5] I/O error, dev sda", "error"),
         (r#"{"log":"14:07:09Z\tWARN\ta"}"#, "warn"),

@@ -64,6 +64,8 @@ fn rfc_5424_is_read_with_its_structured_data() {
             "<13>1 2024-13-01T12:00:00Z h a - - - b",
             "now|h|a|invalid_time=2024-13-01T12:00:00Z|b",
         ),
+        ("<13>1 - h a - - -  GET /", "now|h|a||GET /"),
+        ("<13>1 - h a - - -   at Main", "now|h|a|| at Main"),
         ("<13>1 - h  - - - b", "now|h|||b"),
         ("<13>1 - - - - - -", "now|192.0.2.1|||"),
         (

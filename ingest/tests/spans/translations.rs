@@ -41,6 +41,7 @@ fn zipkins_spans_are_translated_as_by_the_collector() {
         start_ns,
         duration_ns: 250_000,
         status: Status::Error,
+        status_message: "refused".into(),
         attributes: vec![
             Attribute::new("network.local.address", "10.0.0.1"),
             Attribute::new("net.host.port", 80),
@@ -86,6 +87,38 @@ fn zipkins_spans_are_translated_as_by_the_collector() {
         ..ids
     };
     assert_eq!(spans, [client, late]);
+}
+
+#[test]
+fn what_the_exporters_of_opentelemetry_send_to_zipkin_is_found_as_by_otlp() {
+    let annotations = [
+        r#"{"exception": {"n": 1}}"#,
+        r#""retry":{"n":1}"#,
+        r#"{"a": {}, "b": {}}"#,
+    ];
+    let decoded = from_zipkin(json!([{
+        "traceId": "1", "id": "1", "timestamp": 5, "duration": 1,
+        "tags": {"otel.scope.name": "shop", "otel.status_code": "ERROR", "error": "no stock"},
+        "annotations": annotations.map(|value| json!({"timestamp": 5, "value": value})),
+    }]));
+    let span = &decoded.unwrap().spans[0];
+    assert_eq!((span.kind, &*span.status_message), (Kind::Internal, "no stock"));
+    let events = Vec::from_iter(
+        span.events
+            .iter()
+            .map(|event| (&*event.name, event.attributes.len())),
+    );
+    assert_eq!(events, [("exception", 1), ("retry", 1), (annotations[2], 0)]);
+}
+
+#[test]
+fn an_unknown_kind_of_zipkin_is_kept() {
+    let of_kind = |kind| json!({"traceId": "1", "id": "1", "timestamp": 5, "kind": kind});
+    let spans = from_zipkin(json!(["SERVER ", "BROKER"].map(of_kind)))
+        .unwrap()
+        .spans;
+    assert_eq!((spans[0].kind, spans[1].kind), (Kind::Server, Kind::Unspecified));
+    assert_eq!(spans[1].attributes, [Attribute::new("zipkin.kind", "BROKER")]);
 }
 
 #[test]

@@ -12,7 +12,7 @@ pub(in crate::lines) fn of_text(text: &str) -> Level {
     let mut best = Best::default();
     if let [b'{', fields @ .., b'}'] = bytes.trim_ascii() {
         in_json(fields, &mut best);
-    } else if let Some(equals) = memchr::memchr(b'=', bytes) {
+    } else if let Some(equals) = first_field(bytes) {
         // In `INFO setting level=debug`, the field is a part of the message.
         if let Some(found) = words::first(&bytes[..=equals]).filter(|found| found.is_marked) {
             return found.level;
@@ -21,6 +21,17 @@ pub(in crate::lines) fn of_text(text: &str) -> Level {
     }
     let of_words = || Some(words::first(bytes)?.level);
     best.level().or_else(of_words).unwrap_or(Level::Unknown)
+}
+
+/// The place of the first `=`. One in a header's brackets, as in `[req=7]`, counts only if there is no other.
+fn first_field(text: &[u8]) -> Option<usize> {
+    let first = memchr::memchr(b'=', text)?;
+    let bracket = memchr::memrchr2(b'[', b']', &text[..first]);
+    if bracket.is_none_or(|at| text[at] == b']') {
+        return Some(first);
+    }
+    let end = first + memchr::memchr(b']', &text[first..]).unwrap_or(0);
+    Some(memchr::memchr(b'=', &text[end..]).map_or(first, |at| end + at))
 }
 
 /// Offers the fields of the outermost object, without checking that the text is valid. Of the inner objects, it reads the

@@ -94,7 +94,9 @@ impl Place<'_> {
             return None;
         }
         let is_capitals = self.word.iter().all(u8::is_ascii_uppercase);
-        let is_prefix = self.is_first && matches!(self.after, [b':' | b'\t' | ESCAPE, ..]);
+        // In `[trace:4bf9]`, the word names a field.
+        let is_first = self.is_first && !self.before.ends_with(b"[");
+        let is_prefix = is_first && matches!(self.after, [b':' | b'\t' | ESCAPE, ..]);
         let is_marked = is_capitals || is_prefix || self.is_in_brackets();
         let counts = is_marked || word.counts_in_prose && !self.is_in_name();
         counts.then_some(Found {

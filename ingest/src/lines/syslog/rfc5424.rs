@@ -38,6 +38,8 @@ pub(super) fn parse<'a>(text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>
             _ => (&b""[..], rest),
         },
     };
+    // rsyslog keeps the space that followed the tag of a message in the older format.
+    let text = text.strip_prefix(b" ").unwrap_or(text);
     Some(Message {
         time,
         host,

@@ -249,9 +249,8 @@ fn float_text(value: f64) -> String {
 
 fn put_json(value: Message<'_>, depth: usize, out: &mut Vec<u8>) -> Result<(), DecodeError> {
     if depth == MAX_DEPTH {
-        return Err(DecodeError::Unreadable(
-            "an attribute is nested too deeply".into(),
-        ));
+        let what = format!("an attribute is nested too deeply: the limit is {MAX_DEPTH} levels; flatten it");
+        return Err(DecodeError::Unreadable(what));
     }
     let quoted = |text: &[u8]| {
         serde_json::Value::from(String::from_utf8_lossy(text))

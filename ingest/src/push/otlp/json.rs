@@ -11,6 +11,9 @@ use crate::wire::{fixed32_key, fixed64_key, len_key, put_varint, varint_key};
 
 /// How deep arrays and maps in a log record are nested at most. A deeper one is truncated.
 pub(crate) const MAX_LINE_VALUE_DEPTH: usize = 20;
+/// What [`MAX_DEPTH`] messages leave for the attribute of a point.
+const TOO_DEEP: &str =
+    "an attribute is nested too deeply: JSON takes 8 levels of maps; flatten it, or send protobuf";
 const SEVERITY_PREFIX: &str = "SEVERITY_NUMBER_";
 
 /// What a field holds: a scalar, or from `Request` on a message.
@@ -261,7 +264,7 @@ impl Writer {
     fn message(&mut self, message: Type, object: Json<'_>, depth: usize) -> Result<(), PushError> {
         // The decoders of spans and lines truncate a value above these depths, so they never read what is left out here.
         match self.request {
-            Request if depth == MAX_DEPTH => return Err("it is nested too deeply".into()),
+            Request if depth == MAX_DEPTH => return Err(TOO_DEEP.into()),
             TraceRequest if depth == MAX_DEPTH => return Ok(()),
             // An attribute's value is the sixth message, and a map takes three more.
             LogsRequest if depth == 6 + 3 * MAX_LINE_VALUE_DEPTH => return Ok(()),

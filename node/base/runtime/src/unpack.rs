@@ -14,6 +14,8 @@ pub const LARGE_BODY_BYTES: usize = 256 << 10;
 const STEP_BYTES: u64 = 64 << 10;
 /// How Snappy's format for streams begins.
 const SNAPPY_STREAM: &[u8] = b"\xff\x06\0\0sNaPpY";
+/// How a frame of LZ4 begins.
+const LZ4_FRAME: &[u8] = b"\x04\x22\x4d\x18";
 
 /// How a body is compressed.
 #[derive(Debug, Clone, Copy)]
@@ -38,7 +40,7 @@ pub enum Encoding {
 #[derive(Debug, thiserror::Error)]
 pub enum UnpackError {
     /// The body is damaged, or has another encoding.
-    #[error("the body is not valid {0:?}: {1}")]
+    #[error("the body is not valid {format}: {1}", format = .0.name())]
     Invalid(Encoding, io::Error),
     /// The output exceeds this many bytes.
     #[error("the body unpacks to more than {0} bytes (write.max_decompressed_bytes)")]
@@ -65,6 +67,9 @@ impl Encoding {
         if matches!(self, Encoding::Snappy) && !body.is_empty() && !body.starts_with(SNAPPY_STREAM) {
             return unpack_snappy_block(body, max_bytes, account);
         }
+        if matches!(self, Encoding::Lz4) && is_cut_lz4(body) {
+            return Err(UnpackError::Invalid(self, io::ErrorKind::UnexpectedEof.into()).into());
+        }
         let mut reader = self.reader(body);
         let mut plain = Vec::new();
         // Returns whether the body has ended.
@@ -83,6 +88,16 @@ impl Encoding {
             return Ok(plain);
         }
         Err(UnpackError::TooLarge(max_bytes).into())
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Encoding::Gzip | Encoding::FlushedGzip => "Gzip",
+            Encoding::Deflate | Encoding::RawDeflate => "Deflate",
+            Encoding::Zstd => "Zstd",
+            Encoding::Lz4 => "Lz4",
+            Encoding::Snappy => "Snappy",
+        }
     }
 
     fn reader(self, body: &[u8]) -> Box<dyn Read + '_> {
@@ -118,6 +133,19 @@ fn unpack_snappy_block<A: MemoryAccount>(
         Ok(()) => Ok(plain),
         Err(DecodeError::TooLarge { .. }) => Err(UnpackError::TooLarge(max_bytes).into()),
         Err(error) => Err(UnpackError::Invalid(Encoding::Snappy, io::Error::other(error)).into()),
+    }
+}
+
+/// Whether a frame lacks the four zeros that end it. The decoder takes one that is cut between two blocks.
+fn is_cut_lz4(body: &[u8]) -> bool {
+    const HAS_CHECKSUM: u8 = 4;
+    let Some(frame) = body.strip_prefix(LZ4_FRAME) else {
+        return false;
+    };
+    match frame {
+        [flags, .., 0, 0, 0, 0, _, _, _, _] if flags & HAS_CHECKSUM != 0 => false,
+        [flags, .., 0, 0, 0, 0] => flags & HAS_CHECKSUM != 0,
+        _ => true,
     }
 }
 
@@ -162,5 +190,47 @@ impl Read for Zstd<'_> {
             }
         }
         Ok(out.pos())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+
+    use lz4_flex::frame::{FrameEncoder, FrameInfo};
+
+    use super::*;
+
+    struct Unlimited;
+
+    impl MemoryAccount for Unlimited {
+        type Error = UnpackError;
+
+        fn charge(&mut self, _: u64) -> Result<(), UnpackError> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn a_frame_of_lz4_is_refused_wherever_it_is_cut() {
+        for has_checksum in [false, true] {
+            let info = FrameInfo::new().content_checksum(has_checksum);
+            let mut encoder = FrameEncoder::with_frame_info(info, Vec::new());
+            encoder.write_all(b"a line\n").unwrap();
+            let frame = encoder.finish().unwrap();
+            let unpack = |bytes: usize| Encoding::Lz4.unpack(&frame[..bytes], 100, &mut Unlimited);
+            assert_eq!(unpack(frame.len()).unwrap(), b"a line\n");
+            for bytes in 1..frame.len() {
+                assert!(unpack(bytes).is_err(), "cut to {bytes}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_block_of_snappy_that_declares_more_than_it_can_hold_is_invalid() {
+        let declares_a_megabyte = [0x80, 0x80, 0x40, 0];
+        let unpack = |max_bytes| Encoding::Snappy.unpack(&declares_a_megabyte, max_bytes, &mut Unlimited);
+        assert!(matches!(unpack(2 << 20), Err(UnpackError::Invalid(..))));
+        assert!(matches!(unpack(100), Err(UnpackError::TooLarge(100))));
     }
 }

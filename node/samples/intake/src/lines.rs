@@ -65,7 +65,7 @@ pub async fn receive(
     lines.store(format.protocol(), &request.caller, &decoded).await?;
     Ok((decoded.truncated > 0).then(|| {
         format!(
-            "{} of {} stored lines were truncated to max_line_bytes={}, max_line_fields={} or the limits of their labels and fields",
+            "{} of {} stored lines were truncated to max_line_bytes={}, max_line_fields={} or the limits on the size and nesting of labels and fields",
             decoded.truncated,
             decoded.lines.len(),
             limits.line_bytes,

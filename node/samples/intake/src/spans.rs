@@ -57,7 +57,7 @@ pub fn rejections(decoded: &DecodedSpans) -> Option<String> {
 fn partial_success(decoded: &DecodedSpans, limits: &SpanLimits) -> PartialSuccess {
     let truncations = (decoded.truncated > 0).then(|| {
         format!(
-            "{} of {} stored spans were truncated to max_span_attribute_bytes={} and max_span_attributes={}",
+            "{} of {} stored spans were truncated to max_span_attribute_bytes={}, max_span_attributes={} or the limit on nesting",
             decoded.truncated,
             decoded.spans.len(),
             limits.attribute_bytes,

@@ -92,6 +92,8 @@ pub(super) struct Followed {
     /// With what flush the file was read to its end while it had that stamp.
     finished: Option<Flush>,
     encoding: Option<Encoding>,
+    /// Whether it has last grown by whole buffers.
+    has_grown_by_buffers: bool,
     past: Past,
     noticed: Vec<Notice>,
 }
@@ -113,6 +115,7 @@ impl Followed {
             seen: None,
             finished: None,
             encoding: None,
+            has_grown_by_buffers: false,
             noticed: Vec::new(),
         }
     }
@@ -274,6 +277,9 @@ impl Followed {
             None => (content::open(&self.location, key)?, false),
         };
         let size_before = std::mem::replace(&mut self.place.position.size, stamp.size);
+        if stamp.size > size_before {
+            self.has_grown_by_buffers = (stamp.size - size_before).is_multiple_of(BUFFER_UNIT_BYTES);
+        }
         let mut polled = self.read(&file, CHUNK_BYTES, flush, reading, shared, batch)?;
         if polled.is_none() {
             polled = self.read(&file, LONG_CHUNK_BYTES, flush, reading, shared, batch)?;
@@ -293,7 +299,8 @@ impl Followed {
     /// What may no longer wait at the end of the file.
     fn flush(&self, size: u64, reading: &Reading, now: Instant) -> Flush {
         let is_rotated = self.location != self.place.origin;
-        let may_be_buffered = size.is_multiple_of(BUFFER_UNIT_BYTES) && !is_rotated && self.lost.is_none();
+        let ends_with_buffer = size.is_multiple_of(BUFFER_UNIT_BYTES) || self.has_grown_by_buffers;
+        let may_be_buffered = ends_with_buffer && !is_rotated && self.lost.is_none();
         match self.idle(now) {
             // The last line of a rotated file doesn't wait, because the first lines of the next file would overtake it.
             idle if idle < reading.multiline_timeout && !is_rotated => Flush::Nothing,

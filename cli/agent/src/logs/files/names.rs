@@ -1,6 +1,7 @@
 //! What the path of a file says: its labels, and of which file it may be a rotated one.
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::path::Path;
 
 const COMPRESSED: [&[u8]; 6] = [b".gz", b".zst", b".xz", b".bz2", b".lz4", b".zip"];
@@ -74,19 +75,36 @@ pub(super) fn labels(path: &Path) -> BTreeMap<String, String> {
         ]),
         _ => None,
     };
-    let mut labels = known.unwrap_or_else(|| {
-        let name = parts
-            .last()
-            .and_then(|name| name.split('.').next())
-            .unwrap_or_default();
-        let undated = name.trim_end_matches(|last: char| last.is_ascii_digit() || "-_".contains(last));
-        let is_numbered = name[undated.len()..].starts_with(['-', '_']);
-        vec![("job", if is_numbered { undated } else { name })]
-    });
+    let name = parts.last().copied().unwrap_or_default();
+    let mut labels = known.unwrap_or_else(|| vec![("job", job_of(name))]);
     labels.push(("filename", &path));
     (labels.into_iter())
         .map(|(name, value)| (name.to_owned(), value.to_owned()))
         .collect()
+}
+
+/// The name of a file without its extensions, and without a date or a number. The name of a host keeps its dots.
+fn job_of(name: &str) -> &str {
+    let is_address = |text: &str| text.parse::<Ipv4Addr>().is_ok();
+    if is_address(name) {
+        return name;
+    }
+    let unnumbered = without_number(name);
+    let extension = unnumbered.find(".log.").or_else(|| unnumbered.rfind('.'));
+    match &unnumbered[..extension.filter(|at| *at > 0).unwrap_or(unnumbered.len())] {
+        stem if is_address(stem) => stem,
+        stem => without_number(stem),
+    }
+}
+
+/// Removes the digits at the end of a name if a separator precedes them, as in `shop-2024-03-05` and not in `php8`.
+fn without_number(name: &str) -> &str {
+    const SEPARATORS: [char; 3] = ['-', '_', '.'];
+    let letters = name.trim_end_matches(|last: char| last.is_ascii_digit() || SEPARATORS.contains(&last));
+    let separator = name[letters.len()..]
+        .find(SEPARATORS)
+        .filter(|_| !letters.is_empty());
+    separator.map_or(name, |at| &name[..letters.len() + at])
 }
 
 #[cfg(test)]
@@ -104,6 +122,16 @@ mod tests {
                 "container_id=0123456789ab job=docker",
             ),
             ("/var/log/shop-2024-03-05.log", "job=shop"),
+            (
+                "/var/log/www.example.com.access.log",
+                "job=www.example.com.access",
+            ),
+            ("/var/log/10.0.0.7.log", "job=10.0.0.7"),
+            ("/var/log/10.0.0.7", "job=10.0.0.7"),
+            ("/var/log/catalina.2024-03-05.out", "job=catalina"),
+            ("/var/log/shop.log.2024-03-05", "job=shop"),
+            ("/var/log/shop.log.json", "job=shop"),
+            ("/var/log/syslog.1", "job=syslog"),
             ("/var/log/pods/fail2ban/x/php8.log", "job=php8"),
         ] {
             let mut labels = labels(Path::new(path));

@@ -213,6 +213,17 @@ fn half_a_line_waits_for_the_rest_of_its_writers_buffer() {
 }
 
 #[test]
+fn half_a_line_also_waits_if_its_writer_appends_to_an_earlier_run() {
+    let (mut host, half) = (Host::started("*.log"), "x".repeat(4_096));
+    host.append("a.log", "1\n");
+    host.expect("1", 0);
+    host.append("a.log", &half);
+    host.expect("", 0);
+    host.append("a.log", "y\n");
+    host.expect(&format!("{half}y"), 0);
+}
+
+#[test]
 fn a_line_that_loses_its_time_has_it_as_metadata() {
     let mut host = Host::started("*.log");
     let old = "2019-04-01T10:00:00Z";

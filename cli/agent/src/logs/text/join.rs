@@ -40,7 +40,7 @@ pub(in crate::logs) enum Notice {
     #[error("a line is longer than 256 KiB, and is sent in pieces")]
     Overlong,
     #[error(
-        "the last line has no end, and is sent as it is; if its writer is slow, raise `line_end_timeout`"
+        "the last line has no end, and is sent as it is; if its writer is slow, raise `line_end_timeout`; if `copytruncate` has cut it, rotate by renaming"
     )]
     Unended,
     #[error("a line is not in the format of the container runtime, and is sent as it is; check `format`")]
@@ -50,7 +50,7 @@ pub(in crate::logs) enum Notice {
     )]
     AmbiguousTime,
     #[error(
-        "a line's time is implausible, so it gets the time of reading and the metadata `stated_time`; check `time_zone`"
+        "a line's time is implausible, so it gets the time of reading and the metadata `stated_time`; check its writer's clock, and `time_zone` if the time has no zone"
     )]
     ImplausibleTime,
     #[error("the rest of a container's long line is missing, so its start is sent as a line")]
@@ -138,6 +138,13 @@ impl Parser {
                     Ok(guess) => with_time(guess, past, chunk.now_ns, &mut self.notices),
                     Err(why) => without_time(why, previous, reading, &mut self.notices),
                 },
+                time_ns if time_ns > chunk.now_ns + MAX_AHEAD_NS => {
+                    note(&mut self.notices, Notice::ImplausibleTime);
+                    LineTime::Implausible(Guess {
+                        time_ns,
+                        has_zone: true,
+                    })
+                }
                 of_runtime_ns => LineTime::At(of_runtime_ns),
             };
             if self.converts_late {
@@ -208,7 +215,6 @@ impl Parser {
                 note(&mut self.notices, Notice::WrongFormat);
             }
             let of_runtime = record.as_ref().and_then(|record| times.written(record.time).ok());
-            let of_runtime = of_runtime.filter(|time| time.time_ns <= chunk.now_ns + MAX_AHEAD_NS);
             let time_ns = of_runtime.map_or(0, |time| time.time_ns);
             let record = record.unwrap_or(Record {
                 text: line,

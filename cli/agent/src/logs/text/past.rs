@@ -37,9 +37,14 @@ impl Past {
         let latest_ns =
             (self.caught_up_ns).map(|caught_up_ns| caught_up_ns.min(self.stated_ns.unwrap_or(u64::MAX)));
         let earliest_ns = latest_ns.unwrap_or(0).saturating_sub(MAX_DISORDER_NS);
+        // After a rotation or a restart, the lines that were stored before show that the writer is live.
+        let goes_back = self
+            .stated_ns
+            .is_some_and(|stated_ns| stated_ns > guess.time_ns + MAX_DISORDER_NS / 2);
+        let is_live = self.caught_up_ns.is_some() || goes_back;
         self.is_late = match guess.verdict(earliest_ns.max(MIN_SET_NS), now_ns) {
             Verdict::Implausible => return false,
-            Verdict::OtherZone if self.caught_up_ns.is_some() && !self.is_late => return false,
+            Verdict::OtherZone if is_live && !self.is_late => return false,
             Verdict::OtherZone | Verdict::Late => true,
             Verdict::Recent => false,
         };

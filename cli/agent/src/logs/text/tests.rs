@@ -202,10 +202,32 @@ fn an_appended_line_with_an_implausible_time_gets_that_of_reading() {
 }
 
 #[test]
+fn the_time_of_a_runtime_that_is_ahead_is_kept_as_the_stated_time() {
+    let chunk = Chunk {
+        bytes: b"2027-01-15T10:00:00Z stdout F ahead\n",
+        encoding: Encoding::Utf8,
+        flush: Flush::All,
+        now_ns: NOW_NS,
+    };
+    let (mut parser, mut times) = (Parser::default(), Vec::new());
+    parser.parse(&chunk, &Reading::default(), &mut Past::default(), |_, time, _| {
+        times.push(time)
+    });
+    assert!(matches!(times[..], [LineTime::Implausible(guess)] if guess.stated() == "2027-01-15T10:00:00Z"));
+    assert_eq!(parser.notices, [Notice::ImplausibleTime]);
+}
+
+#[test]
 fn another_zone_is_recognized_from_the_first_append_on() {
     let (mut past, in_new_york) = (Past::default(), ["2027-01-15 03:00:00 a"]);
     assert_eq!(kept(&mut past, &in_new_york), [true]);
     assert_eq!(kept(&mut past, &in_new_york), [false]);
+}
+
+#[test]
+fn another_zone_is_recognized_in_the_first_line_after_a_rotation() {
+    let mut past = Past::after(NOW_NS - 5_000_000_000);
+    assert_eq!(kept(&mut past, &["2027-01-15 03:00:00 a"]), [false]);
 }
 
 #[test]

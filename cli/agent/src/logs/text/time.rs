@@ -302,6 +302,15 @@ fn offset(text: &[u8]) -> (Option<i32>, &[u8]) {
     let named = unspaced
         .strip_prefix(b"UTC")
         .or_else(|| unspaced.strip_prefix(b"GMT"));
+    // As in `GMT-5`.
+    if let Some([sign @ (b'+' | b'-'), hour @ b'0'..=b'9', rest @ ..]) = named
+        && !rest.first().is_some_and(u8::is_ascii_digit)
+    {
+        let minutes = rest.strip_prefix(b":").and_then(two_digits);
+        let seconds = i32::from(hour - b'0') * 3_600 + i32::from(minutes.unwrap_or(0)) * 60;
+        let rest = &rest[minutes.map_or(0, |_| 3)..];
+        return (Some(if *sign == b'-' { -seconds } else { seconds }), rest);
+    }
     if let [sign @ (b'+' | b'-'), digits @ ..] = named.unwrap_or(unspaced)
         && let Some(hours @ 0..=14) = two_digits(digits)
     {
@@ -354,6 +363,8 @@ mod tests {
             "2024-03-05 14:07:09 -12 degrees",
             "2024/03/05 14:07:09 [error] a",
             "2024-03-05 13:07:09 UTC [12] LOG: a",
+            "2024-03-05 08:07:09 GMT-5 a",
+            "2024-03-05 18:37:09 GMT+5:30 a",
             "2024-03-05T08:07:09-05:00 a",
             "20240305 14:07:09 a",
             "2001:db8::12:34 - bob [05/Mar/2024:15:07:09 +0200] \"GET /\"",

@@ -108,8 +108,7 @@ fn rejected_and_truncated_spans_are_a_partial_success() {
     let why = r#"1 of 1 spans were rejected; the first is span 1 ("GET" of the service "unknown_service"): its span id must not be all zeros"#;
     assert_eq!(partial_success("a", &[span(0)]), ["1", why]);
     assert_eq!(server.fake.traces.requests.lock()[0].2.rejected, 1);
-    let warning =
-        "1 of 1 stored spans were truncated to max_span_attribute_bytes=2048 and max_span_attributes=1";
+    let warning = "1 of 1 stored spans were truncated to max_span_attribute_bytes=2048, max_span_attributes=1 or the limit on nesting";
     assert_eq!(partial_success("small", &[span(1)]), ["0", warning]);
 }
 
