@@ -185,6 +185,9 @@ pub(super) fn decode(
             let (document, _) = lines
                 .next()
                 .ok_or_else(|| wrong("expected a document after the last action"))?;
+            if is_cut_off(document, text) {
+                return Err(wrong("the body ends within the document of this action"));
+            }
             let is_repeat = item.id.is_some() && !with_ids.insert((line, document));
             if item.id.is_some() {
                 builder.texts.spend(2 * size_of::<(&str, &str)>())?;
@@ -206,6 +209,12 @@ pub(super) fn decode(
     decoded.lines = builder.finish(|| [index, pipeline, body].into_iter().fold(options.hash(seed), hash));
     decoded.lines.only_missing = only_missing && !decoded.lines.lines.is_empty();
     Ok(decoded)
+}
+
+/// Whether a document is the start of an object, and the body ends with it and without a line end.
+fn is_cut_off(document: &str, body: &str) -> bool {
+    let is_last = document.as_bytes().as_ptr_range().end == body.as_bytes().as_ptr_range().end;
+    is_last && document.starts_with('{') && Json::read(document.as_bytes()).is_err()
 }
 
 /// The action of a line, with its index, id and pipeline. Like Elasticsearch 8, it ignores further keys, such as the counter

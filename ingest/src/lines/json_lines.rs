@@ -97,8 +97,7 @@ pub(super) fn decode(body: &str, options: &Options<'_>, builder: &mut Builder) -
         Ok(list) if list.is_list() && list.raw()[1..].trim_start().starts_with(['{', ']']) => {
             list.items(|item| reader.line(item.raw(), Some(item).filter(is_object)))
         }
-        _ => body
-            .lines()
+        _ => lines_of(body)
             .filter(|line| !line.trim_ascii().is_empty())
             .try_for_each(|line| {
                 let may_be_object = line.trim_ascii_start().starts_with('{');
@@ -109,6 +108,14 @@ pub(super) fn decode(body: &str, options: &Options<'_>, builder: &mut Builder) -
             }),
     }
     .map_err(of_request)
+}
+
+/// A carriage return alone ends a line only between objects. In other texts it redraws a line.
+fn lines_of(body: &str) -> impl Iterator<Item = &str> {
+    let has_only_returns = !body.contains('\n') && body.contains("}\r{");
+    let end = if has_only_returns { '\r' } else { '\n' };
+    body.split(end)
+        .map(|line| line.strip_suffix('\r').unwrap_or(line))
 }
 
 /// A path, and its value in the current line.

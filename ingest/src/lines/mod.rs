@@ -22,4 +22,4 @@ mod time;
 pub use bulk::{BulkAction, BulkItem, DecodedBulk};
 pub use decoded::{DecodedLines, LineContext, LineLimits};
 pub use format::{Additions, LineFormat, decode_bulk};
-pub use level::{colour_length, is_level_name};
+pub use level::{colour_length, is_level_name, without_colours};

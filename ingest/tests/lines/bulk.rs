@@ -204,6 +204,15 @@ fn a_body_without_its_actions_is_refused_with_the_line() {
 }
 
 #[test]
+fn a_body_that_is_cut_in_its_last_document_is_refused() {
+    let error = bulk("", "{\"index\":{}}\n{\"message\":\"a").unwrap_err();
+    assert!(
+        error.to_string().starts_with("line 1: the body ends within"),
+        "{error}"
+    );
+}
+
+#[test]
 fn items_without_a_line_count_towards_the_memory_of_a_request() {
     let context = LineContext {
         max_memory_bytes: 10_000,

@@ -48,6 +48,9 @@ fn the_first_whole_word_counts() {
         ("14:07:09Z#011#033[33mWARN#033[0m a", "warn"),
         ("【WARN】失败", "warn"),
         (&("\x1b[".repeat(100_000) + " WARN"), "warn"),
+        ("10:00:00\u{a0}ERROR\u{a0}could not load user info", "error"),
+        ("7:M 05 Mar 2024 14:07:09.250 # no memory", "warn"),
+        ("7:C 05 Mar 2024 14:07:09.250 * saved without error", "info"),
         ("", "unknown"),
     ]);
 }
@@ -75,6 +78,12 @@ fn a_letter_counts_where_loggers_put_it() {
         ("E0305 14:07:09.250000 1 main.go:1] no info", "error"),
         ("2024-03-05T14:07:09Z W! [agent] a", "warn"),
         ("03-05 14:07:09.250  812  812 D Power: error 0", "debug"),
+        (
+            "I240305 14:07:09.250000 1 jobs.go:1 ended with error: <nil>",
+            "info",
+        ),
+        ("W: an error was ignored", "warn"),
+        ("[    12.500] (II) no error", "info"),
         ("V/Power( 812): a", "trace"),
         ("2024/03/05 14:07:09 web.go:1:f() [E] a", "error"),
         ("[W 2024-03-05 14:07:09 ServerApp] a", "warn"),
@@ -90,7 +99,10 @@ fn a_field_in_the_text_comes_before_the_words_of_its_message() {
         (r#"{"level":50,"msg":"no info"}"#, "error"),
         (r#"{"level":400,"level_name":"WARNING"}"#, "warn"),
         (r#"{"level":"notice","msg":"an error"}"#, "info"),
-        (r#"{"@l":"Warning"}"#, "warn"),
+        (r#"{"@t":"2024","@mt":"an error","@l":"Warning"}"#, "warn"),
+        (r#"{"@t":"2024","@mt":"an error"}"#, "info"),
+        (r#"{"msg":"an error","level":"WARN+2"}"#, "warn"),
+        (r#"{"msg":"an error","level":"\u001b[32minfo\u001b[39m"}"#, "info"),
         (r#"{"PRIORITY":"3"}"#, "error"),
         (
             r#"{"message":"error","log":{"origin":{"level":"info"},"level":"warn"}}"#,
@@ -117,6 +129,8 @@ fn labels_come_before_metadata_and_that_before_the_text() {
         (json!({}), json!({"lvl": "a", "Level": "B"}), "B"),
         (json!({}), json!({"level": "B", "severity_number": "1"}), "trace"),
         (json!({}), json!({"level": ""}), "error"),
+        (json!({}), json!({"level": "WARN+2"}), "warn"),
+        (json!({}), json!({"level": "\x1b[32minfo\x1b[39m"}), "info"),
         (
             json!({}),
             json!({"severity.number": "13", "severity_text": "INFO"}),

@@ -4,6 +4,7 @@ use quorate_attribute::Text;
 use quorate_line::Label;
 
 use super::names::{self, Level};
+use super::words::without_colours;
 use crate::push::scan;
 
 /// The structured metadata that has OTLP's number of the level.
@@ -90,7 +91,7 @@ impl Best {
 fn ranked_level(field: LevelField, value: &[u8]) -> Option<(usize, Level)> {
     let rank = field.rank;
     let Some(number) = scan::digits(value) else {
-        let level = match value.trim_ascii() {
+        let level = match without_distance(without_colours(value).trim_ascii()) {
             [letter] => names::of_letter(*letter)?,
             word => names::word(word)?.level,
         };
@@ -104,6 +105,15 @@ fn ranked_level(field: LevelField, value: &[u8]) -> Option<(usize, Level)> {
         _ => names::of_logger_number(number),
     };
     Some((NAMES.len() + rank, level?))
+}
+
+/// Go's `slog` names a level between two others by its distance from one, as in `WARN+2`.
+#[inline]
+fn without_distance(value: &[u8]) -> &[u8] {
+    match value {
+        [word @ .., b'+' | b'-', b'1'..=b'9'] if word.len() > 1 => word,
+        _ => value,
+    }
 }
 
 /// What labels or metadata say.

@@ -12,6 +12,8 @@ pub(in crate::lines) fn of_text(text: &str) -> Level {
     let mut best = Best::default();
     if let [b'{', fields @ .., b'}'] = bytes.trim_ascii() {
         in_json(fields, &mut best);
+    } else if let Some(level) = of_redis(bytes) {
+        return level;
     } else if let Some(equals) = first_field(bytes) {
         // In `INFO setting level=debug`, the field is a part of the message.
         if let Some(found) = words::first(&bytes[..=equals]).filter(|found| found.is_marked) {
@@ -21,6 +23,22 @@ pub(in crate::lines) fn of_text(text: &str) -> Level {
     }
     let of_words = || Some(words::first(bytes)?.level);
     best.level().or_else(of_words).unwrap_or(Level::Unknown)
+}
+
+/// Redis writes a process id, a role, the time and a sign for the level: `7:M 05 Mar 2024 14:07:09.250 # text`.
+#[inline]
+fn of_redis(text: &[u8]) -> Option<Level> {
+    const TIME_BYTES: usize = "05 Mar 2024 14:07:09.250".len();
+    let digits = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
+    let [b':', b'M' | b'S' | b'C' | b'X', b' ', rest @ ..] = &text[digits..] else {
+        return None;
+    };
+    match rest.get(TIME_BYTES..TIME_BYTES + 3)? {
+        b" . " | b" - " => Some(Level::Debug),
+        b" * " => Some(Level::Info),
+        b" # " => Some(Level::Warn),
+        _ => None,
+    }
 }
 
 /// The place of the first `=`. One in a header's brackets, as in `[req=7]`, counts only if there is no other.
@@ -58,6 +76,9 @@ fn in_json(mut rest: &[u8], best: &mut Best) -> Option<()> {
                     best.offer(LevelField::named(b"level_name")?, scalar(rest)?);
                 } else if let Some(field) = LevelField::named(name) {
                     best.offer(field, scalar(rest)?);
+                } else if name == b"@t" {
+                    // Serilog's compact format leaves out the level `Information`. Any other field is better than this one.
+                    best.offer(LevelField::named(b"priority")?, b"info");
                 } else if name == b"s" && rest.get(2) == Some(&b'"') {
                     // MongoDB's severity is one letter.
                     best.offer(LevelField::named(b"level_name")?, scalar(rest)?);

@@ -21,10 +21,10 @@ struct Place<'a> {
     is_first: bool,
 }
 
-/// Characters of two bytes are letters. Longer ones are punctuation, or of scripts that put no spaces between words.
+/// Characters of two bytes from `À` on are letters. The others are punctuation, or of scripts that put no spaces between words.
 #[inline]
 fn is_in_word(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || matches!(byte, b'_' | 0x80..=0xdf)
+    byte.is_ascii_alphanumeric() || matches!(byte, b'_' | 0x80..=0xbf | 0xc3..=0xdf)
 }
 
 pub(super) fn first(text: &[u8]) -> Option<Found> {
@@ -60,6 +60,7 @@ fn separator_length(before: &[u8], rest: &[u8]) -> usize {
         (_, [b'\\', b't' | b'n', ..]) => 2,
         (_, [b'#', b'0', b'1', b'1' | b'2', ..]) => 4,
         (_, [ESCAPE | b'\\' | b'#', ..]) => colour_length(rest).unwrap_or(1),
+        (_, [0xc2, _, ..]) => 2,
         (_, [0xe0..=0xef, _, _, ..]) => 3,
         (_, [0xf0..=0xff, _, _, _, ..]) => 4,
         ([] | [.., b' ' | b'"'], [b'/', ..]) | ([.., b':'], [b'/', b'/', ..]) => {
@@ -81,6 +82,17 @@ pub fn colour_length(text: &[u8]) -> Option<usize> {
     code.get(numbers)?
         .is_ascii_alphabetic()
         .then_some(start.len() + numbers + 1)
+}
+
+/// The text between the codes that set a colour and reset it.
+#[inline]
+pub fn without_colours(mut text: &[u8]) -> &[u8] {
+    while let Some(length) = colour_length(text) {
+        text = &text[length..];
+    }
+    let mut starts = memchr::memchr3_iter(ESCAPE, b'\\', b'#', text);
+    let end = starts.find(|at| colour_length(&text[*at..]).is_some());
+    &text[..end.unwrap_or(text.len())]
 }
 
 impl Place<'_> {
@@ -120,7 +132,8 @@ impl Place<'_> {
         is_continued || matches!(self.before, [.., b'.' | b'-' | b'/' | b'\\' | b'$' | b'@'])
     }
 
-    /// As in klog's `E0305 `, Telegraf's `W! `, Android's `14:07:09.250 812 812 D ` and Gitea's `[E]`.
+    /// As in klog's `E0305 `, CockroachDB's `E240305 `, Telegraf's `W! `, APT's `E: `, Xorg's `(EE)`, Android's
+    /// `14:07:09.250 812 812 D ` and Gitea's `[E]`.
     #[inline]
     fn as_letter(&self) -> Option<Found> {
         let (letter, rest) = self.word.split_first()?;
@@ -128,7 +141,9 @@ impl Place<'_> {
         let is_marked = match (self.before, rest, self.after) {
             ([.., b'['], [], [b']', ..] | [b' ', b'0'..=b'9', ..]) => true,
             _ if !self.is_first => false,
-            ([], [_, _, _, _], [b' ', ..]) => rest.iter().all(u8::is_ascii_digit),
+            ([], [], [b':', b' ', ..]) => true,
+            ([.., b'('], [again], [b')', ..]) => again == letter,
+            ([], [_, _, _, _] | [_, _, _, _, _, _], [b' ', ..]) => rest.iter().all(u8::is_ascii_digit),
             ([] | [.., b' '], [], [b'!', ..]) => true,
             // Android's tag follows, unless this is `I/O`.
             ([] | [.., b' '], [], [b'/', _, second, ..]) => is_in_word(*second),

@@ -34,6 +34,8 @@ const MAX_HELD_BYTES: usize = 4 << 10;
 const BUFFER_UNIT_BYTES: u64 = 512;
 /// How long a line waits for the rest that is in such a buffer. The size may be chance, and the writer may have died.
 const BUFFER_TIMEOUT: Duration = Duration::from_hours(1);
+/// The metadata of a line of a backlog whose own time is not read. It says where the stored time is from.
+const TIME_FROM: &str = "time_from";
 
 /// What a file shares with those that were rotated from its path.
 pub(super) struct Stream {
@@ -313,7 +315,8 @@ impl Followed {
     /// Notes that all of the file is known. That says nothing of one without a line so far, which may be about to get history.
     fn catch_up(&mut self) {
         if self.place.position.offset > 0 {
-            self.past.catch_up(unix_ns(SystemTime::now()));
+            let has_waiting_line = self.unread_bytes() > 0;
+            self.past.catch_up(unix_ns(SystemTime::now()), has_waiting_line);
         }
     }
 
@@ -439,6 +442,14 @@ impl Followed {
             let time_ns = match time {
                 LineTime::At(time_ns) => time_ns,
                 LineTime::Missing => chunk.now_ns,
+                LineTime::Unread(Some(previous_ns)) => {
+                    batch::metadata(&mut metadata, TIME_FROM, b"previous_line");
+                    previous_ns
+                }
+                LineTime::Unread(None) => {
+                    batch::metadata(&mut metadata, TIME_FROM, b"reading");
+                    chunk.now_ns
+                }
                 LineTime::Implausible(guess) => {
                     batch::metadata(&mut metadata, STATED_TIME, guess.stated().as_bytes());
                     batch.retimed += 1;

@@ -13,13 +13,18 @@ impl Backwards<'_> {
     #[inline]
     pub(super) fn date(&mut self) -> Option<Option<Date>> {
         self.byte(b"T :_-")?;
-        self.byte(b",");
+        // MariaDB pads the hour with a space.
+        self.byte(b", ");
         let length = self.0.len();
         let last = self.number(1, 8)?;
         let (year, month, day) = match length - self.0.len() {
             8 => (last / 10_000, last / 100 % 100, last % 100),
             // klog writes the level and `MMDD`.
             4 if matches!(self.0, [b'I' | b'W' | b'E' | b'F']) => (0, last / 100, last % 100),
+            // CockroachDB adds two digits of the year.
+            6 if matches!(self.0, [b'I' | b'W' | b'E' | b'F']) => {
+                (2_000 + last / 10_000, last / 100 % 100, last % 100)
+            }
             4 => match self.before_year()? {
                 Some((month, day)) => (last, month, day),
                 None => return Some(None),

@@ -1,8 +1,9 @@
 //! Tells the time of a line from a date in its message, by what stands before it.
 
-use quorate_ingest::lines::{colour_length, is_level_name};
+use quorate_ingest::lines::{colour_length, is_level_name, without_colours};
 
-/// The names of fields that have the time of their line. Loggers write theirs before the fields of the application.
+/// The names of fields that have the time of their line. Loggers write theirs before the fields of the application. JSON
+/// lines know fewer names, because there a field that has the time is also taken out of the metadata.
 pub(super) const TIME_KEYS: [&[u8]; 10] = [
     b"@timestamp",
     b"time",
@@ -77,7 +78,9 @@ fn is_header_word(word: &[u8]) -> bool {
     match word {
         [] => false,
         [letter] if letter.is_ascii_uppercase() => true,
-        _ => word.iter().all(u8::is_ascii_digit) || is_level_name(word) || WEEKDAYS.iter().any(is_weekday),
+        // A number of ten digits may be the line's true time, as a Unix time.
+        _ if word.iter().all(u8::is_ascii_digit) => word.len() != 10,
+        _ => is_level_name(word) || WEEKDAYS.iter().any(is_weekday),
     }
 }
 
@@ -101,6 +104,7 @@ fn is_logfmt_key(before: &[u8]) -> bool {
         return false;
     };
     let (earlier, key) = before.split_at(memchr::memrchr(b' ', before).map_or(0, |space| space + 1));
+    let key = without_colours(key);
     let first_word = earlier.split(|byte| *byte == b' ').next().unwrap_or_default();
     let is_logfmt = earlier.is_empty() || first_word.contains(&b'=');
     let quotes = memchr::memchr_iter(b'"', earlier).count();

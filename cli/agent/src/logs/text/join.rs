@@ -2,13 +2,14 @@
 
 use std::ops::Range;
 
-use quorate_ingest::lines::guessed::{Guess, MAX_AHEAD_NS};
+use quorate_ingest::lines::guessed::{Guess, Verdict};
 
 use super::container::{self, Record, STREAMS};
 use super::encoding;
-use super::past::Past;
+use super::past::{LineTime, Past};
 use super::stack_trace::Trace;
 use super::time::{NoTime, Times};
+use super::unread::seems_to_have_time;
 use crate::logs::batch::MAX_LINE_BYTES;
 use crate::logs::config::{Encoding, Format, Multiline, Reading, TimeFormat};
 
@@ -59,17 +60,6 @@ pub(in crate::logs) enum Notice {
     OtherZone,
     #[error("a line has no time in `time_format`, so it gets the time of reading")]
     NoTime,
-}
-
-/// The time to store a line at.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::logs) enum LineTime {
-    /// Its own, or that of the line before it.
-    At(u64),
-    /// That of reading, because it has none.
-    Missing,
-    /// That of reading, because its own is implausible.
-    Implausible(Guess),
 }
 
 /// Bytes of a file that begin with a line.
@@ -130,23 +120,19 @@ impl Parser {
         let mut times = Times::new(&reading.time_zone, chunk.now_ns);
         let read = self.read_records(chunk, reading, &mut times);
         let consumed = self.finish(read, chunk.flush);
-        let mut previous = LineTime::Missing;
         for line in self.lines.iter().filter(|line| line.records.end <= consumed) {
             let mut text = &self.streams[line.stream].text[line.text.clone()];
+            let first_line = &text[..line.first_line_bytes];
             let time = match line.times_ns.0 {
-                0 => match find_time(&text[..line.first_line_bytes], reading, &mut times) {
-                    Ok(guess) => with_time(guess, past, chunk.now_ns, &mut self.notices),
-                    Err(why) => without_time(why, previous, reading, &mut self.notices),
+                0 => match find_time(first_line, reading, &mut times) {
+                    Ok(guess) => past.judge(guess, chunk.now_ns),
+                    Err(why) => without_time(why, first_line, past, chunk.now_ns, reading, &mut self.notices),
                 },
-                time_ns if time_ns > chunk.now_ns + MAX_AHEAD_NS => {
-                    note(&mut self.notices, Notice::ImplausibleTime);
-                    LineTime::Implausible(Guess {
-                        time_ns,
-                        has_zone: true,
-                    })
-                }
-                of_runtime_ns => LineTime::At(of_runtime_ns),
+                of_runtime_ns => time_of_runtime(of_runtime_ns, chunk.now_ns),
             };
+            if matches!(time, LineTime::Implausible(_)) {
+                note(&mut self.notices, Notice::ImplausibleTime);
+            }
             if self.converts_late {
                 text = converted(
                     text,
@@ -160,7 +146,7 @@ impl Parser {
                 note(&mut self.notices, Notice::Overlong);
             }
             emit(line.stream, time, text);
-            previous = time;
+            past.advance(time);
         }
         consumed
     }
@@ -350,27 +336,46 @@ fn find_time(first_line: &[u8], reading: &Reading, times: &mut Times<'_>) -> Res
     }
 }
 
-fn with_time(guess: Guess, past: &mut Past, now_ns: u64, notices: &mut Vec<Notice>) -> LineTime {
-    if past.allows(guess, now_ns) {
-        return LineTime::At(guess.time_ns);
+/// A container runtime's time is kept however old it is.
+#[inline]
+fn time_of_runtime(time_ns: u64, now_ns: u64) -> LineTime {
+    let guess = Guess {
+        time_ns,
+        has_zone: true,
+    };
+    match guess.verdict(0, now_ns) {
+        Verdict::Implausible => LineTime::Implausible(guess),
+        _ => LineTime::At(time_ns),
     }
-    note(notices, Notice::ImplausibleTime);
-    LineTime::Implausible(guess)
 }
 
 /// The time of a line in which none was found.
 #[inline]
-fn without_time(why: NoTime, previous: LineTime, reading: &Reading, notices: &mut Vec<Notice>) -> LineTime {
-    let notice = match (why, &reading.time_format) {
-        // It belongs with the line before it.
-        (NoTime::Missing, _) if matches!(previous, LineTime::At(_)) => return previous,
-        (NoTime::Missing, TimeFormat::Strftime(_)) if previous == LineTime::Missing => Notice::NoTime,
-        (NoTime::Missing, _) => return LineTime::Missing,
-        (NoTime::Ambiguous, _) => Notice::AmbiguousTime,
-        (NoTime::OtherZone, _) => Notice::OtherZone,
+fn without_time(
+    why: NoTime,
+    line: &[u8],
+    past: &Past,
+    now_ns: u64,
+    reading: &Reading,
+    notices: &mut Vec<Notice>,
+) -> LineTime {
+    let previous_ns = match past.previous() {
+        LineTime::At(time_ns) | LineTime::Unread(Some(time_ns)) if why == NoTime::Missing => Some(time_ns),
+        _ => None,
     };
-    note(notices, notice);
-    LineTime::Missing
+    let follows_no_time = matches!(past.previous(), LineTime::Missing | LineTime::Unread(None));
+    match (why, &reading.time_format) {
+        (_, TimeFormat::Off) => return LineTime::Missing,
+        (NoTime::Missing, TimeFormat::Strftime(_)) if follows_no_time => note(notices, Notice::NoTime),
+        (NoTime::Missing, _) => {}
+        (NoTime::Ambiguous, _) => note(notices, Notice::AmbiguousTime),
+        (NoTime::OtherZone, _) => note(notices, Notice::OtherZone),
+    }
+    let follows_unread_time = matches!(past.previous(), LineTime::Unread(_));
+    if past.is_backlog(now_ns) && (follows_unread_time || seems_to_have_time(line)) {
+        return LineTime::Unread(previous_ns);
+    }
+    previous_ns.map_or(LineTime::Missing, LineTime::At)
 }
 
 /// A text as UTF-8.

@@ -14,6 +14,7 @@ mod stack_trace;
 #[cfg(test)]
 mod tests;
 mod time;
+mod unread;
 
-pub(super) use join::{Chunk, Flush, LineTime, Notice, Parser};
-pub(super) use past::Past;
+pub(super) use join::{Chunk, Flush, Notice, Parser};
+pub(super) use past::{LineTime, Past};

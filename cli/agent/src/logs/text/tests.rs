@@ -161,8 +161,8 @@ fn a_container_line_is_whole_wherever_it_was_divided() {
     );
 }
 
-/// Which lines keep their time, if they are read at 08:00:00 on 15 January 2027 in UTC.
-fn kept(past: &mut Past, lines: &[&str]) -> Vec<bool> {
+/// The times of lines that are read at 08:00:00 on 15 January 2027 in UTC.
+fn times(past: &mut Past, lines: &[&str]) -> Vec<LineTime> {
     let text = lines.join("\n") + "\n";
     let chunk = Chunk {
         bytes: text.as_bytes(),
@@ -174,12 +174,16 @@ fn kept(past: &mut Past, lines: &[&str]) -> Vec<bool> {
         time_zone: jiff::tz::TimeZone::UTC,
         ..Reading::default()
     };
-    let mut kept = Vec::new();
-    Parser::default().parse(&chunk, &reading, past, |_, time, _| {
-        kept.push(matches!(time, LineTime::At(_)))
-    });
-    past.catch_up(NOW_NS);
-    kept
+    let mut times = Vec::new();
+    Parser::default().parse(&chunk, &reading, past, |_, time, _| times.push(time));
+    times
+}
+
+/// Which of the last lines of a file keep their time.
+fn kept(past: &mut Past, lines: &[&str]) -> Vec<bool> {
+    let times = times(past, lines);
+    past.catch_up(NOW_NS, false);
+    times.iter().map(|time| matches!(time, LineTime::At(_))).collect()
 }
 
 #[test]
@@ -199,6 +203,42 @@ fn an_appended_line_with_an_implausible_time_gets_that_of_reading() {
             "{line}"
         );
     }
+}
+
+#[test]
+fn a_line_of_a_backlog_is_marked_if_its_own_time_is_not_read() {
+    use LineTime::{At, Missing, Unread};
+    let (known, known_ns) = ("2027-01-01T00:00:00Z a", 1_798_761_600_000_000_000);
+    for unread in [
+        "20270101-1:2:35:789|a",
+        "732:signal-handler (1798761999) a",
+        "270101 203615 148 INFO a",
+        "R02 2027-01-01-15.42.50.675872 a",
+        "20270101203615 a",
+    ] {
+        let lines = [unread, known, "its second line", unread, "its second line"];
+        let borrowed = Unread(Some(known_ns));
+        let past = &mut Past::default();
+        let expected = [Unread(None), At(known_ns), At(known_ns), borrowed, borrowed];
+        assert_eq!(times(past, &lines), expected, "{unread}");
+        past.catch_up(NOW_NS, true);
+        assert_eq!(times(past, &[unread]), [borrowed], "last: {unread}");
+        past.catch_up(NOW_NS, true);
+        assert_eq!(times(past, &[unread]), [Missing], "appended: {unread}");
+    }
+    let doubtful = ["01/02/2027 10:00:00 a", "2027-01-01 10:00:00 CET a"];
+    for line in doubtful {
+        assert_eq!(times(&mut Past::default(), &[known, line])[1], Unread(None));
+    }
+    let timeless = ["GET /orders/123456 from 10.0.0.1:8080 took 12.5 ms"];
+    assert_eq!(times(&mut Past::default(), &timeless), [Missing]);
+}
+
+#[test]
+fn a_line_without_a_time_has_that_of_the_line_before_the_end_of_a_chunk() {
+    let past = &mut Past::default();
+    let first = times(past, &["2027-01-01T00:00:00Z a"]);
+    assert_eq!(times(past, &["its second line"]), first);
 }
 
 #[test]
@@ -233,7 +273,7 @@ fn another_zone_is_recognized_in_the_first_line_after_a_rotation() {
 #[test]
 fn history_goes_on_after_a_restart() {
     let mut past = Past::after(1_554_112_800_000_000_000);
-    past.catch_up(NOW_NS);
+    past.catch_up(NOW_NS, false);
     assert_eq!(kept(&mut past, &["2019-04-01 10:00:01 a"]), [true]);
 }
 

@@ -13,7 +13,7 @@ use super::nesting::Nesting;
 
 const SECOND_NS: u64 = 1_000_000_000;
 /// A time must begin within this many bytes of a line that is no JSON.
-const SEARCHED_BYTES: usize = 128;
+pub(super) const SEARCHED_BYTES: usize = 128;
 /// That, with room for the rest of the time.
 const EXAMINED_BYTES: usize = SEARCHED_BYTES + 48;
 /// How far a line's time may be ahead of the machine's.
@@ -160,9 +160,15 @@ impl<'a> Times<'a> {
         let (mut second, mut nanos) = (0, 0);
         if let Some(seconds) = rest.strip_prefix(b":") {
             (second, rest) = (two_digits(seconds)?, &seconds[2..]);
-            if let [b'.' | b',' | b':', digits @ ..] = rest {
+            if let [separator @ (b'.' | b',' | b':'), digits @ ..] = rest {
                 let (value, length) = fraction(digits);
-                (nanos, rest) = (value, &digits[length..]);
+                nanos = match (separator, length) {
+                    // After a colon, Java writes a number of milliseconds, which may lack its leading zeros.
+                    (b':', 1) => value / 100,
+                    (b':', 2) => value / 10,
+                    _ => value,
+                };
+                rest = &digits[length..];
             }
         }
         if let [b' ', half @ (b'A' | b'P'), b'M', after @ ..] = rest {
@@ -263,14 +269,18 @@ fn guess(seconds: i64, nanos: u32, has_zone: bool) -> Result<Guess, NoTime> {
     Ok(Guess { time_ns, has_zone })
 }
 
-/// Where Squid and auditd have a Unix time.
+/// Where Squid, Mosquitto, Nagios and auditd have a Unix time.
 #[inline]
 fn unix_time_in(line: &[u8]) -> Option<&[u8]> {
     const AUDIT: &[u8] = b" msg=audit(";
     if line.starts_with(b"type=") || line.starts_with(b"node=") {
         return Some(&line[memchr::memmem::find(line, AUDIT)? + AUDIT.len()..]);
     }
-    (line.get(10) == Some(&b'.') && line[0] == b'1').then_some(line)
+    match line {
+        [b'1', ..] if matches!(line.get(10), Some(b'.' | b':')) => Some(line),
+        [b'[', time @ ..] if time.starts_with(b"1") && time.get(10) == Some(&b']') => Some(time),
+        _ => None,
+    }
 }
 
 /// Seconds, milliseconds, microseconds or nanoseconds since 1970, of a time after 2001.
@@ -367,6 +377,12 @@ mod tests {
             "2024-03-05 18:37:09 GMT+5:30 a",
             "2024-03-05T08:07:09-05:00 a",
             "20240305 14:07:09 a",
+            "1709644029: a",
+            "[1709644029] a",
+            "I240305 14:07:09 1 a",
+            "2024-03-05  8:07:09-05:00 0 [Note] a",
+            "\x1b[36mtime\x1b[0m=2024-03-05T13:07:09Z a",
+            "<189>52: 10.0.0.1 Mar  5 14:07:09 a",
             "2001:db8::12:34 - bob [05/Mar/2024:15:07:09 +0200] \"GET /\"",
             "192.168.10.5 - - [05/Mar/2024:15:07:09 +0200] \"GET /\"",
             "shop:443 172.16.100.9 - \"\" [05/Mar/2024:15:07:09 +0200] \"GET /\"",
@@ -415,6 +431,14 @@ mod tests {
     }
 
     #[test]
+    fn milliseconds_after_a_colon_may_lack_their_zeros() {
+        for (written, time) in [(":7", ".007"), (":11", ".011"), (":250", ".25"), (",11", ".11")] {
+            let found = find(&format!("20240305-14:07:09{written}|a"), "2024-06-01T00:00Z");
+            assert_eq!(found, Ok(ns(&format!("2024-03-05T13:07:09{time}Z"))), "{written}");
+        }
+    }
+
+    #[test]
     fn a_doubtful_time_is_not_used() {
         for (line, why) in [
             ("03/05/2024 14:07:09 a", NoTime::Ambiguous),
@@ -442,6 +466,7 @@ mod tests {
             r#"GET "/a [01/Apr/2019:10:00:00 +0000]""#,
             r#"{"order":{"time":"2019-04-01T10:00:00Z"}}"#,
             "type=order id=(1554112800)",
+            "- 1554112800 2019.04.01 #8# Apr 1 10:00:00 a",
         ] {
             assert_eq!(find(line, "2024-06-01T00:00Z"), Err(NoTime::Missing), "{line}");
         }
