@@ -186,7 +186,11 @@ fn text_of(app: &str, random: &mut Random) -> String {
             r#"{address} - - [01/Jan/2026:00:00:00 +0000] "{method} {path} HTTP/1.1" {status} {bytes} "-" "curl/8.5.0" {duration}"#
         ),
         "packed" if random.percent(15) => json!({"container": user, "status": status}).to_string(),
-        "packed" => json!({"_entry": logfmt, "container": user, "service_name": "inner", "n": 1}).to_string(),
+        // Without a field for the level, Loki would have none, and Quorate the one within `_entry`.
+        "packed" => json!({
+            "_entry": logfmt, "container": user, "service_name": "inner", "n": 1, "severity": level,
+        })
+        .to_string(),
         "console" => match random.below(6) {
             0 => format!("\x1b[1;31m{level}\x1b[0m {msg} \x1b[38;5;42m{duration}\x1b[m"),
             3.. => {
