@@ -44,14 +44,14 @@ pub(crate) fn exact(condition: &Condition) -> Result<Filter, &'static str> {
 }
 
 /// What is known if a stage returns any span.
-struct Bounds {
+pub(crate) struct Bounds {
     /// Each span that it returns matches this.
-    each: Filter,
+    pub(crate) each: Filter,
     /// Some span of the trace matches this.
-    some: Filter,
+    pub(crate) some: Filter,
 }
 
-fn bounds(stage: &Stage) -> Bounds {
+pub(crate) fn bounds(stage: &Stage) -> Bounds {
     let apart = |stages: &[Stage]| -> (Vec<Filter>, Vec<Filter>) {
         stages.iter().map(bounds).map(|one| (one.each, one.some)).unzip()
     };

@@ -4,6 +4,7 @@ use quorate_attribute::SERVICE_NAME;
 use quorate_span::{Field, Filter, Scope};
 
 use crate::error::QueryError;
+use crate::necessary::Bounds;
 use crate::program::{Program, Stage};
 use crate::property::{Derived, Property};
 use crate::request::{Query, Search};
@@ -29,21 +30,23 @@ impl Plan {
             Query::TraceQl(text) => traceql::compile(text)?,
             Query::Simple(query) => simple::compile(query)?,
         };
-        let exact = exact_filter(&program).ok();
-        let is_exact = exact.is_some();
-        let filter = exact.unwrap_or_else(|| necessary::filter(&program.stage));
-        let returned = necessary::each(&program.stage);
-        let returns_others = !is_exact && !necessary::is_same(&returned, &filter);
+        if let Ok(filter) = exact_filter(&program) {
+            return Ok(Plan {
+                program,
+                filter,
+                returned: None,
+                is_exact: true,
+                screen: Screen::default(),
+            });
+        }
+        let Bounds { each, some } = necessary::bounds(&program.stage);
+        let returns_others = !necessary::is_same(&each, &some);
         Ok(Plan {
-            is_exact,
-            screen: if is_exact {
-                Screen::default()
-            } else {
-                Screen::new(&program.stage)
-            },
-            returned: returns_others.then_some(returned),
-            filter,
+            screen: Screen::new(&program.stage),
             program,
+            filter: some,
+            returned: returns_others.then_some(each),
+            is_exact: false,
         })
     }
 

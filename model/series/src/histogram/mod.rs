@@ -33,6 +33,8 @@ pub const MIN_SCHEMA: i32 = -4;
 
 /// The finest exponential schema.
 pub const MAX_SCHEMA: i32 = 8;
+/// The finest schema that is reserved for exponential buckets. Those above [`MAX_SCHEMA`] are reduced to it.
+pub const FINEST_SCHEMA: i32 = 52;
 
 /// What is known of a counter reset between a histogram and the one before it in its series.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Hash)]

@@ -2,10 +2,7 @@
 
 use quorate_ingest::{BucketSpan, ExpositionValue, HistogramRef, WireCount};
 use quorate_scrape_discovery::Resolution;
-use quorate_series::histogram::{CUSTOM_SCHEMA, Histogram, MAX_SCHEMA, MIN_SCHEMA, Span};
-
-/// The finest schema that is reserved for exponential buckets.
-const FINEST_SCHEMA: i32 = 52;
+use quorate_series::histogram::{CUSTOM_SCHEMA, FINEST_SCHEMA, Histogram, MAX_SCHEMA, MIN_SCHEMA, Span};
 
 /// A histogram that exceeds `native_histogram_bucket_limit` at every resolution.
 #[derive(Debug, thiserror::Error)]

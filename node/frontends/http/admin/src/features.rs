@@ -4,15 +4,12 @@ use axum::extract::State;
 use axum::response::Response;
 use quorate_http_server::app::App;
 use quorate_http_server::response;
-use quorate_promql::ast::AggregateOp;
+use quorate_promql::ast::{AggregateOp, BinaryOp};
 use quorate_promql::parse::functions::FUNCTIONS;
 use serde_json::{Map, Value, json};
 
-/// The operators other than aggregations.
-const OPERATORS: [&str; 21] = [
-    "+", "-", "*", "/", "%", "^", "==", "!=", "<", "<=", ">", ">=", "</", ">/", "=~", "!~", "@", "and", "or",
-    "unless", "atan2",
-];
+/// Prometheus lists these with the binary operators and the aggregations.
+const OTHER_OPERATORS: [&str; 3] = ["=~", "!~", "@"];
 
 pub(super) async fn features(State(app): State<App>) -> Response {
     let on = app.limits.features;
@@ -23,9 +20,11 @@ pub(super) async fn features(State(app): State<App>) -> Response {
             (spec.name.to_owned(), usable.into())
         })
         .collect();
-    let mut operators: Map<String, Value> = OPERATORS
-        .iter()
-        .map(|name| (name.to_string(), true.into()))
+    let mut operators: Map<String, Value> = BinaryOp::ALL
+        .map(BinaryOp::as_str)
+        .into_iter()
+        .chain(OTHER_OPERATORS)
+        .map(|name| (name.to_owned(), true.into()))
         .collect();
     for aggregation in AggregateOp::ALL {
         let usable = !aggregation.spec().experimental || on.experimental_functions;

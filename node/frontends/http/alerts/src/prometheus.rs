@@ -237,11 +237,14 @@ fn show_rules(params: &Params, groups: &[LoadedGroup]) -> JsonResult<RuleGroups<
     let (is_rule, is_group, is_file) = (names("rule_name[]"), names("rule_group[]"), names("file[]"));
     let without_alerts = params.flag("exclude_alerts")?.unwrap_or(false);
     let limit = params.count("limit_alerts")?;
-    let is_wanted = |group: &LoadedGroup, rule: &Rule| {
+    let has_match = |group: &LoadedGroup, rule: &Rule| {
         let labels = Labels::from_pairs(labels_of(group, rule)).unwrap_or_else(|_| Labels::empty());
+        matches.iter().any(|matchers| all_match(matchers, &labels))
+    };
+    let is_wanted = |group: &LoadedGroup, rule: &Rule| {
         is_rule(&rule.name)
             && kind.is_none_or(|kind| kind == rule.kind)
-            && (matches.is_empty() || matches.iter().any(|matchers| all_match(matchers, &labels)))
+            && (matches.is_empty() || has_match(group, rule))
     };
     let mut shown = Vec::new();
     for group in groups {

@@ -6,7 +6,7 @@ use quorate_api::Refused;
 use quorate_ingest::{HistogramRef, SeriesRef, WireCount};
 use quorate_series::{
     CounterResetHint, Histogram, HistogramError,
-    histogram::{MAX_SCHEMA, Span},
+    histogram::{FINEST_SCHEMA, MAX_SCHEMA, Span},
     show_time_ms,
 };
 use quorate_storage::MAX_HISTOGRAM_CELLS;
@@ -15,8 +15,6 @@ use super::refuse;
 
 /// Counts up to here are kept exactly.
 const MAX_COUNT: u64 = 1 << 53;
-/// The finest schema that is reserved for exponential buckets.
-const FINEST_SCHEMA: i32 = 52;
 
 /// Why a histogram is refused for good.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]

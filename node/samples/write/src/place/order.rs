@@ -16,8 +16,6 @@ pub(super) const MAX_ROUNDS: usize = 8;
 
 /// The parts of a request, in rounds. A shard commits all parts of a round before those of the next.
 pub(super) struct Rounds<'a> {
-    tenant: &'a str,
-    epoch: u64,
     rounds: Vec<PartSplitter<'a>>,
     /// By the keys of the series that have had a histogram.
     with_histograms: HashMap<u128, Progress>,
@@ -33,8 +31,6 @@ struct Progress {
 impl<'a> Rounds<'a> {
     pub(super) fn new(tenant: &'a str, epoch: u64) -> Rounds<'a> {
         Rounds {
-            tenant,
-            epoch,
             rounds: vec![PartSplitter::new(tenant, epoch, false)],
             with_histograms: HashMap::new(),
         }
@@ -52,6 +48,7 @@ impl<'a> Rounds<'a> {
         has_numbers: bool,
         has_histograms: bool,
     ) -> &mut PartSplitter<'a> {
+        // An empty map doesn't hash the key, so a request without histograms pays one comparison.
         if !has_histograms && !self.with_histograms.contains_key(&key) {
             return self.first();
         }
@@ -62,8 +59,8 @@ impl<'a> Rounds<'a> {
         }
         progress.has_histogram |= has_histograms;
         if progress.round == self.rounds.len() {
-            self.rounds
-                .push(PartSplitter::new(self.tenant, self.epoch, false));
+            let next = self.rounds[0].empty_copy();
+            self.rounds.push(next);
         }
         &mut self.rounds[progress.round]
     }
@@ -78,8 +75,9 @@ pub(super) fn pieces<'a>(series: &SeriesRef<'a>) -> impl Iterator<Item = Piece> 
     let is_mixed = !series.timestamps().is_empty() && series.histograms().len() > 0;
     let mut ordered = Vec::new();
     if is_mixed {
+        let pieces = Vec::from_iter(Piece::all(series));
         for run in runs(series) {
-            ordered.extend(Piece::all(series).filter_map(|piece| piece.within(&run)));
+            ordered.extend(pieces.iter().filter_map(|piece| piece.within(&run)));
         }
     }
     let plain = (!is_mixed).then(|| Piece::all(series));

@@ -103,6 +103,11 @@ impl<'a> PartSplitter<'a> {
         }
     }
 
+    /// A splitter for further parts of the same request.
+    pub(super) fn empty_copy(&self) -> PartSplitter<'a> {
+        PartSplitter::new(self.tenant, self.epoch, self.starts)
+    }
+
     /// A part of `shard` with room for one sample of a known series.
     #[inline]
     pub(super) fn for_sample(&mut self, shard: u32) -> &mut ShardPart {
