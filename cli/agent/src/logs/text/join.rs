@@ -371,8 +371,8 @@ fn without_time(
         (NoTime::Ambiguous, _) => note(notices, Notice::AmbiguousTime),
         (NoTime::OtherZone, _) => note(notices, Notice::OtherZone),
     }
-    let follows_unread_time = matches!(past.previous(), LineTime::Unread(_));
-    if past.is_backlog(now_ns) && (follows_unread_time || seems_to_have_time(line)) {
+    let follows_marked_line = matches!(past.previous(), LineTime::Unread(_) | LineTime::Implausible(_));
+    if past.is_backlog(now_ns) && (follows_marked_line || seems_to_have_time(line)) {
         return LineTime::Unread(previous_ns);
     }
     previous_ns.map_or(LineTime::Missing, LineTime::At)

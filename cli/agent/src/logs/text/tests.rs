@@ -230,6 +230,8 @@ fn a_line_of_a_backlog_is_marked_if_its_own_time_is_not_read() {
     for line in doubtful {
         assert_eq!(times(&mut Past::default(), &[known, line])[1], Unread(None));
     }
+    let unset_clock = ["1970-01-01 00:01:15 a", "its second line"];
+    assert_eq!(times(&mut Past::default(), &unset_clock)[1], Unread(None));
     let timeless = ["GET /orders/123456 from 10.0.0.1:8080 took 12.5 ms"];
     assert_eq!(times(&mut Past::default(), &timeless), [Missing]);
 }

@@ -185,6 +185,7 @@ impl<'a> Times<'a> {
         if date.0 == 0 {
             date.0 = year_after(rest).unwrap_or(0);
         }
+        let nanos = microseconds_after(rest).unwrap_or(nanos);
         let seconds = self.seconds((date, hour, minute, offset))?;
         if offset.is_none() && self.names_other_zone(rest, seconds) {
             return Some(Err(NoTime::OtherZone));
@@ -339,6 +340,20 @@ fn offset(text: &[u8]) -> (Option<i32>, &[u8]) {
     }
 }
 
+/// The nanoseconds of OpenVPN's `us=445895`, which follows the time or its year.
+#[inline]
+fn microseconds_after(text: &[u8]) -> Option<u32> {
+    let text = if year_after(text).is_some() {
+        &text[5..]
+    } else {
+        text
+    };
+    let digits = text.strip_prefix(b" us=")?;
+    let length = digits.iter().take_while(|byte| byte.is_ascii_digit()).count();
+    let microseconds = Backwards(&digits[..length]).number(1, 6)?;
+    Some(microseconds * 1_000)
+}
+
 /// The year at the end of `Mon Jan  2 15:04:05 2006`.
 fn year_after(text: &[u8]) -> Option<i16> {
     match text {
@@ -409,6 +424,8 @@ mod tests {
             "INFO  [main] 2024-03-05 14:07:09,250 a",
             "I0305 14:07:09.250000       1 main.go:1] a",
             "05-Mar-2024 14:07:09.250 INFO a",
+            "Tue Mar  5 14:07:09 2024 us=250000 a",
+            "2024-03-05 14:07:09 us=250000 a",
             "1:M 05 Mar 2024 14:07:09.250 * a",
             "1709644029.250 12 TCP_MISS",
             "type=LOGIN msg=audit(1709644029.250:7): a",
