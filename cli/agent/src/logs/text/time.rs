@@ -155,6 +155,9 @@ impl<'a> Times<'a> {
     #[inline]
     fn around(&mut self, text: &[u8], colon: usize) -> Option<Result<Guess, NoTime>> {
         let (minute, rest) = (two_digits(&text[colon + 1..])?, &text[colon + 3..]);
+        if is_cut_off(rest) {
+            return None;
+        }
         let (mut before, mut rest) = (Backwards(&text[..colon]), rest);
         let mut hour = before.number(1, 2)? as i8;
         let (mut second, mut nanos) = (0, 0);
@@ -340,6 +343,12 @@ fn offset(text: &[u8]) -> (Option<i32>, &[u8]) {
     }
 }
 
+/// Whether the minute or the second runs into further digits, as when another writer's line begins within a time.
+#[inline]
+fn is_cut_off(after_minute: &[u8]) -> bool {
+    matches!(after_minute, [b'0'..=b'9', ..] | [b':', _, _, b'0'..=b'9', ..])
+}
+
 /// The nanoseconds of OpenVPN's `us=445895`, which follows the time or its year.
 #[inline]
 fn microseconds_after(text: &[u8]) -> Option<u32> {
@@ -464,6 +473,8 @@ mod tests {
             ("msg=a until=2019-01-01T00:00:00Z", NoTime::Missing),
             ("2024-03-05 05:07:09.123 PST [12] LOG: a", NoTime::OtherZone),
             ("2024-02-30 14:07:09 a", NoTime::Missing),
+            ("2024-03-05T14:2024-03-05T14:07:09Z a", NoTime::Missing),
+            ("2024-03-05T14:07:2024-03-05T14:07:09Z a", NoTime::Missing),
         ] {
             assert_eq!(find(line, "2024-06-01T00:00Z"), Err(why), "{line}");
         }
