@@ -170,6 +170,7 @@ impl Matches<'_> {
                 let decode = |item: &[u8]| whole(item, |reader| values::value(reader, 0)).map(Some);
                 table.intact(of_items(items, rows.iter().map(|row| codes[*row]), decode))
             }
+            Place::AnyAttribute => unreachable!("only filters have this field"),
             Place::Duration => each(&|row| Ok(owned(duration_value(table.durations()?[row])))),
             Place::Text => each(&|row| Ok(Some(table.texts()?.get(row, &mut Vec::new()).into()))),
             Place::RunKey => each(&|row| Ok(with_digits(&table.run_key(row)?.to_be_bytes(), owned))),

@@ -44,6 +44,8 @@ pub enum Place {
     Property(usize),
     /// In the column with the field's key.
     Attribute,
+    /// In all attributes of the record and of its stream. No format has such a field.
+    AnyAttribute,
     /// It is the duration.
     Duration,
     /// It is the key of the record's run, as 32 digits.
@@ -63,6 +65,15 @@ pub struct Field {
 }
 
 impl Field {
+    /// The values of all attributes, whatever their keys. Only reads may test it, and the index doesn't serve it.
+    pub fn any_attribute() -> Field {
+        Field {
+            number: ATTRIBUTE,
+            key: "".into(),
+            place: Place::AnyAttribute,
+        }
+    }
+
     /// The same field, borrowed.
     pub fn borrowed(&self) -> FieldRef<'_> {
         let (number, key) = (self.number, &*self.key);

@@ -3,7 +3,9 @@
 use quorate_attribute::{Comparison, Test, Value, ValueRef, Window};
 
 use crate::error::Result;
-use crate::field::{Field, Filter, Place, SERVICE, duration_value, with_digits};
+use crate::field::{
+    Field, FieldRef, Filter, Place, RESOURCE_ATTRIBUTE, SERVICE, STREAM, duration_value, with_digits,
+};
 use crate::signal::IdColumn;
 use crate::streams::service_of;
 use crate::table::Table;
@@ -63,23 +65,28 @@ pub fn keep<T>(selection: &mut [bool], column: &[T], mut holds: impl FnMut(&T) -
 
 fn keep_passing(table: &Table, field: &Field, test: &Test, selection: &mut [bool]) -> Result<()> {
     match field.place {
-        Place::Property(property) => {
-            let (column, wanted) = (table.property(property)?, field.borrowed());
-            let passing = column.items().map(|item| {
-                if field.number == SERVICE {
-                    return Some(test.passes(ValueRef::Text(service_of(item)?)));
-                }
-                let mut passes = false;
-                table.signal.walk(property, item, |field, value| {
-                    passes = passes || field == wanted && test.passes(value)
-                })?;
-                Some(passes)
-            });
-            let passing: Vec<bool> = table.intact(passing.collect())?;
+        Place::Property(property) if field.number == SERVICE => {
+            let column = table.property(property)?;
+            let passes = |item| Some(test.passes(ValueRef::Text(service_of(item)?)));
+            let passing: Vec<bool> = table.intact(column.items().map(passes).collect())?;
             keep(selection, &column.codes, |code| passing[*code as usize]);
         }
+        Place::Property(property) => {
+            let wanted = field.borrowed();
+            let passing = passing_items(table, property, |field| field == wanted, test)?;
+            keep(selection, &table.property(property)?.codes, |code| {
+                passing[*code as usize]
+            });
+        }
         Place::Attribute => {
-            let rows = attribute_passes(table, &field.key, test)?;
+            let mut rows = vec![false; table.rows];
+            if let Some(attribute) = table.find_attribute(&field.key) {
+                select_passing(table, attribute, test, &mut rows)?;
+            }
+            keep(selection, &rows, |passes| *passes);
+        }
+        Place::AnyAttribute => {
+            let rows = any_attribute_passes(table, test)?;
             keep(selection, &rows, |passes| *passes);
         }
         Place::Duration => keep(selection, table.durations()?, |ns| {
@@ -101,11 +108,35 @@ fn keep_passing(table: &Table, field: &Field, test: &Test, selection: &mut [bool
     Ok(())
 }
 
-fn attribute_passes(table: &Table, key: &str, test: &Test) -> Result<Selection> {
-    let mut rows = vec![false; table.rows];
-    let Some(attribute) = table.find_attribute(key) else {
-        return Ok(rows);
-    };
+/// For each item of a property, whether a value of one of the wanted fields passes.
+fn passing_items(
+    table: &Table,
+    property: usize,
+    is_wanted: impl Fn(FieldRef<'_>) -> bool,
+    test: &Test,
+) -> Result<Vec<bool>> {
+    let passing = table.property(property)?.items().map(|item| {
+        let mut passes = false;
+        table.signal.walk(property, item, |field, value| {
+            passes = passes || is_wanted(field) && test.passes(value)
+        })?;
+        Some(passes)
+    });
+    table.intact(passing.collect())
+}
+
+fn any_attribute_passes(table: &Table, test: &Test) -> Result<Selection> {
+    let streams = passing_items(table, STREAM, |field| field.number >= RESOURCE_ATTRIBUTE, test)?;
+    let codes = &table.property(STREAM)?.codes;
+    let mut rows = Vec::from_iter(codes.iter().map(|code| streams[*code as usize]));
+    for attribute in 0..table.attributes() {
+        select_passing(table, attribute, test, &mut rows)?;
+    }
+    Ok(rows)
+}
+
+/// Adds the rows in which a value of an attribute passes to the selection.
+fn select_passing(table: &Table, attribute: usize, test: &Test, selection: &mut [bool]) -> Result<()> {
     let column = table.attribute(attribute)?;
     let passing = column.items().map(|item| {
         let mut passes = false;
@@ -115,10 +146,10 @@ fn attribute_passes(table: &Table, key: &str, test: &Test) -> Result<Selection> 
     let passing: Vec<bool> = table.intact(passing.collect())?;
     if passing.contains(&true) {
         for (row, code) in table.rows_with(attribute)?.into_iter().zip(&column.codes) {
-            rows[row] = passing[*code as usize];
+            selection[row] |= passing[*code as usize];
         }
     }
-    Ok(rows)
+    Ok(())
 }
 
 /// Says whether a number in a column of ids is an id.
@@ -168,6 +199,7 @@ pub(crate) fn visit_values(
                 table.intact(walk_attribute(column.get(code), &mut visit))?;
             }
         }
+        Place::AnyAttribute => unreachable!("only filters have this field"),
         Place::Duration => {
             let durations = table.durations()?;
             selected(selection).for_each(|row| visit(duration_value(durations[row])));

@@ -15,6 +15,8 @@ pub enum LineField {
     Label(Text),
     /// Structured metadata of the line, or that of its stream if the line has none of this name.
     Metadata(Text),
+    /// The value of any label, and of any structured metadata of the line or of its stream. A deletion can't test it.
+    AnyValue,
 }
 
 /// A condition that the store evaluates exactly. Its index serves equality, and [`quorate_attribute::Test::Contains`] of the text.
@@ -29,6 +31,11 @@ pub fn matches(filter: &LineFilter, line: &Line) -> bool {
         Filter::Test(field, test) => {
             let (wanted, lists) = match field {
                 LineField::Text => return test.passes(ValueRef::Text(&line.text)),
+                LineField::AnyValue => {
+                    let lists = [line.stream.labels(), line.stream.metadata(), &line.metadata];
+                    let mut pairs = lists.into_iter().flatten();
+                    return pairs.any(|(_, value)| test.passes(ValueRef::Text(value)));
+                }
                 LineField::Label(name) => (name, [line.stream.labels(), &[]]),
                 LineField::Metadata(name) => (name, [&line.metadata[..], line.stream.metadata()]),
             };

@@ -7,7 +7,9 @@ use quorate_series::{GoRegex, Matcher};
 use regex_syntax::hir::{Class, Hir, HirKind};
 
 use crate::error::QueryError;
-use crate::syntax::tree::{Condition, ERROR, ERROR_DETAILS, Selection, Stage, TextFilter, TextTest, Written};
+use crate::syntax::tree::{
+    Anywhere, Condition, ERROR, ERROR_DETAILS, Selection, Stage, TextFilter, TextTest, Written,
+};
 
 /// A regular expression becomes at most this many tests. More would be slower than its automaton.
 const MAX_TESTS: usize = 32;
@@ -200,6 +202,20 @@ fn of_text_filter(text_filter: &TextFilter) -> Necessary {
     Necessary { filter, is_exact }
 }
 
+fn of_anywhere(Anywhere { is_negated, text }: &Anywhere) -> Result<LineFilter, QueryError> {
+    let has_case = |letter: char| letter.is_lowercase() || letter.is_uppercase();
+    let test = if text.chars().any(|letter| !letter.is_ascii() && has_case(letter)) {
+        let literal = text
+            .chars()
+            .map(|letter| format!("\\x{{{:x}}}", u32::from(letter)));
+        Test::Matches(anchored(&format!("(?i).*{}.*", String::from_iter(literal)))?)
+    } else {
+        Test::ContainsIgnoringCase(text.as_str().into())
+    };
+    let tests = [LineField::Text, LineField::AnyValue].map(|field| Filter::Test(field, test.clone()));
+    Ok(negated_if(*is_negated, Filter::any(tests)))
+}
+
 /// What a line has in the store if it passes the condition before any stage has made labels.
 fn of_condition(condition: &Condition) -> Result<LineFilter, QueryError> {
     Ok(match condition {
@@ -230,6 +246,10 @@ pub(crate) fn split(selection: &Selection) -> Result<(LineFilter, Vec<Stage>), Q
                 if necessary.is_exact {
                     continue;
                 }
+            }
+            Stage::Anywhere(filter) => {
+                filters.push(of_anywhere(filter)?);
+                continue;
             }
             Stage::LabelFilter(condition) if has_stored_labels => filters.push(of_condition(condition)?),
             _ => {}

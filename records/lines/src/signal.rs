@@ -90,10 +90,11 @@ pub fn stored_filter(filter: &LineFilter) -> Filter {
         LineFilter::All(filters) => Filter::All(each(filters)),
         LineFilter::Any(filters) => Filter::Any(each(filters)),
         LineFilter::Not(filter) => Filter::Not(Box::new(stored_filter(filter))),
-        LineFilter::Test(of, test) => {
-            let test = |number, key| Filter::Test(field(number, key), test.clone());
+        LineFilter::Test(of, condition) => {
+            let test = |number, key| Filter::Test(field(number, key), condition.clone());
             match of {
                 LineField::Text => test(TEXT, ""),
+                LineField::AnyValue => Filter::Test(Field::any_attribute(), condition.clone()),
                 LineField::Label(name) => test(RESOURCE_ATTRIBUTE, name),
                 LineField::Metadata(name) => {
                     let has_own = Filter::Test(field(ATTRIBUTE, name), Test::Exists);

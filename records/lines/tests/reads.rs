@@ -130,6 +130,10 @@ fn labels_and_both_kinds_of_metadata_are_filtered_and_read_as_needed() {
         assert_eq!(found(LineField::Metadata("id".into()), "7"), ["one"]);
         assert_eq!(found(LineField::Label("app".into()), "y"), ["three"]);
         assert_eq!(found(LineField::Label("host".into()), "h"), [""; 0]);
+        assert_eq!(found(LineField::AnyValue, "h"), ["one", "two"]);
+        assert_eq!(found(LineField::AnyValue, "7"), ["one"]);
+        assert_eq!(found(LineField::AnyValue, "y"), ["three"]);
+        assert_eq!(found(LineField::AnyValue, "host"), [""; 0]);
         let needs = Needs {
             text: false,
             metadata: Some(vec!["level".into()]),

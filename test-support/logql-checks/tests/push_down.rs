@@ -64,6 +64,7 @@ fn a_deletion_refuses_what_no_filter_expresses() {
         "| __error__=\"\"",
         "|> \"<_>\"",
         "|= ip(\"::1\")",
+        "!= anywhere(\"a\")",
     ] {
         let error = parse_lines(&format!("{{a=`b`}} {stage}"), false)
             .unwrap()

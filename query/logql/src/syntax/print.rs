@@ -118,6 +118,10 @@ impl Display for Stage {
         };
         match self {
             Stage::TextFilter(filter) => filter.fmt(out),
+            Stage::Anywhere(filter) => {
+                let operator = if filter.is_negated { "!=" } else { "|=" };
+                write!(out, "{operator} anywhere({})", quoted(&filter.text))
+            }
             Stage::LabelFilter(condition) => write!(out, "| {condition}"),
             Stage::Parser(parser) => write!(out, "| {parser}"),
             Stage::Unpack => out.write_str("| unpack"),

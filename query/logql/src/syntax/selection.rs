@@ -10,7 +10,7 @@ use quorate_series::{MatchOp, Matcher};
 use super::lexer::Token;
 use super::parser::{Parsed, Parser};
 use super::tree::{
-    Choice, Condition, ERROR, LabelParser, NewLabel, Stage, TextFilter, TextTest, Unwrap, Written,
+    Anywhere, Choice, Condition, ERROR, LabelParser, NewLabel, Stage, TextFilter, TextTest, Unwrap, Written,
 };
 use crate::template::Format;
 use crate::text::ip::IpRange;
@@ -65,6 +65,10 @@ impl Parser<'_> {
         let mut stages = Vec::new();
         loop {
             if let Some(operator) = self.take_any(&["|=", "!=", "|~", "!~", "|>", "!>"]) {
+                if operator.ends_with('=') && self.takes("anywhere") {
+                    stages.push(self.anywhere(operator)?);
+                    continue;
+                }
                 let mut tests = vec![self.text_test(operator)?];
                 while self.takes("or") {
                     tests.push(self.text_test(operator)?);
@@ -80,6 +84,15 @@ impl Parser<'_> {
                 return Ok(stages);
             }
         }
+    }
+
+    fn anywhere(&mut self, operator: &str) -> Parsed<Stage> {
+        self.count_term()?;
+        self.expect("(")?;
+        let text = self.string()?;
+        self.expect(")")?;
+        let is_negated = operator == "!=";
+        Ok(Stage::Anywhere(Anywhere { is_negated, text }))
     }
 
     fn text_test(&mut self, operator: &str) -> Parsed<Written<TextTest>> {

@@ -37,6 +37,7 @@ pub(crate) struct Selection {
 #[derive(Debug, Clone)]
 pub(crate) enum Stage {
     TextFilter(TextFilter),
+    Anywhere(Anywhere),
     LabelFilter(Condition),
     Parser(LabelParser),
     Unpack,
@@ -108,6 +109,13 @@ pub(crate) enum TextTest {
     Regex(Arc<(Search, Hir)>),
     Pattern(Pattern),
     Ip(IpRange),
+}
+
+/// `|= anywhere("text")`: the stored text of a line, a label or structured metadata contains a text, in any case.
+#[derive(Debug, Clone)]
+pub(crate) struct Anywhere {
+    pub(crate) is_negated: bool,
+    pub(crate) text: String,
 }
 
 /// A label filter.
