@@ -21,6 +21,24 @@ const STEPS: i64 = 168;
 /// The rules that never fired and that are examined for each line that is asked for.
 const RULES_PER_LINE: usize = 3;
 
+/// The standard rules link to the runbooks of a node, or up to 0.7.0 to those of the package.
+const STANDARD_RUNBOOKS: [&str; 2] = [
+    "{{ $externalURL }}/runbooks?page=",
+    "file:///usr/share/doc/quorate/",
+];
+
+/// The alerting rules that the tenant has written. The standard ones are tested, and are meant for rare failures.
+fn own_alerts(rules: &Rules) -> impl Iterator<Item = &ParsedRule> {
+    rules
+        .of_kind(RuleKind::Alerting)
+        .filter(|parsed| !is_standard(parsed))
+}
+
+fn is_standard(parsed: &ParsedRule) -> bool {
+    let runbook = parsed.rule.annotations.get("runbook_url");
+    runbook.is_some_and(|url| STANDARD_RUNBOOKS.iter().any(|start| url.starts_with(start)))
+}
+
 fn is_heartbeat(parsed: &ParsedRule) -> bool {
     HEARTBEATS.contains(&parsed.rule.name.as_str())
         || parsed
@@ -33,10 +51,7 @@ fn is_heartbeat(parsed: &ParsedRule) -> bool {
 
 pub(super) fn check_firing(run: &mut AdviceRun<'_>, rules: &Rules) {
     let mut found = Vec::new();
-    for parsed in rules
-        .of_kind(RuleKind::Alerting)
-        .filter(|parsed| !is_heartbeat(parsed))
-    {
+    for parsed in own_alerts(rules).filter(|parsed| !is_heartbeat(parsed)) {
         let firing = parsed
             .state
             .alerts
@@ -82,7 +97,7 @@ pub(super) async fn check_never_firing(run: &mut AdviceRun<'_>, rules: &Rules) -
         .await?;
     let names = run.values(NAME, Vec::new(), start_ms).await?;
     let mut unfired = Vec::new();
-    for parsed in rules.of_kind(RuleKind::Alerting) {
+    for parsed in own_alerts(rules) {
         let works = parsed.state.last_error.is_empty() && parsed.expr.value_type() == ValueType::Vector;
         if works && parsed.state.alerts.is_empty() && !active.contains(&parsed.rule.name) {
             let (present, missing) = metrics(parsed).into_iter().partition(|name| names.contains(name));
@@ -193,6 +208,28 @@ mod tests {
     use quorate_alerting::rules::Rule;
 
     use super::*;
+
+    #[test]
+    fn the_standard_rules_are_not_judged() {
+        let files = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../deploy/rules")).unwrap();
+        let texts = files.map(|file| std::fs::read_to_string(file.unwrap().path()).unwrap());
+        let lines = String::from_iter(texts.filter(|text| !text.contains("rule_files:")));
+        let urls = lines
+            .lines()
+            .filter_map(|line| line.trim().strip_prefix("runbook_url: "));
+        let has_standard_url = |url: &str| {
+            is_standard(&ParsedRule::of(Rule {
+                expr: "up".into(),
+                annotations: [("runbook_url".into(), url.trim_matches('"').into())].into(),
+                ..Rule::default()
+            }))
+        };
+        assert_eq!(
+            urls.filter(|url| has_standard_url(url)).count(),
+            lines.matches("- alert: ").count()
+        );
+        assert!(!has_standard_url("https://wiki.example.org/runbooks/Down"));
+    }
 
     #[test]
     fn heartbeats_are_meant_to_fire() {
