@@ -58,7 +58,7 @@ fn the_command_and_the_notification_name_what_changed_with_an_alert() {
         .as_str()
         .unwrap_or_else(|| panic!("{message}"));
     assert!(
-        text.starts_with(&format!("Changed with it:\n1. {CULPRIT}: ")),
+        text.contains(&format!(".\nChanged with it:\n1. {CULPRIT}: ")),
         "{text}"
     );
 

@@ -86,7 +86,12 @@ pub async fn run(args: DiagnoseArgs) -> anyhow::Result<()> {
 fn describe(diagnosis: &Diagnosis, is_alert: bool) -> String {
     let [start, end, time] =
         [diagnosis.start, diagnosis.end, diagnosis.time].map(|seconds| show_second((seconds * 1e3) as i64));
-    let mut text = if is_alert {
+    let mut text = String::new();
+    // A node of 0.7.0 sends no answer.
+    if !diagnosis.answer.is_empty() {
+        text += &format!("{}\n\n", one_line(&diagnosis.answer));
+    }
+    text += &if is_alert {
         format!("The alert became active at {time}.")
     } else {
         format!("Onsets are relative to {time}.")

@@ -3,6 +3,7 @@
 mod advise;
 mod diagnose;
 mod explain;
+mod related;
 
 use std::sync::Arc;
 
@@ -11,18 +12,22 @@ use quorate_analysis_api::AnalysisApi;
 use quorate_analysis_api::advise::{AdviseParams, Report};
 use quorate_analysis_api::diagnose::{DiagnoseParams, Diagnosis};
 use quorate_analysis_api::explain::{ExplainParams, Explanations};
+use quorate_analysis_api::related::{Related, RelatedParams};
 use quorate_api::{ApiError, Caller};
 
 pub use advise::Adviser;
 pub use diagnose::Diagnoser;
 pub use explain::Explainer;
+pub use related::Relater;
 
-/// The three parts of the analyzer, as frontends call them.
+/// The parts of the analyzer, as frontends call them.
 pub struct Analyzer {
     /// Explains unusual values.
     pub explainer: Explainer,
     /// Finds what changed with an alert. Notifications use it too.
     pub diagnoser: Arc<Diagnoser>,
+    /// Finds the lines and spans of a series.
+    pub relater: Relater,
     /// Gives advice.
     pub adviser: Adviser,
 }
@@ -38,6 +43,10 @@ impl AnalysisApi for Analyzer {
 
     fn diagnose(&self, caller: Caller, params: DiagnoseParams) -> BoxFuture<'_, Result<Diagnosis, ApiError>> {
         Box::pin(self.diagnoser.diagnose(caller, params))
+    }
+
+    fn related(&self, caller: Caller, params: RelatedParams) -> BoxFuture<'_, Result<Related, ApiError>> {
+        Box::pin(self.relater.related(caller, params))
     }
 
     fn advise(&self, caller: Caller, params: AdviseParams) -> BoxFuture<'_, Result<Report, ApiError>> {

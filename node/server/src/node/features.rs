@@ -76,7 +76,7 @@ impl Features {
             query: Arc::new(paths.queries.unobserved()),
             ..context.clone()
         };
-        let diagnoser = Arc::new(Diagnoser::new(&analysis, ruler.clone(), logs.clone()));
+        let diagnoser = Arc::new(Diagnoser::new(&analysis, ruler.clone()));
         ruler.diagnose_with(Arc::<Diagnoser>::downgrade(&diagnoser));
         let cleaner = quorate_clean_service::start(&context);
         logs.clean_with(&cleaner);
@@ -98,6 +98,7 @@ impl Features {
         let analyzer = Arc::new(Analyzer {
             explainer: quorate_analysis::Explainer::new(&analysis),
             diagnoser,
+            relater: quorate_analysis::Relater::new(&analysis),
             adviser: super::advice::start(&analysis, paths, cells),
         });
         let dashboards = Arc::new(Dashboards::new(

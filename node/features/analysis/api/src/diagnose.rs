@@ -7,6 +7,8 @@ use quorate_proto::ErrorCode;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::related::Related;
+
 /// How many changes are returned unless a request says otherwise.
 pub const DEFAULT_LIMIT: usize = 10;
 /// The most changes that a request may ask for.
@@ -71,6 +73,9 @@ impl Subject {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Diagnosis {
+    /// The best pattern of lines and the best series, in a sentence each.
+    #[serde(default)]
+    pub answer: String,
     /// The start of the compared range.
     pub start: f64,
     /// Its end.
@@ -88,6 +93,9 @@ pub struct Diagnosis {
     /// The patterns of log lines that are new or far more frequent. It is absent if no lines were compared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub logs: Option<LogChanges>,
+    /// The queries for the lines and spans of the subject's service, instance, pod or host.
+    #[serde(default)]
+    pub related: Related,
     /// For the user: what was left out, and the messages of the doubts.
     pub warnings: Vec<String>,
     /// Why the changes may not explain the time that was asked for. The diagnosis is unsure if there is any.

@@ -4,6 +4,7 @@ pub mod advise;
 pub mod diagnose;
 pub mod explain;
 pub mod explanation;
+pub mod related;
 
 use futures_util::future::{BoxFuture, ready};
 use quorate_api::{ApiError, Caller};
@@ -12,6 +13,7 @@ use quorate_proto::ErrorCode;
 use advise::{AdviseParams, Report};
 use diagnose::{DiagnoseParams, Diagnosis};
 use explain::{ExplainParams, Explanations};
+use related::{Related, RelatedParams};
 
 /// Answers questions about a tenant's series that a query can't.
 pub trait AnalysisApi: Send + Sync {
@@ -20,6 +22,8 @@ pub trait AnalysisApi: Send + Sync {
     -> BoxFuture<'_, Result<Explanations, ApiError>>;
     /// Ranks the series that changed with an alert or an expression.
     fn diagnose(&self, caller: Caller, params: DiagnoseParams) -> BoxFuture<'_, Result<Diagnosis, ApiError>>;
+    /// Finds the lines and spans of the same service, instance, pod or host as a series.
+    fn related(&self, caller: Caller, params: RelatedParams) -> BoxFuture<'_, Result<Related, ApiError>>;
     /// Lists what could be dropped, slowed down or moved.
     fn advise(&self, caller: Caller, params: AdviseParams) -> BoxFuture<'_, Result<Report, ApiError>>;
 }
@@ -34,6 +38,10 @@ impl AnalysisApi for NoAnalysis {
 
     fn diagnose(&self, _: Caller, _: DiagnoseParams) -> BoxFuture<'_, Result<Diagnosis, ApiError>> {
         Box::pin(ready(Err(ApiError::new(ErrorCode::NotFound, "no such alert"))))
+    }
+
+    fn related(&self, _: Caller, _: RelatedParams) -> BoxFuture<'_, Result<Related, ApiError>> {
+        Box::pin(ready(Ok(Related::default())))
     }
 
     fn advise(&self, _: Caller, _: AdviseParams) -> BoxFuture<'_, Result<Report, ApiError>> {

@@ -5,6 +5,7 @@
 //! Meanwhile, the tenant's log lines are counted by pattern (`lines`). The result says when it is unsure (`doubt`).
 
 mod alert;
+mod answer;
 mod doubt;
 mod expression;
 mod finding;
@@ -26,27 +27,29 @@ mod summary;
 mod tests;
 mod turnover;
 mod unusable;
+mod wording;
 
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
-use futures_util::future::{BoxFuture, try_join};
+use futures_util::future::{BoxFuture, try_join3};
 use quorate_analysis_api::diagnose::{DiagnoseParams, Diagnosis, MAX_LIMIT, Subject};
+use quorate_analysis_api::related::Related;
 use quorate_api::{ApiError, Caller, QueryApi, ReadOptions, parsing};
 use quorate_context::Context;
 use quorate_proto::ErrorCode;
 use quorate_query::ast::ValueType;
 use quorate_query::{Features, check_height, parse_with};
-use quorate_records_api::LineApi;
 use quorate_ruler_api::{AlertDiagnoser, RulerApi};
 use quorate_runtime::{Bound, Clock, FairQueue, QueueOptions};
 use quorate_series::{Labels, MatchOp, Matcher};
 
+use crate::related::{Relater, Scan, window_of};
 use alert::Sought;
 use doubt::Missing;
 use expression::Quantity;
 use grid::{Grid, MAX_POINTS, seconds};
-use lines::Clues;
+use lines::{Clues, OwnLog};
 use request::{Request, blocking};
 use scan::{ScanLimits, Selection};
 use score::Scorer;
@@ -74,7 +77,7 @@ const QUEUE: QueueOptions = QueueOptions {
 pub struct Diagnoser {
     query: Arc<dyn QueryApi>,
     ruler: Arc<dyn RulerApi>,
-    lines: Arc<dyn LineApi>,
+    relater: Relater,
     clock: Arc<dyn Clock>,
     features: Features,
     lookback_ms: i64,
@@ -97,6 +100,8 @@ struct Options {
     after_ms: Option<i64>,
     matches: Vec<String>,
     read: ReadOptions,
+    /// Whether the lines and spans of the subject are sought. A notification has no time for that.
+    finds_related: bool,
 }
 
 fn bad(message: impl Into<String>) -> ApiError {
@@ -105,7 +110,7 @@ fn bad(message: impl Into<String>) -> ApiError {
 
 impl Diagnoser {
     /// Creates the diagnoser of a node, which looks up alerts at `ruler`.
-    pub fn new(context: &Context, ruler: Arc<dyn RulerApi>, lines: Arc<dyn LineApi>) -> Diagnoser {
+    pub fn new(context: &Context, ruler: Arc<dyn RulerApi>) -> Diagnoser {
         let (read, cores) = (
             &context.config.read,
             std::thread::available_parallelism().map_or(1, usize::from),
@@ -115,7 +120,7 @@ impl Diagnoser {
         Diagnoser {
             query: context.query.clone(),
             ruler,
-            lines,
+            relater: Relater::new(context),
             clock: context.clock.clone(),
             features: context.config.query_features(),
             lookback_ms: read.lookback.as_millis().try_into().unwrap_or(i64::MAX),
@@ -158,6 +163,7 @@ impl Diagnoser {
                 after_ms,
                 matches,
                 read,
+                finds_related: true,
             },
         )
         .await
@@ -185,8 +191,13 @@ impl Diagnoser {
         };
         let mut warnings = Vec::new();
         let has_subject = !matches!(topic, Topic::Time(_));
+        let reference = match topic {
+            Topic::Alert(_) => "the alert",
+            Topic::Expression(..) | Topic::Time(_) => "the given time",
+        };
         let wanted = self.wanted(&request, topic, &mut warnings).await?;
         let (time_ms, alert_labels) = (wanted.time_ms, wanted.labels.clone());
+        let own_log = OwnLog::for_subject(&wanted);
         let (subject, grid, doubt) = match subject::find(&request, wanted, &mut warnings).await? {
             Ok(found) => (Some(found.reference), found.grid, found.doubt),
             Err(missing) => {
@@ -210,9 +221,10 @@ impl Diagnoser {
         };
         let scorer = Scorer::new(grid, time_ms, subject);
         let mut of_lines = Vec::new();
-        let (scanned, counted) = try_join(
+        let (scanned, counted, related) = try_join3(
             scan::scan(&request, scorer, selection, self.limits, &mut warnings),
-            lines::read(&*self.lines, &request, grid, &mut of_lines).map(Ok),
+            lines::read(&*self.relater.lines, &request, grid, own_log, &mut of_lines).map(Ok),
+            self.related(&request, grid, &near, params.finds_related).map(Ok),
         )
         .await?;
         let mut logs = None;
@@ -234,7 +246,8 @@ impl Diagnoser {
                 doubts.push(doubt);
             }
         }
-        Ok(Diagnosis {
+        let mut diagnosis = Diagnosis {
+            answer: String::new(),
             start: seconds(grid.start_ms),
             end: seconds(grid.end_ms()),
             step: seconds(grid.step_ms),
@@ -243,9 +256,24 @@ impl Diagnoser {
             changes: scanned.changes,
             compared: scanned.compared,
             logs,
+            related,
             warnings,
             doubts,
-        })
+        };
+        diagnosis.answer = answer::answer(&diagnosis, reference);
+        Ok(diagnosis)
+    }
+
+    async fn related(&self, request: &Request, grid: Grid, labels: &Labels, is_wanted: bool) -> Related {
+        if !is_wanted || labels.is_empty() {
+            return Related::default();
+        }
+        let scan = Scan {
+            caller: &request.caller_for_records(),
+            window: window_of(grid.start_ms, grid.end_ms()),
+            read: request.read,
+        };
+        self.relater.find(scan, labels).await
     }
 
     async fn wanted(

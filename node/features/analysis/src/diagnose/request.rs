@@ -1,6 +1,7 @@
 //! The reads of one diagnosis, with its caller's tenant, deadline and read level.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::stream::BoxStream;
@@ -9,6 +10,9 @@ use quorate_proto::ErrorCode;
 use quorate_series::Matcher;
 
 use super::grid;
+
+/// The longest that lines and spans are read.
+const MAX_WAIT_FOR_RECORDS: Duration = Duration::from_secs(20);
 
 /// What the steps of one diagnosis share.
 pub(super) struct Request {
@@ -30,6 +34,16 @@ pub(super) struct Intervals {
 }
 
 impl Request {
+    /// The caller with an earlier deadline, because the diagnosis has to respond in time without lines and spans.
+    pub(super) fn caller_for_records(&self) -> Caller {
+        let now = Instant::now();
+        let left = self.caller.deadline.saturating_duration_since(now);
+        Caller {
+            tenant: self.caller.tenant.clone(),
+            deadline: now + (left * 2 / 3).min(MAX_WAIT_FOR_RECORDS),
+        }
+    }
+
     pub(super) fn stream(
         &self,
         matchers: Vec<Vec<Matcher>>,

@@ -4,6 +4,7 @@ use axum::extract::{Request, State};
 use quorate_analysis_api::advise::{AdviseParams, Report};
 use quorate_analysis_api::diagnose::{self, DiagnoseParams, Diagnosis, Subject};
 use quorate_analysis_api::explain::{self, ExplainParams, Explanations};
+use quorate_analysis_api::related::{Related, RelatedParams};
 use quorate_http_server::app::{App, grant};
 use quorate_http_server::query_call::{QueryCall, about, read_call};
 use quorate_http_server::response::{Envelope, JsonResult};
@@ -46,6 +47,18 @@ pub(super) fn section() -> Section {
             .parameters(READ_OPTIONS)
             .request(Form)
             .errors(&[404, 422]),
+        typed_route(&[Get, Post], "/api/v1/analysis/related", related)
+            .guard(READ, "related")
+            .describe("Find the queries for the lines and spans of a series or an alert")
+            .details("They select the same service, instance, pod or host. A query that would find nothing is left out.")
+            .parameters(&[
+                optional("series", Text, "The labels of the series or the alert, as a selector."),
+                optional("query", Text, "The PromQL that has made it. The `=` matchers of its selectors count as labels too."),
+                optional("start", Text, "The start of the time range. Default: an hour before its end."),
+                optional("end", Text, "Its end. Default: now."),
+            ])
+            .parameters(READ_OPTIONS)
+            .request(Form),
         typed_route(&[Get, Post], "/api/v1/analysis/advise", advise)
             .guard(READ, "advise")
             .describe("List what could be dropped, aggregated or scraped less often")
@@ -91,6 +104,20 @@ async fn diagnose(State(app): State<App>, request: Request) -> JsonResult<Diagno
         read: params.read_options()?,
     };
     Envelope::of(&apis.analysis.diagnose(caller, diagnose).await?)
+}
+
+async fn related(State(app): State<App>, request: Request) -> JsonResult<Related> {
+    const HOUR_MS: i64 = 3_600_000;
+    let (QueryCall { apis, caller, params }, _) = read_call(&app, request).await?;
+    let end_ms = params.time_or("end", app.clock.now_ms())?;
+    let related = RelatedParams {
+        series: params.get("series").map(str::to_owned),
+        query: params.get("query").map(str::to_owned),
+        start_ms: params.time_or("start", end_ms.saturating_sub(HOUR_MS))?,
+        end_ms,
+        read: params.read_options()?,
+    };
+    Envelope::of(&apis.analysis.related(caller, related).await?)
 }
 
 async fn advise(State(app): State<App>, request: Request) -> JsonResult<Report> {

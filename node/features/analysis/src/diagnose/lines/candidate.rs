@@ -10,6 +10,7 @@ use quorate_sorting::Order as _;
 
 use super::level::{is_serious, is_verbose};
 use super::rise::{History, MIN_DEVIATIONS, Rise, first_step, service_of};
+use crate::related::identity::services;
 
 /// The most patterns that are compared with each other.
 const MAX_CANDIDATES: usize = 300;
@@ -55,18 +56,18 @@ impl Clues {
     ) -> Clues {
         /// As many as a notification has, so that it ranks the patterns alike.
         const BEST_CHANGES: usize = 3;
-        let of_changes = changes
-            .iter()
-            .take(BEST_CHANGES)
-            .flat_map(|change| change.metric.values().cloned());
+        let of_changes = changes.iter().take(BEST_CHANGES).filter_map(|change| {
+            Labels::from_pairs(change.metric.iter().map(|(name, value)| (&**name, &**value))).ok()
+        });
+        let mut names = BTreeSet::new();
+        for labels in of_changes.chain([near.clone()]) {
+            names.extend(labels.iter().map(|(_, value)| value.to_owned()));
+            names.extend(services(&labels).map(str::to_owned));
+        }
         Clues {
             time_ms: subject.map_or(time_ms, |subject| (subject.onset * 1e3) as i64),
             is_onset: subject.is_some(),
-            names: near
-                .iter()
-                .map(|(_, value)| value.to_owned())
-                .chain(of_changes)
-                .collect(),
+            names,
         }
     }
 }
@@ -162,6 +163,8 @@ pub(super) fn candidates<'a>(history: &History<'a>, clues: &Clues) -> Vec<Candid
         Some(one)
     };
     let mut all = Vec::from_iter(history.patterns.iter().filter_map(candidate));
+    let starts = first_steps_of_services(history);
+    all.retain(|one| !is_routine_of_young_service(one, &starts));
     all.order_by(|one, other| other.score.total_cmp(&one.score));
     all.truncate(MAX_CANDIDATES);
     for one in &mut all {
@@ -170,6 +173,21 @@ pub(super) fn candidates<'a>(history: &History<'a>, clues: &Clues) -> Vec<Candid
     weigh_services(&mut all, clues);
     all.order_by(|one, other| other.score.total_cmp(&one.score));
     all
+}
+
+fn first_steps_of_services<'a>(history: &History<'a>) -> HashMap<&'a str, usize> {
+    let mut first_steps = HashMap::new();
+    for pattern in history.patterns {
+        let first = first_steps.entry(service_of(pattern)).or_insert(usize::MAX);
+        *first = first_step(pattern).min(*first);
+    }
+    first_steps
+}
+
+/// What a service has logged steadily ever since its start is new, but no change. The lines of the start itself remain.
+fn is_routine_of_young_service(one: &Candidate<'_>, first_steps: &HashMap<&str, usize>) -> bool {
+    let began_with_service = first_step(one.pattern) <= first_steps[one.service] + SLACK_STEPS;
+    one.rise.before == 0 && began_with_service && !one.is_brief() && !one.is_trouble
 }
 
 /// From 0 to 1: how sure it is that the pattern has changed.
@@ -211,12 +229,12 @@ fn severity(one: &Candidate<'_>) -> f64 {
 
 /// Prefers the services that errors name, that report trouble, or whose series have changed.
 fn weigh_services(all: &mut [Candidate<'_>], clues: &Clues) {
-    let services = BTreeSet::from_iter(all.iter().map(|one| one.service));
+    let logging = BTreeSet::from_iter(all.iter().map(|one| one.service));
     let troubled = BTreeSet::from_iter(all.iter().filter(|one| one.is_trouble).map(|one| one.service));
     let mut involved = BTreeSet::new();
     for one in all.iter_mut().filter(|one| one.is_trouble) {
         let is_named = |other: &&str| *other != one.service && has_word(&one.pattern.example, other);
-        one.named = services.iter().copied().filter(is_named).collect();
+        one.named = logging.iter().copied().filter(is_named).collect();
         one.is_symptom |= one.named.iter().any(|other| troubled.contains(other));
         if !one.is_brief() {
             involved.extend(one.named.iter().copied().chain([one.service]));

@@ -6,6 +6,7 @@
 mod candidate;
 mod group;
 mod level;
+mod own_log;
 mod read;
 mod rise;
 
@@ -16,6 +17,7 @@ use quorate_series::quote::quote;
 use super::grid::{Grid, seconds};
 use candidate::Candidate;
 pub(super) use candidate::Clues;
+pub(super) use own_log::OwnLog;
 pub(super) use read::{Counted, read};
 use rise::History;
 
@@ -82,7 +84,7 @@ pub(super) fn rank(
 fn query(pattern: &LinePattern) -> String {
     let selector = match pattern.services.first() {
         Some(service) => format!("{{service_name={}}}", quote(service.as_bytes())),
-        None => read::ALL_STREAMS.to_owned(),
+        None => own_log::ALL_STREAMS.to_owned(),
     };
     let level = match &*pattern.level {
         "" => String::new(),

@@ -1,6 +1,6 @@
 //! Counts a tenant's lines by pattern, within a budget of time and lines.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use quorate_api::{ApiError, Caller};
 use quorate_attribute::Window;
@@ -13,15 +13,13 @@ use quorate_series::quote::quote;
 use quorate_sorting::Order as _;
 
 use super::level::is_serious;
+use super::own_log::OwnLog;
 use crate::diagnose::grid::Grid;
 use crate::diagnose::request::Request;
 
-pub(super) const ALL_STREAMS: &str = "{service_name!=\"\"}";
 /// Lines are compared with at least this much of their past, so that an hourly job is not new.
 const MIN_HISTORY_MS: i64 = 65 * 60_000;
 const MAX_STEPS: i64 = 4_000;
-/// The longest that lines are read.
-const MAX_WAIT: Duration = Duration::from_secs(20);
 /// How many lines are expected to be compared in a second. Three busy nodes on two cores manage about 400,000.
 const LINES_PER_SECOND: f64 = 250_000.0;
 /// The most pairs of a service and a level that are left out. A filter names each.
@@ -49,17 +47,20 @@ pub(in crate::diagnose) async fn read(
     lines: &dyn LineApi,
     request: &Request,
     grid: Grid,
+    own_log: OwnLog,
     warnings: &mut Vec<String>,
 ) -> Option<Counted> {
-    // The diagnosis has to respond in time without them.
-    let now = Instant::now();
-    let wait = (request.caller.deadline.saturating_duration_since(now) * 2 / 3).min(MAX_WAIT);
-    let caller = Caller {
-        tenant: request.caller.tenant.clone(),
-        deadline: now + wait,
-    };
+    let caller = request.caller_for_records();
+    let wait = caller.deadline.saturating_duration_since(Instant::now());
     let max_lines = wait.as_secs_f64() * LINES_PER_SECOND;
-    let counted = count(lines, (request, &caller), grid, max_lines, warnings);
+    let counted = count(
+        lines,
+        (request, &caller),
+        grid,
+        own_log.streams(),
+        max_lines,
+        warnings,
+    );
     let why = match tokio::time::timeout(wait, counted).await {
         Ok(Ok(counted)) => return counted,
         Ok(Err(error)) if error.code == ErrorCode::Disabled => return None,
@@ -76,6 +77,7 @@ async fn count(
     lines: &dyn LineApi,
     (request, caller): (&Request, &Caller),
     grid: Grid,
+    streams: &str,
     max_lines: f64,
     warnings: &mut Vec<String>,
 ) -> Result<Option<Counted>, ApiError> {
@@ -89,7 +91,7 @@ async fn count(
         None => (own_steps + (MIN_HISTORY_MS / grid.step_ms).max(own_steps)).min(MAX_STEPS),
     }
     .min(end_ms / grid.step_ms);
-    let volumes_of = |steps: i64| volumes(lines, (request, caller), end_ms, steps * grid.step_ms);
+    let volumes_of = |steps: i64| volumes(lines, (request, caller), streams, end_ms, steps * grid.step_ms);
     let mut volumes = volumes_of(steps).await?;
     if total(&volumes) > max_lines && steps > own_steps {
         steps = own_steps.max((steps as f64 * max_lines / total(&volumes) * 0.8) as i64);
@@ -101,7 +103,7 @@ async fn count(
     let start_ms = end_ms - steps * grid.step_ms;
     let ns = |ms: i64| ms.unsigned_abs().saturating_mul(1_000_000);
     let search = PatternSearch {
-        query: query_within(volumes, max_lines, warnings),
+        query: query_within(streams, volumes, max_lines, warnings),
         steps: PatternSteps {
             window: Window {
                 start_ns: ns(start_ms),
@@ -129,11 +131,12 @@ fn total(volumes: &[Volume]) -> f64 {
 async fn volumes(
     lines: &dyn LineApi,
     (request, caller): (&Request, &Caller),
+    streams: &str,
     end_ms: i64,
     length_ms: i64,
 ) -> Result<Vec<Volume>, ApiError> {
     let query =
-        format!("sum by ({SERVICE_NAME}, {DETECTED_LEVEL}) (count_over_time({ALL_STREAMS}[{length_ms}ms]))");
+        format!("sum by ({SERVICE_NAME}, {DETECTED_LEVEL}) (count_over_time({streams}[{length_ms}ms]))");
     let (Value::Vector(samples), _) = lines
         .metrics(caller, query, Times::Instant(end_ms), request.read)
         .await?
@@ -150,10 +153,15 @@ async fn volumes(
 
 /// A query for about `max_lines` lines. A sample would lose the line that is logged once, so it leaves out whole levels of
 /// the largest services instead, and their errors and warnings last.
-fn query_within(mut volumes: Vec<Volume>, max_lines: f64, warnings: &mut Vec<String>) -> String {
+fn query_within(
+    streams: &str,
+    mut volumes: Vec<Volume>,
+    max_lines: f64,
+    warnings: &mut Vec<String>,
+) -> String {
     let cost = |volume: &Volume| volume.lines / if is_serious(&volume.level) { 10.0 } else { 1.0 };
     volumes.order_by(|one, other| cost(other).total_cmp(&cost(one)));
-    let (mut query, mut left, mut names) = (ALL_STREAMS.to_owned(), total(&volumes), Vec::new());
+    let (mut query, mut left, mut names) = (streams.to_owned(), total(&volumes), Vec::new());
     for Volume {
         service,
         level,

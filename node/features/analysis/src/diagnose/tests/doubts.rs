@@ -180,6 +180,6 @@ async fn a_notification_begins_with_its_doubts() {
         .unwrap();
     let start = "Unsure: the subject didn't change clearly at the given time, and it began only 20m earlier \
                  (2027-01-15T07:40:30Z); the series are ranked by their own changes instead.\n\
-                 Changed with it:\n1. queue_length";
+                 A series (queue_length) rose from ";
     assert!(text.starts_with(start), "{text}");
 }

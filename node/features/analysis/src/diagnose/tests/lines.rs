@@ -179,3 +179,43 @@ async fn lines_that_cannot_be_read_are_a_warning_and_a_tenant_without_any_is_not
     let diagnosis = diagnose(&world).await;
     assert_eq!((diagnosis.logs, diagnosis.warnings), (None, Vec::new()));
 }
+
+#[tokio::test]
+async fn the_answer_names_the_likeliest_line_in_words() {
+    let mut world = shop();
+    log(&mut world, ("bank", "error"), -20..300, 1, "card # was refused");
+    let answer = diagnose(&world).await.answer;
+    assert_eq!(
+        answer,
+        "The service bank began to log “card <_> was refused” 20s before the given time."
+    );
+}
+
+#[tokio::test]
+async fn the_routine_of_a_young_service_is_no_change() {
+    let mut world = shop();
+    log(&mut world, ("mail", "info"), -200..300, 2, "sent # bytes");
+    log(&mut world, ("bank", "error"), AFTER, 1, "card # was refused");
+    assert_eq!(texts(&diagnose(&world).await), ["card <_> was refused"]);
+}
+
+#[tokio::test]
+async fn the_own_log_is_compared_only_if_the_subject_is_about_quorate() {
+    let mut world = shop();
+    log(&mut world, ("quorate", "warn"), AFTER, 1, "notification # failed");
+    for (metric, expected) in [
+        ("quorate_queue", &["notification <_> failed"][..]),
+        ("queue", &[]),
+    ] {
+        world.gauge(metric, 0.0, |_| 1.0);
+        let subject = Subject::Query {
+            query: metric.to_owned(),
+            time_ms: ONSET_MS,
+        };
+        assert_eq!(
+            texts(&world.ask(params(subject)).await.unwrap()),
+            expected,
+            "{metric}"
+        );
+    }
+}

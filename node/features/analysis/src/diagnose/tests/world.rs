@@ -234,7 +234,11 @@ impl World {
         Diagnoser {
             query: Arc::new(self.store.clone()),
             ruler: Arc::new(ruler),
-            lines: Arc::new(self.lines.clone()),
+            relater: crate::Relater {
+                query: Arc::new(self.store.clone()),
+                lines: Arc::new(self.lines.clone()),
+                traces: Arc::new(quorate_records_api::NoTraces),
+            },
             clock: Arc::new(self.clone()),
             features: Features::NONE,
             lookback_ms: 300_000,

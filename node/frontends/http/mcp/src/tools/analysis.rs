@@ -21,6 +21,7 @@ const MAX_SIMILAR: usize = 3;
 /// Finds what else changed when an alert began, when an expression changed, or at a time. It compares all series and the
 /// patterns of log lines before and after, and ranks them. Give `alert`, or `query` with an optional `time`, or `time` alone.
 /// The results are correlations, not proven causes; check each one's `query` with query_range or query_logs.
+/// `related` has LogQL for the lines of the same service, instance, pod or host, and conditions of TraceQL for its spans.
 /// Pass its doubts and warnings on to the user.
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct Diagnose {

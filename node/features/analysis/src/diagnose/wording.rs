@@ -1,0 +1,39 @@
+//! Numbers, times and patterns as the texts of a diagnosis have them.
+
+use quorate_series::show_duration_ms;
+
+/// Longer queries and patterns are cut, because receivers limit the length of messages.
+const MAX_QUERY_CHARS: usize = 240;
+
+/// Whoever can make a service log chooses this text, so it must not pass for markup or for a further line of the message.
+pub(super) fn inert_pattern(text: &str) -> String {
+    Vec::from_iter(text.split("<_>").map(quorate_alerting::rules::inert)).join("<_>")
+}
+
+pub(super) fn shortened(text: &str) -> String {
+    let mut start: String = text.chars().take(MAX_QUERY_CHARS).collect();
+    if start.len() < text.len() {
+        start.push('…');
+    }
+    start
+}
+
+/// How a time that is `seconds` after the `reference` is related to that.
+pub(super) fn when(seconds: f64, reference: &str) -> String {
+    let seconds = seconds.round();
+    let distance = show_duration_ms((seconds.abs() * 1e3) as u64);
+    match seconds {
+        0.0 => format!("with {reference}"),
+        ..0.0 => format!("{distance} before {reference}"),
+        _ => format!("{distance} after {reference}"),
+    }
+}
+
+/// Three significant digits.
+pub(super) fn rounded(value: f64) -> String {
+    let short = format!("{value:.2e}");
+    match short.parse::<f64>() {
+        Ok(value) if value == 0.0 || (1e-4..1e7).contains(&value.abs()) => value.to_string(),
+        _ => short,
+    }
+}

@@ -1,0 +1,210 @@
+//! Finds the lines and spans that belong to a series or an alert.
+
+pub(crate) mod identity;
+mod narrow;
+mod signals;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_analysis_api::related::{Related, RelatedParams};
+use quorate_api::{ApiError, Caller, InstantParams, QueryApi, parsing};
+use quorate_attribute::Window;
+use quorate_context::Context;
+use quorate_proto::ErrorCode;
+use quorate_query::ast::Expr;
+use quorate_query::{Features, Value, parse_with};
+use quorate_records_api::{LineApi, NS_PER_MS, TraceApi};
+use quorate_series::quote::quote;
+use quorate_series::{Labels, LabelsBuilder, MatchOp};
+
+use identity::{ASPECTS, Aspect, without_port};
+use narrow::Narrowing;
+pub(crate) use signals::Scan;
+use signals::{Condition, Lines, Spans};
+
+/// The labels that describe an alert, and not where it comes from.
+const LABELS_OF_ALERTS: [&str; 2] = ["alertname", "severity"];
+/// The most further labels, such as `env`, by which lines are narrowed down. Each costs a request.
+const MAX_OTHER_LABELS: usize = 8;
+/// How long before the time range node_exporter may have reported the name of a host.
+const HOST_NAME_LOOKBACK_MS: u64 = 300_000;
+
+/// Finds the lines and spans of the same service, instance, pod or host as a series.
+#[derive(Clone)]
+pub struct Relater {
+    pub(crate) query: Arc<dyn QueryApi>,
+    pub(crate) lines: Arc<dyn LineApi>,
+    pub(crate) traces: Arc<dyn TraceApi>,
+}
+
+impl Relater {
+    /// A relater over the node's read paths.
+    pub fn new(context: &Context) -> Relater {
+        Relater {
+            query: context.query.clone(),
+            lines: context.lines.clone(),
+            traces: context.traces.clone(),
+        }
+    }
+
+    /// Answers a request. It fails only if its parameters are invalid.
+    pub async fn related(&self, caller: Caller, params: RelatedParams) -> Result<Related, ApiError> {
+        if params.series.is_none() && params.query.is_none() {
+            return Err(ApiError::new(ErrorCode::BadData, "give series, query or both"));
+        }
+        if params.end_ms < params.start_ms {
+            return Err(ApiError::new(ErrorCode::BadData, "end must not be before start"));
+        }
+        let mut labels = LabelsBuilder::new();
+        for (parameter, text) in [("query", params.query), ("series", params.series)] {
+            let Some(text) = text else { continue };
+            for (name, value) in labels_of(&caller.tenant, parameter, text).await? {
+                labels.set(&name, &value);
+            }
+        }
+        let scan = Scan {
+            caller: &caller,
+            window: window_of(params.start_ms, params.end_ms),
+            read: params.read,
+        };
+        Ok(self.find(scan, &labels.build()).await)
+    }
+
+    /// A signal that can't be read becomes a warning, so that the other one is still found.
+    pub(crate) async fn find(&self, scan: Scan<'_>, labels: &Labels) -> Related {
+        let mut warnings = Vec::new();
+        let host_name = self.reported_host_name(scan, labels).await;
+        let labels = match or_warning(host_name, "the names of hosts", &mut warnings) {
+            Some(name) => &LabelsBuilder::from(labels).set("nodename", &name).build(),
+            None => labels,
+        };
+        let (lines, spans) = tokio::join!(self.lines_of(scan, labels), self.spans_of(scan, labels));
+        Related {
+            lines: or_warning(lines, "log lines", &mut warnings),
+            spans: or_warning(spans, "spans", &mut warnings),
+            warnings,
+        }
+    }
+
+    /// The name that node_exporter reports for the `instance` of a series, which often is only an address.
+    async fn reported_host_name(&self, scan: Scan<'_>, labels: &Labels) -> Result<Option<String>, ApiError> {
+        let (Some(instance), None) = (labels.get("instance"), labels.get("nodename")) else {
+            return Ok(None);
+        };
+        let Window { start_ns, end_ns } = scan.window;
+        let range_ms = (end_ns - start_ns) / NS_PER_MS + HOST_NAME_LOOKBACK_MS;
+        // Another exporter on the same machine has another port.
+        let same_machine = format!(r"\[?{}\]?(:\d+)?", regex_syntax::escape(without_port(instance)));
+        let selector = format!("node_uname_info{{instance=~{}}}", quote(same_machine.as_bytes()));
+        let params = InstantParams {
+            query: format!("last_over_time({selector}[{range_ms}ms])"),
+            time_ms: (end_ns / NS_PER_MS).cast_signed(),
+            lookback_ms: None,
+            read: scan.read,
+        };
+        let Value::Vector(samples) = self.query.instant(scan.caller.clone(), params).await?.value else {
+            return Ok(None);
+        };
+        let own = samples
+            .iter()
+            .find(|sample| sample.labels.get("instance") == Some(instance));
+        // Several machines behind one address can't be told apart.
+        let only = samples.first().filter(|_| samples.len() == 1);
+        let name = own.or(only).and_then(|sample| sample.labels.get("nodename"));
+        Ok(name.map(str::to_owned))
+    }
+
+    async fn lines_of(&self, scan: Scan<'_>, labels: &Labels) -> Result<Option<String>, ApiError> {
+        let lines = Lines::open(&*self.lines, scan).await?;
+        let mut narrowing = Narrowing::by_aspects(&lines, labels).await?;
+        if narrowing.conditions.is_empty()
+            && let Some(query) = by_metadata_of_host(&lines, labels).await?
+        {
+            return Ok(Some(query));
+        }
+        let is_other = |name: &str| !identity::is_aspect(name) && !LABELS_OF_ALERTS.contains(&name);
+        let others = labels
+            .iter()
+            .filter(|(name, _)| is_other(name) && lines.has_label(name));
+        for (name, value) in Vec::from_iter(others.take(MAX_OTHER_LABELS)) {
+            narrowing.add_equal(name, &[value]).await?;
+        }
+        let conditions = narrowing.conditions;
+        Ok((!conditions.is_empty()).then(|| Lines::selector(&conditions)))
+    }
+
+    async fn spans_of(&self, scan: Scan<'_>, labels: &Labels) -> Result<Option<String>, ApiError> {
+        let spans = Spans {
+            api: &*self.traces,
+            scan,
+        };
+        let conditions = Narrowing::by_aspects(&spans, labels).await?.conditions;
+        Ok((!conditions.is_empty()).then(|| Spans::filter(&conditions)))
+    }
+}
+
+/// The lines of OTLP have the name of their host as metadata, and not as a label.
+async fn by_metadata_of_host(lines: &Lines<'_>, labels: &Labels) -> Result<Option<String>, ApiError> {
+    let of_hosts = ASPECTS.iter().filter(|names| names.aspect == Aspect::Host);
+    for host in Vec::from_iter(of_hosts.flat_map(|names| names.values_in(labels))) {
+        let filter = Condition::equal("host_name", without_port(host)).written();
+        let query = format!("{{service_name=~\".+\"}} | {filter}");
+        if lines.finds(&query).await? {
+            return Ok(Some(query));
+        }
+    }
+    Ok(None)
+}
+
+fn or_warning<T>(found: Result<Option<T>, ApiError>, what: &str, warnings: &mut Vec<String>) -> Option<T> {
+    found.unwrap_or_else(|error| {
+        if error.code != ErrorCode::Disabled {
+            warnings.push(format!("{what} were not searched: {}", error.message));
+        }
+        None
+    })
+}
+
+/// The times from `start_ms` through `end_ms`.
+pub(crate) fn window_of(start_ms: i64, end_ms: i64) -> Window {
+    let nanoseconds = |time_ms: i64| time_ms.max(0).unsigned_abs().saturating_mul(NS_PER_MS);
+    Window {
+        start_ns: nanoseconds(start_ms),
+        end_ns: nanoseconds(end_ms),
+    }
+}
+
+/// Parses the PromQL of a parameter, and returns the labels that it fixes.
+async fn labels_of(
+    tenant: &str,
+    parameter: &'static str,
+    text: String,
+) -> Result<BTreeMap<String, String>, ApiError> {
+    parsing::parse(tenant, parsing::is_quick(&text), move || {
+        let expr = parse_with(&text, Features::ALL).map_err(|error| {
+            let message = format!("invalid parameter {parameter:?}: {error}");
+            ApiError::new(ErrorCode::BadData, message)
+        })?;
+        Ok(fixed_labels(&expr))
+    })
+    .await
+}
+
+/// The labels that the selectors of an expression compare with `=`, except those on whose value they disagree.
+fn fixed_labels(expr: &Expr) -> BTreeMap<String, String> {
+    let mut fixed = BTreeMap::new();
+    let matchers = expr.selectors().flat_map(|selector| &selector.matchers);
+    for matcher in matchers.filter(|matcher| matcher.op() == MatchOp::Eq && !matcher.name().is_empty()) {
+        let value = fixed
+            .entry(matcher.name().to_owned())
+            .or_insert_with(|| matcher.value().to_owned());
+        if value != matcher.value() {
+            value.clear();
+        }
+    }
+    fixed.retain(|_, value| !value.is_empty());
+    fixed
+}

@@ -1,0 +1,149 @@
+//! Asks the stores of lines and of spans which values a label or an attribute has.
+
+use quorate_api::{ApiError, Caller, ReadOptions};
+use quorate_attribute::{Value, Window};
+use quorate_line::Direction;
+use quorate_records_api::{LineApi, LineSearch, LineSelection, Selection, TraceApi};
+use quorate_series::quote::quote;
+use quorate_span::{Field, Scope};
+
+use super::identity::Names;
+
+/// A label or an attribute has one of these values.
+#[derive(Debug, Clone)]
+pub(super) struct Condition {
+    pub(super) name: String,
+    pub(super) values: Vec<String>,
+}
+
+impl Condition {
+    pub(super) fn equal(name: &str, value: &str) -> Condition {
+        Condition {
+            name: name.to_owned(),
+            values: vec![value.to_owned()],
+        }
+    }
+
+    /// The condition as LogQL and TraceQL write it.
+    pub(super) fn written(&self) -> String {
+        if let [only] = &self.values[..] {
+            return format!("{}={}", self.name, quote(only.as_bytes()));
+        }
+        let alternatives = Vec::from_iter(self.values.iter().map(|value| regex_syntax::escape(value)));
+        format!("{}=~{}", self.name, quote(alternatives.join("|").as_bytes()))
+    }
+}
+
+/// Who reads, and in which time range.
+#[derive(Clone, Copy)]
+pub(crate) struct Scan<'a> {
+    pub(crate) caller: &'a Caller,
+    pub(crate) window: Window,
+    pub(crate) read: ReadOptions,
+}
+
+/// Lines or spans.
+pub(super) trait Signal: Sync {
+    /// The labels or attributes under which its records may have an aspect.
+    fn names(&self, aspect: &Names) -> Vec<&'static str>;
+
+    /// The values of a label or an attribute in the records that meet all conditions.
+    fn values(
+        &self,
+        name: &str,
+        conditions: &[Condition],
+    ) -> impl Future<Output = Result<Vec<String>, ApiError>> + Send;
+}
+
+pub(super) struct Lines<'a> {
+    api: &'a dyn LineApi,
+    scan: Scan<'a>,
+    /// The labels that any stream has. Knowing them saves a request for each other label.
+    labels: Vec<String>,
+}
+
+impl<'a> Lines<'a> {
+    pub(super) async fn open(api: &'a dyn LineApi, scan: Scan<'a>) -> Result<Lines<'a>, ApiError> {
+        let all = LineSelection {
+            query: Lines::selector(&[]),
+            window: scan.window,
+        };
+        let listed = api.label_names(scan.caller, all, scan.read).await?;
+        let labels = listed.entries.iter().map(ToString::to_string).collect();
+        Ok(Lines { api, scan, labels })
+    }
+
+    pub(super) fn selector(conditions: &[Condition]) -> String {
+        let matchers = Vec::from_iter(conditions.iter().map(Condition::written));
+        format!("{{{}}}", matchers.join(", "))
+    }
+
+    pub(super) fn has_label(&self, name: &str) -> bool {
+        self.labels.iter().any(|label| label == name)
+    }
+
+    /// Whether a query finds a line.
+    pub(super) async fn finds(&self, query: &str) -> Result<bool, ApiError> {
+        let search = LineSearch {
+            query: query.to_owned(),
+            window: self.scan.window,
+            direction: Direction::Backward,
+            limit: 1,
+            cursor: None,
+        };
+        let page = self.api.search(self.scan.caller, search, self.scan.read).await?;
+        Ok(!page.entries.is_empty())
+    }
+}
+
+impl Signal for Lines<'_> {
+    fn names(&self, aspect: &Names) -> Vec<&'static str> {
+        let names = aspect.stream_labels.iter().copied();
+        names.filter(|name| self.has_label(name)).collect()
+    }
+
+    async fn values(&self, name: &str, conditions: &[Condition]) -> Result<Vec<String>, ApiError> {
+        let Scan { caller, window, read } = self.scan;
+        let query = Lines::selector(conditions);
+        let selection = LineSelection { query, window };
+        let listed = self
+            .api
+            .label_values(caller, name.to_owned(), selection, read)
+            .await?;
+        Ok(listed.entries.iter().map(ToString::to_string).collect())
+    }
+}
+
+pub(super) struct Spans<'a> {
+    pub(super) api: &'a dyn TraceApi,
+    pub(super) scan: Scan<'a>,
+}
+
+impl Spans<'_> {
+    /// The conditions in TraceQL, without braces.
+    pub(super) fn filter(conditions: &[Condition]) -> String {
+        let written = conditions.iter().map(|one| format!("resource.{}", one.written()));
+        Vec::from_iter(written).join(" && ")
+    }
+}
+
+impl Signal for Spans<'_> {
+    fn names(&self, aspect: &Names) -> Vec<&'static str> {
+        aspect.resource_attributes.to_vec()
+    }
+
+    async fn values(&self, name: &str, conditions: &[Condition]) -> Result<Vec<String>, ApiError> {
+        let Scan { caller, window, read } = self.scan;
+        let query = Some(format!("{{ {} }}", Spans::filter(conditions)));
+        let fields = vec![Field::Attribute(Scope::Resource, name.into())];
+        let listed = self
+            .api
+            .values(caller, fields, Selection { window, query }, read)
+            .await?;
+        let texts = listed.entries.into_iter().filter_map(|value| match value {
+            Value::Text(text) => Some(text.to_string()),
+            _ => None,
+        });
+        Ok(texts.collect())
+    }
+}
