@@ -17,4 +17,4 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.mountpoint }} on {{ $labels.instance }} will be full within three days"
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/DiskFullInThreeDays.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=DiskFullInThreeDays"

@@ -28,7 +28,7 @@ tests:
           - exp_labels: {severity: warning, instance: "h:9100", mountpoint: /}
             exp_annotations:
               summary: / on h:9100 will be full within three days
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/DiskFullInThreeDays.md
+              runbook_url: /runbooks?page=DiskFullInThreeDays
       - {eval_time: 123h, alertname: DiskFullInThreeDays}
       - eval_time: 123h
         alertname: DiskFullSoon
@@ -36,7 +36,7 @@ tests:
           - exp_labels: {severity: warning, instance: "h:9100", mountpoint: /}
             exp_annotations:
               summary: / on h:9100 will be full within a day
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/DiskFullSoon.md
+              runbook_url: /runbooks?page=DiskFullSoon
 
   - name: a disk that fills only on working days, and is full on a Tuesday, is reported on the Sunday before
     interval: 1h
@@ -55,4 +55,4 @@ tests:
           - exp_labels: {severity: warning, instance: "h:9100", mountpoint: /}
             exp_annotations:
               summary: / on h:9100 will be full within three days
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/DiskFullInThreeDays.md
+              runbook_url: /runbooks?page=DiskFullInThreeDays

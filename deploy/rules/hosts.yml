@@ -18,7 +18,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.job }} is down"
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/TargetDown.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=TargetDown"
 
       - alert: DiskSpaceLow
         expr: |
@@ -30,7 +30,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.mountpoint }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} left"
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/DiskSpaceLow.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=DiskSpaceLow"
 
       - alert: DiskFullSoon
         expr: |
@@ -42,7 +42,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.mountpoint }} on {{ $labels.instance }} will be full within a day"
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/DiskFullSoon.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=DiskFullSoon"
 
       - alert: FilesLeftLow
         expr: |
@@ -54,7 +54,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.mountpoint }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its inodes left"
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/FilesLeftLow.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=FilesLeftLow"
 
       - alert: MemoryLow
         expr: node_memory_MemAvailable_bytes / node_memory_MemTotal_bytes < 0.05
@@ -63,7 +63,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its memory left"
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/MemoryLow.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=MemoryLow"
 
       - alert: OutOfMemoryKill
         expr: increase(node_vmstat_oom_kill[10m]) > 0
@@ -71,7 +71,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} killed a process because it ran out of memory"
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/OutOfMemoryKill.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=OutOfMemoryKill"
 
       - alert: ProcessorBusy
         expr: 1 - avg by (instance) (rate(node_cpu_seconds_total{mode="idle"}[5m])) > 0.95
@@ -80,7 +80,7 @@ groups:
           severity: warning
         annotations:
           summary: The CPUs of {{ $labels.instance }} are {{ $value | humanizePercentage }} busy
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/ProcessorBusy.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=ProcessorBusy"
 
       - alert: ClockNotSynchronized
         expr: min_over_time(node_timex_sync_status[5m]) == 0 and node_timex_maxerror_seconds >= 16
@@ -89,7 +89,7 @@ groups:
           severity: warning
         annotations:
           summary: The clock of {{ $labels.instance }} is not synchronized
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/ClockNotSynchronized.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=ClockNotSynchronized"
 
       - alert: RaidDegraded
         expr: node_md_disks_required - ignoring (state) node_md_disks{state="active"} > 0
@@ -98,7 +98,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.device }} on {{ $labels.instance }} is missing {{ $value }} of its disks"
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/RaidDegraded.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=RaidDegraded"
 
       - alert: ServiceFailed
         expr: node_systemd_unit_state{state="failed"} == 1
@@ -107,4 +107,4 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.name }} on {{ $labels.instance }} has failed"
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/ServiceFailed.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=ServiceFailed"

@@ -79,7 +79,7 @@ groups:
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.workload }} lacks {{ $value }} of its replicas"
           description: Its pods are not ready, or can't be created.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesReplicasMissing.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesReplicasMissing"
 
       - alert: KubernetesRolloutStuck
         expr: |
@@ -100,7 +100,7 @@ groups:
         annotations:
           summary: The rollout of {{ $labels.namespace }}/{{ $labels.workload }} is stuck
           description: The old pods still serve, but the new ones don't become ready.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesRolloutStuck.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesRolloutStuck"
 
       - alert: KubernetesJobFailed
         # A failed Job can stay for ever, so only the first six hours count.
@@ -112,7 +112,7 @@ groups:
         annotations:
           summary: The Job {{ $labels.namespace }}/{{ $labels.job_name }} has failed
           description: Kubernetes doesn't try it again. The logs of its pods say why.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesJobFailed.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesJobFailed"
 
       - alert: KubernetesNodeUnhealthy
         expr: |
@@ -129,7 +129,7 @@ groups:
         annotations:
           summary: The condition {{ $labels.condition }} of the Node {{ $labels.node }} is bad
           description: The Node takes no new pods, and may evict those that it has.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesNodeUnhealthy.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesNodeUnhealthy"
 
       - alert: KubernetesTooManyPods
         # A kubelet doesn't report its own limit. One full Node does no harm while others have room.
@@ -142,7 +142,7 @@ groups:
         annotations:
           summary: The Nodes run {{ $value | humanizePercentage }} of the pods that they allow
           description: New pods will stay pending, even with free CPU and memory.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesTooManyPods.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesTooManyPods"
 
       - alert: KubernetesClaimNotBound
         # With WaitForFirstConsumer, a claim that no pod uses is pending on purpose.
@@ -158,7 +158,7 @@ groups:
         annotations:
           summary: The claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has no volume
           description: A pod waits for it. `kubectl describe pvc` says why.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesClaimNotBound.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesClaimNotBound"
 
       - alert: KubernetesContainerOutOfMemory
         expr: |
@@ -173,4 +173,4 @@ groups:
         annotations:
           summary: The container {{ $labels.container }} of {{ $labels.namespace }}/{{ $labels.pod }} was killed for lack of memory
           description: It was restarted. Raise its limit, or make it use less.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesContainerOutOfMemory.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesContainerOutOfMemory"

@@ -23,7 +23,7 @@ groups:
           events: |-
             {{ range lines }}{{ .Time.Format "15:04:05" }} {{ .Text }}
             {{ end }}
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesContainerCrashLooping.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesContainerCrashLooping"
 
       - alert: KubernetesImagePullFails
         expr: |
@@ -39,7 +39,7 @@ groups:
           events: |-
             {{ range lines }}{{ .Time.Format "15:04:05" }} {{ .Text }}
             {{ end }}
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesImagePullFails.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesImagePullFails"
 
       - alert: KubernetesContainerNotCreated
         expr: |
@@ -56,7 +56,7 @@ groups:
           events: |-
             {{ range lines }}{{ .Time.Format "15:04:05" }} {{ .Text }}
             {{ end }}
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesContainerNotCreated.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesContainerNotCreated"
 
       - alert: KubernetesMountFails
         # The delay between attempts doubles, so the ninth comes after about two minutes.
@@ -73,7 +73,7 @@ groups:
           events: |-
             {{ range lines }}{{ .Time.Format "15:04:05" }} {{ .Text }}
             {{ end }}
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesMountFails.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesMountFails"
 
       - alert: KubernetesPodsEvicted
         expr: |
@@ -86,4 +86,4 @@ groups:
           events: |-
             {{ range lines }}{{ .Time.Format "15:04:05" }} {{ .Text }}
             {{ end }}
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesPodsEvicted.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesPodsEvicted"

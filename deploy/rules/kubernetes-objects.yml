@@ -39,7 +39,7 @@ groups:
         annotations:
           summary: The Node {{ $labels.node }} is not ready
           description: Its pods get no traffic, and are being replaced on other Nodes.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesNodeNotReady.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesNodeNotReady"
 
       - alert: KubernetesPodNotScheduled
         # `for` leaves an autoscaler the time to add a Node.
@@ -54,4 +54,4 @@ groups:
         annotations:
           summary: The pod {{ $labels.namespace }}/{{ $labels.pod }} fits on no Node
           description: "`kubectl describe pod` says what each Node lacks."
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesPodNotScheduled.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesPodNotScheduled"

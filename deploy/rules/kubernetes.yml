@@ -19,7 +19,7 @@ groups:
         annotations:
           summary: All targets of {{ $labels.job }} are down
           description: The component may be down in the whole cluster. `quorate scrape targets` shows the errors.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesAllTargetsDown.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesAllTargetsDown"
 
       - alert: KubernetesTargetDown
         # Every kubelet should answer. Another target must have been up in the last day, as above. A Node that is not ready has
@@ -39,7 +39,7 @@ groups:
         annotations:
           summary: The target {{ $labels.instance }} of {{ $labels.job }} is down
           description: Its metrics are missing, so other alerts can't fire. `quorate scrape targets` shows the error.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesTargetDown.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesTargetDown"
 
       - alert: KubernetesTargetsMissing
         # A job that was turned off on purpose stops alerting after an hour.
@@ -52,7 +52,7 @@ groups:
         annotations:
           summary: The job {{ $labels.job }} has no targets any more
           description: Its metrics are missing, so other alerts can't fire.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesTargetsMissing.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesTargetsMissing"
 
       - alert: KubernetesAgentSilent
         # The Node is still there, and has had an agent. If all agents are gone for an hour, they were turned off.
@@ -70,7 +70,7 @@ groups:
         annotations:
           summary: The agent on the Node {{ $labels.node }} is not reporting
           description: The logs or host metrics of that Node are not arriving, although its kubelet is up.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesAgentSilent.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesAgentSilent"
 
       - alert: KubernetesAgentNotReadingLogs
         expr: |
@@ -81,7 +81,7 @@ groups:
         annotations:
           summary: The agent on {{ $labels.instance }} is not reading all logs
           description: Lines are lost when their files are rotated. The agent's log names the cause.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesAgentNotReadingLogs.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesAgentNotReadingLogs"
 
       - alert: KubernetesApiErrors
         expr: |
@@ -93,7 +93,7 @@ groups:
         annotations:
           summary: The API server fails {{ $value | humanizePercentage }} of its requests
           description: Pods keep running, but rollouts, scaling and the replacement of pods may stop.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesApiErrors.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesApiErrors"
 
       - alert: KubernetesApiSlow
         # Kubernetes aims at one second for requests on a single object. This histogram leaves out the time of webhooks.
@@ -106,7 +106,7 @@ groups:
         annotations:
           summary: The API server takes more than a second for {{ $value | humanizePercentage }} of its requests
           description: Controllers fall behind, and may lose their leases.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesApiSlow.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesApiSlow"
 
       - alert: KubernetesDnsErrors
         # The second condition keeps a few failures in an idle cluster from alerting.
@@ -120,7 +120,7 @@ groups:
         annotations:
           summary: CoreDNS fails {{ $value | humanizePercentage }} of its queries
           description: Pods can't resolve some names. Check the upstream servers and the log of CoreDNS.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesDnsErrors.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesDnsErrors"
 
       - alert: KubernetesVolumeFull
         # Each kubelet that has mounted a volume reports it. Some file systems report no inodes, and 0 / 0 is never less than
@@ -138,7 +138,7 @@ groups:
         annotations:
           summary: The volume of {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its space or inodes left
           description: Writes fail when it is full. Enlarge the claim, or delete data.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesVolumeFull.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesVolumeFull"
 
       - alert: KubernetesVolumeFullSoon
         expr: |
@@ -155,7 +155,7 @@ groups:
         annotations:
           summary: The volume of {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} will be full within a day
           description: Stop the growth, or enlarge the claim.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesVolumeFullSoon.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesVolumeFullSoon"
 
       - alert: KubernetesContainerMemoryNearLimit
         # The working set would include cached files, with which a healthy database fills any limit. A limit of 0 means none.
@@ -169,7 +169,7 @@ groups:
         annotations:
           summary: The container {{ $labels.container }} of {{ $labels.namespace }}/{{ $labels.pod }} uses {{ $value | humanizePercentage }} of its memory limit
           description: The kernel kills it at the limit. Raise the limit, or make it use less.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesContainerMemoryNearLimit.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesContainerMemoryNearLimit"
 
   - name: kubernetes-certificates
     interval: 2m
@@ -190,7 +190,7 @@ groups:
         annotations:
           summary: A certificate of the kubelet on {{ $labels.node }} expires in {{ $value | humanizeDuration }}
           description: The kubelet should have renewed it. Look for pending requests in `kubectl get csr`.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesKubeletCertificateExpiring.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesKubeletCertificateExpiring"
 
       - alert: KubernetesClientCertificateExpiring
         # If such certificates were in use eight days ago too, they are short-lived ones that are being renewed.
@@ -204,7 +204,7 @@ groups:
         annotations:
           summary: A client of the API server uses a certificate that expires within a week
           description: If it belongs to the control plane, the cluster stops working then.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesClientCertificateExpiring.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=KubernetesClientCertificateExpiring"
 
   - name: kubernetes-records
     interval: 30s

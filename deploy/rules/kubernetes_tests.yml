@@ -37,7 +37,7 @@ tests:
             exp_annotations:
               summary: The target a of kubelet is down
               description: Its metrics are missing, so other alerts can't fire. `quorate scrape targets` shows the error.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesTargetDown.md
+              runbook_url: /runbooks?page=KubernetesTargetDown
       - {eval_time: 28m, alertname: KubernetesTargetDown}
 
   - name: all pods of CoreDNS fail, and a firewall hides the kubelet of a new Node
@@ -60,7 +60,7 @@ tests:
             exp_annotations:
               summary: All targets of coredns are down
               description: The component may be down in the whole cluster. `quorate scrape targets` shows the errors.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesAllTargetsDown.md
+              runbook_url: /runbooks?page=KubernetesAllTargetsDown
       - eval_time: 20m
         alertname: KubernetesTargetDown
         exp_alerts:
@@ -68,7 +68,7 @@ tests:
             exp_annotations:
               summary: The target new of kubelet is down
               description: Its metrics are missing, so other alerts can't fire. `quorate scrape targets` shows the error.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesTargetDown.md
+              runbook_url: /runbooks?page=KubernetesTargetDown
 
   - name: a dead Node explains the missing pod of one DaemonSet, but not all those of another
     interval: 1m
@@ -97,7 +97,7 @@ tests:
             exp_annotations:
               summary: sys/cni lacks 3 of its replicas
               description: Its pods are not ready, or can't be created.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesReplicasMissing.md
+              runbook_url: /runbooks?page=KubernetesReplicasMissing
 
   - name: a Node dies and a pod fits nowhere, while others recover just in time
     interval: 15s
@@ -127,7 +127,7 @@ tests:
             exp_annotations:
               summary: The Node dead is not ready
               description: Its pods get no traffic, and are being replaced on other Nodes.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesNodeNotReady.md
+              runbook_url: /runbooks?page=KubernetesNodeNotReady
       - eval_time: 11m
         alertname: KubernetesPodNotScheduled
         exp_alerts:
@@ -135,7 +135,7 @@ tests:
             exp_annotations:
               summary: The pod shop/large fits on no Node
               description: "`kubectl describe pod` says what each Node lacks."
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesPodNotScheduled.md
+              runbook_url: /runbooks?page=KubernetesPodNotScheduled
       - {eval_time: 18m, alertname: KubernetesNodeNotReady}
       - {eval_time: 18m, alertname: KubernetesPodNotScheduled}
 
@@ -165,7 +165,7 @@ tests:
             exp_annotations:
               summary: The job coredns has no targets any more
               description: Its metrics are missing, so other alerts can't fire.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesTargetsMissing.md
+              runbook_url: /runbooks?page=KubernetesTargetsMissing
       - {eval_time: 66m, alertname: KubernetesTargetsMissing}
 
   - name: the agents stop on a Node that stays and on one that is removed, and a third Node never had one
@@ -190,7 +190,7 @@ tests:
             exp_annotations:
               summary: The agent on the Node a is not reporting
               description: The logs or host metrics of that Node are not arriving, although its kubelet is up.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesAgentSilent.md
+              runbook_url: /runbooks?page=KubernetesAgentSilent
       - {eval_time: 66m, alertname: KubernetesAgentSilent}
 
   - name: one of an agent's two containers stops
@@ -210,7 +210,7 @@ tests:
             exp_annotations:
               summary: The agent on the Node a is not reporting
               description: The logs or host metrics of that Node are not arriving, although its kubelet is up.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesAgentSilent.md
+              runbook_url: /runbooks?page=KubernetesAgentSilent
 
   - name: an agent can't read a file
     interval: 1m
@@ -228,7 +228,7 @@ tests:
             exp_annotations:
               summary: The agent on a is not reading all logs
               description: Lines are lost when their files are rotated. The agent's log names the cause.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesAgentNotReadingLogs.md
+              runbook_url: /runbooks?page=KubernetesAgentNotReadingLogs
       - {eval_time: 19m, alertname: KubernetesAgentNotReadingLogs}
 
   - name: the API server fails and is slow, and slow lists don't count
@@ -257,7 +257,7 @@ tests:
             exp_annotations:
               summary: The API server fails 10% of its requests
               description: Pods keep running, but rollouts, scaling and the replacement of pods may stop.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesApiErrors.md
+              runbook_url: /runbooks?page=KubernetesApiErrors
       - {eval_time: 26m, alertname: KubernetesApiErrors}
       - {eval_time: 14m, alertname: KubernetesApiSlow}
       - eval_time: 17m
@@ -267,7 +267,7 @@ tests:
             exp_annotations:
               summary: The API server takes more than a second for 25% of its requests
               description: Controllers fall behind, and may lose their leases.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesApiSlow.md
+              runbook_url: /runbooks?page=KubernetesApiSlow
 
   - name: CoreDNS fails, and then is almost idle
     interval: 1m
@@ -285,7 +285,7 @@ tests:
             exp_annotations:
               summary: CoreDNS fails 20% of its queries
               description: Pods can't resolve some names. Check the upstream servers and the log of CoreDNS.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesDnsErrors.md
+              runbook_url: /runbooks?page=KubernetesDnsErrors
       - {eval_time: 25m, alertname: KubernetesDnsErrors}
 
   - name: one volume fills up, another has no inodes left, and a full one is read-only
@@ -317,7 +317,7 @@ tests:
             exp_annotations:
               summary: The volume of shop/mail has 1% of its space or inodes left
               description: Writes fail when it is full. Enlarge the claim, or delete data.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesVolumeFull.md
+              runbook_url: /runbooks?page=KubernetesVolumeFull
       - {eval_time: 50m, alertname: KubernetesVolumeFull}
       - {eval_time: 50m, alertname: KubernetesVolumeFullSoon}
       - eval_time: 70m
@@ -327,7 +327,7 @@ tests:
             exp_annotations:
               summary: The volume of shop/db will be full within a day
               description: Stop the growth, or enlarge the claim.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesVolumeFullSoon.md
+              runbook_url: /runbooks?page=KubernetesVolumeFullSoon
       - eval_time: 135m
         alertname: KubernetesVolumeFull
         exp_alerts:
@@ -335,7 +335,7 @@ tests:
             exp_annotations:
               summary: The volume of shop/db has 3% of its space or inodes left
               description: Writes fail when it is full. Enlarge the claim, or delete data.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesVolumeFull.md
+              runbook_url: /runbooks?page=KubernetesVolumeFull
       - {eval_time: 135m, alertname: KubernetesVolumeFullSoon}
 
   - name: only containers count, and only those with a limit alert
@@ -366,7 +366,7 @@ tests:
             exp_annotations:
               summary: The container web of shop/cart uses 98% of its memory limit
               description: The kernel kills it at the limit. Raise the limit, or make it use less.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesContainerMemoryNearLimit.md
+              runbook_url: /runbooks?page=KubernetesContainerMemoryNearLimit
     promql_expr_test:
       - expr: sum(node_namespace_pod_container:container_cpu_usage_seconds_total:sum_rate5m)
         eval_time: 10m
@@ -393,7 +393,7 @@ tests:
             exp_annotations:
               summary: A certificate of the kubelet on b expires in 1h 0m 0s
               description: The kubelet should have renewed it. Look for pending requests in `kubectl get csr`.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesKubeletCertificateExpiring.md
+              runbook_url: /runbooks?page=KubernetesKubeletCertificateExpiring
 
   - name: a client's certificate enters its last week
     interval: 1m
@@ -411,7 +411,7 @@ tests:
             exp_annotations:
               summary: A client of the API server uses a certificate that expires within a week
               description: If it belongs to the control plane, the cluster stops working then.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesClientCertificateExpiring.md
+              runbook_url: /runbooks?page=KubernetesClientCertificateExpiring
 
   - name: workloads lack replicas, but one rolls out and another has an alert on events
     interval: 1m
@@ -465,17 +465,17 @@ tests:
             exp_annotations:
               summary: shop/cart lacks 2 of its replicas
               description: Its pods are not ready, or can't be created.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesReplicasMissing.md
+              runbook_url: /runbooks?page=KubernetesReplicasMissing
           - exp_labels: {severity: warning, namespace: shop, workload: db}
             exp_annotations:
               summary: shop/db lacks 1 of its replicas
               description: Its pods are not ready, or can't be created.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesReplicasMissing.md
+              runbook_url: /runbooks?page=KubernetesReplicasMissing
           - exp_labels: {severity: warning, namespace: shop, workload: proxy}
             exp_annotations:
               summary: shop/proxy lacks 3 of its replicas
               description: Its pods are not ready, or can't be created.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesReplicasMissing.md
+              runbook_url: /runbooks?page=KubernetesReplicasMissing
       - {eval_time: 4m, alertname: KubernetesRolloutStuck}
       - eval_time: 16m
         alertname: KubernetesRolloutStuck
@@ -484,7 +484,7 @@ tests:
             exp_annotations:
               summary: The rollout of shop/old is stuck
               description: The old pods still serve, but the new ones don't become ready.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesRolloutStuck.md
+              runbook_url: /runbooks?page=KubernetesRolloutStuck
     promql_expr_test:
       - expr: namespace_workload_pod:kube_pod_owner:relabel
         eval_time: 5m
@@ -506,7 +506,7 @@ tests:
             exp_annotations:
               summary: The Job shop/report has failed
               description: Kubernetes doesn't try it again. The logs of its pods say why.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesJobFailed.md
+              runbook_url: /runbooks?page=KubernetesJobFailed
       - {eval_time: 6h12m, alertname: KubernetesJobFailed}
 
   - name: Nodes are unhealthy and full, and one has an alert on events
@@ -535,12 +535,12 @@ tests:
             exp_annotations:
               summary: The condition DiskPressure of the Node a is bad
               description: The Node takes no new pods, and may evict those that it has.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesNodeUnhealthy.md
+              runbook_url: /runbooks?page=KubernetesNodeUnhealthy
           - exp_labels: {severity: warning, node: b, condition: Ready}
             exp_annotations:
               summary: The condition Ready of the Node b is bad
               description: The Node takes no new pods, and may evict those that it has.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesNodeUnhealthy.md
+              runbook_url: /runbooks?page=KubernetesNodeUnhealthy
       - {eval_time: 14m, alertname: KubernetesTooManyPods}
       - eval_time: 16m
         alertname: KubernetesTooManyPods
@@ -549,7 +549,7 @@ tests:
             exp_annotations:
               summary: The Nodes run 95% of the pods that they allow
               description: New pods will stay pending, even with free CPU and memory.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesTooManyPods.md
+              runbook_url: /runbooks?page=KubernetesTooManyPods
 
   - name: a pod waits for one of two pending claims
     interval: 1m
@@ -569,7 +569,7 @@ tests:
             exp_annotations:
               summary: The claim shop/db has no volume
               description: A pod waits for it. `kubectl describe pvc` says why.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesClaimNotBound.md
+              runbook_url: /runbooks?page=KubernetesClaimNotBound
 
   - name: a container is killed once
     interval: 1m
@@ -587,5 +587,5 @@ tests:
             exp_annotations:
               summary: The container web of shop/cart was killed for lack of memory
               description: It was restarted. Raise its limit, or make it use less.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/KubernetesContainerOutOfMemory.md
+              runbook_url: /runbooks?page=KubernetesContainerOutOfMemory
       - {eval_time: 21m, alertname: KubernetesContainerOutOfMemory}

@@ -22,7 +22,7 @@ groups:
         annotations:
           summary: Quorate node {{ $labels.instance }} is not reporting
           description: The node has stored no metrics for a minute. Restart or replace it before another node fails.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateNodeSilent.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateNodeSilent"
 
       - alert: QuorateLinkDown
         # Both ends must have reported in the last minute. `for` is longer, so a dead node raises only QuorateNodeSilent.
@@ -37,7 +37,7 @@ groups:
         annotations:
           summary: The link from node {{ $labels.from }} to node {{ $labels.to }} has been down since {{ $value | humanizeTimestamp }}
           description: Both nodes are running. Check the firewall and the route to the gRPC port of the node that the link leads to.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateLinkDown.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateLinkDown"
 
       - alert: QuorateLinkSlow
         expr: |
@@ -51,7 +51,7 @@ groups:
         annotations:
           summary: The link from node {{ $labels.from }} to node {{ $labels.to }} has been slow since {{ $value | humanizeTimestamp }}
           description: Leaders move away from slow links. `quorate cluster status` shows the round trip.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateLinkSlow.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateLinkSlow"
 
       - alert: QuorateHealingBlocked
         # Only the leader of the meta group reports more than 0. `max` keeps the alert when the leader changes.
@@ -62,7 +62,7 @@ groups:
         annotations:
           summary: The replicas of a node that is down can't be rebuilt
           description: Its shards have one copy fewer until you act. `quorate cluster status` gives the reason.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateHealingBlocked.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateHealingBlocked"
 
       - alert: QuorateBackupTooOld
         # The time of the last success is 0 without a backup. A first one of a large cluster gets an hour.
@@ -74,7 +74,7 @@ groups:
         annotations:
           summary: The cluster has no recent backup
           description: A restore would lose all that came after the newest one. `quorate backup status` gives the reason.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateBackupTooOld.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateBackupTooOld"
 
       - alert: QuorateBackupsStopped
         # An hour is enough to restart all nodes with a new store.
@@ -85,7 +85,7 @@ groups:
         annotations:
           summary: The cluster's backups have stopped
           description: A node lacks the store or the schedule that the cluster has used. `quorate backup status` gives the reason.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateBackupsStopped.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateBackupsStopped"
 
       - alert: QuorateArchiveBehind
         # Data waits for the next backup. One replica that lags says nothing about its group.
@@ -98,7 +98,7 @@ groups:
         annotations:
           summary: Archiving of {{ $labels.signal }} is behind
           description: The nodes keep data beyond its local retention, so their disks fill. `quorate backup status` gives the reason.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateArchiveBehind.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateArchiveBehind"
 
       - alert: QuorateArchiveObjectLost
         # A query may meet a damaged object weeks before a backup reads it back.
@@ -108,7 +108,7 @@ groups:
         annotations:
           summary: Archived data is missing or damaged
           description: The store had its only copy, and queries that need it fail. `quorate archive status` lists it.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateArchiveObjectLost.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateArchiveObjectLost"
 
       - alert: QuorateArchiveReadsFail
         # A store fails a request now and then, which is repeated.
@@ -120,7 +120,7 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} can't read the archive
           description: Requests to the store fail, and so do queries of archived data. Recent data is not affected.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateArchiveReadsFail.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateArchiveReadsFail"
 
       - alert: QuorateReplicaDamaged
         # A repair that can proceed needs no operator, unless it doesn't end.
@@ -131,7 +131,7 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} has damaged data that isn't being repaired
           description: Don't wipe any node yet. `quorate cluster status` names the shard, and what the repair waits for.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateReplicaDamaged.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateReplicaDamaged"
 
       - alert: QuorateMajorityLost
         expr: max by (group) (quorate_group_quorum_lost) == 1
@@ -141,7 +141,7 @@ groups:
         annotations:
           summary: Group {{ $labels.group }} has lost its quorum
           description: Writes to this group get 503 until enough of its nodes are back. Senders retry.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateMajorityLost.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateMajorityLost"
 
       - alert: QuorateDiskReserveReached
         expr: quorate_disk_reserve_reached == 1
@@ -150,7 +150,7 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} is nearly full
           description: The node has no room for writes, and they fail if most replicas have none. Add disk space, or delete data.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDiskReserveReached.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateDiskReserveReached"
 
       # Disks of equal size reach their reserve together. Then all writes are refused, so this alert
       # fires earlier.
@@ -161,7 +161,7 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left before its reserve
           description: If most nodes reach their reserve, all writes are refused. Add disk space.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDiskReserveNear.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateDiskReserveNear"
 
       - alert: QuorateDiskStalls
         expr: increase(quorate_disk_stalls_total[10m]) > 0
@@ -169,7 +169,7 @@ groups:
           severity: warning
         annotations:
           summary: The disk of {{ $labels.instance }} has stalled
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDiskStalls.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateDiskStalls"
 
       - alert: QuorateDiskSlow
         expr: rate(quorate_log_sync_seconds_sum[5m]) / rate(quorate_log_sync_seconds_count[5m]) > 0.1
@@ -179,7 +179,7 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} per fsync
           description: If another node fails, the failover will take seconds, and every write will wait for this disk.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDiskSlow.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateDiskSlow"
 
       - alert: QuorateMemoryShort
         expr: quorate_memory_shedding == 1
@@ -189,7 +189,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is over its memory budget, and has no room for writes"
           description: Check memory.budget_bytes, and find the metrics with the most series with `quorate tsdb analyze`.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateMemoryShort.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateMemoryShort"
 
       - alert: QuorateMemoryTight
         expr: |
@@ -201,7 +201,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is close to its memory budget, and has no room for spans and log lines"
           description: They are refused if most replicas have no room. Check memory.budget_bytes.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateMemoryTight.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateMemoryTight"
 
       # The alert history is left out, because its oldest events make way.
       - alert: QuorateTenantMemoryFull
@@ -215,7 +215,7 @@ groups:
           summary: >-
             {{ with $labels.tenant }}Tenant {{ . }} has used up its{{ else }}The tenants have used up their{{ end }} memory for {{ $labels.pool }}
           description: Little or nothing can be added. Delete some, or raise memory.budget_bytes.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateTenantMemoryFull.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateTenantMemoryFull"
 
       - alert: QuorateClockWrong
         expr: abs(quorate_clock_skew_seconds) > 1
@@ -225,7 +225,7 @@ groups:
         annotations:
           summary: The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off
           description: Check its time synchronization.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateClockWrong.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateClockWrong"
 
       - alert: QuorateCertificateNotRenewed
         expr: quorate_certificate_renewal_failing == 1 or quorate_certificates_unusable == 1
@@ -235,7 +235,7 @@ groups:
         annotations:
           summary: The certificate of {{ $labels.instance }} can't be renewed
           description: The node's log gives the reason. It may not start again, and is cut off when the certificate expires.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateCertificateNotRenewed.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateCertificateNotRenewed"
 
       - alert: QuorateCertificateExpiring
         expr: quorate_certificate_expiry_timestamp_seconds - time() < 30 * 86400
@@ -244,7 +244,7 @@ groups:
         annotations:
           summary: A certificate in {{ $labels.file }} of {{ $labels.instance }} expires within 30 days
           description: Replace it. Nobody can connect to the node after it has expired.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateCertificateExpiring.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateCertificateExpiring"
 
       - alert: QuorateCredentialExpiring
         expr: min by (kind, name) (quorate_expiring_credential_timestamp_seconds)
@@ -253,7 +253,7 @@ groups:
         annotations:
           summary: The {{ $labels.kind }} {{ $labels.name }} is valid only until {{ $value | humanizeTimestamp }}
           description: Replace it. The clients that use it are refused after it has expired.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateCredentialExpiring.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateCredentialExpiring"
 
       - alert: QuorateDeclaredCredentialsInvalid
         expr: quorate_declared_credential_errors > 0
@@ -263,7 +263,7 @@ groups:
         annotations:
           summary: The node {{ $labels.instance }} can't use all of credentials_dir
           description: Clients may be refused, or a revoked credential may still work. The node's log gives the reason.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDeclaredCredentialsInvalid.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateDeclaredCredentialsInvalid"
 
       - alert: QuorateReplicaBehind
         expr: |
@@ -274,7 +274,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} is {{ $value }} entries behind in group {{ $labels.group }}"
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateReplicaBehind.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateReplicaBehind"
 
       # Each node counts the series of the shards that it leads. After a node dies, its series count twice for five minutes.
       - alert: QuorateTenantSeriesLimitNear
@@ -285,7 +285,7 @@ groups:
         annotations:
           summary: Tenant {{ $labels.tenant }} has {{ $value | humanizePercentage }} of its max_series
           description: At the limit, new series are rejected. Find the largest metrics with `quorate tsdb analyze`, or raise the limit.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateTenantSeriesLimitNear.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateTenantSeriesLimitNear"
 
       - alert: QuorateTenantSeriesLimitReached
         expr: sum by (tenant) (quorate_tenant_active_series) / max by (tenant) (quorate_tenant_max_series) >= 0.99
@@ -295,7 +295,7 @@ groups:
         annotations:
           summary: Tenant {{ $labels.tenant }} has reached its max_series
           description: New series are rejected, and senders drop them. Delete series, or raise the limit with `quorate cluster limits set`.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateTenantSeriesLimitReached.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateTenantSeriesLimitReached"
 
       - alert: QuorateShardSeriesLimitNear
         expr: max by (group) (quorate_group_active_series) / on () group_left () max(quorate_max_series_per_shard) >= 0.8
@@ -305,7 +305,7 @@ groups:
         annotations:
           summary: Shard {{ $labels.group }} has {{ $value | humanizePercentage }} of max_series_per_shard
           description: At the limit, new series are rejected. Find the largest metrics with `quorate tsdb analyze`, or raise the limit.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateShardSeriesLimitNear.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateShardSeriesLimitNear"
 
       - alert: QuorateShardSeriesLimitReached
         expr: max by (group) (quorate_group_active_series) / on () group_left () max(quorate_max_series_per_shard) >= 0.99
@@ -314,7 +314,7 @@ groups:
         annotations:
           summary: Shard {{ $labels.group }} has reached max_series_per_shard
           description: New series are rejected, and senders drop them. Delete series, or raise the limit with `quorate cluster limits set`.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateShardSeriesLimitReached.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateShardSeriesLimitReached"
 
       # A single rejected request is not worth a notification.
       - alert: QuorateSamplesRefused
@@ -325,7 +325,7 @@ groups:
         annotations:
           summary: Samples are rejected as {{ $labels.reason }}, {{ $value | humanize }} per second
           description: Senders drop them. The error in their logs names a series and the limit.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSamplesRefused.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateSamplesRefused"
 
       - alert: QuorateSampleRateLimited
         expr: sum(rate(quorate_limited_samples_total{limit="max_samples_per_second"}[5m])) > 0
@@ -335,7 +335,7 @@ groups:
         annotations:
           summary: A tenant keeps sending more than its max_samples_per_second
           description: Its senders retry and fall behind. Raise the limit with `quorate cluster limits set`.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSampleRateLimited.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateSampleRateLimited"
 
       # Each deletion is counted by the leader that made it. `sum` keeps the alert when the leader changes.
       - alert: QuorateRecordDiskLimitReached
@@ -349,7 +349,7 @@ groups:
         annotations:
           summary: The disk space for {{ $labels.records }} is used up
           description: The largest tenants lose their oldest ones, or are refused. Give them more disk space, or store fewer.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRecordDiskLimitReached.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateRecordDiskLimitReached"
 
       # A compaction is tried again every minute, so a single failure has left the range before `for` ends.
       - alert: QuorateRecordCompactionsFail
@@ -362,7 +362,7 @@ groups:
         annotations:
           summary: Compactions of {{ $labels.records }} keep failing on {{ $labels.instance }}
           description: Deleted and expired ones may stay on the disk. The node's log gives the reason.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRecordCompactionsFail.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateRecordCompactionsFail"
 
       - alert: QuorateLinesTruncated
         expr: sum by (protocol) (rate(quorate_truncated_lines_total[5m])) > 0
@@ -372,7 +372,7 @@ groups:
         annotations:
           summary: Log lines sent by {{ $labels.protocol }} keep being truncated
           description: They exceed max_line_bytes or another limit, so a part of each may be lost.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateLinesTruncated.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateLinesTruncated"
 
       - alert: QuorateSocketDataDropped
         # Port scans cause the reasons that are left out.
@@ -385,7 +385,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has dropped data that came by {{ $labels.protocol }}"
           description: The reason is {{ $labels.reason }}. The senders get no response, so they don't send it again.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSocketDataDropped.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateSocketDataDropped"
 
       - alert: QuorateNotificationsFail
         # Attempts can be up to 10 minutes apart.
@@ -398,7 +398,7 @@ groups:
         annotations:
           summary: Notifications via {{ $labels.integration }} are failing
           description: "`quorate alerts history` shows the errors."
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateNotificationsFail.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateNotificationsFail"
 
       # One receiver can fail while others of its kind work.
       - alert: QuorateSomeNotificationsFail
@@ -411,7 +411,7 @@ groups:
         annotations:
           summary: Some notifications via {{ $labels.integration }} keep failing
           description: "`quorate alerts history` shows which ones, with their errors."
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSomeNotificationsFail.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateSomeNotificationsFail"
 
       - alert: QuorateRuleGroupSuspended
         expr: max by (tenant) (quorate_rule_groups_suspended) > 0
@@ -420,7 +420,7 @@ groups:
         annotations:
           summary: Rule groups of tenant {{ $labels.tenant }} are suspended
           description: Nodes crashed repeatedly while evaluating them. `quorate rules list` shows which groups.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRuleGroupSuspended.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateRuleGroupSuspended"
 
       - alert: QuorateAlertsNotRouted
         expr: sum(increase(quorate_alerts_not_routed_total[10m])) > 0
@@ -429,7 +429,7 @@ groups:
         annotations:
           summary: Some alerts are not being routed
           description: A tenant has reached alerting.max_routed. Raise it, or narrow the rules with the most alerts.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateAlertsNotRouted.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateAlertsNotRouted"
 
       - alert: QuorateRuleSamplesNotStored
         expr: sum(increase(quorate_rule_samples_not_stored_total[5m])) > 0
@@ -439,7 +439,7 @@ groups:
         annotations:
           summary: Samples from rules are not being stored
           description: Recorded series or ALERTS have gaps. `quorate rules list` shows the errors of recording rules.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRuleSamplesNotStored.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateRuleSamplesNotStored"
 
       - alert: QuorateRulesFail
         expr: max by (tenant) (quorate_rules_failing) > 0
@@ -449,7 +449,7 @@ groups:
         annotations:
           summary: Rules of tenant {{ $labels.tenant }} are failing
           description: "`quorate rules list` shows which ones, with their errors."
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRulesFail.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateRulesFail"
 
       - alert: QuorateOperatorObjectsRefused
         expr: max by (kind) (quorate_operator_objects{state="refused"}) > 0
@@ -459,7 +459,7 @@ groups:
         annotations:
           summary: Objects of the kind {{ $labels.kind }} are refused
           description: "`quorate scrape targets` shows which ones, with their errors."
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateOperatorObjectsRefused.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateOperatorObjectsRefused"
 
       - alert: QuorateKubernetesNotFollowed
         expr: max by (instance) (quorate_operator_failures) > 0
@@ -469,4 +469,4 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} can't follow the objects in Kubernetes"
           description: Its targets and rules may be out of date. `quorate scrape targets` shows the errors.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateKubernetesNotFollowed.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=QuorateKubernetesNotFollowed"

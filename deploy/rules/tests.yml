@@ -20,7 +20,7 @@ tests:
             exp_annotations:
               summary: Quorate node b:7400 is not reporting
               description: The node has stored no metrics for a minute. Restart or replace it before another node fails.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateNodeSilent.md
+              runbook_url: /runbooks?page=QuorateNodeSilent
       - {eval_time: 7m, alertname: QuorateNodeSilent, exp_alerts: *silent}
       - {eval_time: 8m, alertname: QuorateNodeSilent}
 
@@ -66,7 +66,7 @@ tests:
             exp_annotations:
               summary: The link from node 1 to node 2 has been down since 1970-01-01 00:01:00 +0000 UTC
               description: Both nodes are running. Check the firewall and the route to the gRPC port of the node that the link leads to.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateLinkDown.md
+              runbook_url: /runbooks?page=QuorateLinkDown
       - {eval_time: 5m45s, alertname: QuorateLinkSlow}
       - eval_time: 6m15s
         alertname: QuorateLinkSlow
@@ -75,7 +75,7 @@ tests:
             exp_annotations:
               summary: The link from node 2 to node 1 has been slow since 1970-01-01 00:01:00 +0000 UTC
               description: Leaders move away from slow links. `quorate cluster status` shows the round trip.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateLinkSlow.md
+              runbook_url: /runbooks?page=QuorateLinkSlow
       - {eval_time: 9m15s, alertname: QuorateLinkDown}
       - {eval_time: 9m15s, alertname: QuorateLinkSlow}
 
@@ -127,7 +127,7 @@ tests:
             exp_annotations:
               summary: The certificate of a:7400 can't be renewed
               description: The node's log gives the reason. It may not start again, and is cut off when the certificate expires.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateCertificateNotRenewed.md
+              runbook_url: /runbooks?page=QuorateCertificateNotRenewed
       - {eval_time: 30m, alertname: QuorateCertificateNotRenewed}
       - {eval_time: 62m, alertname: QuorateCertificateNotRenewed, exp_alerts: *not_renewed}
       - {eval_time: 67m, alertname: QuorateCertificateNotRenewed}
@@ -146,7 +146,7 @@ tests:
             exp_annotations:
               summary: The node a:7400 can't use all of credentials_dir
               description: Clients may be refused, or a revoked credential may still work. The node's log gives the reason.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDeclaredCredentialsInvalid.md
+              runbook_url: /runbooks?page=QuorateDeclaredCredentialsInvalid
       - {eval_time: 18m, alertname: QuorateDeclaredCredentialsInvalid}
 
   - name: an authority has 30 days left after five minutes, and is replaced after ten
@@ -163,7 +163,7 @@ tests:
             exp_annotations:
               summary: A certificate in ca.crt of a:7400 expires within 30 days
               description: Replace it. Nobody can connect to the node after it has expired.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateCertificateExpiring.md
+              runbook_url: /runbooks?page=QuorateCertificateExpiring
       - {eval_time: 12m, alertname: QuorateCertificateExpiring}
 
   - name: two nodes report a token that is replaced after five minutes
@@ -181,7 +181,7 @@ tests:
             exp_annotations:
               summary: The token agents is valid only until 1970-01-02 00:00:00 +0000 UTC
               description: Replace it. The clients that use it are refused after it has expired.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateCredentialExpiring.md
+              runbook_url: /runbooks?page=QuorateCredentialExpiring
       - {eval_time: 6m, alertname: QuorateCredentialExpiring}
 
   - name: healing is blocked, also across a change of the leader, until a node is added
@@ -200,7 +200,7 @@ tests:
             exp_annotations:
               summary: The replicas of a node that is down can't be rebuilt
               description: Its shards have one copy fewer until you act. `quorate cluster status` gives the reason.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateHealingBlocked.md
+              runbook_url: /runbooks?page=QuorateHealingBlocked
       - {eval_time: 9m, alertname: QuorateHealingBlocked}
 
   - name: backups stop for four hours, and are turned off later
@@ -219,7 +219,7 @@ tests:
             exp_annotations:
               summary: The cluster has no recent backup
               description: A restore would lose all that came after the newest one. `quorate backup status` gives the reason.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateBackupTooOld.md
+              runbook_url: /runbooks?page=QuorateBackupTooOld
       - {eval_time: 243m, alertname: QuorateBackupTooOld}
       - {eval_time: 590m, alertname: QuorateBackupTooOld}
 
@@ -239,7 +239,7 @@ tests:
             exp_annotations:
               summary: The cluster's backups have stopped
               description: A node lacks the store or the schedule that the cluster has used. `quorate backup status` gives the reason.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateBackupsStopped.md
+              runbook_url: /runbooks?page=QuorateBackupsStopped
       - {eval_time: 130m, alertname: QuorateBackupsStopped}
 
   - name: no backup archives samples for five hours, and one replica of lines lags
@@ -262,7 +262,7 @@ tests:
             exp_annotations:
               summary: Archiving of samples is behind
               description: The nodes keep data beyond its local retention, so their disks fill. `quorate backup status` gives the reason.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateArchiveBehind.md
+              runbook_url: /runbooks?page=QuorateArchiveBehind
       - {eval_time: 305m, alertname: QuorateArchiveBehind}
 
   - name: a query meets a lost object, and later a backup finds one, which is given up
@@ -281,7 +281,7 @@ tests:
             exp_annotations:
               summary: Archived data is missing or damaged
               description: The store had its only copy, and queries that need it fail. `quorate archive status` lists it.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateArchiveObjectLost.md
+              runbook_url: /runbooks?page=QuorateArchiveObjectLost
       - {eval_time: 90m, alertname: QuorateArchiveObjectLost}
       - eval_time: 110m
         alertname: QuorateArchiveObjectLost
@@ -290,7 +290,7 @@ tests:
             exp_annotations:
               summary: Archived data is missing or damaged
               description: The store had its only copy, and queries that need it fail. `quorate archive status` lists it.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateArchiveObjectLost.md
+              runbook_url: /runbooks?page=QuorateArchiveObjectLost
       - {eval_time: 170m, alertname: QuorateArchiveObjectLost}
 
   - name: the store refuses one node for half an hour, and fails a few requests of another
@@ -313,7 +313,7 @@ tests:
             exp_annotations:
               summary: Node a:7400 can't read the archive
               description: Requests to the store fail, and so do queries of archived data. Recent data is not affected.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateArchiveReadsFail.md
+              runbook_url: /runbooks?page=QuorateArchiveReadsFail
       - {eval_time: 45m, alertname: QuorateArchiveReadsFail}
 
   - name: one repair is blocked for a while, and another doesn't end
@@ -332,7 +332,7 @@ tests:
             exp_annotations:
               summary: Node a:7400 has damaged data that isn't being repaired
               description: Don't wipe any node yet. `quorate cluster status` names the shard, and what the repair waits for.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateReplicaDamaged.md
+              runbook_url: /runbooks?page=QuorateReplicaDamaged
       - {eval_time: 20m, alertname: QuorateReplicaDamaged}
       - eval_time: 366m
         alertname: QuorateReplicaDamaged
@@ -341,7 +341,7 @@ tests:
             exp_annotations:
               summary: Node b:7400 has damaged data that isn't being repaired
               description: Don't wipe any node yet. `quorate cluster status` names the shard, and what the repair waits for.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateReplicaDamaged.md
+              runbook_url: /runbooks?page=QuorateReplicaDamaged
 
   - name: a group loses its majority for a while
     interval: 15s
@@ -357,7 +357,7 @@ tests:
             exp_annotations:
               summary: Group 3 has lost its quorum
               description: Writes to this group get 503 until enough of its nodes are back. Senders retry.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateMajorityLost.md
+              runbook_url: /runbooks?page=QuorateMajorityLost
       - {eval_time: 3m, alertname: QuorateMajorityLost}
 
   - name: a tenant and a shard grow to their limits, and series are deleted
@@ -387,7 +387,7 @@ tests:
             exp_annotations:
               summary: Tenant shop has 85% of its max_series
               description: &near At the limit, new series are rejected. Find the largest metrics with `quorate tsdb analyze`, or raise the limit.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateTenantSeriesLimitNear.md
+              runbook_url: /runbooks?page=QuorateTenantSeriesLimitNear
       - eval_time: 20m
         alertname: QuorateShardSeriesLimitNear
         exp_alerts:
@@ -395,7 +395,7 @@ tests:
             exp_annotations:
               summary: Shard 3 has 90% of max_series_per_shard
               description: *near
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateShardSeriesLimitNear.md
+              runbook_url: /runbooks?page=QuorateShardSeriesLimitNear
       - {eval_time: 20m, alertname: QuorateTenantSeriesLimitReached}
       - {eval_time: 20m, alertname: QuorateShardSeriesLimitReached}
       - eval_time: 30m
@@ -405,7 +405,7 @@ tests:
             exp_annotations:
               summary: Tenant shop has reached its max_series
               description: &reached New series are rejected, and senders drop them. Delete series, or raise the limit with `quorate cluster limits set`.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateTenantSeriesLimitReached.md
+              runbook_url: /runbooks?page=QuorateTenantSeriesLimitReached
       - eval_time: 30m
         alertname: QuorateShardSeriesLimitReached
         exp_alerts:
@@ -413,7 +413,7 @@ tests:
             exp_annotations:
               summary: Shard 3 has reached max_series_per_shard
               description: *reached
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateShardSeriesLimitReached.md
+              runbook_url: /runbooks?page=QuorateShardSeriesLimitReached
       - {eval_time: 32m, alertname: QuorateTenantSeriesLimitNear}
       - {eval_time: 32m, alertname: QuorateShardSeriesLimitNear}
 
@@ -434,7 +434,7 @@ tests:
             exp_annotations:
               summary: Samples are rejected as too_old, 2 per second
               description: Senders drop them. The error in their logs names a series and the limit.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSamplesRefused.md
+              runbook_url: /runbooks?page=QuorateSamplesRefused
       - {eval_time: 12m, alertname: QuorateSampleRateLimited}
       - eval_time: 20m
         alertname: QuorateSampleRateLimited
@@ -443,7 +443,7 @@ tests:
             exp_annotations:
               summary: A tenant keeps sending more than its max_samples_per_second
               description: Its senders retry and fall behind. Raise the limit with `quorate cluster limits set`.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSampleRateLimited.md
+              runbook_url: /runbooks?page=QuorateSampleRateLimited
 
   - name: one node that stores lines is close to its memory budget, and a tenant has used up its silences
     interval: 1m
@@ -466,7 +466,7 @@ tests:
             exp_annotations:
               summary: a:7400 is close to its memory budget, and has no room for spans and log lines
               description: They are refused if most replicas have no room. Check memory.budget_bytes.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateMemoryTight.md
+              runbook_url: /runbooks?page=QuorateMemoryTight
       - eval_time: 17m
         alertname: QuorateTenantMemoryFull
         exp_alerts:
@@ -474,12 +474,12 @@ tests:
             exp_annotations:
               summary: Tenant a has used up its memory for silences
               description: Little or nothing can be added. Delete some, or raise memory.budget_bytes.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateTenantMemoryFull.md
+              runbook_url: /runbooks?page=QuorateTenantMemoryFull
           - exp_labels: {severity: warning, pool: rules}
             exp_annotations:
               summary: The tenants have used up their memory for rules
               description: Little or nothing can be added. Delete some, or raise memory.budget_bytes.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateTenantMemoryFull.md
+              runbook_url: /runbooks?page=QuorateTenantMemoryFull
 
   - name: lines and then spans reach their disk limit, compactions fail all the time or once, and lines are truncated
     interval: 1m
@@ -507,7 +507,7 @@ tests:
             exp_annotations:
               summary: The disk space for lines is used up
               description: The largest tenants lose their oldest ones, or are refused. Give them more disk space, or store fewer.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRecordDiskLimitReached.md
+              runbook_url: /runbooks?page=QuorateRecordDiskLimitReached
       - eval_time: 390m
         alertname: QuorateRecordDiskLimitReached
         exp_alerts:
@@ -515,7 +515,7 @@ tests:
             exp_annotations:
               summary: The disk space for spans is used up
               description: The largest tenants lose their oldest ones, or are refused. Give them more disk space, or store fewer.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRecordDiskLimitReached.md
+              runbook_url: /runbooks?page=QuorateRecordDiskLimitReached
       - eval_time: 18m
         alertname: QuorateRecordCompactionsFail
         exp_alerts:
@@ -523,12 +523,12 @@ tests:
             exp_annotations:
               summary: Compactions of lines keep failing on a:7400
               description: Deleted and expired ones may stay on the disk. The node's log gives the reason.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRecordCompactionsFail.md
+              runbook_url: /runbooks?page=QuorateRecordCompactionsFail
           - exp_labels: {severity: warning, records: spans, instance: "b:7400"}
             exp_annotations:
               summary: Compactions of spans keep failing on b:7400
               description: Deleted and expired ones may stay on the disk. The node's log gives the reason.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRecordCompactionsFail.md
+              runbook_url: /runbooks?page=QuorateRecordCompactionsFail
       - eval_time: 35m
         alertname: QuorateLinesTruncated
         exp_alerts:
@@ -536,7 +536,7 @@ tests:
             exp_annotations:
               summary: Log lines sent by loki keep being truncated
               description: They exceed max_line_bytes or another limit, so a part of each may be lost.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateLinesTruncated.md
+              runbook_url: /runbooks?page=QuorateLinesTruncated
 
   - name: datagrams are dropped
     interval: 1m
@@ -554,7 +554,7 @@ tests:
             exp_annotations:
               summary: a:7400 has dropped data that came by syslog
               description: The reason is overloaded. The senders get no response, so they don't send it again.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSocketDataDropped.md
+              runbook_url: /runbooks?page=QuorateSocketDataDropped
       - {eval_time: 20m, alertname: QuorateSocketDataDropped}
 
   - name: a receiver can't be reached
@@ -574,7 +574,7 @@ tests:
             exp_annotations:
               summary: Notifications via email are failing
               description: "`quorate alerts history` shows the errors."
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateNotificationsFail.md
+              runbook_url: /runbooks?page=QuorateNotificationsFail
 
   - name: one webhook fails every ten minutes while another works, and one message to Slack has failed
     interval: 1m
@@ -597,7 +597,7 @@ tests:
             exp_annotations:
               summary: Some notifications via webhook keep failing
               description: "`quorate alerts history` shows which ones, with their errors."
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSomeNotificationsFail.md
+              runbook_url: /runbooks?page=QuorateSomeNotificationsFail
 
   - name: the watchdog fires without any data
     interval: 1m
@@ -609,7 +609,7 @@ tests:
             exp_annotations:
               summary: Alerting works
               description: This alert always fires. If it stops arriving, other alerts don't arrive either.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/Watchdog.md
+              runbook_url: /runbooks?page=Watchdog
 
   - name: the rules of one tenant fail and are suspended, while another node takes over
     interval: 1m
@@ -631,7 +631,7 @@ tests:
             exp_annotations:
               summary: Rules of tenant shop are failing
               description: "`quorate rules list` shows which ones, with their errors."
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRulesFail.md
+              runbook_url: /runbooks?page=QuorateRulesFail
       - {eval_time: 11m, alertname: QuorateRulesFail}
       - {eval_time: 3m, alertname: QuorateRuleGroupSuspended}
       - eval_time: 4m
@@ -641,7 +641,7 @@ tests:
             exp_annotations:
               summary: Rule groups of tenant shop are suspended
               description: Nodes crashed repeatedly while evaluating them. `quorate rules list` shows which groups.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRuleGroupSuspended.md
+              runbook_url: /runbooks?page=QuorateRuleGroupSuspended
       - {eval_time: 11m, alertname: QuorateRuleGroupSuspended}
 
   - name: a monitor is refused, and a node loses the API server
@@ -662,7 +662,7 @@ tests:
             exp_annotations:
               summary: Objects of the kind PodMonitor are refused
               description: "`quorate scrape targets` shows which ones, with their errors."
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateOperatorObjectsRefused.md
+              runbook_url: /runbooks?page=QuorateOperatorObjectsRefused
       - {eval_time: 14m, alertname: QuorateOperatorObjectsRefused}
       - {eval_time: 9m, alertname: QuorateKubernetesNotFollowed}
       - eval_time: 11m
@@ -672,7 +672,7 @@ tests:
             exp_annotations:
               summary: a:7400 can't follow the objects in Kubernetes
               description: Its targets and rules may be out of date. `quorate scrape targets` shows the errors.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateKubernetesNotFollowed.md
+              runbook_url: /runbooks?page=QuorateKubernetesNotFollowed
       - {eval_time: 14m, alertname: QuorateKubernetesNotFollowed}
 
   - name: alerts are left out once, and samples of rules for a long time
@@ -691,7 +691,7 @@ tests:
             exp_annotations:
               summary: Some alerts are not being routed
               description: A tenant has reached alerting.max_routed. Raise it, or narrow the rules with the most alerts.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateAlertsNotRouted.md
+              runbook_url: /runbooks?page=QuorateAlertsNotRouted
       - {eval_time: 14m, alertname: QuorateAlertsNotRouted}
       - {eval_time: 9m, alertname: QuorateRuleSamplesNotStored}
       - eval_time: 12m
@@ -701,7 +701,7 @@ tests:
             exp_annotations:
               summary: Samples from rules are not being stored
               description: Recorded series or ALERTS have gaps. `quorate rules list` shows the errors of recording rules.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRuleSamplesNotStored.md
+              runbook_url: /runbooks?page=QuorateRuleSamplesNotStored
 
   - name: a disk comes near its reserve
     interval: 1m
@@ -718,7 +718,7 @@ tests:
             exp_annotations:
               summary: The disk of a:7400 has 512MiB left before its reserve
               description: If most nodes reach their reserve, all writes are refused. Add disk space.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDiskReserveNear.md
+              runbook_url: /runbooks?page=QuorateDiskReserveNear
 
   - name: a replica doesn't follow
     interval: 1m
@@ -736,7 +736,7 @@ tests:
           - exp_labels: {severity: warning, instance: "b:7400", group: "1"}
             exp_annotations:
               summary: b:7400 is 400000 entries behind in group 1
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateReplicaBehind.md
+              runbook_url: /runbooks?page=QuorateReplicaBehind
 
   - name: one disk is slow, another is quick, a third is idle
     interval: 1m
@@ -762,7 +762,7 @@ tests:
             exp_annotations:
               summary: The disk of a:7400 takes 250ms per fsync
               description: If another node fails, the failover will take seconds, and every write will wait for this disk.
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDiskSlow.md
+              runbook_url: /runbooks?page=QuorateDiskSlow
 
   - name: a disk fills up
     interval: 1m
@@ -780,7 +780,7 @@ tests:
           - exp_labels: {severity: warning, instance: "h:9100", mountpoint: /, fstype: ext4}
             exp_annotations:
               summary: / on h:9100 will be full within a day
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/DiskFullSoon.md
+              runbook_url: /runbooks?page=DiskFullSoon
       - {eval_time: 4h, alertname: DiskSpaceLow}
       - eval_time: 4h20m
         alertname: DiskSpaceLow
@@ -788,7 +788,7 @@ tests:
           - exp_labels: {severity: critical, instance: "h:9100", mountpoint: /, fstype: ext4}
             exp_annotations:
               summary: / on h:9100 has 4% left
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/DiskSpaceLow.md
+              runbook_url: /runbooks?page=DiskSpaceLow
 
   - name: a target is gone, a service has failed, a disk of an array is missing
     interval: 1m
@@ -809,18 +809,18 @@ tests:
           - exp_labels: {severity: critical, instance: "h:9100", job: node}
             exp_annotations:
               summary: "h:9100 of node is down"
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/TargetDown.md
+              runbook_url: /runbooks?page=TargetDown
       - eval_time: 6m
         alertname: ServiceFailed
         exp_alerts:
           - exp_labels: {severity: warning, instance: "h:9100", name: cron.service, state: failed}
             exp_annotations:
               summary: cron.service on h:9100 has failed
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/ServiceFailed.md
+              runbook_url: /runbooks?page=ServiceFailed
       - eval_time: 6m
         alertname: RaidDegraded
         exp_alerts:
           - exp_labels: {severity: critical, instance: "h:9100", device: md0}
             exp_annotations:
               summary: md0 on h:9100 is missing 1 of its disks
-              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/RaidDegraded.md
+              runbook_url: /runbooks?page=RaidDegraded

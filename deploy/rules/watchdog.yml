@@ -15,4 +15,4 @@ groups:
         annotations:
           summary: Alerting works
           description: This alert always fires. If it stops arriving, other alerts don't arrive either.
-          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/Watchdog.md
+          runbook_url: "{{ $externalURL }}/runbooks?page=Watchdog"

@@ -328,7 +328,7 @@ fn every_alert_links_to_its_runbook() {
     let index = text("../docs/operate/runbooks/README.md");
     for (alert, url) in runbook_urls() {
         let path = format!("docs/operate/runbooks/{alert}.md");
-        assert_eq!(url, format!("file:///usr/share/doc/quorate/{path}"));
+        assert_eq!(url, format!("{{{{ $externalURL }}}}/runbooks?page={alert}"));
         let runbook = std::fs::read_to_string(deploy("..").join(&path));
         let runbook = runbook.unwrap_or_else(|error| panic!("{path}: {error}"));
         let sections: Vec<&str> = runbook

@@ -66,7 +66,7 @@ macro_rules! file {
     };
 }
 
-const FILES: [(&str, &str, &[u8]); 11] = [
+const FILES: [(&str, &str, &[u8]); 12] = [
     file!("app.js", "text/javascript; charset=utf-8"),
     file!("more.js", "text/javascript; charset=utf-8"),
     file!("dashboards.js", "text/javascript; charset=utf-8"),
@@ -78,6 +78,11 @@ const FILES: [(&str, &str, &[u8]); 11] = [
     file!("style.css", "text/css; charset=utf-8"),
     file!("icon.svg", "image/svg+xml"),
     file!("licences.txt", "text/plain; charset=utf-8"),
+    (
+        "/runbooks.txt",
+        "text/plain; charset=utf-8",
+        include_bytes!(concat!(env!("OUT_DIR"), "/runbooks.txt")),
+    ),
 ];
 
 /// An embedded file. It is compressed on the first request that accepts gzip.
