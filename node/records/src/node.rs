@@ -87,12 +87,18 @@ impl Node {
         GroupClient::new(group, replicas, peers.clone(), view.clone())
     }
 
-    /// Names the remedy in the error of a request to a group, if the cause is that damage has left the group no quorum.
+    /// Names the remedy in the error of a request to a group that has no quorum. The group's number means nothing to a client.
     pub(crate) fn explained(&self, group: GroupId, mut error: ApiError) -> ApiError {
         let view = self.services.view.get();
-        let why = view.and_then(|view| self.services.replicas.explain_lost_quorum(&view, group));
-        if let Some(why) = why.filter(|_| error.code.retryable()) {
+        let damage = view.and_then(|view| self.services.replicas.explain_lost_quorum(&view, group));
+        if let Some(why) = damage.filter(|_| error.code.retryable()) {
             error.message = why;
+        } else if error.code == ErrorCode::NoQuorum {
+            error.message = format!(
+                "no majority of the nodes that store these {} responds; `quorate cluster status` shows which are down, \
+                 and a read with `read=local` needs no majority",
+                self.spec.signal.records
+            );
         }
         error
     }

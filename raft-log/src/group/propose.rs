@@ -51,10 +51,10 @@ pub enum ProposeError {
         leader: Option<ReplicaId>,
     },
     /// The leader could not reach a quorum before the deadline. Nothing was proposed.
-    #[error("no quorum answered within {0:?}")]
+    #[error("no quorum answered within {0:.1?}")]
     NoQuorum(Duration),
     /// The leader lost its quorum: it heard from no majority for this time. Nothing was proposed.
-    #[error("no majority of the replicas was heard of for {0:?}")]
+    #[error("no majority of the replicas has responded for {0:.1?}")]
     QuorumLost(Duration),
     /// The device of this node's log does not respond. Nothing was proposed.
     #[error("the device of this node's log does not answer")]
@@ -161,9 +161,9 @@ impl<R: AsyncRuntime> Group<R> {
         let (result, permit) = match R::select2(outcome, self.inner.until_unavailable()).await {
             Select2::First(Ok(Ok(outcome))) => outcome,
             Select2::First(Ok(Err(_))) => return unknown("the group stopped".into()),
-            Select2::First(Err(_)) => return unknown(format!("not applied within {timeout:?}")),
+            Select2::First(Err(_)) => return unknown(format!("not applied within {timeout:.1?}")),
             Select2::Second(Unavailable::QuorumLost(age)) => {
-                return unknown(format!("no majority of the replicas was heard of for {age:?}"));
+                return unknown(format!("no majority of the replicas has responded for {age:.1?}"));
             }
             Select2::Second(Unavailable::Stalled) => {
                 return unknown("the device of this node's log does not answer".into());

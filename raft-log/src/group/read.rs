@@ -22,10 +22,10 @@ pub enum ReadError {
         leader: Option<ReplicaId>,
     },
     /// No quorum confirmed the leader in time.
-    #[error("no quorum confirmed the leader within {0:?}")]
+    #[error("no quorum confirmed the leader within {0:.1?}")]
     NoQuorum(Duration),
     /// The leader lost its quorum: it heard from no majority for this time.
-    #[error("no majority of the replicas was heard of for {0:?}")]
+    #[error("no majority of the replicas has responded for {0:.1?}")]
     QuorumLost(Duration),
     /// The device of the leader's log does not respond, so it gives leadership up.
     #[error("the device of the leader's log does not answer")]

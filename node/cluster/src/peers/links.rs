@@ -58,7 +58,7 @@ impl Peers {
     /// `None` while a relay is expected to change that.
     pub(crate) fn no_quorum(&self, voters: &[u64], lost: Duration) -> Option<ApiError> {
         (!self.expects_relay(voters, lost)).then(|| {
-            let what = format!("no majority of its replicas was heard of for {lost:.1?}");
+            let what = format!("no majority of its replicas has responded for {lost:.1?}");
             ApiError::new(ErrorCode::NoQuorum, what)
         })
     }

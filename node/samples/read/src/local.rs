@@ -53,13 +53,16 @@ pub(super) async fn fresh_enough(
         }
         Level::Bounded(bound) => match age(replica, freshness) {
             Some(age) if age <= bound => Ok(()),
-            age => Err(ApiError::new(
-                ErrorCode::TooStale,
-                format!(
-                    "shard {}: the replica can't promise to be within {bound:?} (it knows of {age:?}); allow more, or read local",
+            age => {
+                let known = age
+                    .map(|age| format!(", and may be {age:.1?} old"))
+                    .unwrap_or_default();
+                let message = format!(
+                    "shard {}: the replica can't promise to be within {bound:?}{known}; allow more, or read local",
                     replica.id()
-                ),
-            )),
+                );
+                Err(ApiError::new(ErrorCode::TooStale, message))
+            }
         },
         Level::Local => Ok(()),
     }
