@@ -4,6 +4,7 @@ use quorate_node::command_line;
 
 use crate::revisions::send;
 use crate::support::nodes::Nodes;
+use crate::support::quorate;
 
 #[test]
 fn only_alerts_has_optional_commands_beside_positional_arguments() {
@@ -72,4 +73,32 @@ fn a_word_that_is_no_command_never_hides_firing_alerts() {
     ] {
         nodes.run(advised);
     }
+}
+
+#[test]
+fn a_hint_names_the_command_that_was_meant() {
+    let nodes = Nodes::bootstrap(1);
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("prometheus.yml");
+    std::fs::write(&file, "global: {}\nscrape_configs: []\n").unwrap();
+    nodes.assert_refused(
+        "alerts apply alertmanager.yml",
+        "`quorate alerts config apply FILE`",
+    );
+    nodes.assert_refused(
+        "cluster set retention=30d",
+        "`quorate cluster limits set retention=30d`",
+    );
+    nodes.assert_refused(
+        "logs search timeout",
+        r#"'{service_name=~".+"} |= anywhere("TEXT")'"#,
+    );
+
+    let said =
+        |arguments: &[&str]| String::from_utf8(quorate().args(arguments).output().unwrap().stderr).unwrap();
+    let of_server = said(&["server", "--config", file.to_str().unwrap()]);
+    assert!(of_server.contains("`quorate scrape apply FILE`"), "{of_server}");
+    assert!(said(&["status"]).contains("'cluster status'"));
+    assert!(!said(&["stateful"]).contains("stateful-set"));
+    assert!(said(&["qeury"]).contains("'query'"));
 }

@@ -19,7 +19,7 @@ const MEANT: &[(&[&str], &str)] = &[
     (&["silences"], "quorate silence list"),
     (&["unsilence", "unmute", "expire"], "quorate silence delete ID"),
     (&["rule", "rules"], "quorate rules list"),
-    (&["add", "create", "apply", "load"], "quorate rules apply FILE"),
+    (&["add", "create"], "quorate rules apply FILE"),
     (&["receiver", "receivers", "routes"], "quorate alerts config show"),
     (&["log", "logs", "events"], "quorate alerts history"),
 ];
@@ -49,6 +49,12 @@ impl<'a> Word<'a> {
         if self.commands.iter().any(|command| command == word) {
             return Some(format!(
                 "the command must come before the flags: move `{word}` there"
+            ));
+        }
+        if matches!(word, "apply" | "load") {
+            return Some(format!(
+                "`quorate alerts` has no command `{word}`; use `quorate alerts config apply FILE` for routes and \
+                 receivers, or `quorate rules apply FILE` for rules"
             ));
         }
         let (_, meant) = MEANT.iter().find(|(words, _)| words.contains(&word))?;

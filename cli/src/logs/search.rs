@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::ensure;
+use anyhow::{bail, ensure};
 use clap::Args;
 use quorate_client::{RangeWindow, SearchLinesRequest, SeriesAnswer, Value};
 use quorate_logql::Query;
@@ -64,6 +64,9 @@ pub(super) async fn run(args: SearchArgs) -> anyhow::Result<()> {
         Ok(Query::Lines(_)) => ensure!(
             args.step.is_none() && !args.csv,
             "--step and --csv need a metric query"
+        ),
+        Err(_) if !args.query.contains(['{', '(']) => bail!(
+            r#"the argument must be LogQL; to find a text in all lines, give '{{service_name=~".+"}} |= anywhere("TEXT")'"#
         ),
         // The node says what is wrong with it, or is newer and understands it.
         Err(_) => {}

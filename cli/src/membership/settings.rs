@@ -1,6 +1,7 @@
 //! The `KEY=VALUE` arguments of `quorate cluster set`.
 
 use anyhow::{bail, ensure};
+use quorate_api::limits::LIMITS;
 use quorate_api::settings::{
     GROUP_SWITCH_MINUTES, LINE_GROUP_COUNT, SETTINGS, SPAN_GROUP_COUNT, Setting, SettingKind,
 };
@@ -44,6 +45,11 @@ pub(super) fn parse(text: &str) -> Result<Assignment, String> {
             .parse()
             .map(Assignment::Weight)
             .or(Err("a number".to_owned())),
+        _ if LIMITS.iter().any(|limit| limit.name == key) => {
+            return Err(format!(
+                "`{key}` is a limit; run `quorate cluster limits set {key}={value}`"
+            ));
+        }
         _ => {
             let keys: Vec<&str> = SETTINGS.iter().map(|setting| setting.name).collect();
             let keys = keys.join(", ");

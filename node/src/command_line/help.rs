@@ -14,7 +14,7 @@ pub(super) const GROUPS: &[(&str, &str)] = &[
         "cluster backup archive access audit cert config",
     ),
     ("Offline", "storage raft-log accept-rollback"),
-    ("Other", "stateful-set promqltest completions"),
+    ("Other", "promqltest completions"),
 ];
 
 /// Replaces the flat list of commands in the program's help.

@@ -3,6 +3,7 @@
 mod help;
 mod offline;
 mod stateful_set;
+mod suggestions;
 #[cfg(test)]
 mod tests;
 
@@ -33,7 +34,7 @@ enum Command {
     #[command(flatten)]
     Client(Box<quorate_cli::Command>),
     /// Run a node or a hook in Kubernetes. The Helm chart calls these commands.
-    #[command(subcommand)]
+    #[command(subcommand, hide = true)]
     StatefulSet(StatefulSetCommand),
     /// Print a completion script for a shell.
     Completions {
@@ -90,7 +91,9 @@ pub fn command() -> clap::Command {
 
 /// Reads the command line, does what it says, and gives the process's exit code.
 pub fn run() -> ExitCode {
-    let parsed = Cli::from_arg_matches_mut(&mut command().get_matches());
+    let matches = command().try_get_matches();
+    let mut matches = matches.unwrap_or_else(|error| suggestions::improved(error, &command()).exit());
+    let parsed = Cli::from_arg_matches_mut(&mut matches);
     let command = parsed
         .unwrap_or_else(|error| error.format(&mut command()).exit())
         .command;

@@ -102,3 +102,12 @@ fn every_listing_has_json() {
     listings.retain(|(_, command)| flags(command).all(|(name, _)| name != "json"));
     assert_eq!(Vec::from_iter(listings.iter().map(|(name, _)| name)), [""; 0]);
 }
+
+#[test]
+fn the_short_help_of_the_server_has_a_dozen_flags() {
+    let mut program = super::command();
+    let server = program.find_subcommand_mut("server").unwrap();
+    let count_flags = |help: String| help.lines().filter(|line| line.starts_with("      --")).count();
+    assert_eq!(count_flags(server.render_help().to_string()), 12);
+    assert!(count_flags(server.render_long_help().to_string()) > 200);
+}

@@ -13,6 +13,21 @@ use crate::sections::Config;
 use crate::store::{BackupConfig, StoreConfig};
 use crate::text_input::read_text;
 
+/// The keys that a first cluster needs. `-h` shows only their flags, and `--help` shows all.
+const BASIC_KEYS: [&str; 11] = [
+    "node_id",
+    "data_dir",
+    "http_listen",
+    "grpc_listen",
+    "peers",
+    "join",
+    "join_token",
+    "replication_factor",
+    "certificates_dir",
+    "insecure",
+    "log_level",
+];
+
 /// What was given on the command line.
 #[derive(Debug, Clone, Default)]
 pub struct ServerArgs {
@@ -104,6 +119,7 @@ impl clap::Args for ServerArgs {
                 .value_name("VALUE")
                 .allow_hyphen_values(true)
                 .help(help)
+                .hide_short_help(!BASIC_KEYS.contains(&path))
                 .help_heading(heading.clone());
             let arg = match setting.expected() {
                 "true or false" => arg

@@ -259,7 +259,25 @@ pub(super) fn keys() -> Vec<String> {
     keys
 }
 
+/// The command that takes a file of Prometheus or Alertmanager with this key at its top.
+fn command_for_foreign_key(key: &str) -> Option<&'static str> {
+    match key {
+        "scrape_configs" | "scrape_config_files" => Some("quorate scrape apply FILE"),
+        "rule_files" | "groups" => Some("quorate rules apply FILE"),
+        "route" | "receivers" | "inhibit_rules" => Some("quorate alerts config apply FILE"),
+        _ => None,
+    }
+}
+
 fn unknown_key(key: &str) -> String {
+    if let Some(command) = command_for_foreign_key(key) {
+        return format!(
+            "unknown key, because this is no configuration of a node; start the node without this file, and then run `{command}`"
+        );
+    }
+    if key == "global" {
+        return "unknown key, which belongs in a file of Prometheus or Alertmanager".to_owned();
+    }
     let section = key.rsplit_once('.').map_or("", |(section, _)| section);
     let siblings: Vec<String> = keys()
         .into_iter()

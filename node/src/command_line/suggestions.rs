@@ -1,0 +1,33 @@
+//! What the program suggests for a first argument that is no command.
+
+use clap::error::{ContextKind, ContextValue};
+use clap::{Command, Error};
+
+/// clap suggests commands that are spelled alike, also hidden ones. A command of this very name one level down, such as
+/// `cluster status` for `status`, is more likely meant.
+pub(super) fn improved(mut error: Error, program: &Command) -> Error {
+    let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else {
+        return error;
+    };
+    if std::env::args_os()
+        .nth(1)
+        .is_none_or(|first| first != word.as_str())
+    {
+        return error;
+    }
+    let visible = || program.get_subcommands().filter(|command| !command.is_hide_set());
+    let parents = visible().filter(|parent| parent.find_subcommand(word).is_some());
+    let mut suggested = Vec::from_iter(parents.map(|parent| format!("{} {word}", parent.get_name())));
+    if suggested.is_empty()
+        && let Some(ContextValue::Strings(alike)) = error.get(ContextKind::SuggestedSubcommand)
+    {
+        let is_visible = |name: &&String| visible().any(|command| command.get_name() == *name);
+        suggested.extend(alike.iter().filter(is_visible).cloned());
+    }
+    if suggested.is_empty() {
+        error.remove(ContextKind::SuggestedSubcommand);
+    } else {
+        error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(suggested));
+    }
+    error
+}
