@@ -3,6 +3,18 @@
 /** The scrape interval that Grafana assumes unless it is told another. */
 export const DEFAULT_SCRAPE_MS = 15_000;
 
+/** What was measured in the series of one chart. */
+export interface Sampling {
+  /** The interval of the fastest series, or 0 if it is unknown. All queries share it, so that their points line up. */
+  leastStepMs: number;
+  /** The interval of each query's slowest series, by the query's id. */
+  slowestMs: ReadonlyMap<string, number>;
+  /** Why the measurement has failed. */
+  notes: string[];
+}
+
+export const UNMEASURED: Sampling = { leastStepMs: 0, slowestMs: new Map(), notes: [] };
+
 /** A range for `rate` that holds at least four samples, and leaves out none between two steps. */
 export const rateIntervalMs = (stepMs: number, scrapeMs = DEFAULT_SCRAPE_MS) =>
   Math.max(stepMs + scrapeMs, 4 * scrapeMs);

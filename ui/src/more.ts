@@ -10,6 +10,7 @@ import ruleStyles from './styles/rule-actions.css?inline';
 import statusStyles from './styles/status.css?inline';
 import traceStyles from './styles/traces.css?inline';
 
+export { samplingOf } from './sampling';
 // The dashboards and the editors of alerts share these. If they weren't here, they would become another chunk.
 export { default as formStyles } from './styles/dashboards.css?inline';
 export { Fields } from './views/dashboards/form';

@@ -54,13 +54,14 @@ export async function scrapeExporter(cluster) {
   return exporter;
 }
 
-/** Records the parameters of the queries that a page sends, but for the one that measures the scrape interval. */
+/** Records the parameters of the queries that a page sends, but for those that measure the intervals of series. */
 export function recordQueries(page) {
   const queries = [];
   page.on('request', (request) => {
     const url = new URL(request.url());
-    if (/\/query(_range)?$/.test(url.pathname) && !url.search.includes('irate%28scrape_duration_seconds'))
-      queries.push(Object.fromEntries(new URLSearchParams(request.postData() ?? url.search)));
+    const params = Object.fromEntries(new URLSearchParams(request.postData() ?? url.search));
+    if (/\/query(_range)?$/.test(url.pathname) && !params.query?.includes('"sampled_series"'))
+      queries.push(params);
   });
   return queries;
 }

@@ -311,14 +311,16 @@ test('a variable’s options are extracted, sorted and bounded', async () => {
 });
 
 test('the step and the rate interval are Grafana’s', () => {
-  const plan = (hours, panel, target, scrapeMs) => {
+  const plan = (hours, panel, target, slowestMs = 0, leastStepMs = slowestMs) => {
     const targets = [{ expr: '$__interval $__rate_interval', ...target }];
     const [{ expr, at }] = queriesOf(
       { ...panel, targets },
       scopeOf({ step: binding(['2m']) }),
-      { ...last(hours * HOUR), scrapeMs },
+      last(hours * HOUR),
       'UTC',
       1_000,
+      undefined,
+      { leastStepMs, slowestMs: new Map([['A', slowestMs]]), notes: [] },
     );
     assert.ok(at.startMs % at.stepMs === 0 && at.count <= 11_000);
     return `${at.stepMs / 1e3} ${expr}`;
@@ -335,6 +337,7 @@ test('the step and the rate interval are Grafana’s', () => {
   assert.equal(plan(1, {}, { interval: '70s' }), '70 70s 280s');
   assert.equal(plan(1, {}, {}, 60e3), '60 1m 4m');
   assert.equal(plan(1, {}, { interval: '15s' }, 60e3), '15 15s 4m');
+  assert.equal(plan(1, {}, {}, 60e3, 15e3), '15 15s 4m');
   assert.equal(plan(1, {}, {}, 1e3), '15 15s 1m');
   assert.throws(() => plan(1, { interval: 'soon' }), /“soon” is invalid/);
   const crowded = (count, value) =>

@@ -20,7 +20,7 @@ const { FIELD_FORMATS, MAX_EXTRACTED } = await load('transformations/extract');
 const { definitionsOf, resolve } = await load('variables');
 
 const NOW = Date.parse('2027-03-31T12:00:02Z');
-const HOUR = { fromMs: NOW - 3_600e3, toMs: NOW, scrapeMs: 60e3 };
+const HOUR = { fromMs: NOW - 3_600e3, toMs: NOW };
 const LOKI = { type: 'loki', uid: 'x' };
 const PROMETHEUS = { type: 'prometheus', uid: 'y' };
 const binding = (values, more) => ({ selected: values.map((value) => ({ text: value, value })), ...more });

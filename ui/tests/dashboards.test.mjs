@@ -531,31 +531,6 @@ test('the drawn values of a real node_exporter are those of the API', async () =
   }
 });
 
-test('the rate interval follows the scrape interval in the samples', async () => {
-  const panels = [
-    panel(1, 'stat', 'Rate', [0, 0, 6, 4], instant('round(rate(sent_total[$__rate_interval]))')),
-  ];
-  const nowMs = Date.now();
-  const write = (series, seconds, count, value) => {
-    const line = (_, at) => `${series} ${value(at * seconds)} ${nowMs - (count - 1 - at) * seconds * 1e3}\n`;
-    cluster.write(Array.from({ length: count }, line).join(''));
-  };
-  const expect = async (window) => {
-    await show({ uid: 'rates', title: 'Rates', panels }, '&from=now-15m');
-    assert.equal(queries[0].query, `round(rate(sent_total[${window}]))`);
-  };
-  write('sent_total', 60, 10, (seconds) => seconds * 2);
-  write('scrape_duration_seconds{job="falling"}', 20, 2, (seconds) => 100 - seconds);
-  await expect('80s');
-  write('scrape_duration_seconds{job="rising"}', 30, 2, (seconds) => 1 + seconds);
-  write('scrape_duration_seconds{job="rare"}', 240, 2, (seconds) => 1 + seconds);
-  write('up{job="new"}', 15, 6, () => 1);
-  await expect('2m');
-  write('up{job="sent"}', 60, 13, () => 1);
-  await expect('4m');
-  await shows('Rate', 2);
-});
-
 test('the page had no error, and asked no other origin', () => {
   assert.deepEqual(errors, []);
   assert.deepEqual([...origins], [cluster.url()]);

@@ -1,6 +1,7 @@
 // The annotations of a dashboard: those that were posted to the node, and those that its queries find.
 
 import { request } from '../api';
+import type { Sampling } from '../intervals';
 import { silentSinceMs } from '../liveness';
 import { msOf } from '../logs/lines';
 import type { Mark } from '../marks';
@@ -154,8 +155,9 @@ async function queried(
     datasource: layer['datasource'],
     targets: [{ refId: 'A', expr, interval: interval || step, maxLines }],
   };
-  const queries = queriesOf(panel, scope, time, time.zone, STEPS, sources);
-  const { frames, errors, warnings, cuts } = await panelData(queries, false, signal);
+  const adapted = (sampling?: Sampling) => queriesOf(panel, scope, time, time.zone, STEPS, sources, sampling);
+  const wanted = { queries: adapted(), span: time, adapted };
+  const { queries, frames, errors, warnings, cuts } = await panelData(wanted, false, signal);
   notes.push(...errors, ...warnings, ...cuts);
   const stepOf = (query: Query | undefined) =>
     query && 'at' in query && typeof query.at !== 'number' ? query.at.stepMs : 0;

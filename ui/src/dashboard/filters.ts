@@ -1,6 +1,7 @@
 // Ad hoc filters: label matchers that a dashboard adds to every selector of its queries.
 
 import { codeOf, literal, quoted } from '../logs/logql';
+import { selectorsIn } from '../selectors';
 import type { Json } from './frame';
 import { list, objects, text, Unsupported } from './read';
 
@@ -55,43 +56,17 @@ function matcherOf({ key, operator, values }: Filter): string {
   return `${/^[a-zA-Z_]\w*$/.test(key) ? key : quoted(key)}${ofList ?? operator}${quoted(value)}`;
 }
 
-/** A comment, a string, a number or a duration, a word, or any other character. */
-const LEXEME =
-  /#.*|"(?:[^"\\]|\\[\s\S])*"?|'(?:[^'\\]|\\[\s\S])*'?|`[^`]*`?|\.?\d[\w.]*|[a-zA-Z_:][\w:]*|\S/g;
-/** The words whose parentheses hold the names of labels. */
-const GROUPING = /^(by|without|on|ignoring|group_left|group_right)$/i;
-const KEYWORD = /^(and|or|unless|atan2|bool|offset|inf|nan|anchored|smoothed)$/i;
-
-/** Where matchers go in PromQL: after the brace of a selector, or with braces of their own after a name. */
-function placesInPromQl(query: string): { at: number; needsBraces: boolean }[] {
-  const code = [...query.matchAll(LEXEME)].filter(([lexeme]) => !lexeme.startsWith('#'));
-  const places = [];
-  let closing = '';
-  for (const [index, { 0: lexeme, index: from }] of code.entries()) {
-    const next = code[index + 1]?.[0] ?? '';
-    if (closing) closing = lexeme === closing ? '' : closing;
-    else if (lexeme === '{') {
-      places.push({ at: from + 1, needsBraces: false });
-      closing = '}';
-    } else if (lexeme === '[') closing = ']';
-    else if (GROUPING.test(lexeme)) closing = next === '(' ? ')' : '';
-    else if (/^[a-zA-Z_:]/.test(lexeme) && !KEYWORD.test(lexeme) && !/^(\(|\{|by|without)$/i.test(next))
-      places.push({ at: from + lexeme.length, needsBraces: true });
-  }
-  return places;
-}
-
 /** Adds filters to every selector of a query. In LogQL, these are the stream selectors. */
 export function withFilters(query: string, filters: Filter[], isLogQl: boolean): string {
   if (filters.length === 0) return query;
   const matchers = filters.map(matcherOf).join(', ');
   const places = isLogQl
-    ? codeOf(query).flatMap(({ text, to }) => (text === '{' ? [{ at: to, needsBraces: false }] : []))
-    : placesInPromQl(query);
+    ? codeOf(query).flatMap(({ text, to }) => (text === '{' ? [{ matchersAt: to, hasBraces: true }] : []))
+    : selectorsIn(query);
   let [result, end] = ['', 0];
-  for (const { at, needsBraces } of places) {
+  for (const { matchersAt: at, hasBraces } of places) {
     const isEmpty = /^\s*\}/.test(query.slice(at, at + 100));
-    result += query.slice(end, at) + (needsBraces ? `{${matchers}}` : isEmpty ? matchers : `${matchers}, `);
+    result += query.slice(end, at) + (!hasBraces ? `{${matchers}}` : isEmpty ? matchers : `${matchers}, `);
     end = at;
     if (result.length > MAX_LENGTH) throw new Error('With the ad hoc filters, the query is too long.');
   }

@@ -53,25 +53,24 @@ export interface Resolution {
   /** The least step of the query, which also counts as its scrape interval. */
   queryMs?: number | 'rate' | undefined;
   factor?: number | undefined;
-}
-
-/** A time range, with the scrape interval of its data if that is known. */
-export interface Sampled extends Span {
-  scrapeMs?: number | undefined;
+  /** The interval of the panel's fastest series, if it was measured. */
+  leastStepMs?: number | undefined;
+  /** The interval of the query's slowest series, if it was measured. */
+  slowestMs?: number | undefined;
 }
 
 /** The step of a query, and the values of the built-in variables for durations. */
-export function intervalsOf({ fromMs, toMs, scrapeMs: knownMs = 0 }: Sampled, resolution: Resolution) {
-  const { maxDataPoints, panelMs, queryMs, factor = 1 } = resolution;
+export function intervalsOf({ fromMs, toMs }: Span, resolution: Resolution) {
+  const { maxDataPoints, panelMs, queryMs, factor = 1, leastStepMs = 0, slowestMs = 0 } = resolution;
   const rangeMs = toMs - fromMs;
   const exactMs = rangeMs / maxDataPoints;
-  const ofPanelMs = Math.max(roundInterval(exactMs), panelMs || Math.max(DEFAULT_SCRAPE_MS, knownMs));
+  const ofPanelMs = Math.max(roundInterval(exactMs), panelMs || Math.max(DEFAULT_SCRAPE_MS, leastStepMs));
   const givenMs = queryMs === 'rate' ? undefined : queryMs;
   const leastMs = givenMs || ofPanelMs;
   const safeMs = Math.ceil(rangeMs / (MAX_STEPS - 2) / SECOND) * SECOND;
   const plainMs = Math.max(exactMs < leastMs ? leastMs : roundInterval(exactMs), safeMs);
-  // A file's author can't know how often this tenant scrapes, so a query's interval never shortens that.
-  const scrapeMs = Math.round(Math.max(givenMs || DEFAULT_SCRAPE_MS, knownMs));
+  // A file's author can't know how often these series get a sample, so a query's interval never shortens that.
+  const scrapeMs = Math.round(Math.max(givenMs || DEFAULT_SCRAPE_MS, slowestMs));
   const rateStepMs = Math.round(queryMs === 'rate' ? plainMs : ofPanelMs);
   const stepMs = queryMs === 'rate' ? rateIntervalMs(rateStepMs, scrapeMs) : Math.round(plainMs * factor);
   // As in Grafana, the rate interval follows the panel's step, and `$__interval` the query's.
@@ -98,13 +97,13 @@ export function lokiIntervalsOf({ fromMs, toMs }: Span, resolution: Resolution, 
 export const STEP_VARIABLE = /^__((rate_)?interval(_ms)?|auto)$/;
 
 /** The values of all built-in variables of a time range. */
-export const builtIns = (span: Sampled, resolution: Resolution) => ({
+export const builtIns = (span: Span, resolution: Resolution) => ({
   ...intervalsOf(span, resolution).values,
   __from: span.fromMs,
   __to: span.toMs,
 });
 
-export interface DashboardTime extends Sampled {
+export interface DashboardTime extends Span {
   zone: Zone;
   calendar?: Calendar | undefined;
   /** The clock, if the range moves with it. */
@@ -112,8 +111,8 @@ export interface DashboardTime extends Sampled {
 }
 
 /** The range of a panel with `timeFrom` and `timeShift`, and the words that tell the reader. Throws if one is invalid. */
-export function panelSpan(time: DashboardTime, timeFrom: string, timeShift: string): [Sampled, string] {
-  const { nowMs, zone, calendar, scrapeMs } = time;
+export function panelSpan(time: DashboardTime, timeFrom: string, timeShift: string): [Span, string] {
+  const { nowMs, zone, calendar } = time;
   let { fromMs, toMs } = time;
   const notes: string[] = [];
   const valid = (ms: number | undefined, key: string, given: string) => {
@@ -134,7 +133,7 @@ export function panelSpan(time: DashboardTime, timeFrom: string, timeShift: stri
     notes.push(`${timeShift} earlier`);
   }
   return [
-    { fromMs: valid(fromMs < toMs ? fromMs : undefined, 'timeFrom', timeFrom), toMs, scrapeMs },
+    { fromMs: valid(fromMs < toMs ? fromMs : undefined, 'timeFrom', timeFrom), toMs },
     notes.join(', '),
   ];
 }

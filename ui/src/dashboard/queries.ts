@@ -1,5 +1,6 @@
 // Turns the targets of a panel into requests of Prometheus's, Loki's or Tempo's API.
 
+import { type Sampling, UNMEASURED } from '../intervals';
 import type { Order } from '../logs/lines';
 import { isMetricQuery } from '../logs/logql';
 import type { LineSearch } from '../logs/requests';
@@ -8,14 +9,21 @@ import { isTraceMetrics, TRACE_STEPS } from '../trace_metrics';
 import { offsetMs, type Zone } from '../zone';
 import { withFilters } from './filters';
 import type { Json } from './frame';
-import { interpolate, interpolateQuery, LOGQL, type Scope, without, withValues } from './interpolate';
+import {
+  interpolate,
+  interpolateQuery,
+  LOGQL,
+  referencesOf,
+  type Scope,
+  without,
+  withValues,
+} from './interpolate';
 import {
   builtIns,
   intervalMs,
   intervalsOf,
   lokiIntervalsOf,
   type Resolution,
-  type Sampled,
   STEP_VARIABLE,
 } from './intervals';
 import { number, objects, text } from './read';
@@ -51,6 +59,11 @@ export interface SampleQuery {
   /** Only TraceQL has this. Its instant query covers the time since `fromMs`. */
   traced?: { fromMs: number; exemplars: number | undefined };
   isLogQl?: true;
+  /**
+   * A PromQL query has this if it uses `$__interval`, `$__rate_interval` or the like. It holds what decides their values,
+   * apart from the series. Two queries that differ in it may differ after the measurement, even if they are equal before.
+   */
+  usesStep?: { unfilled: string; resolution: Resolution };
 }
 
 export interface LineQuery {
@@ -121,16 +134,20 @@ const maxSeriesOf = ({ count }: Steps) => Math.min(MAX_RANGE_SERIES, Math.floor(
 /** What the targets of a panel share. */
 interface Setting {
   scope: Scope;
-  span: Sampled;
+  span: Span;
   zone: Zone;
   width: number;
   maxDataPoints: number | undefined;
   panelMs: number | undefined;
+  sampling: Sampling;
 }
 
 /** The value of a variable can be a built-in one, such as `$__rate_interval`. */
 const withBuiltIns = (query: string, values: Record<string, string | number>) =>
   interpolate(query, withValues(new Map(), values));
+
+export const hasStepVariable = (query: string) =>
+  referencesOf(query).some((name) => STEP_VARIABLE.test(name));
 
 /** Adds the ad hoc filters of a scope that are for the query's language. */
 function filtered(query: string, scope: Scope, isLogQl: boolean): string {
@@ -169,26 +186,32 @@ function lokiQueryOf(target: Json, { scope, span, width, maxDataPoints, panelMs 
 
 function sampleQueriesOf(
   target: Json,
-  { scope, span, zone, width, maxDataPoints, panelMs }: Setting,
+  { scope, span, zone, width, maxDataPoints, panelMs, sampling }: Setting,
 ): Query[] {
   const isTraced = isTraceMetrics(queryTextOf(target));
+  const refId = text(target['refId']);
   const resolution = {
     maxDataPoints: Math.max(1, maxDataPoints || (isTraced ? TRACE_STEPS : width)),
     panelMs,
     queryMs: leastInterval(target['interval'], scope),
     factor: Math.max(1, number(target['intervalFactor']) ?? 1),
+    leastStepMs: sampling.leastStepMs,
+    slowestMs: sampling.slowestMs.get(refId),
   };
   const values = builtIns(span, resolution);
   const own = withValues(scope, values);
   const { format, range } = target;
   const instant = isInstant(target);
   const expr = withBuiltIns(interpolateQuery(queryTextOf(target), own), values);
+  const unfilled = interpolateQuery(queryTextOf(target), without(own, STEP_VARIABLE));
+  const usesStep = !isTraced && (resolution.queryMs === 'rate' || hasStepVariable(unfilled));
   const common = {
-    refId: text(target['refId']),
+    refId,
     expr: isTraced ? expr : filtered(expr, scope, false),
     legend: interpolate(text(target['legendFormat']), own) || (isTraced ? '__auto' : ''),
     format: format === 'table' || format === 'heatmap' ? format : 'time_series',
     ...(isTraced && { traced: { fromMs: span.fromMs, exemplars: number(target['exemplars']) } }),
+    ...(usesStep && { usesStep: { unfilled, resolution } }),
   } as const;
   // A count of spans depends on the step, so Tempo's `step` is no mere minimum. Its steps know no time zone.
   const fixedMs = isTraced ? number(leastInterval(target['step'], scope)) : undefined;
@@ -206,16 +229,25 @@ export const hasQueries = ({ type }: Json) => !['text', 'alertlist', 'dashlist']
 export function queriesOf(
   panel: Json,
   scope: Scope,
-  span: Sampled,
+  span: Span,
   zone: Zone,
   width: number,
   sources = NO_SOURCES,
+  sampling = UNMEASURED,
 ): Query[] {
   const targets = targetsOf(panel).filter((target) => target['hide'] !== true && queryTextOf(target).trim());
   if (targets.length > MAX_QUERIES)
     throw new Error(`The panel has ${targets.length} queries, and the limit is ${MAX_QUERIES}. Split it.`);
   const panelMs = number(leastInterval(panel['interval'], scope));
-  const setting = { scope, span, zone, width, maxDataPoints: number(panel['maxDataPoints']), panelMs };
+  const setting = {
+    scope,
+    span,
+    zone,
+    width,
+    maxDataPoints: number(panel['maxDataPoints']),
+    panelMs,
+    sampling,
+  };
   let length = 0;
   return targets.flatMap((target) => {
     const isLogQl = !!text(target['expr']) && isForLoki(panel, target, sources);

@@ -2,9 +2,11 @@
 
 import { type ApiResponse, get, type Labels, type Params, request, withParams } from '../api';
 import { type Ast, childrenOf } from '../ast';
+import type { Sampling } from '../intervals';
 import { getLabels, getLabelValues, MAX_PAGE_LINES, requestLoki, searchLines } from '../logs/requests';
 import type { Dashboard, DashboardReport } from '../openapi';
 import { LOCAL, requestQuery } from '../query';
+import { samplingOf } from '../sampling';
 import type { Span } from '../time';
 import { type TraceMetrics, traceMetricsUrl, traceSeriesOf } from '../trace_metrics';
 import { count, plural } from '../units';
@@ -134,6 +136,8 @@ export async function lokiValues(query: string, span: Span, signal: AbortSignal)
 }
 
 export interface PanelData {
+  /** The queries as they were sent. */
+  queries: Query[];
   frames: Frame[];
   errors: string[];
   warnings: string[];
@@ -207,13 +211,38 @@ async function fetchLines({ refId, expr: query, search }: LineQuery, signal: Abo
   };
 }
 
+/** The queries of a panel, before and after the measurement of their series. */
+export interface PanelQueries {
+  /** The queries with the default scrape interval. */
+  queries: Query[];
+  span: Span;
+  adapted: (sampling: Sampling) => Query[];
+}
+
+/** Measures the series of the PromQL queries. */
+function measured({ queries, span }: PanelQueries): Promise<Sampling> {
+  const ofMetrics = queries.flatMap((query) =>
+    query.isLogQl || query.traced ? [] : [{ id: query.refId, expr: query.expr, usesStep: !!query.usesStep }],
+  );
+  return samplingOf(ofMetrics, span);
+}
+
 /** Runs the queries of a panel. One that fails doesn't hide the results of the others. */
 export async function panelData(
-  queries: Query[],
+  wanted: PanelQueries,
   isHeatmap: boolean,
   signal: AbortSignal,
 ): Promise<PanelData> {
-  const [errors, warnings] = [new Map<string, string[]>(), new Set<string>()];
+  const sampling = await measured(wanted);
+  let queries: Query[];
+  try {
+    queries = wanted.adapted(sampling);
+  } catch (error) {
+    // Longer durations can take the queries beyond the limit of their length.
+    return { queries: wanted.queries, frames: [], errors: [messageOf(error)], warnings: [], cuts: [] };
+  }
+  const errors = new Map<string, string[]>();
+  const warnings = new Set(sampling.notes);
   const cuts: string[] = [];
   const run = async (query: Query): Promise<Result | Frame[]> => {
     try {
@@ -242,7 +271,7 @@ export async function panelData(
     errors,
     ([message, refIds]) => `Query ${[...new Set(refIds)].sort().join(', ')}: ${message}`,
   );
-  return { frames, errors: failures, warnings: [...warnings], cuts: cuts.sort() };
+  return { queries, frames, errors: failures, warnings: [...warnings], cuts: cuts.sort() };
 }
 
 const metricsIn = (node: Ast): string[] => [

@@ -1,5 +1,6 @@
 // A dashboard's variables: their definitions, their options, and which of these are selected.
 
+import { type Sampling, UNMEASURED } from '../intervals';
 import type { Span } from '../time';
 import { filtersIn, filterText, parseFilter } from './filters';
 import type { Json } from './frame';
@@ -15,8 +16,9 @@ import {
   without,
   withValues,
 } from './interpolate';
-import { builtIns, intervalMs, intervalText, roundInterval, type Sampled, STEP_VARIABLE } from './intervals';
+import { builtIns, intervalMs, intervalText, roundInterval, STEP_VARIABLE } from './intervals';
 import { patternOf } from './patterns';
+import { hasStepVariable } from './queries';
 import { isObject, list, messageOf, number, object, objects, text, Unsupported } from './read';
 import { isPrometheus, isVariableForLoki, sourcesOf, typeOf } from './sources';
 
@@ -25,6 +27,8 @@ export const MAX_OPTIONS = 20_000;
 /** The page handles events after a regular expression has matched this many values. */
 const BATCH = 1_000;
 const AUTO = '$__auto';
+/** Outside of panels, the step is that of a chart with this many points. */
+const STEPS = 1_000;
 
 interface Definition {
   name: string;
@@ -51,6 +55,9 @@ export interface Variable extends Binding {
 
 /** Finds the values of a variable's query, in which the other variables are filled in. */
 type Lookup = (query: string, followsTime: boolean, isForLoki: boolean) => Promise<string[]>;
+
+/** Measures the series of a PromQL query. The query is its own id in the result. */
+type Measure = (query: string) => Promise<Sampling>;
 
 const scalar = (value: unknown) => (typeof value === 'number' ? String(value) : text(value));
 
@@ -156,6 +163,17 @@ function sorted(options: Option[], sort: number): Option[] {
   if (!order) return options;
   options.sort((a, b) => order(a.text, b.text));
   return sort % 2 === 0 ? options.reverse() : options;
+}
+
+/** The scope for a variable's query. In `query_result`, the step and the rate interval follow the query's series. */
+async function scopeFor({ query, source }: Definition, scope: Scope, span: Span, measure: Measure) {
+  const [, inner] = /^\s*query_result\s*\((.*)\)\s*$/s.exec(query) ?? [];
+  const usesStep = !!inner && hasStepVariable(interpolateQuery(inner, without(scope, STEP_VARIABLE)));
+  if (!usesStep || !isPrometheus(source)) return { own: scope, notes: [] };
+  const expr = interpolateQuery(inner, scope);
+  const { leastStepMs, slowestMs, notes } = await measure(expr);
+  const resolution = { maxDataPoints: STEPS, leastStepMs, slowestMs: slowestMs.get(expr) };
+  return { own: withValues(scope, builtIns(span, resolution)), notes };
 }
 
 /** `isCut` says that the query has more values than were looked at, however few of them the regular expression keeps. */
@@ -278,13 +296,14 @@ export interface Resolved {
 export async function resolve(
   definitions: Definition[],
   choices: Choices,
-  span: Sampled,
+  span: Span,
   lookUp: Lookup,
   given: Record<string, string> = {},
+  measure: Measure = async () => UNMEASURED,
 ): Promise<Resolved> {
   if (definitions.length > MAX_VARIABLES)
     throw new Error(`The dashboard has ${definitions.length} variables, and the limit is ${MAX_VARIABLES}.`);
-  const builtIn = { ...builtIns(span, { maxDataPoints: 1_000 }), ...given };
+  const builtIn = { ...builtIns(span, { maxDataPoints: STEPS }), ...given };
   const scope = new Map(withValues(new Map(), builtIn));
   const started = new Map<string, Promise<Variable>>();
   const load = async (definition: Definition): Promise<Variable> => {
@@ -295,11 +314,13 @@ export async function resolve(
         throw new Error(`It depends on itself through ${needs.map((other) => `$${other}`).join(', ')}.`);
       await Promise.all(definitions.filter((other) => needs.includes(other.name)).map(start));
       variable.allValue = interpolate(text(json['allValue']), scope);
+      const { own, notes } = await scopeFor(definition, scope, span, measure);
       const { options, isCut } =
         definition.type === 'query'
-          ? await queriedOptions(definition, scope, lookUp)
+          ? await queriedOptions(definition, own, lookUp)
           : { options: givenOptions(definition, scope), isCut: false };
       variable.options = options.slice(0, MAX_OPTIONS);
+      if (options.length === 0 && notes.length > 0) variable.problem = notes.join(' ');
       if (isCut || options.length > MAX_OPTIONS)
         variable.problem = `Only its first ${MAX_OPTIONS} values are used.`;
     } catch (error) {

@@ -11,7 +11,7 @@ import { lokiValues, variableValues } from '../../dashboard/requests';
 import { type Sources, sourcesOf } from '../../dashboard/sources';
 import { definitionsOf, dependentsOf, type Resolved, resolve, urlValuesOf } from '../../dashboard/variables';
 import { useRequest } from '../../query';
-import { scrapeIntervalMs } from '../../scrape_interval';
+import { samplingOf } from '../../sampling';
 import { useStore } from '../../store';
 import {
   durationMs,
@@ -147,14 +147,7 @@ export function useDashboardContext(uid: string, dashboard: Json) {
   const loaded = useRequest(isReady ? key : undefined, async (signal): Promise<Context> => {
     running.current = { selection, span: { fromMs, toMs, clockMs } };
     const nowMs = from.startsWith('now') ? clockMs : undefined;
-    const time = {
-      fromMs,
-      toMs,
-      zone,
-      calendar: viewDefaults.get()?.calendar,
-      nowMs,
-      scrapeMs: await scrapeIntervalMs(),
-    };
+    const time = { fromMs, toMs, zone, calendar: viewDefaults.get()?.calendar, nowMs };
     const used = new Map<string, string[]>();
     const lookUp = async (query: string, followsTime: boolean, isForLoki: boolean) => {
       const request = JSON.stringify([
@@ -179,6 +172,7 @@ export function useDashboardContext(uid: string, dashboard: Json) {
       time,
       lookUp,
       pageVariables(uid, text(dashboard['title'], uid), range),
+      (expr) => samplingOf([{ id: expr, expr, usesStep: true }], time),
     );
     signal.throwIfAborted();
     running.current = undefined;

@@ -11,6 +11,7 @@ import { migrate, PanelContent } from '../../dashboard/panels';
 import { hasQueries, type Query, queriesOf } from '../../dashboard/queries';
 import { messageOf, objects, text } from '../../dashboard/read';
 import { transform } from '../../dashboard/transform';
+import type { Sampling } from '../../intervals';
 import { logsUrl } from '../../logs/links';
 import type { Mark } from '../../marks';
 import { useStore } from '../../store';
@@ -130,10 +131,18 @@ function planOf(json: Json, outer: Scope, { time, sources, round, clockMs }: Con
     const setting = (key: string) => displayed(text(panel[key]), outer, 'glob').trim();
     const [span, timeNote] = panelSpan(time, setting('timeFrom'), setting('timeShift'));
     const scope = withValues(outer, builtIns(span, { maxDataPoints: width }));
-    const queries = hasQueries(panel) ? queriesOf(panel, outer, span, time.zone, width, sources) : [];
+    const adapted = (sampling?: Sampling) =>
+      hasQueries(panel) ? queriesOf(panel, outer, span, time.zone, width, sources, sampling) : [];
     // A range such as today stays the same while its data grows.
     const untilMs = Math.min(span.toMs, clockMs);
-    const wanted = { queries, span, round, untilMs, isHeatmap: panel['type'] === 'heatmap' };
+    const wanted = {
+      queries: adapted(),
+      adapted,
+      span,
+      round,
+      untilMs,
+      isHeatmap: panel['type'] === 'heatmap',
+    };
     return { panel, scope, wanted, timeNote: panel['hideTimeOverride'] === true ? '' : timeNote };
   } catch (error) {
     return { error: messageOf(error) };
@@ -218,8 +227,9 @@ export function PanelView({ id = 0, json, scope, context, missing, handle, menu,
   const [isInspected, setInspected] = useState(false);
   // The old picture keeps its old names until the new data arrives.
   const drawn = useRef(plan);
-  if (isCurrent || data?.intent === intent) drawn.current = plan;
-  const queries = plan.wanted?.queries ?? [];
+  const isAnswered = isCurrent || data?.intent === intent;
+  if (isAnswered) drawn.current = plan;
+  const queries = (isAnswered ? data : plan.wanted)?.queries ?? [];
   const { panel, scope: drawnScope } = drawn.current;
   const hasFailed = !!data && data.frames.length === 0 && data.errors.length > 0;
   let [content, hasPicture]: [ComponentChildren, boolean] = [<div class="placeholder" />, false];

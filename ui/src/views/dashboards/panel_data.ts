@@ -1,8 +1,7 @@
 // Loads the data of a panel while it is in sight.
 
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { Query } from '../../dashboard/queries';
-import { missingMetric, type PanelData, panelData } from '../../dashboard/requests';
+import { missingMetric, type PanelData, type PanelQueries, panelData } from '../../dashboard/requests';
 import type { Span } from '../../time';
 
 interface Sight {
@@ -39,9 +38,7 @@ export function useSight<E extends HTMLElement>() {
   return [ref, sight] as const;
 }
 
-export interface Wanted {
-  queries: Query[];
-  span: Span;
+export interface Wanted extends PanelQueries {
   isHeatmap: boolean;
   round: number;
   /** The end of the part of `span` that has passed. */
@@ -77,14 +74,15 @@ export function usePanelData(
   const asked = latest.current;
   useLayoutEffect(() => {
     if (!asked.wanted || !isInSight || asked.key === data?.key) return;
-    const { queries, span, isHeatmap } = asked.wanted;
+    const { wanted: panel } = asked;
+    const { span, isHeatmap } = panel;
     const stop = new AbortController();
     const load = async () => {
-      const found = await panelData(queries, isHeatmap, stop.signal);
+      const found = await panelData(panel, isHeatmap, stop.signal);
       const isEmpty = found.frames.length === 0 && found.errors.length === 0;
       // The name of the metric is only a hint, so a failure to find it is not shown.
       const absent = isEmpty
-        ? await missingMetric(queries, span, stop.signal).catch(() => undefined)
+        ? await missingMetric(found.queries, span, stop.signal).catch(() => undefined)
         : undefined;
       if (!stop.signal.aborted)
         setData({ ...found, key: asked.key, intent, span, absent, clockMs: asked.clockMs });

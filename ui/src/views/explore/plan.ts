@@ -1,6 +1,6 @@
 // What Explore asks the node: the steps, and the queries with their variables filled in.
 
-import { DEFAULT_SCRAPE_MS, withIntervals } from '../../intervals';
+import { DEFAULT_SCRAPE_MS, UNMEASURED, withIntervals } from '../../intervals';
 import type { Grid } from '../../matrix';
 import { gridOf } from '../../query';
 import { durationMs, durationText, type Span } from '../../time';
@@ -25,9 +25,14 @@ export interface Plan {
   filled: string[];
   /** A variable of a dashboard that is left in a query. */
   unfilled: string | undefined;
-  /** Why the chosen step is not in effect. */
+  /** Why the chosen step is not in effect, or the series couldn't be measured. */
   notes: string[];
 }
+
+/** Whether a query has `$__interval`, `$__rate_interval` or the like. */
+export const usesStep = ({ text }: Query) => /\$\{?__\w*interval/.test(text);
+
+const variablesIn = (text: string) => text.match(/\$(__\w+|\{__\w+\})/g) ?? [];
 
 /** The grid of a chosen step, or why there is none. */
 function chosenGrid(text: string, { fromMs, toMs }: Span): Grid | string {
@@ -41,30 +46,39 @@ function chosenGrid(text: string, { fromMs, toMs }: Span): Grid | string {
   return { start, step, count };
 }
 
+/** The texts of the queries are their ids in `sampling`. */
 export function planOf(
   queries: Query[],
   span: Span,
   widthPx: number,
   step: string | undefined,
-  measuredMs = 0,
+  sampling = UNMEASURED,
 ): Plan {
-  const leastMs = Math.max(DEFAULT_SCRAPE_MS, measuredMs);
-  const variables = [...new Set(queries.flatMap(({ text }) => text.match(/\$(__\w+|\{__\w+\})/g) ?? []))];
   const chosen = step ? chosenGrid(step, span) : undefined;
   const isChosen = typeof chosen === 'object';
   // As in Grafana, an interval is at least one scrape long, and a chosen step stands for the scrape interval.
-  const minStepS = variables.some((name) => name.includes('interval')) ? leastMs / 1e3 : 1;
+  const minStepS = queries.some(usesStep) ? Math.max(DEFAULT_SCRAPE_MS, sampling.leastStepMs) / 1e3 : 1;
   const steps = queries.some(({ text }) => isTraceMetrics(text)) ? TRACE_STEPS : widthPx;
   const grid = isChosen ? chosen : gridOf(span, steps, minStepS);
   const stepMs = grid.step * 1e3;
-  const scrapeMs = Math.max(leastMs, isChosen ? stepMs : 0);
-  const fill = (text: string) => withIntervals(text, { stepMs, scrapeMs, rangeMs: span.toMs - span.fromMs });
+  const fill = (text: string, query = text) => {
+    const scrapeMs = Math.max(DEFAULT_SCRAPE_MS, sampling.slowestMs.get(query) ?? 0, isChosen ? stepMs : 0);
+    return withIntervals(text, { stepMs, scrapeMs, rangeMs: span.toMs - span.fromMs });
+  };
+  // Each query has its own rate interval, so its tag says which one is meant.
+  const filled = queries.flatMap(({ text, tag }) =>
+    variablesIn(text).map((name) => {
+      const owner = tag && name.includes('rate') ? ` in ${tag}` : '';
+      return `${name} = ${fill(name, text)}${owner}`;
+    }),
+  );
+  const stepNotes = typeof chosen === 'string' ? [`${chosen}, so the step is ${durationText(stepMs)}.`] : [];
   return {
     queries: queries.map(({ text, tag }) => ({ text: fill(text), tag })),
     grid,
     step: isChosen ? durationText(stepMs) : undefined,
-    filled: variables.map((name) => `${name} = ${fill(name)}`),
+    filled: [...new Set(filled)],
     unfilled: queries.map(({ text }) => variableIn(fill(text))).find(Boolean),
-    notes: typeof chosen === 'string' ? [`${chosen}, so the step is ${durationText(stepMs)}.`] : [],
+    notes: [...stepNotes, ...sampling.notes],
   };
 }

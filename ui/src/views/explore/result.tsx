@@ -16,13 +16,13 @@ import {
   Toggle,
 } from '../../components';
 import { ParseError } from '../../expression';
+import { type Sampling, UNMEASURED } from '../../intervals';
 import { LabelList } from '../../labels';
 import { Lazy } from '../../lazy';
 import { locationOf } from '../../location';
 import type { Matrix, Row } from '../../matrix';
 import { Staleness, seriesColumns, useChartKeys } from '../../panel';
 import { LOCAL, MAX_LINES, queryRange, useRequest } from '../../query';
-import { scrapeIntervalMs } from '../../scrape_interval';
 import { idOf, type SeriesSelection } from '../../selection';
 import { type Column, Table } from '../../table';
 import { durationText, type TimeRange, timeText } from '../../time';
@@ -35,7 +35,7 @@ import type { Zone } from '../../zone';
 import { AlertLink } from './alert_link';
 import { type Choice, keyIn, paramOf, SHAPES, type Shape, STYLES, type Style, UNITS } from './choices';
 import { Options } from './options';
-import { type Plan, planOf, type Query } from './plan';
+import { type Plan, planOf, type Query, usesStep } from './plan';
 
 /** The ways in which a result can be displayed, with the default first. */
 function shapesOf({ heat, rows }: Matrix, { only }: SeriesSelection): Shape[] {
@@ -216,13 +216,41 @@ function Explanation({ expression, time }: { expression: string; time: TimeRange
   );
 }
 
-function useResult(plan: Plan, selection: SeriesSelection, isReady: boolean) {
+/** Measures the series of the PromQL queries. `draft` has the same queries with the default intervals filled in. */
+async function measured(typed: Query[], draft: Plan, time: TimeRange): Promise<Sampling> {
+  if (!typed.some(usesStep)) return UNMEASURED;
+  const all = typed.map((query, at) => ({
+    id: query.text,
+    expr: draft.queries[at]?.text ?? '',
+    usesStep: usesStep(query),
+  }));
+  const { samplingOf } = await import('../../more');
+  return samplingOf(
+    all.filter(({ expr }) => !isTraceMetrics(expr)),
+    time,
+  );
+}
+
+function useResult(
+  typed: Query[],
+  time: TimeRange,
+  width: number,
+  step: string | undefined,
+  selection: SeriesSelection,
+) {
   const { params } = useUrlState();
-  const { queries, grid } = plan;
   const read = params.get('read') ?? undefined;
+  const [sampling, setSampling] = useState(UNMEASURED);
+  const planWith = (known: Sampling) => planOf(typed, time, width, step, known);
+  const draft = planWith(UNMEASURED);
   // Only the values of drawn series are kept, so a new selection needs a new request.
-  const key = isReady ? JSON.stringify([queries, grid, params.get('tenant'), read, selection]) : undefined;
-  return useRequest(key, async (signal) => {
+  const asked = [typed, draft.queries, draft.grid, draft.step, params.get('tenant'), read, selection];
+  const loaded = useRequest(width > 0 ? JSON.stringify(asked) : undefined, async (signal) => {
+    const found = await measured(typed, draft, time);
+    signal.throwIfAborted();
+    setSampling(found);
+    const plan = planWith(found);
+    const { queries, grid } = plan;
     const begun = performance.now();
     const max = Math.ceil(MAX_LINES / queries.length);
     const parts = await Promise.all(
@@ -241,6 +269,7 @@ function useResult(plan: Plan, selection: SeriesSelection, isReady: boolean) {
       parts.length === 1 && parts[0] ? parts[0] : (await import('../../more')).merged(parts, plan);
     return { matrix, guessed, tookMs, isFiltered: !!selection.filter };
   });
+  return { ...loaded, plan: planWith(sampling) };
 }
 
 async function isRangeVector(query: string, signal: AbortSignal): Promise<boolean> {
@@ -253,18 +282,15 @@ export function Result({ queries, index, time }: ResultProps) {
   const { params } = useUrlState();
   const chosen = (choice: Choice) => params.get(paramOf(choice, index)) ?? undefined;
   const [box, width] = useWidth<HTMLDivElement>();
-  const hasInterval = queries.some(({ text }) => /\$\{?__\w*interval/.test(text));
-  const scrape = useRequest(hasInterval ? `of ${params.get('tenant')}` : undefined, scrapeIntervalMs);
-  const plan = planOf(queries, time, width, chosen('step'), scrape.data);
-  // The analyses and the explanation take one query, whose series have their own labels.
-  const expression = queries[0]?.tag ? undefined : plan.queries[0]?.text;
-  const isPromQl = !!expression && !isTraceMetrics(expression);
   const selection: SeriesSelection = {
     only: chosen('only'),
     without: params.getAll(paramOf('without', index)),
     filter: chosen('filter') ?? '',
   };
-  const { data, error, loading } = useResult(plan, selection, width > 0);
+  const { data, error, loading, plan } = useResult(queries, time, width, chosen('step'), selection);
+  // The analyses and the explanation take one query, whose series have their own labels.
+  const expression = queries[0]?.tag ? undefined : plan.queries[0]?.text;
+  const isPromQl = !!expression && !isTraceMetrics(expression);
   const shapes = useMemo(() => (data ? shapesOf(data.matrix, selection) : []), [data]);
   const shape = shapes.find((one) => one === chosen('shape')) ?? shapes[0] ?? 'lines';
   const showAs = (next: Shape | undefined) =>
