@@ -10,7 +10,7 @@ export CARGO_TARGET_DIR ?= $(HOME)/.cache/quorate/target
 override CARGO_TARGET_DIR := $(patsubst ~/%,$(HOME)/%,$(CARGO_TARGET_DIR))
 export PATH := $(PATH):$(HOME)/.cargo/bin
 
-# More arguments for `quorate dev` or the benchmarks: make run ARGS="--nodes 5"
+# More arguments for `quorate dev`, the example or the benchmarks: make run ARGS="--nodes 5"
 ARGS ?=
 # Where `make install` puts the binary: into $(PREFIX)/bin.
 PREFIX ?= $(HOME)/.local
@@ -43,6 +43,11 @@ run: ## Build, then start a cluster of three nodes on this machine; Ctrl-C stops
 	@scripts/first-build.sh
 	@$(BUILD) --bin quorate
 	@exec "$(QUORATE)" dev $(ARGS)
+
+.PHONY: example
+example: ## Start a small shop that sends metrics, logs and traces to the cluster of `make run`, and that you can break
+	@scripts/setup.sh example
+	@exec scripts/shop.sh $(ARGS)
 
 .PHONY: build
 build: ## Build the quorate binary and print where it is
@@ -111,8 +116,12 @@ test: ## Run the quick tests: all unit tests, the simulation, the web UI, and a 
 	@$(PHASE) "test-ui $(BESIDE)" $(MAKE) --no-print-directory --jobs=2 --output-sync=target test-ui $(BESIDE)
 	@$(PHASE) tests scripts/run-tests.sh
 
+SHOP_PACKAGES := $(CARGO_TARGET_DIR)/python/$(shell cat examples/shop/requirements.txt examples/traces/python/requirements-check.txt | cksum | cut -d' ' -f1)
+
 .PHONY: test-ui
 test-ui: ## Run the tests of the web UI, against the binary of `make build`
+	@scripts/setup.sh example
+	@scripts/examples.sh shop "$(SHOP_PACKAGES)"
 	@scripts/ui.sh test
 
 .PHONY: test-grafana

@@ -1,25 +1,19 @@
 #!/usr/bin/env bash
-# Installs what the examples of a signal need, and lints and type-checks them. `make test-conda` runs this for traces,
-# which includes examples/python/plot.py, and `make test-senders` for logs:
+# Installs what some examples need, and lints and type-checks them. `make test-conda` runs this for traces, which includes
+# examples/python/plot.py, `make test-senders` for logs, and `make test-ui` for the shop:
 #
-#   scripts/examples.sh traces|logs DIRECTORY
+#   scripts/examples.sh traces|logs|shop DIRECTORY
 #
 # Python's packages go into DIRECTORY unless it exists, so its name has to change with the requirements.
 set -euo pipefail
-usage="usage: scripts/examples.sh traces|logs DIRECTORY"
-signal=${1:?$usage}
+usage="usage: scripts/examples.sh traces|logs|shop DIRECTORY"
+example=${1:?$usage}
 packages=$(realpath --canonicalize-missing "${2:?$usage}")
-cd "$(dirname "${BASH_SOURCE[0]}")/../examples/$signal/python"
+root=$(realpath "$(dirname "${BASH_SOURCE[0]}")/..")
+cd "$root/examples/$example"
+if [[ $example != shop ]]; then cd python; fi
 
-if [[ ! -d "$packages" ]]; then
-    mkdir -p "$(dirname "$packages")"
-    unfinished=$(mktemp --directory "$packages.XXXXXX")
-    trap 'rm -rf -- "$unfinished"' EXIT
-    python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-deps --no-compile \
-        --target "$unfinished" --requirement requirements.txt --requirement ../../traces/python/requirements-check.txt
-    # Another run may have been faster.
-    mv --no-target-directory "$unfinished" "$packages" || [[ -d "$packages" ]]
-fi
+"$root/scripts/python-packages.sh" "$packages" requirements.txt "$root/examples/traces/python/requirements-check.txt"
 
 lint() {
     "$packages/bin/ruff" check --quiet --no-cache --config ruff.toml "$@"
@@ -27,11 +21,11 @@ lint() {
 }
 
 programs=(*.py)
-if [[ $signal == logs ]]; then programs+=(../../../jepsen-like-tests/tests/log_senders/rebuilt.py); fi
+if [[ $example == logs ]]; then programs+=(../../../jepsen-like-tests/tests/log_senders/rebuilt.py); fi
 lint "${programs[@]}"
 PYTHONPATH="$packages" python3 -m mypy --strict --no-error-summary --cache-dir "$packages/.mypy_cache" "${programs[@]}"
 
-if [[ $signal == traces ]]; then
+if [[ $example == traces ]]; then
     # Its libraries are Debian's, from scripts/setup.sh.
     plot=../../python/plot.py
     lint "$plot"
@@ -40,6 +34,9 @@ if [[ $signal == traces ]]; then
     MYPYPATH="$packages/.stubs" PYTHONPATH="$packages" python3 -m mypy --strict --no-error-summary \
         --cache-dir "$packages/.mypy_cache_plot" --config-file ../../python/mypy.ini --python-executable /usr/bin/python3 "$plot"
 fi
+
+# The shop has no JavaScript.
+if [[ $example == shop ]]; then exit 0; fi
 
 cd ../javascript
 if [[ ! node_modules/.package-lock.json -nt package-lock.json ]]; then

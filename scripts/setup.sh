@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what is missing to build, test or benchmark Quorate, and nothing else:
 #
-#   scripts/setup.sh [build|image|cluster|test|bench]
+#   scripts/setup.sh [build|example|image|cluster|test|bench]
 #
 # The default is test. All include build, and bench includes test. The mode cluster is for test-cluster.sh and its images.
 #
@@ -13,9 +13,9 @@ set -euo pipefail
 PATH="$PATH:${CARGO_HOME:-$HOME/.cargo}/bin"
 need="${1:-test}"
 case "$need" in
-    build | image | cluster | test | bench) ;;
+    build | example | image | cluster | test | bench) ;;
     *)
-        echo "usage: scripts/setup.sh [build|image|cluster|test|bench]" >&2
+        echo "usage: scripts/setup.sh [build|example|image|cluster|test|bench]" >&2
         exit 2
         ;;
 esac
@@ -163,16 +163,18 @@ if [[ $need == cluster ]]; then
     want openssl openssl
     want nsenter util-linux
 fi
+if [[ $need == example || $need == test || $need == bench ]]; then
+    # examples/shop and the clients in some tests need packages from PyPI.
+    want python3 python3
+    want pip3 python3-pip
+    # The shop's faults are switched with curl, and the runbooks call the admin API with it.
+    want curl curl
+fi
 if [[ $need == test || $need == bench ]]; then
     want prometheus prometheus
     want prometheus-node-exporter prometheus-node-exporter
     # Tests call our Alertmanager API with amtool.
     want amtool prometheus-alertmanager
-    # The runbooks call the admin API with it.
-    want curl curl
-    # With them a test installs a client of Prometheus's API.
-    want python3 python3
-    want pip3 python3-pip
     # Agents that push. collectd only suggests what its write_http needs. From Debian 13 on, the sender has a package.
     want /usr/sbin/collectd collectd-core
     want_library libyajl.so.2 libyajl2
