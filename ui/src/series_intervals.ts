@@ -1,7 +1,8 @@
 // Measures the time between the samples of the series that a selector matches.
 //
-// The samples are the only source that also covers pushed series, recording rules and targets that are gone. The work
-// doesn't grow with the number of series: a few are listed for each job, and only some of those are read.
+// The samples are the only source that also covers pushed series, recording rules and targets that are gone. A few
+// series are listed for each job, and only some of those are read, so the samples that are read don't grow with the
+// number of series.
 
 import { type ApiResponse, type Labels, type Params, shownTenant } from './api';
 import { nodeNow } from './clock';
