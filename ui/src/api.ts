@@ -1,7 +1,15 @@
 // Requests to the node that serves the web UI. They carry the user's credential, can be aborted, and at most five run
-// at once.
+// at once. Without a quorum, reads of metrics, logs and traces use the node's own replicas.
 
 import { watched } from './liveness';
+import {
+  isReadLocally,
+  noteLostQuorum,
+  type Signal,
+  signalReadBy,
+  withLocalRead,
+  withoutQuorum,
+} from './local_reads';
 import { Store } from './store';
 import { urlState } from './url_state';
 
@@ -24,6 +32,16 @@ export class ApiError extends Error {
 
   get needsLogin(): boolean {
     return (this.status === 401 || this.status === 403) && this.kind !== 'proxy';
+  }
+
+  /** Whether the node says that a Raft group has no quorum or no leader. */
+  get lacksQuorum(): boolean {
+    return this.code === 'no_quorum' || this.code === 'no_leader';
+  }
+
+  /** The errors of Tempo's and Jaeger's APIs have no code, so their status is all there is to go by. */
+  get mayLackQuorum(): boolean {
+    return this.lacksQuorum || (this.status === 503 && !this.code && !this.kind);
   }
 }
 
@@ -139,8 +157,8 @@ async function failure(response: Response, credential: string | null): Promise<A
   return new ApiError(response.status, message, kind, response.headers.get('Quorate-Error-Code') ?? '');
 }
 
-/** Sends a request. Throws an `ApiError` unless the response is a success. */
-export async function request(url: string, options: RequestOptions = {}): Promise<Response> {
+/** As `request`, but a read never falls back to the node's own replicas. */
+export async function requestAsIs(url: string, options: RequestOptions = {}): Promise<Response> {
   const { signal, method = 'GET', body, form } = options;
   // A request can wait for its turn while the user goes to another tenant. It must not follow them there.
   const tenant = options.tenant ?? shownTenant();
@@ -171,6 +189,54 @@ export async function request(url: string, options: RequestOptions = {}): Promis
   } finally {
     done();
   }
+}
+
+/** Reads at the node's default level. Returns undefined if that lacks a quorum, or once another request finds so. */
+async function readWithQuorum(
+  read: Signal,
+  url: string,
+  options: RequestOptions,
+): Promise<Response | undefined> {
+  const { signal } = options;
+  signal?.throwIfAborted();
+  const attempt = new AbortController();
+  signal?.addEventListener('abort', () => attempt.abort(signal.reason));
+  const stopWaiting = () => {
+    if (isReadLocally(read)) attempt.abort();
+  };
+  withoutQuorum.listeners.add(stopWaiting);
+  try {
+    return await requestAsIs(url, { ...options, signal: attempt.signal });
+  } catch (error) {
+    signal?.throwIfAborted();
+    if (attempt.signal.aborted || (error instanceof ApiError && error.mayLackQuorum)) return undefined;
+    throw error;
+  } finally {
+    withoutQuorum.listeners.delete(stopWaiting);
+  }
+}
+
+/** Reads the node's own replicas in place of a read that has failed, and makes later reads do so at once. */
+async function fallBack(read: Signal, url: string, options: RequestOptions): Promise<Response> {
+  try {
+    const response = await requestAsIs(withLocalRead(url), options);
+    noteLostQuorum(read);
+    return response;
+  } catch (error) {
+    // "Not found" is a result too, and may hold only for this node's copy. Other errors aren't about the quorum.
+    if (error instanceof ApiError && error.status === 404) noteLostQuorum(read);
+    throw error;
+  }
+}
+
+/** Sends a request. Throws an `ApiError` unless the response is a success. */
+export async function request(url: string, given: RequestOptions = {}): Promise<Response> {
+  // A read that is repeated must not follow the user to another tenant either.
+  const options = { ...given, tenant: given.tenant ?? shownTenant() };
+  const read = signalReadBy(url, options.form);
+  if (!read) return requestAsIs(url, options);
+  if (isReadLocally(read)) return requestAsIs(withLocalRead(url), options);
+  return (await readWithQuorum(read, url, options)) ?? fallBack(read, url, options);
 }
 
 export type Params = Record<string, string | number | string[] | undefined>;

@@ -3,7 +3,7 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { type ApiError, loginPrompt } from './api';
-import { setParams, useDebouncedParam, useUrlState } from './url_state';
+import { setParams, urlOf, useDebouncedParam, useUrlState } from './url_state';
 
 /** A status is never shown by colour alone: each has an icon and a word next to it. */
 export type State = 'good' | 'warn' | 'bad' | 'unknown';
@@ -31,6 +31,12 @@ export function ErrorMessage({ error, children }: { error: ApiError; children?: 
     <div class="note bad" role="alert">
       <StatusIcon state="bad" />
       <div>
+        {error.lacksQuorum && (
+          <p>
+            This needs a majority of the nodes, which this node can’t reach.{' '}
+            <a href={urlOf('overview')}>The overview</a> says which nodes to bring back. Then try again.
+          </p>
+        )}
         <bdi>{error.message}</bdi>
       </div>
       {error.needsLogin && (

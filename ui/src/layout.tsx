@@ -5,11 +5,12 @@ import { AlertCounts, badgeText } from './alert_counts';
 import { caller } from './caller';
 import { clockOffsetMs } from './clock';
 import { Icon, isShortcut, Notes, StatusIcon, useModal } from './components';
+import { type LocalCopy, useLocalCopy } from './freshness';
 import { silentSinceMs } from './liveness';
 import { Account, Navigation } from './navigation';
 import { ROUTES } from './routes';
 import { useStore } from './store';
-import { clockText, currentZone, durationText, lengthText } from './time';
+import { clockText, currentZone, durationText, lengthText, timeText } from './time';
 import { TimeControls } from './time_controls';
 import { urlOf, useUrlState, viewTitle } from './url_state';
 
@@ -30,16 +31,34 @@ const OPEN =
 
 export const OpenWarning = () => (useStore(caller)?.admitsEverybody ? <Notes notes={[OPEN]} /> : null);
 
-/** Says how old the values are while the node doesn't respond. */
+function LocalCopyNotice({ lacksQuorum, age }: LocalCopy) {
+  const cause = lacksQuorum
+    ? 'This node can’t reach a majority, so you see its own copy of the data.'
+    : 'This node’s copy of the data lags behind, and charts show that copy.';
+  const missing = age
+    ? `It may be ${durationText(age.ms)} old, and lack what was stored after ${timeText(age.sinceMs, currentZone())}.`
+    : 'It may lack recent data, and the node can’t tell how much.';
+  return (
+    <section class="note warn" aria-label="Age of the data">
+      <StatusIcon state="warn" />
+      <div>
+        <span role="status">{cause}</span> {missing}
+      </div>
+    </section>
+  );
+}
+
+/** Says how old the values are while the node doesn't respond, or has only its own copy of the data. */
 export function LivenessWarning() {
   const sinceMs = useStore(silentSinceMs);
+  const copy = useLocalCopy(!!useStore(caller));
   const [, tick] = useState(0);
   useEffect(() => {
     if (!sinceMs) return;
     const timer = setInterval(() => tick(Date.now()), 1_000);
     return () => clearInterval(timer);
   }, [sinceMs]);
-  if (!sinceMs) return null;
+  if (!sinceMs) return copy ? <LocalCopyNotice {...copy} /> : null;
   return (
     <section class="note bad liveness" aria-label="Connection">
       <StatusIcon state="bad" />

@@ -66,7 +66,7 @@ function byWorker(bytes: ArrayBuffer, grid: Grid, wanted: MatrixOptions): Promis
   return new Promise((resolve, reject) => pending.set(id, { resolve, reject }));
 }
 
-/** Charts read from the local replicas, so that they keep working without a quorum. */
+/** The built-in charts always read the local replicas, so that they never wait for a leader or an election. */
 export const LOCAL = { read: 'local' };
 
 export interface RangeOptions extends RequestOptions {
@@ -97,18 +97,8 @@ export async function queryRange(query: string, grid: Grid, options: RangeOption
 export async function matrixOf(response: Response, grid: Grid, options: RangeOptions = {}): Promise<Matrix> {
   const bytes = await response.arrayBuffer();
   const wanted = { max: options.max ?? MAX_LINES, tag: options.tag, ...options.selection };
-  const matrix =
-    bytes.byteLength > LARGE_BYTES
-      ? await byWorker(bytes, grid, wanted)
-      : fromText(new TextDecoder().decode(bytes), grid, wanted);
-  return { ...matrix, staleMs: staleMsOf(response) };
-}
-
-function staleMsOf({ headers }: Response): number {
-  const report: { shards?: { staleness_ms?: number }[] } = JSON.parse(
-    headers.get('Quorate-Read-Report') ?? '{}',
-  );
-  return Math.max(0, ...(report.shards ?? []).map((shard) => shard.staleness_ms ?? 0));
+  if (bytes.byteLength > LARGE_BYTES) return byWorker(bytes, grid, wanted);
+  return fromText(new TextDecoder().decode(bytes), grid, wanted);
 }
 
 /** Servers and proxies limit the length of URLs, so long queries are sent by POST. */

@@ -203,6 +203,8 @@ test('a cluster forms, and loses one node after the other', async (t) => {
     await page.unrouteAll({ behavior: 'wait' });
   });
 
+  const age = page.getByRole('region', { name: 'Age of the data' });
+
   await t.test('the last node says that it is alone, and its charts go on', async () => {
     kill(1);
     await says(/^No shard has a leader: only 1 of 3 nodes is up\./);
@@ -215,10 +217,8 @@ test('a cluster forms, and loses one node after the other', async (t) => {
     await until('lost samples', async () =>
       /^quorate_own_metrics_lost_samples_total [1-9]/m.test(await (await fetch(`${url}/metrics`)).text()),
     );
-    await until('the age of the chart', async () => {
-      await refresh(page);
-      return /may be missing/.test(await received.innerText());
-    });
+    await age.getByText(/may be \w+ old/).waitFor();
+    await refresh(page);
     assert.equal(await received.locator('canvas').count(), 1, 'the chart is gone');
     assert.equal(await received.getByRole('alert').count(), 0);
   });
@@ -237,15 +237,14 @@ test('a cluster forms, and loses one node after the other', async (t) => {
     await page.goBack();
   });
 
-  await t.test('a query that needs a majority offers local data', async () => {
+  await t.test('a query that needs a majority shows local data', async () => {
     await received.getByRole('link', { name: /^Explore/ }).click();
-    await page.getByRole('button', { name: 'Query local data' }).click();
     await page.locator('.result canvas').waitFor();
   });
 
   await t.test('a dashboard shows local data, and says so', async () => {
     await page.goto(`${url}/dashboards?uid=alone`);
-    await page.getByText('There is no majority. These are the data of one replica').waitFor();
+    await age.waitFor();
     await page.locator('.dash-panel [data-value]').waitFor();
   });
   assert.deepEqual(errors, []);

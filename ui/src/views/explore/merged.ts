@@ -29,6 +29,5 @@ export function merged(parts: Matrix[], { grid, queries }: { grid: Grid; queries
   return {
     ...{ grid, lines, rows, notes },
     ...(rests.length > 0 ? { rest: joinedRest(rests, grid.count) } : {}),
-    staleMs: Math.max(...parts.map(({ staleMs = 0 }) => staleMs)),
   };
 }

@@ -21,8 +21,8 @@ import { LabelList } from '../../labels';
 import { Lazy } from '../../lazy';
 import { locationOf } from '../../location';
 import type { Matrix, Row } from '../../matrix';
-import { Staleness, seriesColumns, useChartKeys } from '../../panel';
-import { LOCAL, MAX_LINES, queryRange, useRequest } from '../../query';
+import { seriesColumns, useChartKeys } from '../../panel';
+import { MAX_LINES, queryRange, useRequest } from '../../query';
 import { idOf, type SeriesSelection } from '../../selection';
 import { type Column, Table } from '../../table';
 import { durationText, type TimeRange, timeText } from '../../time';
@@ -183,18 +183,7 @@ function Drawn(props: DrawnProps) {
 }
 
 function QueryError({ error }: { error: ApiError & { query?: Query } }) {
-  const isLocal = useUrlState().params.get('read') === LOCAL.read;
-  if (error.kind !== 'bad_data') {
-    return (
-      <ErrorMessage error={error}>
-        {error.status === 503 && !isLocal && (
-          <button type="button" onClick={() => setParams(LOCAL)}>
-            Query local data
-          </button>
-        )}
-      </ErrorMessage>
-    );
-  }
+  if (error.kind !== 'bad_data') return <ErrorMessage error={error} />;
   return (
     <div class="note bad" role="alert">
       <StatusIcon state="bad" />
@@ -349,29 +338,26 @@ export function Result({ queries, index, time }: ResultProps) {
           hasNames={!!data?.matrix.rows.some(({ labels }) => labels['__name__'])}
         />
       )}
-      {data && !error && (
-        <>
-          {found > 0 ? (
-            <Drawn
-              matrix={data.matrix}
-              tableUnit={shape === 'heat' ? data.guessed : unit}
-              {...{ expression, index, time, shape, style, unit, selection, isFull }}
-            />
-          ) : data.isFiltered ? (
-            <Empty>No series match this filter.</Empty>
-          ) : plan.unfilled ? (
-            <Empty>No data.</Empty>
-          ) : expression && !isPromQl ? (
-            <Empty>No spans match in this time range. Try a longer range or fewer conditions.</Empty>
-          ) : (
-            <Empty>
-              No data in this time range. Try a longer range, or browse the available{' '}
-              <a href={urlOf('metrics-browser')}>metrics</a>.
-            </Empty>
-          )}
-          <Staleness matrix={data.matrix} />
-        </>
-      )}
+      {data &&
+        !error &&
+        (found > 0 ? (
+          <Drawn
+            matrix={data.matrix}
+            tableUnit={shape === 'heat' ? data.guessed : unit}
+            {...{ expression, index, time, shape, style, unit, selection, isFull }}
+          />
+        ) : data.isFiltered ? (
+          <Empty>No series match this filter.</Empty>
+        ) : plan.unfilled ? (
+          <Empty>No data.</Empty>
+        ) : expression && !isPromQl ? (
+          <Empty>No spans match in this time range. Try a longer range or fewer conditions.</Empty>
+        ) : (
+          <Empty>
+            No data in this time range. Try a longer range, or browse the available{' '}
+            <a href={urlOf('metrics-browser')}>metrics</a>.
+          </Empty>
+        ))}
       {data && !error && expression && isPromQl && (
         <>
           <p>

@@ -2,7 +2,8 @@
 
 import { useEffect, useState } from 'preact/hooks';
 import { ApiError } from '../../api';
-import { ButtonGroup, ErrorMessage, useModal } from '../../components';
+import { ButtonGroup, ErrorMessage, Notes, useModal } from '../../components';
+import { isReadLocally } from '../../local_reads';
 import { FORMATS, type Format, recordsOf } from '../../logs/files';
 import type { Line } from '../../logs/lines';
 import { MAX_PAGE_LINES } from '../../logs/requests';
@@ -21,10 +22,11 @@ function ExportDialog({ lines, paged, onClose }: ExportProps & { onClose: () => 
   const [format, setFormat] = useState<Format>('text');
   const [isLoadingAll, setLoadingAll] = useState(false);
   const rest = paged?.rest ?? 'nothing';
+  const isLocal = isReadLocally('logs');
   const save = () => {
     const { extension, type } = FORMATS[format];
     const time = new Date().toISOString().slice(0, 19).replaceAll(':', '');
-    const name = `quorate-lines-${time}Z${rest === 'nothing' ? '' : '-partial'}.${extension}`;
+    const name = `quorate-lines-${time}Z${rest === 'nothing' && !isLocal ? '' : '-partial'}.${extension}`;
     saveFile(name, `${type};charset=utf-8`, recordsOf(lines, format));
     onClose();
   };
@@ -62,6 +64,7 @@ function ExportDialog({ lines, paged, onClose }: ExportProps & { onClose: () => 
             </>
           )}
         </p>
+        {isLocal && <Notes notes={['These are the lines of this node’s copy, which may lack the newest.']} />}
         {rest instanceof ApiError && <ErrorMessage error={rest} />}
         <div class="buttons">
           <button type="button" onClick={onClose}>

@@ -3,6 +3,7 @@
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
 import { styleColourOf } from '../../colours';
 import { Empty, ErrorMessage, Icon, Notes, Placeholder, StatusIcon } from '../../components';
+import { isReadLocally } from '../../local_reads';
 import { logsUrlOfTrace } from '../../logs/links';
 import { useRequest } from '../../query';
 import { saveFile } from '../../save_file';
@@ -183,7 +184,7 @@ export function Trace({ given }: { given: string }) {
   const isUnknown = error ? error.status === 404 && error.kind !== 'proxy' : data && !root;
   const download = () => {
     // The file can't carry the node's warning that spans are missing, but its name can.
-    const name = `trace-${id}${data?.warnings.length ? '-partial' : ''}.json`;
+    const name = `trace-${id}${data?.warnings.length || isReadLocally('traces') ? '-partial' : ''}.json`;
     saveFile(name, 'application/json', [JSON.stringify({ resourceSpans: data?.resourceSpans })]);
   };
   useLayoutEffect(() => {
@@ -215,8 +216,9 @@ export function Trace({ given }: { given: string }) {
       {!id && <Empty>This is not a trace id. An id has up to 32 hexadecimal digits.</Empty>}
       {isUnknown ? (
         <Empty>
-          No trace has this id. Its spans may not have arrived yet, may not have been sampled, or may have
-          expired.
+          {isReadLocally('traces')
+            ? 'This node’s copy has no trace with this id. Look again when a majority of the nodes is back.'
+            : 'No trace has this id. Its spans may not have arrived yet, may not have been sampled, or may have expired.'}
         </Empty>
       ) : (
         error && <ErrorMessage error={error} />

@@ -1,0 +1,79 @@
+// Watches how old the node's own copy of the data may be, and whether reads have a quorum.
+
+import { useEffect, useRef } from 'preact/hooks';
+import { ApiError, repeatRequests, requestAsIs } from './api';
+import { nodeNow } from './clock';
+import { noteLostQuorum, noteQuorum, type Signal, withLocalRead, withoutQuorum } from './local_reads';
+import { usePolled } from './polling';
+import { useStore } from './store';
+
+const POLL_MS = 5_000;
+/** A healthy follower hears from its leader more often than this. */
+const STALE_MS = 5_000;
+
+/** For each signal, a cheap read that involves all of its Raft groups. */
+const PROBES: Record<Signal, string> = {
+  metrics: './api/v1/metadata?metric=up&limit=1',
+  logs: './loki/api/v1/labels?since=1m',
+  traces: './jaeger/api/v3/services',
+};
+
+interface ReadReport {
+  shards?: { staleness_ms?: number }[];
+}
+
+/** The age of the oldest shard. It is unknown if one has had no leader since the node started, or the report is too long. */
+async function localAgeMs(signal: AbortSignal): Promise<number | undefined> {
+  const response = await requestAsIs(withLocalRead(PROBES.metrics), { signal });
+  await response.arrayBuffer();
+  const { shards }: ReadReport = JSON.parse(response.headers.get('Quorate-Read-Report') ?? '{}');
+  if (!shards) return undefined;
+  const oldestMs = Math.max(0, ...shards.map((shard) => shard.staleness_ms ?? Infinity));
+  return Number.isFinite(oldestMs) ? oldestMs : undefined;
+}
+
+async function checkQuorum(probed: Signal, signal: AbortSignal) {
+  try {
+    const response = await requestAsIs(PROBES[probed], { signal });
+    await response.arrayBuffer();
+    noteQuorum(probed);
+  } catch (error) {
+    if (!(error instanceof ApiError && error.mayLackQuorum)) throw error;
+    noteLostQuorum(probed);
+  }
+}
+
+export interface LocalCopy {
+  /** Whether every read uses the copy. Otherwise the copy merely lags, and only charts use it. */
+  lacksQuorum: boolean;
+  /** Absent if the node can't tell how old the copy is. */
+  age: { ms: number; sinceMs: number } | undefined;
+}
+
+/** Describes the node's copy while the views may lack recent data. The views are loaded again when that ends. */
+export function useLocalCopy(isReady: boolean): LocalCopy | undefined {
+  const lost = useStore(withoutQuorum);
+  const { data: age } = usePolled(POLL_MS, isReady ? 'age' : undefined, async (signal) => {
+    const ms = await localAgeMs(signal);
+    return ms === undefined ? null : { ms, sinceMs: nodeNow() - ms };
+  });
+  const isStale = !!age && age.ms >= STALE_MS;
+  const isInDoubt = isStale || age === null;
+  // While the metrics lack a quorum, all signals are read locally, and the slow probes would change nothing.
+  const signals: Signal[] = lost.includes('metrics') ? ['metrics'] : [...lost];
+  if (isInDoubt && !signals.includes('metrics')) signals.push('metrics');
+  usePolled(POLL_MS, signals.join() || undefined, (signal) =>
+    Promise.all(signals.map((one) => checkQuorum(one, signal))),
+  );
+
+  const lacksQuorum = lost.length > 0;
+  const isAffected = lacksQuorum || isStale;
+  const wasAffected = useRef(false);
+  useEffect(() => {
+    if (wasAffected.current && !isAffected) repeatRequests();
+    wasAffected.current = isAffected;
+  }, [isAffected]);
+  if (!isAffected) return undefined;
+  // Fresh shards say nothing about the groups of logs and traces.
+  return { lacksQuorum, age: isStale ? age : undefined };
+}
