@@ -33,8 +33,8 @@ export function ErrorMessage({ error, children }: { error: ApiError; children?: 
       <div>
         {error.lacksQuorum && (
           <p>
-            This needs a majority of the nodes, which this node can’t reach.{' '}
-            <a href={urlOf('overview')}>The overview</a> says which nodes to bring back. Then try again.
+            This needs a majority of the nodes. Bring back any that{' '}
+            <a href={urlOf('overview')}>the overview</a> lists as unreachable, then try again.
           </p>
         )}
         <bdi>{error.message}</bdi>

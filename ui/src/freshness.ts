@@ -46,8 +46,8 @@ async function checkQuorum(probed: Signal, signal: AbortSignal) {
 export interface LocalCopy {
   /** Whether every read uses the copy. Otherwise the copy merely lags, and only charts use it. */
   lacksQuorum: boolean;
-  /** Absent if the node can't tell how old the copy is. */
-  age: { ms: number; sinceMs: number } | undefined;
+  /** The node's time up to which the copy is complete. It is absent if the node can't tell. */
+  completeUntilMs: number | undefined;
 }
 
 /** Describes the node's copy while the views may lack recent data. The views are loaded again when that ends. */
@@ -55,7 +55,7 @@ export function useLocalCopy(isReady: boolean): LocalCopy | undefined {
   const lost = useStore(withoutQuorum);
   const { data: age } = usePolled(POLL_MS, isReady ? 'age' : undefined, async (signal) => {
     const ms = await localAgeMs(signal);
-    return ms === undefined ? null : { ms, sinceMs: nodeNow() - ms };
+    return ms === undefined ? null : { ms, completeUntilMs: nodeNow() - ms };
   });
   const isStale = !!age && age.ms >= STALE_MS;
   const isInDoubt = isStale || age === null;
@@ -75,5 +75,6 @@ export function useLocalCopy(isReady: boolean): LocalCopy | undefined {
   }, [isAffected]);
   if (!isAffected) return undefined;
   // Fresh shards say nothing about the groups of logs and traces.
-  return { lacksQuorum, age: isStale ? age : undefined };
+  const isAgeRelevant = isStale || lost.includes('metrics');
+  return { lacksQuorum, completeUntilMs: isAgeRelevant ? age?.completeUntilMs : undefined };
 }

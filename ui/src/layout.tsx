@@ -3,7 +3,7 @@
 import { useContext, useEffect, useState } from 'preact/hooks';
 import { AlertCounts, badgeText } from './alert_counts';
 import { caller } from './caller';
-import { clockOffsetMs } from './clock';
+import { clockOffsetMs, nodeNow } from './clock';
 import { Icon, isShortcut, Notes, StatusIcon, useModal } from './components';
 import { type LocalCopy, useLocalCopy } from './freshness';
 import { silentSinceMs } from './liveness';
@@ -31,18 +31,21 @@ const OPEN =
 
 export const OpenWarning = () => (useStore(caller)?.admitsEverybody ? <Notes notes={[OPEN]} /> : null);
 
-function LocalCopyNotice({ lacksQuorum, age }: LocalCopy) {
+function ageText(completeUntilMs: number | undefined): string {
+  if (completeUntilMs === undefined) return 'It may lack recent data, and the node can’t tell how much.';
+  const age = durationText(Math.max(1_000, nodeNow() - completeUntilMs));
+  return `It may be ${age} old, and lack what was stored after ${timeText(completeUntilMs, currentZone())}.`;
+}
+
+function LocalCopyNotice({ lacksQuorum, completeUntilMs }: LocalCopy) {
   const cause = lacksQuorum
     ? 'This node can’t reach a majority, so you see its own copy of the data.'
     : 'This node’s copy of the data lags behind, and charts show that copy.';
-  const missing = age
-    ? `It may be ${durationText(age.ms)} old, and lack what was stored after ${timeText(age.sinceMs, currentZone())}.`
-    : 'It may lack recent data, and the node can’t tell how much.';
   return (
     <section class="note warn" aria-label="Age of the data">
       <StatusIcon state="warn" />
       <div>
-        <span role="status">{cause}</span> {missing}
+        <span role="status">{cause}</span> {ageText(completeUntilMs)}
       </div>
     </section>
   );

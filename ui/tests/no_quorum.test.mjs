@@ -66,7 +66,7 @@ const CONTENTS = {
   ],
   explore: [
     ['explore?q=node_load1', /web-2:9100/],
-    [address('explore', { q: 'node_load1[1h]' }), /web-2:9100/],
+    [address('explore', { q: 'node_load1[1h]' }), /samples of 3 series/],
     [address('explore', { q: '{} | rate() by (resource.service.name)' }), /payment/],
   ],
   hosts: [['hosts', /db-1:9100/]],
@@ -81,11 +81,13 @@ const CONTENTS = {
     [`traces?trace=${traceId(99)}`, /This node’s copy has no trace with this id/],
     ['traces?tab=map&from=now-15m', /frontend/],
   ],
-  changes: [['changes', /series/]],
+  changes: [
+    [address('changes', { at: Date.now() - 600e3 }), /CPU of all hosts/, /connection pool exhausted/],
+  ],
   'metrics-browser': [['metrics-browser?search=node_load', /node_load1/]],
   cardinality: [['cardinality', /Covers the 8 shards/]],
   map: [['map', /visitors/]],
-  rules: [['rules', /availability|hosts/]],
+  rules: [['rules', /HighLoad/]],
   notifications: [['notifications', /phone/]],
   'on-call': [['on-call', /ann/]],
   targets: [['targets', /api/]],
@@ -179,6 +181,7 @@ test('an open view says that the quorum is lost, without a refresh', async () =>
   cluster.kill(1);
   cluster.kill(2);
   await assertReadable();
+  await assertAccessible(page, 'no-quorum');
 });
 
 test('no view is left out here', async () => {
@@ -188,11 +191,10 @@ test('no view is left out here', async () => {
 
 for (const [view, pages] of Object.entries(CONTENTS)) {
   test(`${view} shows what the node has`, async () => {
-    for (const [index, [url, ...patterns]] of pages.entries()) {
+    for (const [url, ...patterns] of pages) {
       await visit(url);
       for (const pattern of patterns) await shows(pattern);
       await assertReadable();
-      if (index === 0) await assertAccessible(page, `no-quorum-${view}`);
     }
   });
 }
@@ -236,7 +238,7 @@ test('lines have patterns and a context, and their export says that it may be in
 
 test('a read level in the address is kept, and its error says what to do', async () => {
   await visit('explore?q=node_load1&read=linearizable');
-  assert.match(await page.getByRole('alert').innerText(), /needs a majority[\s\S]*which nodes to bring back/);
+  assert.match(await page.getByRole('alert').innerText(), /needs a majority[\s\S]*Bring back/);
   await assertAccessible(page, 'no-quorum-error');
 });
 
