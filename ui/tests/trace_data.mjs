@@ -1,5 +1,7 @@
 // Test traces in OTLP's JSON: the requests of a small shop, and edge cases.
 
+import assert from 'node:assert/strict';
+import { until } from './cluster.mjs';
 import { ARABIC, HTML, LONG } from './data.mjs';
 
 const SERVER = 2;
@@ -51,6 +53,20 @@ export function trace(id, startMs, rows) {
     resource: { attributes: attributesOf({ 'service.name': service, 'host.name': 'web-1' }) },
     scopeSpans: [{ scope: { name: 'shop', version: '1.2' }, spans }],
   }));
+}
+
+export async function sendSpans(url, resourceSpans) {
+  const body = JSON.stringify({ resourceSpans });
+  // The first spans make the cluster create its groups for them, so a sender may have to retry.
+  const response = await until('the spans to be stored', async () => {
+    const sent = await fetch(`${url}/v1/traces`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body,
+    });
+    return sent.status !== 503 && sent;
+  });
+  assert.ok(response.ok, await response.text());
 }
 
 const DATABASE = { kind: CLIENT, attributes: { 'db.system': 'postgresql' } };

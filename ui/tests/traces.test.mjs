@@ -16,6 +16,7 @@ import {
   IDS,
   ODD_SERVICE,
   odd,
+  sendSpans,
   skewed,
   trace,
   traceId,
@@ -27,19 +28,7 @@ const { cluster, page, errors, visit } = await startSession(1, {
   QUORATE_TRACES_METRICS_INTERVAL: '1s',
 });
 
-async function send(resourceSpans) {
-  const body = JSON.stringify({ resourceSpans });
-  // The first spans make the cluster create its groups for them, so a sender may have to retry.
-  const response = await until('the spans to be stored', async () => {
-    const sent = await fetch(`${cluster.url()}/v1/traces`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body,
-    });
-    return sent.status !== 503 && sent;
-  });
-  assert.ok(response.ok, await response.text());
-}
+const send = (resourceSpans) => sendSpans(cluster.url(), resourceSpans);
 
 before(async () => {
   const startMs = Date.now() - 60e3;

@@ -2,17 +2,13 @@
 
 import { useMemo, useState } from 'preact/hooks';
 import { IconButton } from '../components';
-import { count } from '../units';
 import { urlOf } from '../url_state';
 import type { Zone } from '../zone';
 import { type Field, fieldsOf, type Source, traceOf } from './fields';
 import { LineText } from './line_text';
 import { exactTimeText, type Line } from './lines';
+import { isLong, LongText } from './long_text';
 import { prettyJson, visible } from './text';
-
-/** A longer text is shown in full only on request, because its layout takes a moment. */
-const MAX_TEXT_LENGTH = 10_000;
-const MAX_VALUE_LENGTH = 1_000;
 
 const SOURCES: Record<Source, string> = {
   label: 'Labels',
@@ -57,6 +53,59 @@ function Copy({ text }: { text: string }) {
   );
 }
 
+interface FieldsProps {
+  fields: Field[];
+  onFilter: LineActions['onFilter'];
+}
+
+/** Each value is below its name, and has the full width. */
+function LongFields({ fields, onFilter }: FieldsProps) {
+  if (fields.length === 0) return null;
+  return (
+    <dl class="long-fields">
+      {fields.map((field) => (
+        <div key={field.name}>
+          <dt>
+            <bdi>{visible(field.name)}</bdi>
+            <span class="faint">{SOURCES[field.source]}</span>
+            {onFilter && <FilterButtons {...{ field, onFilter }} />}
+          </dt>
+          <dd>
+            <LongText text={field.value} />
+          </dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+/** Each source has a column. */
+function ShortFields({ fields, onFilter }: FieldsProps) {
+  const sources = [...new Set(fields.map(({ source }) => source))];
+  return (
+    <div class="line-fields">
+      {sources.map((source) => (
+        <div key={source}>
+          <b>{SOURCES[source]}</b>
+          <dl>
+            {fields
+              .filter((field) => field.source === source)
+              .map((field) => (
+                <div key={field.name}>
+                  <dt>{visible(field.name)}</dt>
+                  <dd>
+                    <LineText text={field.value} />
+                    {onFilter && <FilterButtons {...{ field, onFilter }} />}
+                  </dd>
+                </div>
+              ))}
+          </dl>
+        </div>
+      ))}
+    </div>
+  );
+}
+
 interface LineDetailsProps extends LineActions {
   line: Line;
   zone: Zone;
@@ -66,8 +115,6 @@ interface LineDetailsProps extends LineActions {
 export function LineDetails({ line, zone, highlights, onFilter, onContext }: LineDetailsProps) {
   const [fields, text] = useMemo(() => [fieldsOf(line), prettyJson(line.text)] as const, [line]);
   const trace = useMemo(() => traceOf(line, fields), [line]);
-  const [isWhole, setWhole] = useState(text.length <= MAX_TEXT_LENGTH);
-  const sources = [...new Set(fields.map(({ source }) => source))];
   return (
     <div class="line-details">
       <div class="line-actions">
@@ -86,35 +133,10 @@ export function LineDetails({ line, zone, highlights, onFilter, onContext }: Lin
           </button>
         )}
         <Copy text={line.text} />
-        {!isWhole && (
-          <button type="button" onClick={() => setWhole(true)}>
-            Show all {count(line.text.length)} characters
-          </button>
-        )}
       </div>
-      <pre tabIndex={0}>
-        <LineText {...{ text, highlights }} max={isWhole ? text.length : MAX_TEXT_LENGTH} keepsBreaks />
-      </pre>
-      <div class="line-fields">
-        {sources.map((source) => (
-          <div key={source}>
-            <b>{SOURCES[source]}</b>
-            <dl>
-              {fields
-                .filter((field) => field.source === source)
-                .map((field) => (
-                  <div key={field.name}>
-                    <dt>{visible(field.name)}</dt>
-                    <dd>
-                      <LineText text={field.value} max={MAX_VALUE_LENGTH} />
-                      {onFilter && <FilterButtons {...{ field, onFilter }} />}
-                    </dd>
-                  </div>
-                ))}
-            </dl>
-          </div>
-        ))}
-      </div>
+      <LongText {...{ text, highlights }} />
+      <LongFields fields={fields.filter(({ value }) => isLong(value))} onFilter={onFilter} />
+      <ShortFields fields={fields.filter(({ value }) => !isLong(value))} onFilter={onFilter} />
     </div>
   );
 }

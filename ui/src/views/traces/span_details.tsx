@@ -4,9 +4,11 @@ import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { Icon, StatusIcon } from '../../components';
 import { logsUrlOfTrace } from '../../logs/links';
+import { isLong, LongText } from '../../logs/long_text';
 import { shortened } from '../../series';
 import { useTimeRange } from '../../time';
 import type { CriticalPath } from '../../traces/critical_path';
+import { exceptionOf } from '../../traces/exception';
 import { traceIdOf } from '../../traces/ids';
 import { type Attributed, type Span, unixMs, unixNs, valueText } from '../../traces/otlp';
 import { serviceQueries } from '../../traces/span_metrics';
@@ -15,24 +17,12 @@ import { count, plural } from '../../units';
 import { urlOf, urlState } from '../../url_state';
 import { Name, nanosText, skewText } from './parts';
 
-/** Longer lists and texts are shown in parts of this size. */
-const PART = { attributes: 50, items: 10, characters: 2_000 };
+/** Longer lists are shown in parts of this size. */
+const PART = { attributes: 50, items: 10 };
+/** The summary of a failure shortens longer messages. The lists below it have them in full. */
+const MAX_SUMMARY_LENGTH = 300;
 /** How much of a service's metrics is shown before and after a span that is outside of the time range. */
 const AROUND_MS = 30 * 60e3;
-
-function LongText({ text }: { text: string }) {
-  const [length, setLength] = useState(PART.characters);
-  return (
-    <>
-      <bdi>{text.slice(0, length)}</bdi>
-      {text.length > length && (
-        <button type="button" class="link" onClick={() => setLength(length * 4)}>
-          … {plural(text.length - length, 'more character')}
-        </button>
-      )}
-    </>
-  );
-}
 
 interface ListProps<Item> {
   items: Item[] | undefined;
@@ -71,9 +61,7 @@ function Pairs({ pairs }: { pairs: [string, string | false | undefined][] }) {
               <dt>
                 <Name text={name} />
               </dt>
-              <dd>
-                <LongText text={value} />
-              </dd>
+              <dd>{isLong(value) ? <LongText text={value} /> : <bdi>{value}</bdi>}</dd>
             </div>
           ),
       )}
@@ -165,9 +153,36 @@ function LinesLink({ span: { id, service, startUnixNs, durationNs } }: { span: S
   );
 }
 
+function Failure({ span }: { span: Span }) {
+  const { type, message } = exceptionOf(span);
+  const status = span.otlp.status?.message ?? '';
+  // SDKs often make the status message from the exception.
+  const isRepeated = status === type || status === message || status === `${type}: ${message}`;
+  const messages = [message, isRepeated ? '' : status].filter(Boolean);
+  return (
+    <div class="note bad failure">
+      <StatusIcon state="bad" />
+      <div>
+        {type && (
+          <b>
+            <Name text={type} />
+          </b>
+        )}
+        {messages.map((text) => (
+          <p key={text}>
+            <bdi>{shortened(text, MAX_SUMMARY_LENGTH)}</bdi>
+          </p>
+        ))}
+        {!type && messages.length === 0 && 'The span failed without a message.'}
+      </div>
+    </div>
+  );
+}
+
 export function SpanDetails({ node, path }: { node: SpanNode; path: CriticalPath }) {
   const { span, ownNs } = node;
   const { otlp, scope, resource, durationNs } = span;
+  const statusMessage = otlp.status?.message ?? '';
   const criticalNs = lengthOf(path.get(node) ?? []);
   return (
     <section class="sheet details" aria-label="Span details">
@@ -178,14 +193,7 @@ export function SpanDetails({ node, path }: { node: SpanNode; path: CriticalPath
         <MetricsLink span={span} />
         <LinesLink span={span} />
       </p>
-      {node.isFailed && (
-        <div class="note bad">
-          <StatusIcon state="bad" />
-          <div>
-            <LongText text={otlp.status?.message || 'The span failed without a message.'} />
-          </div>
-        </div>
-      )}
+      {node.isFailed && <Failure span={span} />}
       <Pairs
         pairs={[
           ['Duration', nanosText(durationNs)],
@@ -196,6 +204,7 @@ export function SpanDetails({ node, path }: { node: SpanNode; path: CriticalPath
           ['Clock skew', !!node.skewNs && `${skewText(node.skewNs)} its parent`],
           ['Kind', span.kind],
           ['Status', span.status],
+          ['Status message', statusMessage.length > MAX_SUMMARY_LENGTH && statusMessage],
           ['Span id', `${span.id}${node.isShared ? ' (shared with its client)' : ''}`],
           ['Parent id', span.parentId && `${span.parentId}${node.detached ? ` (${node.detached})` : ''}`],
           ['Trace state', otlp.traceState || undefined],

@@ -1,0 +1,22 @@
+// The exception of a span, by OpenTelemetry's semantic conventions.
+
+import { type Attributed, type Span, valueText } from './otlp';
+
+/** Either part can be empty. */
+export interface Exception {
+  type: string;
+  message: string;
+}
+
+function attributeOf({ attributes = [] }: Attributed, name: string): string {
+  return valueText(attributes.find(({ key }) => key === name)?.value);
+}
+
+/** The last recorded exception, because the span has outlived the earlier ones. Without one, the attributes may name it. */
+export function exceptionOf({ otlp }: Span): Exception {
+  const source = otlp.events?.filter(({ name }) => name === 'exception').at(-1) ?? otlp;
+  return {
+    type: attributeOf(source, 'exception.type') || attributeOf(otlp, 'error.type'),
+    message: attributeOf(source, 'exception.message'),
+  };
+}
