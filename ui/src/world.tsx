@@ -32,6 +32,7 @@ interface Dot {
   name: string;
   value: number;
   at: XY | undefined;
+  hasEnded: boolean;
 }
 
 const sizeOf = ({ value }: Dot) => (Number.isFinite(value) ? Math.abs(value) : 0);
@@ -39,14 +40,20 @@ const sizeOf = ({ value }: Dot) => (Number.isFinite(value) ? Math.abs(value) : 0
 /** Sorts the largest dots first, so that they don't cover smaller ones. */
 function dotsOf(rows: Row[]): Dot[] {
   const countries = new Intl.DisplayNames('en', { type: 'region' });
-  const by = differing(rows.map(({ labels }) => labels)).filter((label) => !LOCATION_LABELS.includes(label));
-  const dots = rows.map(({ labels, last: value }): Dot => {
+  const apart = differing(rows.map(({ labels }) => labels)).filter(
+    (label) => !LOCATION_LABELS.includes(label),
+  );
+  // A single host differs from no other, but still has a name.
+  const by = apart.length === 0 && rows.length === 1 ? ['instance'] : apart;
+  const dots = rows.map(({ labels, last: value, endedMs }): Dot => {
+    const hasEnded = endedMs !== undefined;
     const location = locationOf(labels);
     const own = by.some((label) => label in labels) ? shortName(labels, by) : '';
-    if (Array.isArray(location)) return { name: own || location.join(', '), value, at: project(...location) };
+    if (Array.isArray(location))
+      return { name: own || location.join(', '), value, at: project(...location), hasEnded };
     const country = location ? countries.of(location) : labels['country'];
     const name = [country, own].filter(Boolean).join(' · ') || 'other';
-    return { name, value, at: COUNTRIES[location ?? ''] };
+    return { name, value, at: COUNTRIES[location ?? ''], hasEnded };
   });
   return dots.sort((a, b) => sizeOf(b) - sizeOf(a));
 }
@@ -168,10 +175,11 @@ export function World({ rows, unit, param }: WorldProps) {
     {
       title: 'Location',
       by: ({ name }) => name,
-      cell: ({ name, at }) => (
+      cell: ({ name, at, hasEnded }) => (
         <>
           <bdi>{shortened(name, 80)}</bdi>
           {!at && <span class="faint"> not on the map</span>}
+          {hasEnded && <span class="faint"> ended</span>}
         </>
       ),
     },

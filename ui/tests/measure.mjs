@@ -18,7 +18,7 @@ const SHOWN = {
   Changes: '.view-changes canvas',
   Metrics: '.view-metrics-browser canvas',
   Cardinality: '.bars',
-  Map: '.spots',
+  Map: '.view-map :is(.earth, .empty)',
   Alerts: '.view-alerts .empty',
   Explore: '.queries .faint',
   Overview: '.view-overview:has(.card) canvas',

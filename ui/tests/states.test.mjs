@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { assertAccessible } from './accessibility.mjs';
-import { goToView, launch, open, refresh, settled } from './browser.mjs';
+import { launch, open, refresh, settled } from './browser.mjs';
 import { Cluster, freeAddresses, QUIET, QUORATE, until } from './cluster.mjs';
 import { instant, panel, store } from './dashboard_fixture.mjs';
 
@@ -106,7 +106,7 @@ test('an empty database says what to do next', async () => {
       ['explore?q=up', /No data in this time range/],
       ['metrics-browser', /No metrics are stored yet/],
       ['cardinality', /No series received a sample/],
-      ['map', /A world map appears here/],
+      ['map', /No host has a place/],
       ['changes', /No host CPU metrics/],
       ['alerts', /No rules are configured/],
     ]) {
@@ -176,19 +176,12 @@ test('a cluster forms, and loses one node after the other', async (t) => {
   const panels = [panel(1, 'stat', 'Processes', [0, 0, 12, 4], instant('count(process_start_time_seconds)'))];
   await store({ url: () => url }, { uid: 'alone', title: 'Alone', panels });
 
-  await t.test('the unreachable node is named without a click, and the map has its zone', async () => {
+  await t.test('the unreachable node is named without a click', async () => {
     kill(2);
     await says(/^Node 3 is unreachable\. The cluster is still available/);
     const advice = await page.getByRole('region', { name: 'What to do' }).innerText();
     assert.match(advice, /Node 3 .*is unreachable\. It counts as lost in/);
     assert.doesNotMatch(advice, /link/);
-    await goToView(page, 'Map');
-    await page
-      .getByRole('row', { name: /paris \d+ unreachable/ })
-      .first()
-      .waitFor();
-    assert.ok((await page.locator('.map > svg .bad').count()) > 0, 'no line is marked');
-    await page.goBack();
   });
 
   await t.test('the texts of a problem stay text', async () => {

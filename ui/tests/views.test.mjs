@@ -273,7 +273,7 @@ test('series with locations are dots on the world, which can be zoomed and moved
       }),
     );
   const list = () => page.getByRole('table', { name: 'Locations', exact: true }).innerText();
-  await visit(`map?${during(20)}`);
+  await visit(`map?metric=visitors&${during(20)}`);
   assert.match(
     await list(),
     /United States\s*900[\s\S]*Germany\s*400[\s\S]*Singapore\s*100[\s\S]*XY not on the map/,
