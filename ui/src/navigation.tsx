@@ -17,16 +17,27 @@ import { chooseTheme, THEMES, theme } from './colours';
 import { ButtonGroup, type ButtonGroupProps, ErrorMessage, Icon } from './components';
 import { discardAllDrafts, hasUnsavedWork } from './drafts';
 import type { Caller } from './openapi';
-import { ROUTES, VIEWS, type View } from './routes';
+import { ROUTES, VIEWS, type View, WIDTHS, type Width } from './routes';
 import { Store, useStore } from './store';
 import { useTimeRange, viewDefaults } from './time';
 import { setParams, urlOf, useUrlState } from './url_state';
 
+/** The styles change the menu at the same width. */
 const narrow = matchMedia('(max-width: 900px)');
+const wide = matchMedia('(min-width: 1200px)');
 
-/** Whether the bar has room only for the alerts and the menu. */
-const isNarrow = new Store(narrow.matches);
-narrow.addEventListener('change', () => isNarrow.set(narrow.matches));
+function currentWidth(): Width {
+  if (narrow.matches) return 'narrow';
+  return wide.matches ? 'wide' : 'medium';
+}
+
+const windowWidth = new Store(currentWidth());
+for (const media of [narrow, wide]) media.addEventListener('change', () => windowWidth.set(currentWidth()));
+
+function isInBar(view: View, width: Width): boolean {
+  const { bar } = ROUTES[view];
+  return bar !== undefined && WIDTHS.indexOf(bar) <= WIDTHS.indexOf(width);
+}
 
 interface MenuProps {
   label: ComponentChildren;
@@ -83,10 +94,10 @@ function AlertBadge() {
 
 export function Navigation() {
   const { view } = useUrlState();
-  const isShort = useStore(isNarrow);
-  const menuOf = (name: View) => ROUTES[name].menu ?? (isShort && name !== 'alerts' ? 'Watch' : undefined);
-  const links = (menu: string | undefined) =>
-    VIEWS.filter((name) => !ROUTES[name].isUnlisted && menuOf(name) === menu).map((name) => (
+  const width = useStore(windowWidth);
+  const menuOf = (name: View) => (isInBar(name, width) ? undefined : ROUTES[name].menu);
+  const links = (isListed: (name: View) => boolean) =>
+    VIEWS.filter(isListed).map((name) => (
       <a key={name} href={urlOf(name)} aria-current={name === view ? 'page' : undefined}>
         {ROUTES[name].title} {name === 'alerts' && <AlertBadge />}
       </a>
@@ -101,14 +112,14 @@ export function Navigation() {
   );
   return (
     <nav aria-label="Views">
-      {links(undefined)}
+      {links((name) => isInBar(name, width))}
       <Menu label={label} isCurrent={isInMenu}>
         {[...new Set(VIEWS.map(menuOf))].map(
           (menu) =>
             menu && (
               <div key={menu}>
                 <h2>{menu}</h2>
-                {links(menu)}
+                {links((name) => menuOf(name) === menu)}
               </div>
             ),
         )}

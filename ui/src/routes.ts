@@ -3,16 +3,20 @@
 // To add a view, add a row here and create `views/NAME.tsx` with the view as its default export. The build fails if
 // either is missing.
 
+/** The widths of windows, for which the bar has more and more links. */
+export const WIDTHS = ['narrow', 'medium', 'wide'] as const;
+export type Width = (typeof WIDTHS)[number];
+
 interface Route {
   title: string;
   /** The start of the default time range. A view without one shows the present and has no time controls. */
   from?: string;
   /** The default refresh interval. Without one, the view doesn't refresh automatically. */
   refresh?: string;
-  /** The heading under which the menu lists the view. A view without one has a place in the bar. */
-  menu?: 'Analyse' | 'Operate';
-  /** Whether only links lead to it, and the navigation doesn't. */
-  isUnlisted?: boolean;
+  /** The narrowest window in which the bar has room for the view. Without a width, the view is never in the bar. */
+  bar?: Width;
+  /** The heading under which the menu lists the view while the bar doesn't. Without both, only links lead to the view. */
+  menu?: 'Watch' | 'Analyse' | 'Operate';
 }
 
 /**
@@ -20,23 +24,23 @@ interface Route {
  * deep, so that `./app.js` resolves behind any prefix of a proxy.
  */
 const TABLE = {
-  overview: { title: 'Overview', from: 'now-1h', refresh: '30s' },
-  alerts: { title: 'Alerts', refresh: '30s' },
-  dashboards: { title: 'Dashboards', from: 'now-6h' },
-  explore: { title: 'Explore', from: 'now-1h' },
-  hosts: { title: 'Hosts', from: 'now-1h' },
-  logs: { title: 'Logs', from: 'now-1h' },
-  traces: { title: 'Traces', from: 'now-1h' },
+  overview: { title: 'Overview', from: 'now-1h', refresh: '30s', bar: 'medium', menu: 'Watch' },
+  alerts: { title: 'Alerts', refresh: '30s', bar: 'narrow' },
+  dashboards: { title: 'Dashboards', from: 'now-6h', bar: 'medium', menu: 'Watch' },
+  explore: { title: 'Explore', from: 'now-1h', bar: 'medium', menu: 'Watch' },
+  hosts: { title: 'Hosts', from: 'now-1h', bar: 'medium', menu: 'Watch' },
+  'metrics-browser': { title: 'Metrics', from: 'now-1h', bar: 'wide', menu: 'Analyse' },
+  logs: { title: 'Logs', from: 'now-1h', bar: 'medium', menu: 'Watch' },
+  traces: { title: 'Traces', from: 'now-1h', bar: 'medium', menu: 'Watch' },
   changes: { title: 'Changes', from: 'now-6h', menu: 'Analyse' },
-  'metrics-browser': { title: 'Metrics', from: 'now-1h', menu: 'Analyse' },
   cardinality: { title: 'Cardinality', menu: 'Analyse' },
   map: { title: 'Map', from: 'now-1h', menu: 'Analyse' },
-  rules: { title: 'Rules', refresh: '30s', menu: 'Operate' },
+  rules: { title: 'Rules', refresh: '30s', bar: 'wide', menu: 'Operate' },
   notifications: { title: 'Notifications', menu: 'Operate' },
   'on-call': { title: 'On call', refresh: '30s', menu: 'Operate' },
   targets: { title: 'Targets', refresh: '30s', menu: 'Operate' },
   admin: { title: 'Admin', menu: 'Operate' },
-  acknowledge: { title: 'Acknowledge', isUnlisted: true },
+  acknowledge: { title: 'Acknowledge' },
 } satisfies Record<string, Route>;
 
 export type View = keyof typeof TABLE;
