@@ -38,11 +38,6 @@ export class ApiError extends Error {
   get lacksQuorum(): boolean {
     return this.code === 'no_quorum' || this.code === 'no_leader';
   }
-
-  /** The errors of Tempo's and Jaeger's APIs have no code, so their status is all there is to go by. */
-  get mayLackQuorum(): boolean {
-    return this.lacksQuorum || (this.status === 503 && !this.code && !this.kind);
-  }
 }
 
 /** The reason why a login is required. The login dialog is open while this is set. */
@@ -209,7 +204,7 @@ async function readWithQuorum(
     return await requestAsIs(url, { ...options, signal: attempt.signal });
   } catch (error) {
     signal?.throwIfAborted();
-    if (attempt.signal.aborted || (error instanceof ApiError && error.mayLackQuorum)) return undefined;
+    if (attempt.signal.aborted || (error instanceof ApiError && error.lacksQuorum)) return undefined;
     throw error;
   } finally {
     withoutQuorum.listeners.delete(stopWaiting);

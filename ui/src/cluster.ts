@@ -41,11 +41,6 @@ export function lagOfNode(status: Status, node: number): number {
   return Math.max(0, ...lags);
 }
 
-export function nodesUpText({ nodes }: Status): string {
-  const there = nodes.filter(({ up }) => up).length;
-  return `${there} of ${plural(nodes.length, 'node')} ${there === 1 ? 'is' : 'are'} up`;
-}
-
 export function healthOf({ health: { healthy, summary, problems } }: Status): Health {
   const [worst] = problems;
   return { state: healthy || !worst ? 'good' : stateOfProblem(worst), summary, problems };

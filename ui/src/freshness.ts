@@ -38,7 +38,7 @@ async function checkQuorum(probed: Signal, signal: AbortSignal) {
     await response.arrayBuffer();
     noteQuorum(probed);
   } catch (error) {
-    if (!(error instanceof ApiError && error.mayLackQuorum)) throw error;
+    if (!(error instanceof ApiError && error.lacksQuorum)) throw error;
     noteLostQuorum(probed);
   }
 }

@@ -67,8 +67,6 @@ export interface Matrix {
   /** Those of the drawn series of a TraceQL metrics query. PromQL's need a request of their own. */
   exemplars?: Exemplar[];
   notes: string[];
-  /** How far the replicas that were read may be behind their leaders. */
-  staleMs?: number;
 }
 
 export type NativeHistogram = HistogramSample[1];

@@ -7,6 +7,7 @@ import analysisStyles from './styles/analysis.css?inline';
 import lineStyles from './styles/lines.css?inline';
 import logStyles from './styles/logs.css?inline';
 import ruleStyles from './styles/rule-actions.css?inline';
+import runbookStyles from './styles/runbooks.css?inline';
 import statusStyles from './styles/status.css?inline';
 import traceStyles from './styles/traces.css?inline';
 
@@ -16,6 +17,7 @@ export { default as formStyles } from './styles/dashboards.css?inline';
 export { Fields } from './views/dashboards/form';
 export { FormDialog } from './views/dashboards/parts';
 export { SaveChart } from './views/dashboards/save_chart';
+export { RelatedLinks } from './related_links';
 export { AnalysedChart } from './views/explore/analysed_chart';
 export { Download } from './views/explore/download';
 export { Exemplars } from './views/explore/exemplars';
@@ -30,7 +32,7 @@ export { Problems } from './views/overview/problems';
 // These styles would otherwise be part of the first load. The content security policy forbids a <style> element.
 const sheet = new CSSStyleSheet();
 sheet.replaceSync(
-  traceStyles + analysisStyles + statusStyles + ruleStyles + alertStyles + lineStyles + logStyles,
+  traceStyles + analysisStyles + statusStyles + ruleStyles + alertStyles + lineStyles + logStyles + runbookStyles,
 );
 document.adoptedStyleSheets = [...document.adoptedStyleSheets, sheet];
 

@@ -160,19 +160,6 @@ function renamed(matrix: Matrix, instances: [string, string][]): Matrix {
   return { ...matrix, lines, rows };
 }
 
-/** A healthy follower hears from its leader more often than this. */
-const STALE_MS = 5_000;
-
-export function Staleness({ matrix: { staleMs = 0 } }: { matrix: Matrix }) {
-  if (staleMs < STALE_MS) return null;
-  return (
-    <p class="help faint">
-      <StatusIcon state="warn" /> Local data only: the last{' '}
-      {formatValue(Math.round(staleMs / 1e3), 'seconds')} may be missing.
-    </p>
-  );
-}
-
 /** Handles the keys T (table) and F (full screen) for the element around a chart. */
 export function useChartKeys(frame: RefObject<HTMLElement | null>, onTable: () => void) {
   const [isFull, setFull] = useState(false);
@@ -277,7 +264,6 @@ export function Panel(props: PanelProps) {
         {error && <ErrorMessage error={error} />}
         {!matrix && !error && <Placeholder height={height} />}
         {matrix && <Shown {...{ props, matrix, isTable, isFull }} onMore={flip} />}
-        {matrix && <Staleness matrix={matrix} />}
       </div>
       {(matrix || error) && props.children}
     </section>

@@ -39,6 +39,7 @@ const TABLE = {
   notifications: { title: 'Notifications', menu: 'Operate' },
   'on-call': { title: 'On call', refresh: '30s', menu: 'Operate' },
   targets: { title: 'Targets', refresh: '30s', menu: 'Operate' },
+  runbooks: { title: 'Runbooks', menu: 'Operate' },
   admin: { title: 'Admin', menu: 'Operate' },
   acknowledge: { title: 'Acknowledge' },
 } satisfies Record<string, Route>;

@@ -167,14 +167,7 @@ fn is_off_at_zero(name: &str) -> bool {
 }
 
 fn show(limit: &LimitValue) -> String {
-    match (limit.time, limit.value) {
-        (true, 0) if is_off_at_zero(&limit.name) => "none".to_owned(),
-        // With "none", it would seem that nothing is local.
-        (true, 0) if LocalRetention::named(&limit.name).is_some() => "off".to_owned(),
-        (true, ms) => duration::format_ms(ms),
-        (false, 0) => "none".to_owned(),
-        (false, value) => value.to_string(),
-    }
+    quorate_config::show_limit_to_people(&limit.name, limit.time, limit.value)
 }
 
 fn describe(limits: &LimitsResponse) -> String {

@@ -1,8 +1,8 @@
 // Requests to the analyzer, and the types of their responses. Times are Unix seconds.
 
 import type { ApiResponse, Labels, Params } from '../api';
-import type { Diagnosis, Explanations, SeriesChange, SeriesKind } from '../openapi';
-import { gridOf, requestQuery } from '../query';
+import type { Diagnosis, Explanations, Related, SeriesChange, SeriesKind } from '../openapi';
+import { gridOf, LOCAL, requestQuery } from '../query';
 import { idOf } from '../selection';
 import { durationText, type Span } from '../time';
 import { oneLine, withoutMetadata } from './promql';
@@ -31,6 +31,10 @@ export const explain = async (params: Params, signal: AbortSignal) =>
 
 export const diagnose = async (params: Params, signal: AbortSignal) =>
   (await ask<Diagnosis>('analysis/diagnose', params, signal)).data;
+
+/** The queries for the lines and spans of a series. */
+export const findRelated = async (params: Params, signal: AbortSignal) =>
+  (await ask<Related>('analysis/related', { ...params, ...LOCAL }, signal)).data;
 
 /** Compares the series of an expression with each other over a time range. */
 export async function findOutliers(

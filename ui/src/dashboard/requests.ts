@@ -160,11 +160,7 @@ interface Fetched {
 async function fetchPromQl(query: SampleQuery, signal: AbortSignal): Promise<Fetched> {
   const [path, params] = requestOf(query);
   const notes: string[] = [];
-  const response = await requestQuery(path, params, { signal }).catch((error) => {
-    if (error.code !== 'no_quorum') throw error;
-    notes.push('There is no majority. These are the data of one replica, which may lack the newest samples.');
-    return requestQuery(path, { ...params, ...LOCAL }, { signal });
-  });
+  const response = await requestQuery(path, params, { signal });
   const { data, warnings = [] }: ApiResponse<ApiResult> = await response.json();
   const isCut = response.headers.has('Quorate-Truncated');
   // The last warning says so in the words of the API.

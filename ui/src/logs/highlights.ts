@@ -1,5 +1,6 @@
 // What the line filters of a query match, as regular expressions for the browser.
 
+import type { Line } from './lines';
 import { codeOf, literal, unquoted } from './logql';
 
 const MAX_HIGHLIGHTS = 20;
@@ -66,16 +67,34 @@ function ofRegex(regex: string): RegExp[] {
   });
 }
 
-const ofText = (text: string) => (text.trim() ? [new RegExp(literal(text), 'g')] : []);
+const ofText = (text: string, flags = 'g') => (text.trim() ? [new RegExp(literal(text), flags)] : []);
 
 export function highlightsOf(query: string): RegExp[] {
   const found: RegExp[] = [];
   let operator = '';
   for (const { kind, text } of codeOf(query)) {
     const value = kind === 'string' ? unquoted(text) : undefined;
-    if (value === undefined) operator = text === 'or' ? operator : text;
+    const continuesOperator = text === 'anywhere' || (text === '(' && operator.endsWith('anywhere'));
+    if (continuesOperator) operator += text;
+    else if (value === undefined) operator = text === 'or' ? operator : text;
+    else if (operator === '|=anywhere(') found.push(...ofText(value, 'giu'));
     else if (operator === '|=') found.push(...ofText(value));
     else if (operator === '|~') found.push(...ofRegex(value));
   }
   return found.slice(0, MAX_HIGHLIGHTS);
+}
+
+/** How much of a value stands before its match. */
+const CONTEXT_LENGTH = 30;
+
+/** The label or metadata by which a search has found a line, if its text doesn't show that. */
+export function matchBesideText({ text, metadata, labels }: Line, highlights: RegExp[]) {
+  const unseen = highlights.find((highlight) => text.search(highlight) < 0);
+  if (!unseen) return undefined;
+  for (const [name, value] of [...Object.entries(metadata), ...Object.entries(labels)]) {
+    const at = value.search(unseen);
+    if (at > CONTEXT_LENGTH) return { name, excerpt: `…${value.slice(at - CONTEXT_LENGTH)}` };
+    if (at >= 0) return { name, excerpt: value };
+  }
+  return undefined;
 }

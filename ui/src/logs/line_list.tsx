@@ -6,6 +6,7 @@ import { nodeNow } from '../clock';
 import { shortened } from '../series';
 import { dayText } from '../time_text';
 import type { Zone } from '../zone';
+import { matchBesideText } from './highlights';
 import { type LineActions, LineDetails } from './line_details';
 import { LineText } from './line_text';
 import { differingLabels, inOrder, type Line, levelOf, lineClock, msOf, type Order } from './lines';
@@ -16,6 +17,7 @@ import { useVirtual } from './virtual';
 const ROW_PX = 24;
 /** A row has this much of a text. The details have the rest. */
 const MAX_ROW_LENGTH = 2_000;
+const MAX_EXCERPT_LENGTH = 120;
 const MAX_ROW_LABELS = 6;
 const SERVICE = 'service_name';
 /** The labels of the first lines decide the width of their column. */
@@ -82,6 +84,7 @@ function summaryOf({ line, list, names, hasDay }: RowProps) {
   const { zone, showTime = true, highlights } = list;
   const text = list.prettyJson ? prettyJson(line.text) : line.text;
   const level = levelOf(line);
+  const beside = highlights && matchBesideText(line, highlights);
   return (
     <>
       {showTime && (
@@ -106,6 +109,12 @@ function summaryOf({ line, list, names, hasDay }: RowProps) {
           max={MAX_ROW_LENGTH}
           keepsBreaks={!!list.wrap || text !== line.text}
         />
+        {beside && (
+          <span class="line-match">
+            {visible(beside.name)}=
+            <LineText text={shortened(beside.excerpt, MAX_EXCERPT_LENGTH)} highlights={highlights} />
+          </span>
+        )}
       </span>
     </>
   );

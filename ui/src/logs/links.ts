@@ -1,6 +1,5 @@
 // Addresses of the Logs view.
 
-import type { Labels } from '../api';
 import type { Span } from '../time_text';
 import { urlOf } from '../url_state';
 
@@ -16,7 +15,7 @@ interface WrittenSpan {
 const iso = (seconds: number) => new Date(Math.max(0, seconds) * 1e3).toISOString().replace('.000', '');
 
 /** Without a time range, a link keeps that of the current view. */
-function rangeParams(range: Span | WrittenSpan | undefined) {
+export function rangeParams(range: Span | WrittenSpan | undefined) {
   if (!range) return {};
   if ('from' in range) return { from: range.from, to: range.to };
   return { from: iso(Math.floor(range.fromMs / 1e3)), to: iso(Math.ceil(range.toMs / 1e3)) };
@@ -25,12 +24,6 @@ function rangeParams(range: Span | WrittenSpan | undefined) {
 /** The Logs view with a query. */
 export const logsUrl = (query: string, range?: Span | WrittenSpan) =>
   urlOf('logs', { query, ...rangeParams(range) });
-
-/** The lines of the streams that share labels with a host, a series or an alert. */
-export function logsUrlOfLabels(labels: Labels, range?: Span | WrittenSpan): string {
-  const params = Object.entries(labels).flatMap(([name, value]) => (value ? [[`l.${name}`, value]] : []));
-  return urlOf('logs', { ...Object.fromEntries(params), ...rangeParams(range) });
-}
 
 /** The lines of a trace, or of one of its spans, in the order in which they were written. */
 export function logsUrlOfTrace(

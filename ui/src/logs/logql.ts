@@ -166,16 +166,22 @@ export function withFilter(query: string, field: Field, isKept: boolean): string
   return withStage(withParser(query, field), `| ${matcherText(matcher)}`);
 }
 
-/** Adds what the search field has: words and "phrases" that must occur in any case, or with `-` must not. */
+/** Finds a text in the line as a stage has changed it, which `anywhere` doesn't see. */
+function filterOfShownText(text: string, isExcluded: boolean): string {
+  return `${isExcluded ? '!~' : '|~'} ${quoted(`(?i)${literal(text)}`)}`;
+}
+
+const filterOfStoredLine = (text: string, isExcluded: boolean) =>
+  `${isExcluded ? '!=' : '|='} anywhere(${quoted(text)})`;
+
+/**
+ * Adds what the search field has: words and "phrases" that must occur in any case, or with `-` must not. They may be in the
+ * text, a label or metadata.
+ */
 export function withSearch(query: string, search: string): string {
-  const filters = [...search.matchAll(/(-?)(?:"([^"]+)"(?!\S)|(\S+))/g)].map(
-    ([, minus, phrase, word = '']) => {
-      const text = phrase ?? word;
-      // The node finds an exact text faster.
-      const hasCase = text.toLowerCase() !== text.toUpperCase();
-      return `${minus ? '!' : '|'}${hasCase ? `~ ${quoted(`(?i)${literal(text)}`)}` : `= ${quoted(text)}`}`;
-    },
-  );
+  const filterOf = changesText(query) ? filterOfShownText : filterOfStoredLine;
+  const terms = [...search.matchAll(/(-?)(?:"([^"]+)"(?!\S)|(\S+))/g)];
+  const filters = terms.map(([, minus, phrase, word = '']) => filterOf(phrase ?? word, minus === '-'));
   return filters.length > 0 ? withLineFilter(query, filters.join(' ')) : query;
 }
 

@@ -15,7 +15,7 @@ import { HOST_CPU } from '../standard_charts';
 import { type TimeRange, timeMs, timeText, useTimeRange } from '../time';
 import { setParams, urlOf, useUrlState } from '../url_state';
 import { Events } from './changes/events';
-import { Ranking } from './changes/ranking';
+import { Answer, Ranking } from './changes/ranking';
 
 const MAX_CHANGES = 30;
 
@@ -85,7 +85,10 @@ function Findings({ subject, time, children }: FindingsProps) {
   const query = subject['alert'] && diagnosis.subject?.query;
   return (
     <div class={`findings ${loading ? 'loading' : ''}`}>
-      {query && <Panel title={query} id="query" query={query} time={time} with={LOCAL} markMs={atMs} />}
+      <Answer diagnosis={diagnosis} />
+      {query && (
+        <Panel title="The alert’s series" id="query" query={query} time={time} with={LOCAL} markMs={atMs} />
+      )}
       <Ranking diagnosis={diagnosis} zone={time.zone} />
       <Events atMs={atMs} zone={time.zone} />
     </div>

@@ -9,13 +9,13 @@ import {
   ButtonGroup,
   Empty,
   ErrorMessage,
-  Icon,
+ 
   Placeholder,
   Search,
   StatusIcon,
   Toggle,
 } from '../components';
-import { logsUrlOfLabels } from '../logs/links';
+import { RelatedLinks } from '../related_links';
 import type { Line } from '../matrix';
 import { Panel } from '../panel';
 import { gridOf, LOCAL, queryRange, useRequest } from '../query';
@@ -240,9 +240,7 @@ function RowDetails({
     <>
       <p class="controls host-links">
         <a href={urlOf('hosts', { kind: dashboard.id })}>← All {dashboard.title.toLowerCase()}</a>
-        <a href={logsUrlOfLabels(Object.fromEntries(labels))}>
-          <Icon name="lines" /> Log lines
-        </a>
+        <RelatedLinks labels={Object.fromEntries(labels)} span={time} />
       </p>
       <h1>
         <bdi>

@@ -39,7 +39,7 @@ pub use extra_label::ExtraLabel;
 pub use group_roles::GroupRoles;
 pub use kafka::{KafkaConfig, KafkaTopic, MessageFormat};
 pub use kafka_lines::LineOptions;
-pub use limits::{LimitsConfig, show_limit};
+pub use limits::{LimitsConfig, show_limit, show_limit_to_people};
 pub use load::{Environment, Loaded, Sources, environment_variable, flag, load};
 pub use logs::LogsConfig;
 pub use operator::{NamespaceTenant, OperatorConfig};

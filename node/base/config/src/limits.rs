@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use quorate_api::limits::MAX_QUERY_RANGE;
 use quorate_api::{LIMITS, Limit};
 
 use crate::duration;
+use crate::local_retention::LocalRetention;
 use crate::setting::{Item, Visit};
 
 /// The limits that a new cluster starts with.
@@ -52,5 +54,17 @@ pub fn show_limit(limit: &Limit, value: u64) -> String {
         duration::format_ms(value)
     } else {
         value.to_string()
+    }
+}
+
+/// A limit's value for the command line and the web UI, with a word where 0 turns the limit off.
+pub fn show_limit_to_people(name: &str, is_time: bool, value: u64) -> String {
+    match (is_time, value) {
+        (true, 0) if name == MAX_QUERY_RANGE.name => "none".to_owned(),
+        // With "none", it would seem that nothing is local.
+        (true, 0) if LocalRetention::named(name).is_some() => "off".to_owned(),
+        (true, ms) => duration::format_ms(ms),
+        (false, 0) => "none".to_owned(),
+        (false, value) => value.to_string(),
     }
 }

@@ -11,6 +11,9 @@ interface Element {
 
 export type Markup = Element | string;
 
+export const textOf = (node: Markup): string =>
+  typeof node === 'string' ? node : node.children.map(textOf).join('');
+
 export const MAX_CHARS = 50_000;
 const MAX_DEPTH = 32;
 

@@ -4,12 +4,9 @@ import { type ComponentChild, h } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { text } from '../read';
 import { htmlOf } from './markdown';
-import { MAX_CHARS, type Markup, markupOf } from './markup';
+import { MAX_CHARS, type Markup, markupOf, textOf } from './markup';
 import { cutNote } from './options';
 import { Anchor, Note, type ViewProps } from './parts';
-
-const textOf = (node: Markup): string =>
-  typeof node === 'string' ? node : node.children.map(textOf).join('');
 
 function rendered(node: Markup): ComponentChild {
   if (typeof node === 'string') return node;

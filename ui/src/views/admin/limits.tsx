@@ -13,28 +13,11 @@ const OWN_TENANT = 'default';
 /** The standard alerts fire at these shares of a series limit. */
 const [NEAR, REACHED] = [0.8, 0.99];
 
-/** The limits that a tenant can't override. The response doesn't tell, so a test compares them with the command's. */
-const CLUSTER_WIDE = new Set([
-  'ooo_window',
-  'local_retention',
-  'max_ahead',
-  'max_series_per_shard',
-  'max_exemplars_per_shard',
-  'max_metadata_per_shard',
-  'span_local_retention',
-  'line_local_retention',
-]);
+const valueText = ({ value }: Limit) => (/^\d{1,15}$/.test(value) ? count(Number(value)) : value);
 
-/** A value as `quorate cluster limits` shows it. For the durations that have no word here, 0 is the strictest value. */
-function valueText({ name, value }: Limit): string {
-  if (value === '0s' && name.endsWith('local_retention')) return 'off';
-  if (value === '0s' && name === 'max_query_range') return 'none';
-  return /^\d{1,15}$/.test(value) ? count(Number(value)) : value;
-}
-
-function SetFor({ limit: { name, own } }: { limit: Limit }) {
+function SetFor({ limit: { byTenant, own } }: { limit: Limit }) {
   if (own) return <b>this tenant</b>;
-  return <span class="faint">{CLUSTER_WIDE.has(name) ? 'the cluster' : 'all tenants'}</span>;
+  return <span class="faint">{byTenant ? 'all tenants' : 'the cluster'}</span>;
 }
 
 /** The usage that the nodes' own metrics tell, by the name of its limit. */

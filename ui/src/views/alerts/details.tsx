@@ -1,16 +1,16 @@
-// What an expanded alert shows: annotations, labels, notifications, history and a chart.
+// What an expanded alert shows: annotations, labels, a chart, lines, traces, notifications and history.
 
 import { useState } from 'preact/hooks';
 import { type Alert, setAcknowledged, thresholdOf } from '../../alerts';
 import { selectorFor } from '../../analysis/promql';
 import { nodeNow } from '../../clock';
-import { type State, StatusIcon } from '../../components';
-import { logsUrl, logsUrlOfLabels } from '../../logs/links';
+import { ErrorMessage, type State, StatusIcon } from '../../components';
 import { queryForRule } from '../../logs/related';
 import { matchersFor, matchersText, withMatcher } from '../../matchers';
 import type { Delivery, Routing } from '../../openapi';
 import { Panel } from '../../panel';
 import { LOCAL } from '../../query';
+import { Links, useRelated } from '../../related_links';
 import { IfMayChange } from '../../roles';
 import { useStore } from '../../store';
 import { lengthText, type Span, timeText, useTimeRange } from '../../time';
@@ -18,6 +18,7 @@ import { formatValue } from '../../units';
 import { navigate, now, setParams, urlOf, useUrlState } from '../../url_state';
 import type { Zone } from '../../zone';
 import { runAction } from './actions';
+import { LineEvidence, TraceEvidence } from './evidence';
 import { AlertHistory } from './history';
 import { escalationText } from './status';
 
@@ -27,13 +28,10 @@ export const isWebUrl = (text: string | undefined): text is string => /^https?:\
 export const diagnosisUrl = ({ labels, activeAt }: Alert) =>
   urlOf('changes', { alert: selectorFor(labels), at: activeAt });
 
-/** The lines from before the alert became active, which explain it, until now or an hour later. */
-function linesUrl({ labels, activeAt, rule }: Alert): string {
-  const atMs = Date.parse(activeAt);
-  const range = { fromMs: atMs - 15 * 60e3, toMs: Math.min(nodeNow(), atMs + 3_600e3) };
-  if (rule?.language !== 'logql') return logsUrlOfLabels(labels, range);
-  const query = queryForRule(rule.query, rule.series);
-  return query ? logsUrl(query, range) : logsUrlOfLabels(labels, range);
+/** The time of an alert's evidence: from before it became active until now, but at most an hour. */
+function evidenceSpan({ activeAt }: Alert, nowMs: number): Span {
+  const beforeAlertMs = Math.min(Date.parse(activeAt), nowMs) - 15 * 60e3;
+  return { fromMs: Math.max(beforeAlertMs, nowMs - 3_600e3), toMs: nowMs };
 }
 
 const DELIVERY: Record<Delivery['state'], State> = {
@@ -197,6 +195,10 @@ export function AlertDetails({ alert }: { alert: Alert }) {
   const { rule, routing, labels, generatorURL } = alert;
   const { zone } = useTimeRange();
   const filter = useUrlState().params.get('filter') ?? '';
+  const span = evidenceSpan(alert, useStore(now));
+  const found = useRelated({ labels, query: rule?.language === 'promql' ? rule.query : undefined, span });
+  const linesOfRule = rule?.language === 'logql' ? queryForRule(rule.query, rule.series) : undefined;
+  const related = { ...found.data, ...(linesOfRule && { lines: linesOfRule }) };
   return (
     <div class="alert-details">
       <div>
@@ -221,7 +223,7 @@ export function AlertDetails({ alert }: { alert: Alert }) {
             {rule && `, value ${formatValue(Number(rule.value.replace('Inf', 'Infinity')))}`}
           </span>
           <a href={diagnosisUrl(alert)}>Diagnose</a>
-          <a href={linesUrl(alert)}>Log lines</a>
+          <Links {...{ related, span }} />
           {!rule && isWebUrl(generatorURL) && (
             <a href={generatorURL} target="_blank" rel="noreferrer">
               Source
@@ -235,6 +237,14 @@ export function AlertDetails({ alert }: { alert: Alert }) {
         </p>
         {routing && alert.urgency !== 'expected' && <Acknowledgement alert={alert} zone={zone} />}
       </div>
+      {rule?.language === 'promql' && <AlertChart alert={alert} rule={rule} />}
+      {found.error && <ErrorMessage error={found.error} />}
+      {related.lines && <LineEvidence query={related.lines} isOfRule={!!linesOfRule} {...{ span, zone }} />}
+      {related.spans && (
+        <div>
+          <TraceEvidence conditions={related.spans} {...{ span, zone }} />
+        </div>
+      )}
       {routing && (
         <div>
           <h4>Notifications</h4>
@@ -243,7 +253,6 @@ export function AlertDetails({ alert }: { alert: Alert }) {
           <AlertHistory labels={matchersText(matchersFor(labels))} />
         </div>
       )}
-      {rule?.language === 'promql' && <AlertChart alert={alert} rule={rule} />}
     </div>
   );
 }

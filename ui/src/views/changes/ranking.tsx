@@ -5,6 +5,7 @@ import type { Change, Kind } from '../../analysis/requests';
 import { Empty, Notes } from '../../components';
 import { LabelList } from '../../labels';
 import type { Diagnosis } from '../../openapi';
+import { Links } from '../../related_links';
 import { shortened } from '../../series';
 import { clockText, timeText } from '../../time';
 import { boundUnitOf, count, formatValue, plural, type Unit, unitOf } from '../../units';
@@ -68,7 +69,7 @@ function Row({ change, diagnosis, zone }: { change: Change; diagnosis: Diagnosis
     <li class="change">
       <div class="what">
         <a href={exploreUrl(query, diagnosis)} title={`Open in Explore: ${shortened(query, 500)}`}>
-          {metric['__name__'] ? <LabelList labels={metric} max={60} /> : <bdi>{shortened(query, 240)}</bdi>}
+          {Object.keys(metric).length > 0 ? <LabelList labels={metric} max={60} /> : 'The expression'}
         </a>
         {!isSubject && <p class="faint">{[KINDS[kind], measure].filter(Boolean).join(' · ')}</p>}
       </div>
@@ -123,6 +124,20 @@ function notesOf({ doubts = [], warnings }: Diagnosis): string[] {
   ];
 }
 
+/** The result in words, with what makes it unsure, and the links to the subject's lines and traces. */
+export function Answer({ diagnosis }: { diagnosis: Diagnosis }) {
+  const { answer, related = {}, start, end } = diagnosis;
+  return (
+    <section class="answer" aria-label="Answer">
+      <p dir="auto">{answer}</p>
+      <p class="related-links">
+        <Links related={related} span={{ fromMs: start * 1e3, toMs: end * 1e3 }} />
+      </p>
+      <Notes notes={notesOf(diagnosis)} />
+    </section>
+  );
+}
+
 export function Ranking({ diagnosis, zone }: { diagnosis: Diagnosis; zone: Zone }) {
   const { subject, changes, compared, logs, start, end } = diagnosis;
   const given = useUrlState().params.get('kind');
@@ -131,7 +146,6 @@ export function Ranking({ diagnosis, zone }: { diagnosis: Diagnosis; zone: Zone 
   const title = subject ? 'Changed with it' : 'Changed at that time';
   return (
     <>
-      <Notes notes={notesOf(diagnosis)} />
       {subject && (
         <section class="sheet" aria-label="Subject">
           <ul>

@@ -1,7 +1,7 @@
 // The result of a query in Explore: a chart and a table of its series.
 
 import { useMemo, useState } from 'preact/hooks';
-import { type ApiError, get } from '../../api';
+import { type ApiError, get, type Labels } from '../../api';
 import type { Ast } from '../../ast';
 import { Chart, type ChartProps } from '../../chart';
 import {
@@ -182,6 +182,13 @@ function Drawn(props: DrawnProps) {
   );
 }
 
+/** The labels of the series that is shown alone, or else those that all series share. */
+function sharedLabels({ rows }: Matrix, { only }: SeriesSelection): Labels {
+  const shown = only ? rows.filter(({ labels }) => idOf(labels) === only) : rows;
+  const isShared = ([name, value]: [string, string]) => shown.every(({ labels }) => labels[name] === value);
+  return Object.fromEntries(Object.entries(shown[0]?.labels ?? {}).filter(isShared));
+}
+
 function QueryError({ error }: { error: ApiError & { query?: Query } }) {
   if (error.kind !== 'bad_data') return <ErrorMessage error={error} />;
   return (
@@ -360,9 +367,16 @@ export function Result({ queries, index, time }: ResultProps) {
         ))}
       {data && !error && expression && isPromQl && (
         <>
-          <p>
+          <p class="related-links">
             {found > 0 ? (
-              <a href={urlOf('changes', { q: expression, from: time.from, at })}>What changed with it?</a>
+              <>
+                <a href={urlOf('changes', { q: expression, from: time.from, at })}>What changed with it?</a>
+                <Lazy
+                  render={(more) => (
+                    <more.RelatedLinks labels={sharedLabels(data.matrix, selection)} query={expression} span={time} />
+                  )}
+                />
+              </>
             ) : (
               // The condition of an alert returns nothing while all is well.
               <AlertLink query={expression} />

@@ -1,12 +1,14 @@
 // Follows a link from a trace, a host or an alert: finds the query for its lines, and puts that into the URL.
 
 import { useLayoutEffect } from 'preact/hooks';
+import { selectorFor } from '../../analysis/promql';
+import { findRelated } from '../../analysis/requests';
 import type { Labels } from '../../api';
 import { Empty, ErrorMessage, Placeholder } from '../../components';
 import { LabelList } from '../../labels';
-import { type Lookups, queryForLabels, queryForTrace } from '../../logs/related';
-import { getLabels, getLabelValues, queryLogInstant } from '../../logs/requests';
-import { LOCAL, query, useRequest } from '../../query';
+import { type Lookups, queryForTrace } from '../../logs/related';
+import { queryLogInstant } from '../../logs/requests';
+import { useRequest } from '../../query';
 import { type Span, useTimeRange } from '../../time';
 import { traceIdOf } from '../../traces/ids';
 import { setParams, urlOf, useUrlState } from '../../url_state';
@@ -19,18 +21,18 @@ export const hasSubject = (params: URLSearchParams) =>
 function lookupsIn(span: Span, signal: AbortSignal): Lookups {
   return {
     rangeMs: span.toMs - span.fromMs,
-    labels: async () => (await getLabels(span, undefined, { signal })).names,
-    labelValues: async (name, selector) => (await getLabelValues(name, span, selector, { signal })).names,
     services: async (counts) =>
       (await queryLogInstant(counts, span.toMs, { signal })).map(
         ({ labels }) => labels['service_name'] ?? '',
       ),
-    hostName: async (instance) => {
-      const seconds = Math.ceil((span.toMs - span.fromMs) / 1e3) + 300;
-      const info = `last_over_time(node_uname_info{instance=${JSON.stringify(instance)}}[${seconds}s])`;
-      return (await query(info, span.toMs, { signal, with: LOCAL }))[0]?.labels['nodename'];
-    },
   };
+}
+
+async function queryForLabels(labels: Labels, { fromMs, toMs }: Span, signal: AbortSignal) {
+  const asked = { series: selectorFor(labels), start: fromMs / 1e3, end: toMs / 1e3 };
+  const { lines, warnings = [] } = await findRelated(asked, signal);
+  if (!lines && warnings.length > 0) throw new Error(warnings.join('; '));
+  return lines;
 }
 
 export function Related() {
@@ -45,7 +47,7 @@ export function Related() {
   const { data, error, loading } = useRequest(JSON.stringify([subject, time.fromMs, time.toMs]), (signal) => {
     const lookups = lookupsIn(time, signal);
     const service = params.get('service') ?? undefined;
-    return trace ? queryForTrace({ trace, span, service }, lookups) : queryForLabels(labels, lookups);
+    return trace ? queryForTrace({ trace, span, service }, lookups) : queryForLabels(labels, time, signal);
   });
   useLayoutEffect(() => {
     const removed = Object.fromEntries(subject.map(([name]) => [name, undefined]));

@@ -30,7 +30,7 @@ const WORDS: Record<string, string> = {
 };
 
 /** The state of a node, and its label. */
-export function nodeState(node: Node, { health }: Status): { state: State; word: string } {
+function nodeState(node: Node, { health }: Status): { state: State; word: string } {
   if (!node.up) return { state: 'bad', word: 'unreachable' };
   const worst = health.problems.find(({ nodes }) => nodes.includes(node.id));
   if (worst) return { state: stateOfProblem(worst), word: WORDS[worst.kind] ?? 'unknown' };

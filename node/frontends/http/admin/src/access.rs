@@ -8,7 +8,7 @@ use http::request::Parts;
 use quorate_access::Presented;
 use quorate_api::{ApiError, LimitValue, Need, RefusedBy, RefusedRequests, Role, Scope};
 use quorate_backend::Apis;
-use quorate_config::show_limit;
+use quorate_config::show_limit_to_people;
 use quorate_http_server::app::{App, grant, tenant};
 use quorate_http_server::response::{Envelope, JsonResult, Rfc3339};
 use quorate_http_server::routes::description::ErrorFormat;
@@ -128,24 +128,22 @@ struct TenantLimits {
 }
 
 #[derive(Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 struct Limit {
     name: &'static str,
     value: String,
     /// Whether it was set for this tenant.
     own: bool,
+    /// Whether a tenant can have a value of its own.
+    by_tenant: bool,
 }
 
 async fn limits(State(app): State<App>, head: Parts) -> JsonResult<TenantLimits> {
-    let show = |LimitValue { limit, value, own }| {
-        let value = match (limit.is_time, value) {
-            (false, 0) => "none".to_owned(),
-            _ => show_limit(limit, value),
-        };
-        Limit {
-            name: limit.name,
-            value,
-            own,
-        }
+    let show = |LimitValue { limit, value, own }| Limit {
+        name: limit.name,
+        value: show_limit_to_people(limit.name, limit.is_time, value),
+        own,
+        by_tenant: limit.by_tenant,
     };
     let tenant = tenant(&head.extensions)?;
     let limits = app.backend.apis()?.cluster.limits(Some(&tenant))?.limits;

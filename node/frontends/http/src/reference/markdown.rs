@@ -78,7 +78,7 @@ fn errors() -> [String; 3] {
         "Every error has a body that says what is wrong. Each section below names the format of that body. Access control has\n\
          its own formats: plain text on routes that need `write`, and an [Error](#error) on all others. A writer whose token is\n\
          unknown or expired gets 503 instead of 401, so that it keeps its samples. An [Error](#error) and an error of\n\
-         Alertmanager's API have the header `Quorate-Error-Code`, with the same code as in gRPC, such as `disabled`.".to_owned(),
+         Alertmanager's, Loki's, Tempo's or Jaeger's API have the header `Quorate-Error-Code`, with the same code as in gRPC, such as `disabled`.".to_owned(),
         table(&["Status", "`errorType`", "Meaning"], rows),
     ]
 }

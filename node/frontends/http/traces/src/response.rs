@@ -6,7 +6,7 @@ use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use quorate_api::ApiError;
-use quorate_http_server::response::{add_retry_after, status_of};
+use quorate_http_server::response::{add_retry_after, status_of, with_error_code};
 use quorate_http_server::success::JSON;
 use serde_json::{Value, json};
 
@@ -37,7 +37,7 @@ impl Protocol {
     pub(super) fn failure(self, error: &ApiError) -> Response {
         let mut response = self.error(status_of(error), &error.message);
         add_retry_after(&mut response, error);
-        response
+        with_error_code(response, error)
     }
 }
 
