@@ -2,7 +2,6 @@
 
 import type { State } from './components';
 import type { Cluster, Problem, RaftGroup, Replica, RespondingNode } from './openapi';
-import { plural } from './units';
 
 export type Group = RaftGroup;
 

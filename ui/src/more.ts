@@ -11,13 +11,13 @@ import runbookStyles from './styles/runbooks.css?inline';
 import statusStyles from './styles/status.css?inline';
 import traceStyles from './styles/traces.css?inline';
 
+export { RelatedLinks } from './related_links';
 export { samplingOf } from './sampling';
 // The dashboards and the editors of alerts share these. If they weren't here, they would become another chunk.
 export { default as formStyles } from './styles/dashboards.css?inline';
 export { Fields } from './views/dashboards/form';
 export { FormDialog } from './views/dashboards/parts';
 export { SaveChart } from './views/dashboards/save_chart';
-export { RelatedLinks } from './related_links';
 export { AnalysedChart } from './views/explore/analysed_chart';
 export { Download } from './views/explore/download';
 export { Exemplars } from './views/explore/exemplars';
@@ -32,7 +32,14 @@ export { Problems } from './views/overview/problems';
 // These styles would otherwise be part of the first load. The content security policy forbids a <style> element.
 const sheet = new CSSStyleSheet();
 sheet.replaceSync(
-  traceStyles + analysisStyles + statusStyles + ruleStyles + alertStyles + lineStyles + logStyles + runbookStyles,
+  traceStyles +
+    analysisStyles +
+    statusStyles +
+    ruleStyles +
+    alertStyles +
+    lineStyles +
+    logStyles +
+    runbookStyles,
 );
 document.adoptedStyleSheets = [...document.adoptedStyleSheets, sheet];
 

@@ -5,16 +5,7 @@ import { useMemo, useState } from 'preact/hooks';
 import type { Labels, Params } from './api';
 import { Chart } from './chart';
 import { styleColourOf } from './colours';
-import {
-  Empty,
-  ErrorMessage,
-  Icon,
-  IconButton,
-  isShortcut,
-  Placeholder,
-  StatusIcon,
-  useVisible,
-} from './components';
+import { Empty, ErrorMessage, Icon, IconButton, isShortcut, Placeholder, useVisible } from './components';
 import { LabelList } from './labels';
 import type { Matrix, Row } from './matrix';
 import { gridOf, queryRange, useRequest } from './query';

@@ -3,7 +3,6 @@
 import { selectorFor } from './analysis/promql';
 import { findRelated } from './analysis/requests';
 import type { Labels } from './api';
-import { Icon } from './components';
 import { logsUrl, rangeParams } from './logs/links';
 import type { Related } from './openapi';
 import { type Loaded, useRequest } from './query';
@@ -33,12 +32,12 @@ export function Links({ related: { lines, spans, warnings }, span }: { related: 
     <>
       {lines && (
         <a href={logsUrl(lines, span)} title={lines}>
-          <Icon name="lines" /> Log lines
+          Log lines
         </a>
       )}
       {spans && (
         <a href={tracesUrl(spans, span)} title={spans}>
-          <Icon name="trace" /> Traces
+          Traces
         </a>
       )}
       {warnings?.map((warning) => (
@@ -51,7 +50,8 @@ export function Links({ related: { lines, spans, warnings }, span }: { related: 
 }
 
 export function RelatedLinks(subject: Subject) {
-  const { data, error } = useRelated(subject);
+  const { data, error, loading } = useRelated(subject);
   if (error) return <span class="faint">Lines and traces weren’t searched: {error.message}</span>;
-  return data ? <Links related={data} span={subject.span} /> : null;
+  if (data) return <Links related={data} span={subject.span} />;
+  return loading ? <template class="loading" /> : null;
 }

@@ -61,7 +61,9 @@ async function fromDist(context) {
   if (process.env.QUORATE_UI !== 'dist') return;
   await context.route(
     ({ pathname }) =>
-      !/^\/(api|-|alertmanager|config|sign-in|tempo|jaeger|loki|tenants|d-solo|metrics$)/.test(pathname),
+      !/^\/(api|-|alertmanager|config|sign-in|tempo|jaeger|loki|tenants|d-solo|metrics$|runbooks\.txt)/.test(
+        pathname,
+      ),
     async (route) => {
       const name = new URL(route.request().url()).pathname.slice(1);
       let answer = await route.fetch();

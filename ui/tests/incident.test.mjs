@@ -2,12 +2,15 @@
 
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { launch, open, settled } from './browser.mjs';
 import { Cluster, QUIET, until } from './cluster.mjs';
 import { FAULTS, Shop } from './shop.mjs';
 
 const cluster = await Cluster.start(1, QUIET);
 const shop = await Shop.start(cluster);
+const browser = await launch();
 after(async () => {
+  await browser.close();
   try {
     await shop.stop();
   } finally {
@@ -51,6 +54,41 @@ async function activeAlerts() {
   return data.alerts.map(({ labels }) => labels);
 }
 
+/**
+ * Opens a link of a notification, and clicks on to a failed trace and to the causing line. Nothing is typed.
+ * @param {string} link
+ * @param {import('./shop.mjs').Fault} fault
+ * @param {number} width
+ */
+async function followToCause(link, fault, width) {
+  const { page, context, errors } = await open(browser, { width });
+  const linkNamed = (name) => page.getByRole('link', { name, exact: true }).first();
+  await page.goto(link);
+  await settled(page);
+  if (link.includes('/graph')) {
+    await linkNamed('Traces').and(page.locator('main a')).click();
+    await page
+      .getByRole('row')
+      .filter({ has: page.locator('.sign.bad') })
+      .getByRole('link')
+      .first()
+      .click();
+  } else {
+    await page.getByRole('region', { name: 'Newest error lines' }).getByRole('listitem').first().waitFor();
+    const failed = page.getByRole('region', { name: 'Newest failed traces' });
+    await failed.getByRole('listitem').last().getByRole('link').click();
+  }
+  await page.getByText(fault.span).first().waitFor();
+  await linkNamed('Lines of this trace').click();
+  await page.getByText(fault.line).first().waitFor();
+  assert.ok(
+    await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth),
+    'the page overflows',
+  );
+  assert.deepEqual(errors, []);
+  await context.close();
+}
+
 test('the healthy shop writes info lines and warnings, and nothing fails', async () => {
   for (const stages of [
     '|= "placed" | detected_level="info"',
@@ -69,7 +107,7 @@ test('the healthy shop writes info lines and warnings, and nothing fails', async
   assert.deepEqual(shop.notifications, []);
 });
 
-test('each fault notifies its alert alone, and leaves its line in a failed trace', async () => {
+test('each fault notifies its alert alone, from which three clicks lead to a failed trace and the causing line', async () => {
   const notified = [];
   for (const [name, fault] of Object.entries(FAULTS)) {
     await shop.break(name);
@@ -100,6 +138,10 @@ test('each fault notifies its alert alone, and leaves its line in a failed trace
       const hasLine = ({ traceID }) => lines.some((line) => line.trace_id === traceID.padStart(32, '0'));
       return (await traces(failed)).filter(hasLine).some((trace) => trace.rootServiceName === 'storefront');
     });
+    for (const width of [1_280, 390]) {
+      await followToCause(await shop.link(name), fault, width);
+      await followToCause(alerts[0].generatorURL, fault, width);
+    }
     await shop.mend(name);
   }
 

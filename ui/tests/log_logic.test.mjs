@@ -11,7 +11,7 @@ const { recordsOf } = await load('files');
 const { highlightsOf } = await load('highlights');
 const { inOrder, linesOf, rfc3339 } = await load('lines');
 const logql = await load('logql');
-const { queryForLabels, queryForRule, queryForTrace } = await load('related');
+const { queryForRule, queryForTrace } = await load('related');
 const { Rows } = await load('rows');
 const { piecesOf, prettyJson } = await load('text');
 
@@ -52,9 +52,9 @@ test('a filter goes where the index can serve it, with the parser that it needs'
 test('the search field takes words, phrases and exclusions, and no syntax', () => {
   assert.equal(
     logql.withSearch('{a="b"} | json', 'a.b "c d" -e 500 "'),
-    String.raw`{a="b"} |~ "(?i)a\\.b" |~ "(?i)c d" !~ "(?i)e" |= "500" |= "\"" | json`,
+    String.raw`{a="b"} |= anywhere("a.b") |= anywhere("c d") != anywhere("e") |= anywhere("500") |= anywhere("\"") | json`,
   );
-  assert.equal(logql.withSearch('{a="b"} | decolorize', '1'), '{a="b"} | decolorize |= "1"');
+  assert.equal(logql.withSearch('{a="b"} | decolorize', 'a'), '{a="b"} | decolorize |~ "(?i)a"');
 });
 
 test('the log query is found within a rule', () => {
@@ -159,32 +159,6 @@ test('a line leads to its trace', () => {
   assert.deepEqual(traceOf(line(`[Trace-Id: ${TRACE.toUpperCase()}] done`)), { trace: TRACE });
   for (const text of [`trace_id=${'0'.repeat(32)}`, `md5=${TRACE}`, 'trace_id=abc'])
     assert.equal(traceOf(line(text)), undefined);
-});
-
-test('labels lead to the streams that share them, and a host by any of its names', async () => {
-  const streams = [
-    { host: 'web-1.example.com', service_name: 'shop', env: 'prod' },
-    { host: 'db-1', service_name: 'postgres', env: 'test' },
-    { host: '10', service_name: 'other' },
-  ];
-  const lookups = {
-    labels: async () => ['env', 'host', 'service_name'],
-    labelValues: async (name, selector) =>
-      streams
-        .filter((stream) =>
-          [...selector.matchAll(/(\w+)="(.*?)"/g)].every(([, key, value]) => stream[key] === value),
-        )
-        .map((stream) => stream[name]),
-    hostName: async (instance) => (instance === '10.0.0.7:9100' ? 'db-1' : undefined),
-  };
-  for (const [labels, expected] of [
-    [{ instance: 'web-1:9100', job: 'node' }, '{host="web-1.example.com"}'],
-    [{ env: 'prod', instance: '10.0.0.7:9100' }, '{host="db-1"}'],
-    [{ alertname: 'A', service: 'shop', env: 'prod' }, '{service_name="shop", env="prod"}'],
-    [{ instance: '10.0.0.8:9100' }, undefined],
-    [{ instance: 'web-1.example.org' }, undefined],
-  ])
-    assert.equal(await queryForLabels(labels, lookups), expected);
 });
 
 test('a span without lines of its own leads to those of its trace in its service', async () => {

@@ -54,7 +54,7 @@ test('the newest lines show without a query, and wait for no count', async () =>
   await shows(`n=${SHOP_LINES - 1}`);
   await until('the count', () => counts.length > 0);
   const canceled = page.waitForEvent('requestfailed', (request) => request === counts[0].request());
-  await page.getByRole('searchbox', { name: 'Search the text' }).fill('POOL');
+  await page.getByRole('searchbox', { name: 'Search the lines' }).fill('POOL');
   await canceled;
   await page.unroute(/count_over_time/);
   await page.locator('.line-text mark', { hasText: 'pool' }).first().waitFor();

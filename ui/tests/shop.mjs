@@ -31,6 +31,8 @@ const SCRIPT = fileURLToPath(new URL('../../scripts/shop.sh', import.meta.url));
  * @property {Record<string, string>} groupLabels
  * @property {string} externalURL
  * @property {NotifiedAlert[]} alerts
+ *
+ * @typedef {{title: string, title_link: string}} ChatMessage A notification with the default texts for Slack.
  */
 
 /** @type {Record<FaultName, Fault>} */
@@ -62,7 +64,9 @@ export const FAULTS = {
 const receivers = (port) => `
 route: {receiver: on-call, group_by: [alertname], group_wait: 0s, group_interval: 1s}
 receivers:
-  - {name: on-call, webhook_configs: [{url: "http://127.0.0.1:${port}/"}]}
+  - name: on-call
+    webhook_configs: [{url: "http://127.0.0.1:${port}/"}]
+    slack_configs: [{api_url: "http://127.0.0.1:${port}/chat", channel: "#shop"}]
 `;
 
 export class Shop {
@@ -73,9 +77,13 @@ export class Shop {
   static async start(cluster) {
     /** @type {Notification[]} */
     const notifications = [];
+    /** @type {ChatMessage[]} */
+    const messages = [];
     const port = await serve(async (request, response) => {
-      notifications.push(await json(request));
-      response.end();
+      const body = await json(request);
+      if (request.url === '/chat') messages.push(...body.attachments);
+      else notifications.push(body);
+      response.end('ok');
     });
     cluster.apply('alerts config', 'shop-receivers.yml', receivers(port));
 
@@ -86,15 +94,17 @@ export class Shop {
       child.once('error', reject);
       child.once('exit', (code) => reject(new Error(`the shop ended with ${code}`)));
     });
-    return new Shop(child, JSON.parse(line).faults, notifications);
+    return new Shop(child, JSON.parse(line).faults, notifications, messages);
   }
 
   /**
    * @param {import('node:child_process').ChildProcess} child
    * @param {string} faultsUrl
    * @param {Notification[]} notifications All that the webhook has received, the oldest first.
+   * @param {ChatMessage[]} messages
    */
-  constructor(child, faultsUrl, notifications) {
+  constructor(child, faultsUrl, notifications, messages) {
+    this.messages = messages;
     this.child = child;
     this.faultsUrl = faultsUrl;
     this.notifications = notifications;
@@ -122,6 +132,17 @@ export class Shop {
       const latest = this.notifications.findLast(({ groupLabels }) => groupLabels.alertname === alertname);
       return latest?.status === status && latest;
     });
+  }
+
+  /**
+   * Waits for the chat message about a fault, and returns the address that its title links to.
+   * @param {FaultName} fault
+   * @returns {Promise<string>}
+   */
+  link(fault) {
+    const { alertname } = FAULTS[fault].labels;
+    const isOfFault = ({ title }) => title.includes(alertname);
+    return until(`the message about ${alertname}`, () => this.messages.find(isOfFault)?.title_link);
   }
 
   /** Call this before the cluster stops, or the services print that their exports fail. */

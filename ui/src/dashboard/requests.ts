@@ -5,7 +5,7 @@ import { type Ast, childrenOf } from '../ast';
 import type { Sampling } from '../intervals';
 import { getLabels, getLabelValues, MAX_PAGE_LINES, requestLoki, searchLines } from '../logs/requests';
 import type { Dashboard, DashboardReport } from '../openapi';
-import { LOCAL, requestQuery } from '../query';
+import { requestQuery } from '../query';
 import { samplingOf } from '../sampling';
 import type { Span } from '../time';
 import { type TraceMetrics, traceMetricsUrl, traceSeriesOf } from '../trace_metrics';

@@ -85,13 +85,15 @@ export function highlightsOf(query: string): RegExp[] {
 }
 
 /** How much of a value stands before its match. */
-const CONTEXT_LENGTH = 30;
+const CONTEXT_LENGTH = 16;
 
 /** The label or metadata by which a search has found a line, if its text doesn't show that. */
 export function matchBesideText({ text, metadata, labels }: Line, highlights: RegExp[]) {
   const unseen = highlights.find((highlight) => text.search(highlight) < 0);
   if (!unseen) return undefined;
-  for (const [name, value] of [...Object.entries(metadata), ...Object.entries(labels)]) {
+  // A short value, such as the type of an exception, says more than a part of its stack trace.
+  const fields = Object.entries({ ...labels, ...metadata }).sort(([, a], [, b]) => a.length - b.length);
+  for (const [name, value] of fields) {
     const at = value.search(unseen);
     if (at > CONTEXT_LENGTH) return { name, excerpt: `…${value.slice(at - CONTEXT_LENGTH)}` };
     if (at >= 0) return { name, excerpt: value };

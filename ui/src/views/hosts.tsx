@@ -5,20 +5,11 @@ import { useMemo } from 'preact/hooks';
 import { get, type Labels } from '../api';
 import { Sparkline } from '../chart';
 import { nodeNow } from '../clock';
-import {
-  ButtonGroup,
-  Empty,
-  ErrorMessage,
- 
-  Placeholder,
-  Search,
-  StatusIcon,
-  Toggle,
-} from '../components';
-import { RelatedLinks } from '../related_links';
+import { ButtonGroup, Empty, ErrorMessage, Placeholder, Search, StatusIcon, Toggle } from '../components';
 import type { Line } from '../matrix';
 import { Panel } from '../panel';
 import { gridOf, LOCAL, queryRange, useRequest } from '../query';
+import { RelatedLinks } from '../related_links';
 import { shortened } from '../series';
 import { fetchSilentHosts } from '../silent_hosts';
 import { Split, useSplit } from '../split';

@@ -67,7 +67,7 @@ export default function Logs() {
         <h1>Logs</h1>
         {!isMetric && (
           <>
-            <Search param="search" label="Search the text" />
+            <Search param="search" label="Search the lines" />
             <button
               type="button"
               aria-pressed={isLive}

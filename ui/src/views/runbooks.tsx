@@ -47,7 +47,8 @@ function Link({ href, pages, page, children }: LinkProps) {
     );
   const [path = '', section] = href.split('#');
   const target = path ? /^(?:\.\.\/|runbooks\/)?([\w-]+)\.md$/.exec(path)?.[1] : page;
-  if (target && pages.has(target)) return <a href={urlOf('runbooks', { page: target, section })}>{children}</a>;
+  if (target && pages.has(target))
+    return <a href={urlOf('runbooks', { page: target, section })}>{children}</a>;
   // The node has no other part of the manual.
   return (
     <>

@@ -3,6 +3,7 @@
 import { useState } from 'preact/hooks';
 import { type Alert, setAcknowledged, thresholdOf } from '../../alerts';
 import { selectorFor } from '../../analysis/promql';
+import { clamp } from '../../clamp';
 import { nodeNow } from '../../clock';
 import { ErrorMessage, type State, StatusIcon } from '../../components';
 import { queryForRule } from '../../logs/related';
@@ -25,13 +26,27 @@ import { escalationText } from './status';
 /** Whoever sends an alert chooses its annotations, so no other scheme becomes a link. */
 export const isWebUrl = (text: string | undefined): text is string => /^https?:\/\/\S+$/i.test(text ?? '');
 
-export const diagnosisUrl = ({ labels, activeAt }: Alert) =>
-  urlOf('changes', { alert: selectorFor(labels), at: activeAt });
+const MINUTE_MS = 60e3;
+const HOUR_MS = 60 * MINUTE_MS;
+
+/** The start of an alert's chart. A young alert would be a sliver beside an hour, and an old one shows its last week. */
+function chartStartMs({ activeAt }: Alert, nowMs: number): number {
+  const activeMs = Math.min(Date.parse(activeAt), nowMs);
+  const beforeMs = clamp(4 * (nowMs - activeMs), 10 * MINUTE_MS, HOUR_MS);
+  return Math.max(activeMs - beforeMs, nowMs - 7 * 24 * HOUR_MS);
+}
+
+export const diagnosisUrl = (alert: Alert) =>
+  urlOf('changes', {
+    alert: selectorFor(alert.labels),
+    at: alert.activeAt,
+    from: new Date(Math.floor(chartStartMs(alert, now.get()) / MINUTE_MS) * MINUTE_MS).toISOString(),
+  });
 
 /** The time of an alert's evidence: from before it became active until now, but at most an hour. */
 function evidenceSpan({ activeAt }: Alert, nowMs: number): Span {
-  const beforeAlertMs = Math.min(Date.parse(activeAt), nowMs) - 15 * 60e3;
-  return { fromMs: Math.max(beforeAlertMs, nowMs - 3_600e3), toMs: nowMs };
+  const beforeAlertMs = Math.min(Date.parse(activeAt), nowMs) - 15 * MINUTE_MS;
+  return { fromMs: Math.max(beforeAlertMs, nowMs - HOUR_MS), toMs: nowMs };
 }
 
 const DELIVERY: Record<Delivery['state'], State> = {
@@ -112,12 +127,11 @@ function Annotations({ annotations }: { annotations: Alert['annotations'] }) {
   );
 }
 
-/** Charts the alert's series from an hour before it became active, but for at most a week. */
 function AlertChart({ alert, rule }: { alert: Alert; rule: NonNullable<Alert['rule']> }) {
   const [markMs, toMs] = [Date.parse(alert.activeAt), useStore(now)];
   const time = {
     ...useTimeRange(),
-    fromMs: Math.max(Math.min(markMs, toMs) - 3_600e3, toMs - 7 * 86_400e3),
+    fromMs: chartStartMs(alert, toMs),
     toMs,
   };
   const drawn = thresholdOf(rule.query);
@@ -238,6 +252,7 @@ export function AlertDetails({ alert }: { alert: Alert }) {
         {routing && alert.urgency !== 'expected' && <Acknowledgement alert={alert} zone={zone} />}
       </div>
       {rule?.language === 'promql' && <AlertChart alert={alert} rule={rule} />}
+      {found.loading && !found.data && <template class="loading" />}
       {found.error && <ErrorMessage error={found.error} />}
       {related.lines && <LineEvidence query={related.lines} isOfRule={!!linesOfRule} {...{ span, zone }} />}
       {related.spans && (
@@ -246,12 +261,16 @@ export function AlertDetails({ alert }: { alert: Alert }) {
         </div>
       )}
       {routing && (
-        <div>
-          <h4>Notifications</h4>
-          <Deliveries routing={routing} zone={zone} />
-          <h4>History</h4>
-          <AlertHistory labels={matchersText(matchersFor(labels))} />
-        </div>
+        <>
+          <div class="new-row">
+            <h4>Notifications</h4>
+            <Deliveries routing={routing} zone={zone} />
+          </div>
+          <div>
+            <h4>History</h4>
+            <AlertHistory labels={matchersText(matchersFor(labels))} />
+          </div>
+        </>
       )}
     </div>
   );

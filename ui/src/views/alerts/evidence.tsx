@@ -1,7 +1,7 @@
 // The lines and traces that may explain an alert, each a click from its whole view.
 
 import type { ComponentChildren } from 'preact';
-import { ErrorMessage, Notes, StatusIcon } from '../../components';
+import { ErrorMessage, Notes, Placeholder, StatusIcon } from '../../components';
 import { traceOf } from '../../logs/fields';
 import { LineText } from '../../logs/line_text';
 import { type Line, msOf } from '../../logs/lines';
@@ -82,7 +82,7 @@ export function LineEvidence(props: EvidenceProps & { query: string; isOfRule: b
     searchLines({ query, span, limit: SEARCHED }, { signal }),
   );
   if (error) return <ErrorMessage error={error} />;
-  if (!data) return null;
+  if (!data) return <Placeholder height={120} />;
   if (data.lines.length === 0) return <Notes notes={data.warnings} />;
   const all = logsUrl(query, span);
   return (
@@ -122,7 +122,7 @@ export function TraceEvidence({ conditions, span, zone }: EvidenceProps & { cond
     ]),
   );
   if (error) return <ErrorMessage error={error} />;
-  if (!data) return null;
+  if (!data) return <Placeholder height={120} />;
   const [failed, newest] = data;
   const slowest = newest.traces
     .filter(({ id }) => !failed.traces.some((other) => other.id === id))

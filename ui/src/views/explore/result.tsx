@@ -373,7 +373,11 @@ export function Result({ queries, index, time }: ResultProps) {
                 <a href={urlOf('changes', { q: expression, from: time.from, at })}>What changed with it?</a>
                 <Lazy
                   render={(more) => (
-                    <more.RelatedLinks labels={sharedLabels(data.matrix, selection)} query={expression} span={time} />
+                    <more.RelatedLinks
+                      labels={sharedLabels(data.matrix, selection)}
+                      query={expression}
+                      span={time}
+                    />
                   )}
                 />
               </>

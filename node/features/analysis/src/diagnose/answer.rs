@@ -35,21 +35,16 @@ fn of_pattern(change: &PatternChange, timing: &str) -> String {
 }
 
 fn of_change(change: &Change, timing: &str) -> String {
-    let measure = match change.kind {
-        Kind::Errors => "The errors",
-        Kind::Latency => "The latency",
-        Kind::Load => "The load",
-        Kind::Resources => "The use of resources",
-        Kind::Other => "A series",
-    };
     let owner = owner_of(&change.metric)
         .map(|owner| format!(" of {owner}"))
         .unwrap_or_default();
-    let metric = change
-        .metric
-        .get(NAME)
-        .map(|name| format!(" ({name})"))
-        .unwrap_or_default();
+    let metric = change.metric.get(NAME).map_or("without a name", String::as_str);
+    let measure = match change.kind {
+        Kind::Errors => format!("The errors{owner} ({metric})"),
+        Kind::Latency => format!("The latency{owner} ({metric})"),
+        Kind::Load => format!("The load{owner} ({metric})"),
+        Kind::Resources | Kind::Other => format!("The metric {metric}{owner}"),
+    };
     let direction = if change.after > change.before {
         "rose"
     } else {
@@ -64,10 +59,7 @@ fn of_change(change: &Change, timing: &str) -> String {
             rounded(change.after)
         ),
     };
-    format!(
-        "{} {event} {timing}.",
-        shortened(&format!("{measure}{owner}{metric}"))
-    )
+    format!("{} {event}, {timing}.", shortened(&measure))
 }
 
 /// The service of a series, with its pod or instance.

@@ -36,6 +36,14 @@ const TROUBLE: [&str; 14] = [
 /// What comes before the status in an access log.
 const STATUS: [&str; 5] = ["status=", "status\":", "code=", "code\":", "\" "];
 
+/// The reasons of HTTP with which a client reports that a server has failed.
+const FAILED_REASONS: [&str; 4] = [
+    "internal server error",
+    "bad gateway",
+    "service unavailable",
+    "gateway timeout",
+];
+
 /// What the series have shown.
 pub(in crate::diagnose) struct Clues {
     /// The onset of the subject, or else the time of the diagnosis.
@@ -134,10 +142,9 @@ pub(super) fn candidates<'a>(history: &History<'a>, clues: &Clues) -> Vec<Candid
     }
     let candidate = |pattern: &'a LinePattern| {
         let (rise, service) = (history.rise(pattern)?, service_of(pattern));
-        let (lower, is_symptom) = (
-            pattern.pattern.to_lowercase(),
-            has_failed_status(&pattern.pattern),
-        );
+        let lower = pattern.pattern.to_lowercase();
+        let has_failed_reason = FAILED_REASONS.iter().any(|reason| lower.contains(reason));
+        let is_symptom = has_failed_reason || has_failed_status(&pattern.pattern);
         let mut one = Candidate {
             onset_ms: match rise.before {
                 0 => (pattern.first_ns / 1_000_000) as i64,

@@ -219,3 +219,24 @@ async fn the_own_log_is_compared_only_if_the_subject_is_about_quorate() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_caller_that_reports_a_failed_response_is_not_the_answer() {
+    let mut world = shop();
+    log(
+        &mut world,
+        ("shop", "error"),
+        AFTER,
+        1,
+        "order # failed: INTERNAL SERVER ERROR",
+    );
+    log(
+        &mut world,
+        ("bank", "error"),
+        1..300,
+        2,
+        "order # has no exchange rate",
+    );
+    let answer = diagnose(&world).await.answer;
+    assert!(answer.starts_with("The service bank "), "{answer}");
+}

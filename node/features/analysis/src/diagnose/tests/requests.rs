@@ -282,7 +282,7 @@ async fn a_notification_gets_three_lines() {
         .unwrap();
     assert_eq!(
         text,
-        "A series of a (used) rose from 3 to 4570 30s before the alert.\n\
+        "The metric used of a rose from 3 to 4570, 30s before the alert.\n\
          Changed with it:\n1. used{job=\"a\"}: 3 → 4570, 30s before the alert\n\
          2. used{job=\"b\"}: 3 → 10, 30s before the alert\n3. used{job=\"c\"}: 3 → 6, 30s before the alert"
     );
