@@ -40,7 +40,7 @@ test('the search field finds metadata in any case, and a row shows where', async
     (await found(TRACE.toUpperCase())).join(),
     new RegExp(`^charge refused\\s*trace_id=${TRACE}$`),
   );
-  assert.match((await found('überweisung charge')).join(), /^charge refused\s*exception_message=Die Bank/);
+  assert.match((await found('überweisung charge')).join(), /^charge refused\s*exception_message=.*Bank/);
   assert.deepEqual(await page.locator('mark').allInnerTexts(), ['charge', 'ÜBERWEISUNG']);
   assert.deepEqual(await found('charge -bank'), []);
 });

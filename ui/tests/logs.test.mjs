@@ -24,7 +24,7 @@ const logs = (params) => visit(`logs?${new URLSearchParams(params)}`);
 const param = (name) => new URL(page.url()).searchParams.get(name);
 const button = (name, exact = true) => page.getByRole('button', { name, exact });
 const list = () => page.getByRole('region', { name: 'Lines', exact: true });
-const texts = (within = list()) => within.locator('.line-summary .line-text').allTextContents();
+const texts = (within = list()) => within.locator('.line-body > .line-text').allTextContents();
 const shows = (text) => page.getByText(text).first().waitFor();
 
 async function click(locator) {
