@@ -52,6 +52,7 @@ mod push;
 mod query_memory;
 mod recovery;
 mod reference;
+mod related;
 mod released;
 mod remote_write_2;
 mod revisions;

@@ -45,7 +45,8 @@ function LocalCopyNotice({ lacksQuorum, completeUntilMs }: LocalCopy) {
     <section class="note warn" aria-label="Age of the data">
       <StatusIcon state="warn" />
       <div>
-        <span role="status">{cause}</span> {ageText(completeUntilMs)}
+        <span role="status">{cause}</span> {ageText(completeUntilMs)}{' '}
+        {lacksQuorum && <a href={urlOf('runbooks', { page: 'recover' })}>What to do</a>}
       </div>
     </section>
   );

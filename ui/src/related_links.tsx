@@ -42,7 +42,7 @@ export function Links({ related: { lines, spans, warnings }, span }: { related: 
       )}
       {warnings?.map((warning) => (
         <span key={warning} class="faint">
-          The {warning}.
+          {warning}
         </span>
       ))}
     </>

@@ -42,7 +42,10 @@ test('the search field finds metadata in any case, and a row shows where', async
   );
   assert.match((await found('überweisung charge')).join(), /^charge refused\s*exception_message=.*Bank/);
   assert.deepEqual(await page.locator('mark').allInnerTexts(), ['charge', 'ÜBERWEISUNG']);
-  assert.deepEqual(await found('charge -bank'), []);
+  for (const wrapped of [`trace_id=${TRACE}`, `00-${TRACE}-1a2b3c4d5e6f7081-01`])
+    assert.equal((await found(wrapped)).length, 1, wrapped);
+  assert.deepEqual(await found('charge -refused'), []);
+  assert.equal((await found('charge -bank')).length, 1);
 });
 
 test('an alert shows its distinct error lines, and no link that would find nothing', async () => {

@@ -52,7 +52,7 @@ test('a filter goes where the index can serve it, with the parser that it needs'
 test('the search field takes words, phrases and exclusions, and no syntax', () => {
   assert.equal(
     logql.withSearch('{a="b"} | json', 'a.b "c d" -e 500 "'),
-    String.raw`{a="b"} |= anywhere("a.b") |= anywhere("c d") != anywhere("e") |= anywhere("500") |= anywhere("\"") | json`,
+    String.raw`{a="b"} |= anywhere("a.b") |= anywhere("c d") !~ "(?i)e" |= anywhere("500") |= anywhere("\"") | json`,
   );
   assert.equal(logql.withSearch('{a="b"} | decolorize', 'a'), '{a="b"} | decolorize |~ "(?i)a"');
 });

@@ -203,7 +203,7 @@ test('one click leads from a host or an alert to its lines', async () => {
   assert.equal(param('query'), '{service_name="payments"}');
   await shows('pool exhausted');
   await logs({ 'l.instance': 'nowhere:9100' });
-  await shows('No stream has one of these labels');
+  await shows('No lines belong to these labels');
 });
 
 test('a tail with a login and a tenant loses and repeats nothing through a pause and a failure', async () => {

@@ -96,7 +96,7 @@ impl Node {
         } else if error.code == ErrorCode::NoQuorum {
             error.message = format!(
                 "no majority of the nodes that store these {} responds; `quorate cluster status` shows which are down, \
-                 and a read with `read=local` needs no majority",
+                 and a local read (`--read local`, or `read=local` over HTTP) needs no majority",
                 self.spec.signal.records
             );
         }

@@ -217,10 +217,8 @@ impl Reads {
             .get(group)
             .filter(|replica| replica.serves_stale_reads());
         let Some((store, replica)) = replica.and_then(|replica| Some((store_of(&replica)?, replica))) else {
-            let what = format!(
-                "no replica of {} can be reached; retry",
-                services.replicas.describe(group)
-            );
+            let records = self.node.spec.signal.records;
+            let what = format!("no replica of a part of the {records} can be reached; retry");
             return Err(ApiError::new(ErrorCode::NoLeader, what));
         };
         if read.is_linearizable && !mutant!("spans_read_without_read_index") {

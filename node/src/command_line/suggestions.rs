@@ -18,6 +18,8 @@ pub(super) fn improved(mut error: Error, program: &Command) -> Error {
     let visible = || program.get_subcommands().filter(|command| !command.is_hide_set());
     let parents = visible().filter(|parent| parent.find_subcommand(word).is_some());
     let mut suggested = Vec::from_iter(parents.map(|parent| format!("{} {word}", parent.get_name())));
+    // Most words that are missing their command, such as `status`, are about the cluster.
+    suggested.sort_by_key(|command| !command.starts_with("cluster "));
     if suggested.is_empty()
         && let Some(ContextValue::Strings(alike)) = error.get(ContextKind::SuggestedSubcommand)
     {

@@ -149,3 +149,29 @@ fn the_alternatives_of_a_deletion_are_one_list() {
     };
     assert!(matches!(&filters[1], Filter::Any(each) if each.len() == 2 * 130));
 }
+
+#[test]
+fn anywhere_searches_the_stored_text_the_labels_and_the_metadata() {
+    let lines = [
+        line("app=shop", "", 1, "Ärger\nbei a.b"),
+        line("app=shop", "trace_id=7C1E", 2, "charged"),
+        line("app=Mail", "", 3, "sent"),
+    ];
+    for (stages, times_ms) in [
+        (r#"|= anywhere("7c1e")"#, &[2][..]),
+        (r#"|= anywhere("mail")"#, &[3]),
+        (r#"|= anywhere("äRGER\nbei a.")"#, &[1]),
+        (r#"|= anywhere("ä.ger")"#, &[]),
+        (r#"|= anywhere("trace_id")"#, &[]),
+        (r#"!= anywhere("shop")"#, &[3]),
+        (r#"| line_format "x" |= anywhere("sent")"#, &[3]),
+    ] {
+        let text = format!(r#"{{app=~".+"}} {stages}"#);
+        let query = parse_lines(&text, false).unwrap();
+        let found = entries(&query, &lines)
+            .into_iter()
+            .map(|entry| entry.time_ns / 1_000_000);
+        assert_eq!(Vec::from_iter(found), times_ms, "{stages}");
+        assert_eq!(quorate_logql::parse(&text).unwrap().to_string(), text);
+    }
+}

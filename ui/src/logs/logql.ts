@@ -166,22 +166,23 @@ export function withFilter(query: string, field: Field, isKept: boolean): string
   return withStage(withParser(query, field), `| ${matcherText(matcher)}`);
 }
 
-/** Finds a text in the line as a stage has changed it, which `anywhere` doesn't see. */
-function filterOfShownText(text: string, isExcluded: boolean): string {
-  return `${isExcluded ? '!~' : '|~'} ${quoted(`(?i)${literal(text)}`)}`;
-}
+/** A trace id is often copied with its name, or as a `traceparent`, but is stored alone. */
+const WRAPPED_TRACE_ID = /^(?:trace_?id[=:]|00-)([0-9a-f]{32})(?:-[0-9a-f]{16}-[0-9a-f]{2})?$/i;
 
-const filterOfStoredLine = (text: string, isExcluded: boolean) =>
-  `${isExcluded ? '!=' : '|='} anywhere(${quoted(text)})`;
+const ignoringCase = (text: string) => quoted(`(?i)${literal(text)}`);
 
 /**
- * Adds what the search field has: words and "phrases" that must occur in any case, or with `-` must not. They may be in the
- * text, a label or metadata.
+ * Adds what the search field has: words and "phrases" that must occur in any case, or with `-` must not. An exclusion tests only
+ * the text, because a line that a label or an id had hidden would show no reason.
  */
 export function withSearch(query: string, search: string): string {
-  const filterOf = changesText(query) ? filterOfShownText : filterOfStoredLine;
   const terms = [...search.matchAll(/(-?)(?:"([^"]+)"(?!\S)|(\S+))/g)];
-  const filters = terms.map(([, minus, phrase, word = '']) => filterOf(phrase ?? word, minus === '-'));
+  const filters = terms.map(([, minus, phrase, word = '']) => {
+    const text = phrase ?? word.replace(WRAPPED_TRACE_ID, '$1');
+    if (minus) return `!~ ${ignoringCase(text)}`;
+    // `anywhere` doesn't see what a stage has made of the text.
+    return changesText(query) ? `|~ ${ignoringCase(text)}` : `|= anywhere(${quoted(text)})`;
+  });
   return filters.length > 0 ? withLineFilter(query, filters.join(' ')) : query;
 }
 

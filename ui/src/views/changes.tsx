@@ -83,11 +83,13 @@ function Findings({ subject, time, children }: FindingsProps) {
   const atMs = diagnosis.time * 1e3;
   // Other subjects have their chart before the diagnosis, because it is where the user picks the time.
   const query = subject['alert'] && diagnosis.subject?.query;
+  // In the default range of hours, the step of the chart would hide a young incident.
+  const shown = params.has('from') ? time : { ...time, fromMs: diagnosis.start * 1e3, toMs: diagnosis.end * 1e3 };
   return (
     <div class={`findings ${loading ? 'loading' : ''}`}>
       <Answer diagnosis={diagnosis} />
       {query && (
-        <Panel title="The alert’s series" id="query" query={query} time={time} with={LOCAL} markMs={atMs} />
+        <Panel title="The alert’s series" id="query" query={query} time={shown} with={LOCAL} markMs={atMs} />
       )}
       <Ranking diagnosis={diagnosis} zone={time.zone} />
       <Events atMs={atMs} zone={time.zone} />

@@ -168,8 +168,12 @@ impl Router {
             let (now, pause) = (Instant::now(), retries.next_pause());
             let until = failures.retry_until(read.kind, began, *first_failure.get_or_insert(now));
             if until.is_none_or(|until| now + pause >= until.min(read.deadline)) {
-                let none = || format!("no replica of group {} can be reached; retry", read.group);
-                let none = || ApiError::new(ErrorCode::TooStale, none());
+                let none = || {
+                    ApiError::new(
+                        ErrorCode::TooStale,
+                        "no replica of a part of the data can be reached; retry",
+                    )
+                };
                 return Err(failures.first.unwrap_or_else(none));
             }
             tokio::time::sleep(pause).await;

@@ -86,8 +86,7 @@ impl Runner {
             let mut changed = None;
             match stage {
                 Stage::TextFilter(filter) => text_passes(filter, &text).then_some(())?,
-                // The store has checked it.
-                Stage::Anywhere(_) => {}
+                Stage::Anywhere(_) => unreachable!("`split` gives this stage to the store"),
                 Stage::LabelFilter(condition) => passes(condition, row).then_some(())?,
                 Stage::Parser(parser) => self.parsers.run(parser, &text, row),
                 Stage::Unpack => changed = self.parsers.unpack(&text, row),

@@ -217,20 +217,6 @@ export function AlertDetails({ alert }: { alert: Alert }) {
     <div class="alert-details">
       <div>
         <Annotations annotations={alert.annotations} />
-        <ul class="chips" aria-label="Labels">
-          {Object.entries(labels).map(([name, value]) => (
-            <li key={name}>
-              <button
-                type="button"
-                title="Show only alerts with this label"
-                onClick={() => setParams({ filter: withMatcher(filter, name, value) })}
-              >
-                <span class="faint">{name}=</span>
-                <bdi>{value}</bdi>
-              </button>
-            </li>
-          ))}
-        </ul>
         <p class="links">
           <span class="faint">
             Since {timeText(Date.parse(alert.activeAt), zone)}
@@ -249,7 +235,20 @@ export function AlertDetails({ alert }: { alert: Alert }) {
             </a>
           ))}
         </p>
-        {routing && alert.urgency !== 'expected' && <Acknowledgement alert={alert} zone={zone} />}
+        <ul class="chips" aria-label="Labels">
+          {Object.entries(labels).map(([name, value]) => (
+            <li key={name}>
+              <button
+                type="button"
+                title="Show only alerts with this label"
+                onClick={() => setParams({ filter: withMatcher(filter, name, value) })}
+              >
+                <span class="faint">{name}=</span>
+                <bdi>{value}</bdi>
+              </button>
+            </li>
+          ))}
+        </ul>
       </div>
       {rule?.language === 'promql' && <AlertChart alert={alert} rule={rule} />}
       {found.loading && !found.data && <template class="loading" />}
@@ -265,6 +264,7 @@ export function AlertDetails({ alert }: { alert: Alert }) {
           <div class="new-row">
             <h4>Notifications</h4>
             <Deliveries routing={routing} zone={zone} />
+            {alert.urgency !== 'expected' && <Acknowledgement alert={alert} zone={zone} />}
           </div>
           <div>
             <h4>History</h4>

@@ -29,7 +29,17 @@ interface EvidenceProps {
   zone: Zone;
 }
 
-function Section({ title, all, children }: { title: string; all: string; children: ComponentChildren }) {
+interface SectionProps {
+  title: string;
+  /** The address of the whole view. */
+  all: string;
+  /** What the rows were selected by, so that the reader sees whose they are. */
+  selection?: string;
+  notes?: string[];
+  children: ComponentChildren;
+}
+
+function Section({ title, all, selection, notes = [], children }: SectionProps) {
   return (
     <section class="evidence" aria-label={title}>
       <h4>
@@ -38,6 +48,8 @@ function Section({ title, all, children }: { title: string; all: string; childre
           Show all
         </a>
       </h4>
+      {selection && <p class="faint selection">{selection}</p>}
+      <Notes notes={notes} />
       <ul>{children}</ul>
     </section>
   );
@@ -86,7 +98,7 @@ export function LineEvidence(props: EvidenceProps & { query: string; isOfRule: b
   if (data.lines.length === 0) return <Notes notes={data.warnings} />;
   const all = logsUrl(query, span);
   return (
-    <Section title={isOfRule ? 'Newest lines' : 'Newest error lines'} all={all}>
+    <Section title={isOfRule ? 'Newest lines' : 'Newest error lines'} all={all} selection={props.query} notes={data.warnings}>
       {folded(data.lines)
         .slice(0, SHOWN_LINES)
         .map((repeated) => (

@@ -5,7 +5,7 @@ import { Empty, ErrorMessage, Placeholder, Search, type State, StatusIcon } from
 import type { AlertEvent } from '../../openapi';
 import { usePolled } from '../../polling';
 import { timeText, useTimeRange } from '../../time';
-import { useUrlState } from '../../url_state';
+import { urlOf, useUrlState } from '../../url_state';
 
 const POLL_MS = 15_000;
 const MAX_OF_ALERT = 10;
@@ -55,6 +55,9 @@ function Events({ events, withSubject }: { events: AlertEvent[]; withSubject?: b
               <StatusIcon state={state} /> {word} <b>{receiver}</b> <bdi class="faint">{detail}</bdi>
               {/* The subject of a notification is the key of its group: the path of its route, and its labels. */}
               {withSubject && <code>{subject.replace(/^\{\}.*?:(?=\{)/, '')}</code>}
+              {withSubject && kind === 'fired' && (
+                <a href={urlOf('changes', { alert: subject, at: time })}>Diagnose</a>
+              )}
             </div>
           </li>
         );

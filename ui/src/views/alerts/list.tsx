@@ -8,7 +8,7 @@ import { matchersFor, matchersText, withMatcher } from '../../matchers';
 import { usePolled } from '../../polling';
 import { IfMayChange } from '../../roles';
 import { count, plural } from '../../units';
-import { setParams, useUrlState } from '../../url_state';
+import { setParams, urlOf, useUrlState } from '../../url_state';
 import { acknowledge, acknowledgeThese } from './acknowledging';
 import { showProgress } from './actions';
 import { AlertDetails, diagnosisUrl, isWebUrl } from './details';
@@ -214,7 +214,10 @@ export function AlertList({ hasRules }: { hasRules: boolean }) {
       {error && <ErrorMessage error={error} />}
       {!data && !error && <Placeholder height={120}>Loading alerts…</Placeholder>}
       {summary?.matched === 0 && isFiltered && (
-        <Empty>No current alert matches these filters. Alerts that have resolved are in the history.</Empty>
+        <Empty>
+          No current alert matches these filters. Alerts that have resolved are in{' '}
+          <a href={urlOf('alerts', { tab: 'history', search: params.get('search') ?? undefined })}>the history</a>.
+        </Empty>
       )}
       {summary?.matched === 0 && !isFiltered && !hasRules && (
         <Empty>

@@ -1,4 +1,4 @@
-// Follows a link from a trace, a host or an alert: finds the query for its lines, and puts that into the URL.
+// Follows a link with the id of a trace, or with the labels of a series: finds the query for its lines, and puts that into the URL.
 
 import { useLayoutEffect } from 'preact/hooks';
 import { selectorFor } from '../../analysis/promql';
@@ -64,7 +64,7 @@ export function Related() {
         </p>
       ) : (
         <p>
-          No stream has one of these labels: <LabelList labels={labels} />
+          No lines belong to these labels: <LabelList labels={labels} />
         </p>
       )}
       <p>

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 pub struct RelatedParams {
     /// The labels of a series or an alert, as a selector such as `{job="shop"}`.
     pub series: Option<String>,
-    /// The PromQL that has made the series. Its selectors supply the labels that an aggregation has dropped.
+    /// The PromQL that has made the series. Its first selector supplies the labels that an aggregation has dropped.
     pub query: Option<String>,
     /// The start of the time range, in Unix milliseconds.
     pub start_ms: i64,

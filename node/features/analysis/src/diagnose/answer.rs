@@ -6,23 +6,50 @@ use quorate_analysis_api::diagnose::{Change, Diagnosis, Kind, PatternChange, Pre
 use quorate_series::Labels;
 
 use super::meaning::NAME;
+use super::summary;
 use super::wording::{inert_pattern, rounded, shortened, when};
-use crate::related::identity::services;
+use crate::related::identity::{instance, services};
 
 /// The best pattern of lines and the best series. `reference` is what the time of the diagnosis is called.
 pub(super) fn answer(diagnosis: &Diagnosis, reference: &str) -> String {
     let timing = |onset: f64| when(onset - diagnosis.time, reference);
-    let pattern = diagnosis.logs.as_ref().and_then(|logs| logs.patterns.first());
+    let pattern = likeliest_pattern(diagnosis);
     let of_lines = pattern.map(|pattern| of_pattern(pattern, &timing(pattern.onset)));
     let of_series = diagnosis
         .changes
         .first()
         .map(|change| of_change(change, &timing(change.onset)));
+    let caveat = if diagnosis.doubts.is_empty() {
+        ""
+    } else {
+        "This may be unrelated. "
+    };
     match (of_lines, of_series) {
-        (Some(of_lines), Some(of_series)) => format!("{of_lines} {of_series}"),
-        (Some(only), None) | (None, Some(only)) => only,
-        (None, None) => format!("Nothing else changed with {reference}."),
+        (Some(of_lines), Some(of_series)) => format!("{caveat}{of_lines} {of_series}"),
+        (Some(only), None) | (None, Some(only)) => format!("{caveat}{only}"),
+        (None, None) if diagnosis.logs.is_some() => {
+            format!("None of the compared series and lines changed with {reference}.")
+        }
+        (None, None) => format!("None of the compared series changed with {reference}."),
     }
+}
+
+/// Two incidents at once both have new lines. A pattern in the service of the best series belongs to this one.
+fn likeliest_pattern(diagnosis: &Diagnosis) -> Option<&PatternChange> {
+    let patterns = &diagnosis.logs.as_ref()?.patterns;
+    let best_change = diagnosis
+        .changes
+        .first()
+        .and_then(|change| labels_of(&change.metric));
+    let services = best_change.map(|labels| services(&labels)).unwrap_or_default();
+    let mut leading = patterns.iter().take(summary::CHANGES);
+    leading
+        .find(|pattern| services.contains(&pattern.service))
+        .or(patterns.first())
+}
+
+pub(super) fn labels_of(metric: &BTreeMap<String, String>) -> Option<Labels> {
+    Labels::from_pairs(metric.iter().map(|(name, value)| (&**name, &**value))).ok()
 }
 
 fn of_pattern(change: &PatternChange, timing: &str) -> String {
@@ -50,11 +77,13 @@ fn of_change(change: &Change, timing: &str) -> String {
     } else {
         "fell"
     };
+    let is_rate = change.query.starts_with("rate(") && !change.query.contains(") / ");
+    let unit = if is_rate { " a second" } else { "" };
     let event = match change.presence {
         Some(Presence::Appeared) => "appeared".to_owned(),
         Some(Presence::Vanished) => "vanished".to_owned(),
         None => format!(
-            "{direction} from {} to {}",
+            "{direction} from {} to {}{unit}",
             rounded(change.before),
             rounded(change.after)
         ),
@@ -64,9 +93,9 @@ fn of_change(change: &Change, timing: &str) -> String {
 
 /// The service of a series, with its pod or instance.
 fn owner_of(metric: &BTreeMap<String, String>) -> Option<String> {
-    let labels = Labels::from_pairs(metric.iter().map(|(name, value)| (&**name, &**value))).ok()?;
-    let instance = labels.get("pod").or(labels.get("instance"));
-    let owner = match (services(&labels).next(), instance) {
+    let labels = labels_of(metric)?;
+    let services = services(&labels);
+    let owner = match (services.first().map(String::as_str), instance(&labels)) {
         (Some(service), Some(instance)) => format!("{service} on {instance}"),
         (service, instance) => service.or(instance)?.to_owned(),
     };

@@ -6,6 +6,7 @@ use quorate_series::{Labels, LabelsBuilder, MatchOp, Matcher};
 
 use super::meaning::{self, NAME};
 use super::signal::matcher;
+use crate::related;
 
 /// The most quantities of one expression that are tried.
 const MAX_QUANTITIES: usize = 4;
@@ -148,17 +149,8 @@ impl Quantity {
 
     /// The labels of one of its series, and those that its first selector fixes.
     pub(super) fn fixed_labels(&self, labels: &Labels) -> Labels {
-        let mut fixed = LabelsBuilder::new();
-        let matchers = self
-            .expr
-            .selectors()
-            .take(1)
-            .flat_map(|selector| &selector.matchers);
-        let equal = matchers.filter(|matcher| matcher.op() == MatchOp::Eq && !matcher.name().is_empty());
-        for (name, value) in equal
-            .map(|matcher| (matcher.name(), matcher.value()))
-            .chain(labels)
-        {
+        let mut fixed = LabelsBuilder::from(&related::fixed_labels(&self.expr));
+        for (name, value) in labels {
             fixed.set(name, value);
         }
         fixed.build()

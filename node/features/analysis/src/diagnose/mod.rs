@@ -42,7 +42,7 @@ use quorate_query::ast::ValueType;
 use quorate_query::{Features, check_height, parse_with};
 use quorate_ruler_api::{AlertDiagnoser, RulerApi};
 use quorate_runtime::{Bound, Clock, FairQueue, QueueOptions};
-use quorate_series::{Labels, MatchOp, Matcher};
+use quorate_series::{Labels, LabelsBuilder, MatchOp, Matcher};
 
 use crate::related::{Relater, Scan, window_of};
 use alert::Sought;
@@ -209,6 +209,17 @@ impl Diagnoser {
             }
         };
         warnings.extend(doubt.iter().map(|doubt| doubt.message.clone()));
+        let mut of_related = LabelsBuilder::new();
+        let of_alert = alert_labels.iter().map(|labels| &labels.all);
+        for (name, value) in subject
+            .iter()
+            .map(|subject| &subject.fixed)
+            .chain(of_alert)
+            .flatten()
+        {
+            of_related.set(name, value);
+        }
+        let of_related = of_related.build();
         let near = subject
             .as_ref()
             .map(|subject| subject.fixed.clone())
@@ -224,7 +235,8 @@ impl Diagnoser {
         let (scanned, counted, related) = try_join3(
             scan::scan(&request, scorer, selection, self.limits, &mut warnings),
             lines::read(&*self.relater.lines, &request, grid, own_log, &mut of_lines).map(Ok),
-            self.related(&request, grid, &near, params.finds_related).map(Ok),
+            self.related(&request, grid, &of_related, params.finds_related)
+                .map(Ok),
         )
         .await?;
         let mut logs = None;

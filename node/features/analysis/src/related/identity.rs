@@ -4,115 +4,211 @@
 
 use std::net::IpAddr;
 
-use quorate_series::Labels;
+use quorate_series::{Labels, LabelsBuilder};
 
-/// One thing that a series, a line and a span can have in common.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Aspect {
-    Pod,
-    Namespace,
-    Deployment,
-    StatefulSet,
-    DaemonSet,
-    Container,
-    Service,
-    /// OpenTelemetry's `service.namespace`, which series have as the part of `job` before a slash.
-    ServiceNamespace,
-    Instance,
-    Host,
-}
-
-/// The names that an aspect has in each signal, the best first.
-pub(super) struct Names {
-    pub(super) aspect: Aspect,
+/// One thing that a series, a line and a span can have in common, with its names in each. The best name is first.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Aspect {
     series_labels: &'static [&'static str],
     pub(super) stream_labels: &'static [&'static str],
     pub(super) resource_attributes: &'static [&'static str],
 }
 
-/// If no line or span has all aspects of a series, the earlier ones are kept. Those of Kubernetes come first, because the
-/// `job` and `instance` of an exporter such as kube-state-metrics are its own, and not those of the object.
-pub(super) const ASPECTS: [Names; 10] = [
-    Names {
-        aspect: Aspect::Pod,
-        series_labels: &["pod", "k8s_pod_name", "pod_name"],
-        stream_labels: &["pod", "k8s_pod_name"],
-        resource_attributes: &["k8s.pod.name"],
+// Without `honor_labels`, the object of an exporter has the labels `exported_*`, and the others are the exporter's own.
+const POD: Aspect = Aspect {
+    series_labels: &["exported_pod", "pod", "k8s_pod_name", "pod_name"],
+    stream_labels: &["pod", "k8s_pod_name", "kubernetes_pod_name"],
+    resource_attributes: &["k8s.pod.name"],
+};
+const NAMESPACE: Aspect = Aspect {
+    series_labels: &["exported_namespace", "namespace", "k8s_namespace_name"],
+    stream_labels: &["namespace", "k8s_namespace_name", "kubernetes_namespace_name"],
+    resource_attributes: &["k8s.namespace.name"],
+};
+const CONTAINER: Aspect = Aspect {
+    // cAdvisor has the name of a container of Docker in `name`.
+    series_labels: &[
+        "exported_container",
+        "container",
+        "k8s_container_name",
+        "container_name",
+        "name",
+    ],
+    stream_labels: &["container", "k8s_container_name", "container_name"],
+    resource_attributes: &["k8s.container.name", "container.name"],
+};
+const WORKLOAD: Aspect = Aspect {
+    series_labels: &[
+        "workload",
+        "deployment",
+        "statefulset",
+        "daemonset",
+        "cronjob",
+        "job_name",
+        "horizontalpodautoscaler",
+        "k8s_deployment_name",
+    ],
+    stream_labels: &[
+        "workload",
+        "k8s_deployment_name",
+        "k8s_statefulset_name",
+        "k8s_daemonset_name",
+        "k8s_cronjob_name",
+        "k8s_job_name",
+        "service_name",
+    ],
+    resource_attributes: &[
+        "k8s.deployment.name",
+        "k8s.statefulset.name",
+        "k8s.daemonset.name",
+        "k8s.cronjob.name",
+        "k8s.job.name",
+        "service.name",
+    ],
+};
+const SERVICE: Aspect = Aspect {
+    // The service graph has `server`.
+    series_labels: &["service_name", "service", "job", "app", "application", "server"],
+    stream_labels: &["service_name", "job", "service", "app"],
+    resource_attributes: &["service.name"],
+};
+const SERVICE_NAMESPACE: Aspect = Aspect {
+    series_labels: &["service_namespace"],
+    stream_labels: &["service_namespace"],
+    resource_attributes: &["service.namespace"],
+};
+const INSTANCE: Aspect = Aspect {
+    series_labels: &["service_instance_id", "instance"],
+    stream_labels: &["service_instance_id", "instance"],
+    resource_attributes: &["service.instance.id"],
+};
+pub(super) const HOST: Aspect = Aspect {
+    series_labels: &[
+        "host",
+        "hostname",
+        "host_name",
+        "nodename",
+        "node",
+        "k8s_node_name",
+        "instance",
+    ],
+    stream_labels: &["host", "hostname", "node", "node_name", "instance"],
+    resource_attributes: &["host.name", "k8s.node.name"],
+};
+const CLUSTER: Aspect = Aspect {
+    series_labels: &["cluster", "k8s_cluster_name"],
+    stream_labels: &["cluster", "k8s_cluster_name"],
+    resource_attributes: &["k8s.cluster.name"],
+};
+const ENVIRONMENT: Aspect = Aspect {
+    series_labels: &[
+        "env",
+        "environment",
+        "deployment_environment_name",
+        "deployment_environment",
+    ],
+    stream_labels: &[
+        "env",
+        "environment",
+        "deployment_environment_name",
+        "deployment_environment",
+    ],
+    resource_attributes: &["deployment.environment.name", "deployment.environment"],
+};
+
+/// What a series may be about, and how its lines and spans are recognized.
+pub(super) struct Identity {
+    /// Records must have the value of this aspect.
+    pub(super) name: &'static Aspect,
+    /// Names repeat from one scope to the next, so records must not have another value of these.
+    pub(super) scopes: &'static [&'static Aspect],
+    /// These narrow the records down if any has their value.
+    pub(super) parts: &'static [&'static Aspect],
+}
+
+/// The first of these that has lines or spans counts.
+pub(super) const IDENTITIES: [Identity; 5] = [
+    Identity {
+        name: &POD,
+        scopes: &[&NAMESPACE, &CLUSTER, &ENVIRONMENT],
+        parts: &[&CONTAINER],
     },
-    Names {
-        aspect: Aspect::Namespace,
-        series_labels: &["namespace", "k8s_namespace_name"],
-        stream_labels: &["namespace", "k8s_namespace_name"],
-        resource_attributes: &["k8s.namespace.name"],
+    Identity {
+        name: &WORKLOAD,
+        scopes: &[&NAMESPACE, &CLUSTER, &ENVIRONMENT],
+        parts: &[&CONTAINER],
     },
-    Names {
-        aspect: Aspect::Deployment,
-        series_labels: &["deployment", "k8s_deployment_name"],
-        stream_labels: &["deployment", "k8s_deployment_name", "service_name"],
-        resource_attributes: &["k8s.deployment.name", "service.name"],
-    },
-    Names {
-        aspect: Aspect::StatefulSet,
-        series_labels: &["statefulset", "k8s_statefulset_name"],
-        stream_labels: &["statefulset", "k8s_statefulset_name", "service_name"],
-        resource_attributes: &["k8s.statefulset.name", "service.name"],
-    },
-    Names {
-        aspect: Aspect::DaemonSet,
-        series_labels: &["daemonset", "k8s_daemonset_name"],
-        stream_labels: &["daemonset", "k8s_daemonset_name", "service_name"],
-        resource_attributes: &["k8s.daemonset.name", "service.name"],
-    },
-    Names {
-        aspect: Aspect::Container,
-        // cAdvisor has the name of a container of Docker in `name`.
-        series_labels: &["container", "k8s_container_name", "container_name", "name"],
-        stream_labels: &["container", "k8s_container_name", "container_name"],
-        resource_attributes: &["k8s.container.name", "container.name"],
-    },
-    Names {
-        aspect: Aspect::Service,
-        // The service graph has `server`.
-        series_labels: &["service_name", "service", "job", "app", "application", "server"],
-        stream_labels: &["service_name", "job", "service", "app"],
-        resource_attributes: &["service.name"],
-    },
-    Names {
-        aspect: Aspect::ServiceNamespace,
-        series_labels: &["service_namespace"],
-        stream_labels: &["service_namespace"],
-        resource_attributes: &["service.namespace"],
-    },
-    Names {
-        aspect: Aspect::Instance,
-        series_labels: &["service_instance_id", "instance"],
-        stream_labels: &["service_instance_id", "instance"],
-        resource_attributes: &["service.instance.id"],
-    },
-    Names {
-        aspect: Aspect::Host,
-        series_labels: &[
-            "host",
-            "hostname",
-            "host_name",
-            "nodename",
-            "node",
-            "k8s_node_name",
-            "instance",
+    Identity {
+        name: &SERVICE,
+        scopes: &[
+            &SERVICE_NAMESPACE,
+            &NAMESPACE,
+            &POD,
+            &HOST,
+            &CLUSTER,
+            &ENVIRONMENT,
         ],
-        stream_labels: &["host", "hostname", "node", "node_name", "instance"],
-        resource_attributes: &["host.name", "k8s.node.name"],
+        parts: &[&INSTANCE, &CONTAINER],
+    },
+    Identity {
+        name: &CONTAINER,
+        scopes: &[&NAMESPACE, &POD, &HOST, &CLUSTER, &ENVIRONMENT],
+        parts: &[],
+    },
+    Identity {
+        name: &HOST,
+        scopes: &[&CLUSTER, &ENVIRONMENT],
+        parts: &[],
     },
 ];
 
-impl Names {
+/// The usual names of the jobs whose series describe the machine on which their exporter runs.
+const EXPORTERS_OF_HOSTS: [&str; 4] = ["node", "node-exporter", "node_exporter", "windows"];
+/// The same for the jobs whose series name the object that they describe.
+const EXPORTERS_OF_OBJECTS: [&str; 3] = ["cadvisor", "kube-state-metrics", "blackbox"];
+
+/// The labels of a series without those that only describe the exporter or the collector that has reported it.
+pub(super) fn of_subject(labels: &Labels) -> Labels {
+    let mut kept = LabelsBuilder::from(labels);
+    // Prometheus 3 may keep the dots in the names of OpenTelemetry's attributes.
+    for (name, value) in labels.iter().filter(|(name, _)| name.contains('.')) {
+        kept.set(&name.replace('.', "_"), value);
+    }
+    let job = labels.get("job").unwrap_or_default();
+    let is_of_host = EXPORTERS_OF_HOSTS.contains(&job);
+    let is_of_object = EXPORTERS_OF_OBJECTS.contains(&job);
+    if is_of_host || is_of_object {
+        kept.del("job").del("service");
+    }
+    if is_of_host {
+        kept.del("name");
+    }
+    if is_of_host || is_of_object && labels.get("pod").is_some_and(|pod| pod.contains(job)) {
+        kept.del("pod").del("container");
+    }
+    if job == "kube-state-metrics" {
+        kept.del("instance");
+    }
+    if let Some(exported) = labels.get("exported_job") {
+        kept.set("job", exported);
+        kept.set("instance", labels.get("exported_instance").unwrap_or_default());
+    }
+    kept.build()
+}
+
+impl Aspect {
     /// The values that lines and spans may have for this aspect of a series, the best first.
     pub(super) fn values_in<'a>(&self, labels: &'a Labels) -> Vec<&'a str> {
         let mut values = Vec::from_iter(self.series_labels.iter().filter_map(|name| labels.get(name)));
+        // OpenTelemetry's `job` is `service.namespace/service.name`.
         let parts_of_job = labels.get("job").and_then(|job| job.rsplit_once('/'));
-        match (self.aspect, parts_of_job) {
-            (Aspect::Service, Some((_, service))) => values.push(service),
-            (Aspect::ServiceNamespace, Some((namespace, _))) => values.push(namespace),
+        match *self {
+            // The `job` of a series with this label may be that of a collector.
+            SERVICE if labels.get("service_name").is_some() => values.truncate(1),
+            SERVICE => values.extend(parts_of_job.map(|(_, service)| service)),
+            SERVICE_NAMESPACE => values.extend(parts_of_job.map(|(namespace, _)| namespace)),
+            WORKLOAD => values.extend(labels.get("job_name").and_then(cron_job_of)),
+            POD | NAMESPACE | CONTAINER => values.truncate(1),
             _ => {}
         }
         values.dedup();
@@ -120,17 +216,46 @@ impl Names {
     }
 }
 
-/// The values that the `service_name` of the lines of a series may have.
-pub(crate) fn services(labels: &Labels) -> impl Iterator<Item = &str> {
-    let naming = ASPECTS
-        .iter()
-        .filter(|names| names.stream_labels.contains(&"service_name"));
-    naming.flat_map(|names| names.values_in(labels))
+/// A CronJob names its Jobs after itself and their time.
+fn cron_job_of(job: &str) -> Option<&str> {
+    let (name, time) = job.rsplit_once('-')?;
+    time.parse::<u64>().is_ok().then_some(name)
 }
 
-/// Whether a label of series names one of the aspects.
-pub(super) fn is_aspect(label: &str) -> bool {
-    ASPECTS.iter().any(|names| names.series_labels.contains(&label))
+/// The values that the `service_name` of the lines of a series may have, the best first.
+pub(crate) fn services(labels: &Labels) -> Vec<String> {
+    let labels = of_subject(labels);
+    let values = [WORKLOAD, SERVICE].map(|aspect| aspect.values_in(&labels));
+    values.into_iter().flatten().map(str::to_owned).collect()
+}
+
+/// The pod, the instance or the host of a series.
+pub(crate) fn instance(labels: &Labels) -> Option<&str> {
+    [POD, INSTANCE, HOST]
+        .into_iter()
+        .flat_map(|aspect| aspect.values_in(labels))
+        .next()
+}
+
+/// Whether a series is about a pod or a workload. The other lines of its Node say little about that.
+pub(super) fn is_of_kubernetes_object(labels: &Labels) -> bool {
+    [POD, WORKLOAD]
+        .iter()
+        .any(|aspect| !aspect.values_in(labels).is_empty())
+}
+
+/// Whether a series names a pod, a workload, a service, a container or a host.
+pub(super) fn names_something(labels: &Labels) -> bool {
+    IDENTITIES
+        .iter()
+        .any(|identity| !identity.name.values_in(labels).is_empty())
+}
+
+/// Whether a label of series names what an identity is about.
+pub(super) fn is_name(label: &str) -> bool {
+    IDENTITIES
+        .iter()
+        .any(|identity| identity.name.series_labels.contains(&label))
 }
 
 /// Whether two names or addresses are those of one machine. Either may have a port, and one may lack the domain.
@@ -138,6 +263,17 @@ pub(super) fn is_same_host(one: &str, other: &str) -> bool {
     let one = without_port(one);
     let other = without_port(other);
     one.eq_ignore_ascii_case(other) || is_short_for(one, other) || is_short_for(other, one)
+}
+
+/// A regular expression for the names that [`is_same_host`] accepts, without ports.
+pub(super) fn pattern_of_host(host: &str) -> String {
+    let host = without_port(host);
+    let literal = regex_syntax::escape(host);
+    match host.split_once('.') {
+        _ if host.parse::<IpAddr>().is_ok() => literal,
+        Some((short, _)) => format!("(?i){literal}|{}", regex_syntax::escape(short)),
+        None => format!(r"(?i){literal}(\..+)?"),
+    }
 }
 
 fn is_short_for(short: &str, long: &str) -> bool {

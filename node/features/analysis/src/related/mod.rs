@@ -6,7 +6,6 @@ mod signals;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_analysis_api::related::{Related, RelatedParams};
@@ -20,10 +19,10 @@ use quorate_records_api::{LineApi, NS_PER_MS, TraceApi};
 use quorate_series::quote::quote;
 use quorate_series::{Labels, LabelsBuilder, MatchOp};
 
-use identity::{ASPECTS, Aspect, without_port};
+use identity::{HOST, without_port};
 use narrow::Narrowing;
 pub(crate) use signals::Scan;
-use signals::{Condition, Lines, Spans};
+use signals::{Condition, Lines, OPERATIONS, Spans};
 
 /// The labels that describe an alert, and not where it comes from.
 const LABELS_OF_ALERTS: [&str; 2] = ["alertname", "severity"];
@@ -61,8 +60,8 @@ impl Relater {
         let mut labels = LabelsBuilder::new();
         for (parameter, text) in [("query", params.query), ("series", params.series)] {
             let Some(text) = text else { continue };
-            for (name, value) in labels_of(&caller.tenant, parameter, text).await? {
-                labels.set(&name, &value);
+            for (name, value) in &labels_of(&caller.tenant, parameter, text).await? {
+                labels.set(name, value);
             }
         }
         let scan = Scan {
@@ -76,15 +75,16 @@ impl Relater {
     /// A signal that can't be read becomes a warning, so that the other one is still found.
     pub(crate) async fn find(&self, scan: Scan<'_>, labels: &Labels) -> Related {
         let mut warnings = Vec::new();
+        let labels = &identity::of_subject(labels);
         let host_name = self.reported_host_name(scan, labels).await;
-        let labels = match or_warning(host_name, "the names of hosts", &mut warnings) {
+        let labels = match or_warning(host_name, "The names of hosts", &mut warnings) {
             Some(name) => &LabelsBuilder::from(labels).set("nodename", &name).build(),
             None => labels,
         };
         let (lines, spans) = tokio::join!(self.lines_of(scan, labels), self.spans_of(scan, labels));
         Related {
-            lines: or_warning(lines, "log lines", &mut warnings),
-            spans: or_warning(spans, "spans", &mut warnings),
+            lines: or_warning(lines, "Log lines", &mut warnings),
+            spans: or_warning(spans, "Spans", &mut warnings),
             warnings,
         }
     }
@@ -119,13 +119,21 @@ impl Relater {
 
     async fn lines_of(&self, scan: Scan<'_>, labels: &Labels) -> Result<Option<String>, ApiError> {
         let lines = Lines::open(&*self.lines, scan).await?;
-        let mut narrowing = Narrowing::by_aspects(&lines, labels).await?;
-        if narrowing.conditions.is_empty()
-            && let Some(query) = by_metadata_of_host(&lines, labels).await?
+        let mut narrowing = Narrowing::new(&lines, labels);
+        let named_by = narrowing.identify().await?;
+        let may_be_of_host = named_by.map_or(!identity::is_of_kubernetes_object(labels), |aspect| {
+            *aspect == HOST
+        });
+        if may_be_of_host
+            && let Some(query) = with_otlp_of_host(&lines, labels, &narrowing.conditions).await?
         {
             return Ok(Some(query));
         }
-        let is_other = |name: &str| !identity::is_aspect(name) && !LABELS_OF_ALERTS.contains(&name);
+        // A label such as `cluster` alone would select the lines of everything but the service that the series names.
+        if named_by.is_none() && identity::names_something(labels) {
+            return Ok(None);
+        }
+        let is_other = |name: &str| !identity::is_name(name) && !LABELS_OF_ALERTS.contains(&name);
         let others = labels
             .iter()
             .filter(|(name, _)| is_other(name) && lines.has_label(name));
@@ -141,20 +149,36 @@ impl Relater {
             api: &*self.traces,
             scan,
         };
-        let conditions = Narrowing::by_aspects(&spans, labels).await?.conditions;
-        Ok((!conditions.is_empty()).then(|| Spans::filter(&conditions)))
+        let mut narrowing = Narrowing::new(&spans, labels);
+        if narrowing.identify().await?.is_none() {
+            return Ok(None);
+        }
+        for (label, field) in OPERATIONS {
+            narrowing.add_equal(field, labels.get(label).as_slice()).await?;
+        }
+        Ok(Some(Spans::filter(&narrowing.conditions)))
     }
 }
 
-/// The lines of OTLP have the name of their host as metadata, and not as a label.
-async fn by_metadata_of_host(lines: &Lines<'_>, labels: &Labels) -> Result<Option<String>, ApiError> {
-    let of_hosts = ASPECTS.iter().filter(|names| names.aspect == Aspect::Host);
-    for host in Vec::from_iter(of_hosts.flat_map(|names| names.values_in(labels))) {
-        let filter = Condition::equal("host_name", without_port(host)).written();
+/// The lines of OTLP have the name of their host as metadata. If there are any, this is the query for them and for the
+/// streams that have the name as a label, which `of_streams` selects.
+async fn with_otlp_of_host(
+    lines: &Lines<'_>,
+    labels: &Labels,
+    of_streams: &[Condition],
+) -> Result<Option<String>, ApiError> {
+    for host in HOST.values_in(labels) {
+        let filter = format!("host_name=~{}", quote(identity::pattern_of_host(host).as_bytes()));
         let query = format!("{{service_name=~\".+\"}} | {filter}");
-        if lines.finds(&query).await? {
-            return Ok(Some(query));
+        if !lines.finds(&query).await? {
+            continue;
         }
+        let both = Vec::from_iter(of_streams.iter().map(Condition::written)).join(" and ");
+        return Ok(Some(if both.is_empty() {
+            query
+        } else {
+            format!("{query} or {both}")
+        }));
     }
     Ok(None)
 }
@@ -178,11 +202,7 @@ pub(crate) fn window_of(start_ms: i64, end_ms: i64) -> Window {
 }
 
 /// Parses the PromQL of a parameter, and returns the labels that it fixes.
-async fn labels_of(
-    tenant: &str,
-    parameter: &'static str,
-    text: String,
-) -> Result<BTreeMap<String, String>, ApiError> {
+async fn labels_of(tenant: &str, parameter: &'static str, text: String) -> Result<Labels, ApiError> {
     parsing::parse(tenant, parsing::is_quick(&text), move || {
         let expr = parse_with(&text, Features::ALL).map_err(|error| {
             let message = format!("invalid parameter {parameter:?}: {error}");
@@ -193,18 +213,12 @@ async fn labels_of(
     .await
 }
 
-/// The labels that the selectors of an expression compare with `=`, except those on whose value they disagree.
-fn fixed_labels(expr: &Expr) -> BTreeMap<String, String> {
-    let mut fixed = BTreeMap::new();
-    let matchers = expr.selectors().flat_map(|selector| &selector.matchers);
+/// The labels that the first selector of an expression compares with `=`. A later one may be what `unless` excludes.
+pub(crate) fn fixed_labels(expr: &Expr) -> Labels {
+    let mut fixed = LabelsBuilder::new();
+    let matchers = expr.selectors().take(1).flat_map(|selector| &selector.matchers);
     for matcher in matchers.filter(|matcher| matcher.op() == MatchOp::Eq && !matcher.name().is_empty()) {
-        let value = fixed
-            .entry(matcher.name().to_owned())
-            .or_insert_with(|| matcher.value().to_owned());
-        if value != matcher.value() {
-            value.clear();
-        }
+        fixed.set(matcher.name(), matcher.value());
     }
-    fixed.retain(|_, value| !value.is_empty());
-    fixed
+    fixed.build()
 }

@@ -1,9 +1,9 @@
-//! Narrows lines or spans down by as many aspects of a series as some of them have.
+//! Finds the conditions that select the lines or the spans of a series.
 
 use quorate_api::ApiError;
 use quorate_series::Labels;
 
-use super::identity::{ASPECTS, Aspect, Names, is_same_host};
+use super::identity::{Aspect, HOST, IDENTITIES, Identity, is_of_kubernetes_object, is_same_host};
 use super::signals::{Condition, Signal};
 
 /// A host has a short and a long name, and an `instance` has several ports. More names than this are left out.
@@ -12,35 +12,76 @@ const MAX_NAMES_OF_HOST: usize = 8;
 /// Conditions that at least one record meets together.
 pub(super) struct Narrowing<'a, S> {
     signal: &'a S,
+    labels: &'a Labels,
     pub(super) conditions: Vec<Condition>,
 }
 
 impl<'a, S: Signal> Narrowing<'a, S> {
-    pub(super) async fn by_aspects(signal: &'a S, labels: &Labels) -> Result<Narrowing<'a, S>, ApiError> {
-        let mut narrowing = Narrowing {
+    pub(super) fn new(signal: &'a S, labels: &'a Labels) -> Narrowing<'a, S> {
+        Narrowing {
             signal,
+            labels,
             conditions: Vec::new(),
-        };
-        let mut is_of_other_service = false;
-        for names in &ASPECTS {
-            let values = names.values_in(labels);
-            // Instances are often numbered, so the same id in another service means nothing.
-            let needs_service = matches!(names.aspect, Aspect::ServiceNamespace | Aspect::Instance);
-            if values.is_empty() || needs_service && is_of_other_service {
+        }
+    }
+
+    /// Adds the conditions of the first identity that has records, and returns the aspect that names it.
+    pub(super) async fn identify(&mut self) -> Result<Option<&'static Aspect>, ApiError> {
+        for identity in &IDENTITIES {
+            if *identity.name == HOST && is_of_kubernetes_object(self.labels) {
                 continue;
             }
-            let is_found = narrowing.add_aspect(names, &values).await?;
-            is_of_other_service |= names.aspect == Aspect::Service && !is_found;
+            if self.add_identity(identity).await? {
+                return Ok(Some(identity.name));
+            }
+            self.conditions.clear();
         }
-        Ok(narrowing)
+        Ok(None)
+    }
+
+    async fn add_identity(&mut self, identity: &Identity) -> Result<bool, ApiError> {
+        if !self.add_aspect(identity.name).await? {
+            return Ok(false);
+        }
+        for scope in identity.scopes {
+            if !self.add_aspect(scope).await? && self.is_in_other(scope).await? {
+                return Ok(false);
+            }
+        }
+        for part in identity.parts {
+            self.add_aspect(part).await?;
+        }
+        Ok(true)
+    }
+
+    /// Whether the records have values of a scope, of which none is that of the series.
+    async fn is_in_other(&self, scope: &Aspect) -> Result<bool, ApiError> {
+        if scope.values_in(self.labels).is_empty() {
+            return Ok(false);
+        }
+        // An `instance` is often an id or an address, which says nothing about the name of its host.
+        if *scope == HOST && !Narrowing::new(self.signal, self.labels).add_aspect(scope).await? {
+            return Ok(false);
+        }
+        for name in self.signal.names(scope) {
+            let conditions = [&self.conditions[..], &[Condition::exists(name)]].concat();
+            if self.signal.has(&conditions).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Adds the first condition for an aspect that leaves a record, and says whether there is one.
-    async fn add_aspect(&mut self, names: &Names, values: &[&str]) -> Result<bool, ApiError> {
-        for name in self.signal.names(names) {
-            let is_added = match names.aspect {
-                Aspect::Host => self.add_host(name, values).await?,
-                _ => self.add_equal(name, values).await?,
+    async fn add_aspect(&mut self, aspect: &Aspect) -> Result<bool, ApiError> {
+        let values = aspect.values_in(self.labels);
+        if values.is_empty() {
+            return Ok(false);
+        }
+        for name in self.signal.names(aspect) {
+            let is_added = match *aspect {
+                HOST => self.add_host(name, &values).await?,
+                _ => self.add_equal(name, &values).await?,
             };
             if is_added {
                 return Ok(true);
@@ -51,12 +92,12 @@ impl<'a, S: Signal> Narrowing<'a, S> {
 
     /// Adds that a label or an attribute has the first of these values which leaves a record.
     pub(super) async fn add_equal(&mut self, name: &str, values: &[&str]) -> Result<bool, ApiError> {
-        if let Some(known) = self.condition_on(name) {
-            return Ok(known.values.iter().any(|value| values.contains(&value.as_str())));
+        if self.conditions.iter().any(|condition| condition.name == name) {
+            return Ok(false);
         }
         for value in values {
             self.conditions.push(Condition::equal(name, value));
-            if !self.signal.values(name, &self.conditions).await?.is_empty() {
+            if self.signal.has(&self.conditions).await? {
                 return Ok(true);
             }
             self.conditions.pop();
@@ -65,9 +106,6 @@ impl<'a, S: Signal> Narrowing<'a, S> {
     }
 
     async fn add_host(&mut self, name: &str, hosts: &[&str]) -> Result<bool, ApiError> {
-        if self.condition_on(name).is_some() {
-            return Ok(false);
-        }
         let stored = self.signal.values(name, &self.conditions).await?;
         for host in hosts {
             let same = stored.iter().filter(|value| is_same_host(host, value));
@@ -79,9 +117,5 @@ impl<'a, S: Signal> Narrowing<'a, S> {
             }
         }
         Ok(false)
-    }
-
-    fn condition_on(&self, name: &str) -> Option<&Condition> {
-        self.conditions.iter().find(|condition| condition.name == name)
     }
 }

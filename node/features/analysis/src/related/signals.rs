@@ -1,4 +1,4 @@
-//! Asks the stores of lines and of spans which values a label or an attribute has.
+//! Asks the stores of lines and of spans whether they have records, and which values these have.
 
 use quorate_api::{ApiError, Caller, ReadOptions};
 use quorate_attribute::{Value, Window};
@@ -6,10 +6,11 @@ use quorate_line::Direction;
 use quorate_records_api::{LineApi, LineSearch, LineSelection, Selection, TraceApi};
 use quorate_series::quote::quote;
 use quorate_span::{Field, Scope};
+use quorate_traceql::{Query, Search};
 
-use super::identity::Names;
+use super::identity::Aspect;
 
-/// A label or an attribute has one of these values.
+/// A label or an attribute has one of these values, or any value if there are none.
 #[derive(Debug, Clone)]
 pub(super) struct Condition {
     pub(super) name: String,
@@ -24,8 +25,18 @@ impl Condition {
         }
     }
 
+    pub(super) fn exists(name: &str) -> Condition {
+        Condition {
+            name: name.to_owned(),
+            values: Vec::new(),
+        }
+    }
+
     /// The condition as LogQL and TraceQL write it.
     pub(super) fn written(&self) -> String {
+        if self.values.is_empty() {
+            return format!("{}=~\".+\"", self.name);
+        }
         if let [only] = &self.values[..] {
             return format!("{}={}", self.name, quote(only.as_bytes()));
         }
@@ -45,7 +56,10 @@ pub(crate) struct Scan<'a> {
 /// Lines or spans.
 pub(super) trait Signal: Sync {
     /// The labels or attributes under which its records may have an aspect.
-    fn names(&self, aspect: &Names) -> Vec<&'static str>;
+    fn names(&self, aspect: &Aspect) -> Vec<&'static str>;
+
+    /// Whether a record meets all conditions.
+    fn has(&self, conditions: &[Condition]) -> impl Future<Output = Result<bool, ApiError>> + Send;
 
     /// The values of a label or an attribute in the records that meet all conditions.
     fn values(
@@ -97,9 +111,13 @@ impl<'a> Lines<'a> {
 }
 
 impl Signal for Lines<'_> {
-    fn names(&self, aspect: &Names) -> Vec<&'static str> {
+    fn names(&self, aspect: &Aspect) -> Vec<&'static str> {
         let names = aspect.stream_labels.iter().copied();
         names.filter(|name| self.has_label(name)).collect()
+    }
+
+    async fn has(&self, conditions: &[Condition]) -> Result<bool, ApiError> {
+        self.finds(&Lines::selector(conditions)).await
     }
 
     async fn values(&self, name: &str, conditions: &[Condition]) -> Result<Vec<String>, ApiError> {
@@ -114,6 +132,9 @@ impl Signal for Lines<'_> {
     }
 }
 
+/// The labels of series that name an operation, and the fields of TraceQL for them. All others are attributes of the resource.
+pub(super) const OPERATIONS: [(&str, &str); 2] = [("span_name", "name"), ("http_route", "span.http.route")];
+
 pub(super) struct Spans<'a> {
     pub(super) api: &'a dyn TraceApi,
     pub(super) scan: Scan<'a>,
@@ -122,14 +143,30 @@ pub(super) struct Spans<'a> {
 impl Spans<'_> {
     /// The conditions in TraceQL, without braces.
     pub(super) fn filter(conditions: &[Condition]) -> String {
-        let written = conditions.iter().map(|one| format!("resource.{}", one.written()));
+        let written = conditions.iter().map(|one| {
+            let is_operation = OPERATIONS.iter().any(|(_, field)| *field == one.name);
+            let scope = if is_operation { "" } else { "resource." };
+            format!("{scope}{}", one.written())
+        });
         Vec::from_iter(written).join(" && ")
     }
 }
 
 impl Signal for Spans<'_> {
-    fn names(&self, aspect: &Names) -> Vec<&'static str> {
+    fn names(&self, aspect: &Aspect) -> Vec<&'static str> {
         aspect.resource_attributes.to_vec()
+    }
+
+    async fn has(&self, conditions: &[Condition]) -> Result<bool, ApiError> {
+        let search = Search {
+            query: Query::TraceQl(format!("{{ {} }}", Spans::filter(conditions))),
+            window: self.scan.window,
+            limit: 1,
+            spans_per_set: 1,
+            wants_only_ids: true,
+        };
+        let found = self.api.search(self.scan.caller, search, self.scan.read).await?;
+        Ok(!found.traces.is_empty())
     }
 
     async fn values(&self, name: &str, conditions: &[Condition]) -> Result<Vec<String>, ApiError> {

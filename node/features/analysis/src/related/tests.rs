@@ -1,7 +1,10 @@
+use std::collections::BTreeSet;
+
+use quorate_api::ApiError;
 use quorate_series::Labels;
 
 use super::fixed_labels;
-use super::identity::{Names, is_same_host, services};
+use super::identity::{Aspect, is_same_host, of_subject, services};
 use super::narrow::Narrowing;
 use super::signals::{Condition, Lines, Signal};
 
@@ -11,35 +14,35 @@ fn labels(text: &str) -> Labels {
 
 struct Streams(Vec<Labels>);
 
+impl Streams {
+    fn meeting(&self, conditions: &[Condition]) -> impl Iterator<Item = &Labels> {
+        let meets = |stream: &Labels, Condition { name, values }: &Condition| {
+            let value = stream.get(name);
+            value.is_some_and(|value| values.is_empty() || values.iter().any(|wanted| wanted == value))
+        };
+        self.0
+            .iter()
+            .filter(move |stream| conditions.iter().all(|one| meets(stream, one)))
+    }
+}
+
 impl Signal for Streams {
-    fn names(&self, aspect: &Names) -> Vec<&'static str> {
+    fn names(&self, aspect: &Aspect) -> Vec<&'static str> {
         aspect.stream_labels.to_vec()
     }
 
-    async fn values(
-        &self,
-        name: &str,
-        conditions: &[Condition],
-    ) -> Result<Vec<String>, quorate_api::ApiError> {
-        let meets = |stream: &Labels, condition: &Condition| {
-            let value = stream.get(&condition.name);
-            condition
-                .values
-                .iter()
-                .any(|wanted| Some(wanted.as_str()) == value)
-        };
-        let streams = self
-            .0
-            .iter()
-            .filter(|stream| conditions.iter().all(|one| meets(stream, one)));
-        let mut values = Vec::from_iter(streams.filter_map(|stream| stream.get(name)).map(str::to_owned));
-        values.dedup();
-        Ok(values)
+    async fn has(&self, conditions: &[Condition]) -> Result<bool, ApiError> {
+        Ok(self.meeting(conditions).next().is_some())
+    }
+
+    async fn values(&self, name: &str, conditions: &[Condition]) -> Result<Vec<String>, ApiError> {
+        let values = self.meeting(conditions).filter_map(|stream| stream.get(name));
+        Ok(Vec::from_iter(BTreeSet::from_iter(values.map(str::to_owned))))
     }
 }
 
 #[tokio::test]
-async fn each_way_in_finds_its_own_streams() {
+async fn a_series_finds_its_own_streams_or_none() {
     let streams = [
         "service_name=checkout service_namespace=shop service_instance_id=1",
         "service_name=checkout service_namespace=shop service_instance_id=2",
@@ -47,39 +50,74 @@ async fn each_way_in_finds_its_own_streams() {
         "service_name=sshd host=web-1.example.com",
         "service_name=nginx host=web-1.example.com",
         "service_name=nginx host=10",
-        "service_name=cart namespace=shop pod=cart-0 container=app",
-        "service_name=mail k8s_namespace_name=post k8s_pod_name=mail-0",
-        "service_name=kube-state-metrics namespace=monitoring pod=ksm-0",
+        "service_name=node host=web-9",
+        "service_name=app namespace=shop pod=cart-0 container=app workload=cart",
+        "service_name=dump namespace=shop pod=backup-289-x container=dump workload=backup",
+        "service_name=mail k8s_namespace_name=post k8s_pod_name=mail-0 env=staging",
+        "service_name=kube-state-metrics namespace=monitoring pod=ksm-0 host=worker",
     ];
     let streams = Streams(streams.map(labels).into());
+    let cart = r#"{pod="cart-0", namespace="shop"}"#;
+    let web_1 = r#"{host="web-1.example.com"}"#;
     for (series, selector) in [
         ("job=checkout", r#"{service_name="checkout"}"#),
         (
             "job=shop/checkout instance=2",
             r#"{service_name="checkout", service_namespace="shop", service_instance_id="2"}"#,
         ),
+        (
+            "job=checkout instance=10.0.0.1:80",
+            r#"{service_name="checkout"}"#,
+        ),
         ("service=checkout span_name=pay", r#"{service_name="checkout"}"#),
-        ("job=billing instance=1", "{}"),
-        ("job=node instance=WEB-1:9100", r#"{host="web-1.example.com"}"#),
+        ("job=node instance=WEB-1:9100", web_1),
+        ("name=app instance=web-1", r#"{container="app"}"#),
         (
             "job=nginx instance=web-1:9113",
             r#"{service_name="nginx", host="web-1.example.com"}"#,
         ),
-        ("job=node instance=10.0.0.8:9100", "{}"),
+        ("job=nginx instance=web-9:9113", r#"{host="web-9"}"#),
+        ("job=kube-state-metrics namespace=shop pod=cart-0", cart),
         (
-            "job=kube-state-metrics namespace=shop pod=cart-0 container=app",
-            r#"{pod="cart-0", namespace="shop", container="app"}"#,
+            "namespace=monitoring pod=ksm-0 exported_namespace=shop exported_pod=cart-0",
+            cart,
         ),
         (
-            "job=kube-state-metrics namespace=shop deployment=cart",
-            r#"{namespace="shop", service_name="cart"}"#,
+            "namespace=shop deployment=cart",
+            r#"{workload="cart", namespace="shop"}"#,
+        ),
+        (
+            "namespace=shop job_name=backup-289",
+            r#"{workload="backup", namespace="shop"}"#,
         ),
         (
             "namespace=post pod=mail-0",
             r#"{k8s_pod_name="mail-0", k8s_namespace_name="post"}"#,
         ),
+        (
+            "job=node-exporter instance=web-1 namespace=monitoring pod=ksm-0 container=app",
+            web_1,
+        ),
+        (
+            "job=kube-state-metrics instance=worker:8080 pod=kube-state-metrics-0 node=web-1",
+            web_1,
+        ),
+        ("job=nginx exported_job=checkout", r#"{service_name="checkout"}"#),
+        // The only candidates are those of another service, host, namespace, pod or environment.
+        ("job=billing instance=1", "{}"),
+        ("job=prod/checkout", "{}"),
+        ("job=nginx service_name=quiet", "{}"),
+        ("job=node instance=10.0.0.8:9100", "{}"),
+        ("namespace=prod pod=cart-0", "{}"),
+        (
+            "job=kube-state-metrics instance=worker:8080 namespace=shop pod=cart-1 container=app",
+            "{}",
+        ),
+        ("job=mail env=prod", "{}"),
     ] {
-        let narrowing = Narrowing::by_aspects(&streams, &labels(series)).await.unwrap();
+        let labels = of_subject(&labels(series));
+        let mut narrowing = Narrowing::new(&streams, &labels);
+        narrowing.identify().await.unwrap();
         assert_eq!(Lines::selector(&narrowing.conditions), selector, "{series}");
     }
 }
@@ -99,15 +137,12 @@ fn a_host_is_the_same_with_a_port_or_without_its_domain() {
 
 #[test]
 fn the_job_of_opentelemetry_names_a_service() {
-    assert_eq!(
-        Vec::from_iter(services(&labels("job=shop/cart"))),
-        ["shop/cart", "cart"]
-    );
+    assert_eq!(services(&labels("job=shop/cart")), ["shop/cart", "cart"]);
 }
 
 #[test]
-fn an_expression_fixes_the_labels_on_which_its_selectors_agree() {
-    let query = r#"sum(rate(a{job="shop", code="500", path=~"/"}[1m])) / sum(b{job="shop", code="200"})"#;
-    let fixed = fixed_labels(&quorate_query::parse_with(query, quorate_query::Features::ALL).unwrap());
-    assert_eq!(Vec::from_iter(fixed), [("job".to_owned(), "shop".to_owned())]);
+fn an_expression_fixes_the_labels_of_its_first_selector() {
+    let query = r#"sum({job="shop", path=~"/"}) unless on () b{job="pay", zone="a"}"#;
+    let expr = quorate_query::parse_with(query, quorate_query::Features::ALL).unwrap();
+    assert_eq!(fixed_labels(&expr), labels("job=shop"));
 }

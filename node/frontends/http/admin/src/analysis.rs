@@ -53,7 +53,7 @@ pub(super) fn section() -> Section {
             .details("They select the same service, instance, pod or host. A query that would find nothing is left out.")
             .parameters(&[
                 optional("series", Text, "The labels of the series or the alert, as a selector."),
-                optional("query", Text, "The PromQL that has made it. The `=` matchers of its selectors count as labels too."),
+                optional("query", Text, "The PromQL that has made it. The `=` matchers of its first selector count as labels too."),
                 optional("start", Text, "The start of the time range. Default: an hour before its end."),
                 optional("end", Text, "Its end. Default: now."),
             ])

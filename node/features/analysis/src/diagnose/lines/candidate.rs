@@ -10,6 +10,7 @@ use quorate_sorting::Order as _;
 
 use super::level::{is_serious, is_verbose};
 use super::rise::{History, MIN_DEVIATIONS, Rise, first_step, service_of};
+use crate::diagnose::answer::labels_of;
 use crate::related::identity::services;
 
 /// The most patterns that are compared with each other.
@@ -36,7 +37,7 @@ const TROUBLE: [&str; 14] = [
 /// What comes before the status in an access log.
 const STATUS: [&str; 5] = ["status=", "status\":", "code=", "code\":", "\" "];
 
-/// The reasons of HTTP with which a client reports that a server has failed.
+/// A client that logs one of HTTP's reason phrases for a 5xx status reports another service's failure.
 const FAILED_REASONS: [&str; 4] = [
     "internal server error",
     "bad gateway",
@@ -64,13 +65,14 @@ impl Clues {
     ) -> Clues {
         /// As many as a notification has, so that it ranks the patterns alike.
         const BEST_CHANGES: usize = 3;
-        let of_changes = changes.iter().take(BEST_CHANGES).filter_map(|change| {
-            Labels::from_pairs(change.metric.iter().map(|(name, value)| (&**name, &**value))).ok()
-        });
+        let of_changes = changes
+            .iter()
+            .take(BEST_CHANGES)
+            .filter_map(|change| labels_of(&change.metric));
         let mut names = BTreeSet::new();
         for labels in of_changes.chain([near.clone()]) {
             names.extend(labels.iter().map(|(_, value)| value.to_owned()));
-            names.extend(services(&labels).map(str::to_owned));
+            names.extend(services(&labels));
         }
         Clues {
             time_ms: subject.map_or(time_ms, |subject| (subject.onset * 1e3) as i64),
@@ -194,7 +196,8 @@ fn first_steps_of_services<'a>(history: &History<'a>) -> HashMap<&'a str, usize>
 /// What a service has logged steadily ever since its start is new, but no change. The lines of the start itself remain.
 fn is_routine_of_young_service(one: &Candidate<'_>, first_steps: &HashMap<&str, usize>) -> bool {
     let began_with_service = first_step(one.pattern) <= first_steps[one.service] + SLACK_STEPS;
-    one.rise.before == 0 && began_with_service && !one.is_brief() && !one.is_trouble
+    let is_harmless = !one.is_trouble || one.pattern.level.starts_with("warn");
+    one.rise.before == 0 && began_with_service && !one.is_brief() && is_harmless
 }
 
 /// From 0 to 1: how sure it is that the pattern has changed.

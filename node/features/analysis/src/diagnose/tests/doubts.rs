@@ -180,7 +180,7 @@ async fn a_notification_begins_with_its_doubts() {
         .unwrap();
     let start = "Unsure: the subject didn't change clearly at the given time, and it began only 20m earlier \
                  (2027-01-15T07:40:30Z); the series are ranked by their own changes instead.\n\
-                 The metric queue_length of broker rose from 19.9 to 90.2, 30s before the alert.\n\
+                 This may be unrelated. The metric queue_length of broker rose from 19.9 to 90.2, 30s before the alert.\n\
                  Changed with it:\n1. queue_length";
     assert!(text.starts_with(start), "{text}");
 }

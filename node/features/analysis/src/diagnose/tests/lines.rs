@@ -195,6 +195,7 @@ async fn the_answer_names_the_likeliest_line_in_words() {
 async fn the_routine_of_a_young_service_is_no_change() {
     let mut world = shop();
     log(&mut world, ("mail", "info"), -200..300, 2, "sent # bytes");
+    log(&mut world, ("mail", "warn"), -200..300, 7, "box # is nearly full");
     log(&mut world, ("bank", "error"), AFTER, 1, "card # was refused");
     assert_eq!(texts(&diagnose(&world).await), ["card <_> was refused"]);
 }
@@ -239,4 +240,33 @@ async fn a_caller_that_reports_a_failed_response_is_not_the_answer() {
     );
     let answer = diagnose(&world).await.answer;
     assert!(answer.starts_with("The service bank "), "{answer}");
+}
+
+#[tokio::test]
+async fn the_answer_speaks_of_lines_only_if_they_were_compared() {
+    let mut world = shop();
+    let answer = diagnose(&world).await.answer;
+    assert_eq!(
+        answer,
+        "None of the compared series and lines changed with the given time."
+    );
+    world.lines.failure = Some(ApiError::new(ErrorCode::Overloaded, "busy"));
+    let answer = diagnose(&world).await.answer;
+    assert_eq!(answer, "None of the compared series changed with the given time.");
+}
+
+#[tokio::test]
+async fn of_two_incidents_the_answer_has_the_line_of_the_service_whose_series_changed() {
+    for service in ["shop", "bank"] {
+        let mut world = shop();
+        log(&mut world, ("shop", "error"), AFTER, 1, "table # is locked");
+        log(&mut world, ("bank", "error"), AFTER, 7, "card # was refused");
+        let series = format!("queue{{job=\"prod/{service}\"}}");
+        world.gauge(&series, 0.01, |step| if step >= 0 { 90.0 } else { 3.0 });
+        let answer = diagnose(&world).await.answer;
+        assert!(
+            answer.contains(&format!("The service {service} began")),
+            "{answer}"
+        );
+    }
 }

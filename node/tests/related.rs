@@ -1,0 +1,98 @@
+//! The lines and spans that belong to a series, with all three sent by OTLP.
+
+use serde_json::{Value, json};
+
+use crate::support::{Cluster, data, get, now_ms, post};
+
+/// Sends a line and a span of an instance of the service `shop/cart`.
+fn send(cluster: &Cluster, instance: &str, host: &str) {
+    let attributes = [
+        ("service.namespace", "shop"),
+        ("service.name", "cart"),
+        ("service.instance.id", instance),
+        ("deployment.environment.name", "prod"),
+        ("host.name", host),
+    ];
+    let attributes = attributes.map(|(key, value)| json!({"key": key, "value": {"stringValue": value}}));
+    let resource = json!({"attributes": attributes});
+    let time_ns = ((now_ms() - 10_000) * 1_000_000).to_string();
+    let line = json!({"timeUnixNano": time_ns, "body": {"stringValue": "served"}});
+    let span = json!({
+        "traceId": instance.repeat(32), "spanId": instance.repeat(16), "name": "GET",
+        "startTimeUnixNano": time_ns, "endTimeUnixNano": time_ns,
+    });
+    for (path, body) in [
+        (
+            "/v1/logs",
+            json!({"resourceLogs": [{"resource": resource, "scopeLogs": [{"logRecords": [line]}]}]}),
+        ),
+        (
+            "/v1/traces",
+            json!({"resourceSpans": [{"resource": resource, "scopeSpans": [{"spans": [span]}]}]}),
+        ),
+    ] {
+        let headers = [("Content-Type", "application/json")];
+        assert_eq!(post(cluster.http(0), path, &headers, body.to_string()).0, 200);
+    }
+}
+
+#[test]
+fn a_series_leads_to_the_lines_and_spans_of_its_instance_or_its_host() {
+    let cluster = Cluster::temporary(1, &[]);
+    send(&cluster, "1", "web-1.example.com");
+    send(&cluster, "2", "web-2.example.com");
+    let uname = r#"node_uname_info{instance="10.0.0.2:9100", nodename="WEB-2"} 1"#;
+    assert_eq!(
+        post(
+            cluster.http(0),
+            "/api/v1/import/prometheus",
+            &[],
+            format!("{uname}\n")
+        )
+        .0,
+        204
+    );
+    let related = |parameters: &[(&str, &str)]| -> Value {
+        data(cluster.http(0), "/api/v1/analysis/related", parameters)
+    };
+
+    let of_instance = related(&[
+        ("query", r#"sum by (instance) (orders{job="shop/cart"})"#),
+        ("series", r#"{instance="2"}"#),
+    ]);
+    assert_eq!(
+        of_instance,
+        json!({
+            "lines": r#"{service_name="cart", service_namespace="shop", service_instance_id="2"}"#,
+            "spans": r#"resource.service.name="cart" && resource.service.namespace="shop" && resource.service.instance.id="2""#,
+        })
+    );
+
+    let of_operation = related(&[("series", r#"{service="cart", span_name="GET"}"#)]);
+    assert_eq!(
+        of_operation["spans"],
+        r#"resource.service.name="cart" && name="GET""#
+    );
+
+    let of_host = related(&[("series", r#"{job="postgres", instance="10.0.0.2:9187"}"#)]);
+    assert_eq!(of_host["spans"], r#"resource.host.name="web-2.example.com""#);
+    let lines = data(
+        cluster.http(0),
+        "/loki/api/v1/query_range",
+        &[("query", of_host["lines"].as_str().unwrap())],
+    );
+    let streams = lines["result"].as_array().unwrap();
+    assert_eq!(
+        Vec::from_iter(streams.iter().map(|one| &one["stream"]["service_instance_id"])),
+        ["2"]
+    );
+
+    assert_eq!(
+        related(&[("series", r#"{job="shop/cart", env="test"}"#)]),
+        json!({})
+    );
+    assert_eq!(
+        get(cluster.http(0), "/api/v1/analysis/related", &[("series", "{")]).0,
+        400
+    );
+}
