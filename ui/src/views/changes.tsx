@@ -84,7 +84,9 @@ function Findings({ subject, time, children }: FindingsProps) {
   // Other subjects have their chart before the diagnosis, because it is where the user picks the time.
   const query = subject['alert'] && diagnosis.subject?.query;
   // In the default range of hours, the step of the chart would hide a young incident.
-  const shown = params.has('from') ? time : { ...time, fromMs: diagnosis.start * 1e3, toMs: diagnosis.end * 1e3 };
+  const shown = params.has('from')
+    ? time
+    : { ...time, fromMs: diagnosis.start * 1e3, toMs: diagnosis.end * 1e3 };
   return (
     <div class={`findings ${loading ? 'loading' : ''}`}>
       <Answer diagnosis={diagnosis} />

@@ -98,7 +98,12 @@ export function LineEvidence(props: EvidenceProps & { query: string; isOfRule: b
   if (data.lines.length === 0) return <Notes notes={data.warnings} />;
   const all = logsUrl(query, span);
   return (
-    <Section title={isOfRule ? 'Newest lines' : 'Newest error lines'} all={all} selection={props.query} notes={data.warnings}>
+    <Section
+      title={isOfRule ? 'Newest lines' : 'Newest error lines'}
+      all={all}
+      selection={props.query}
+      notes={data.warnings}
+    >
       {folded(data.lines)
         .slice(0, SHOWN_LINES)
         .map((repeated) => (

@@ -216,7 +216,10 @@ export function AlertList({ hasRules }: { hasRules: boolean }) {
       {summary?.matched === 0 && isFiltered && (
         <Empty>
           No current alert matches these filters. Alerts that have resolved are in{' '}
-          <a href={urlOf('alerts', { tab: 'history', search: params.get('search') ?? undefined })}>the history</a>.
+          <a href={urlOf('alerts', { tab: 'history', search: params.get('search') ?? undefined })}>
+            the history
+          </a>
+          .
         </Empty>
       )}
       {summary?.matched === 0 && !isFiltered && !hasRules && (
