@@ -3811,6 +3811,177 @@ paths:
       tags:
       - Analysis
       x-role: read@TENANT
+  /api/v1/analysis/related:
+    get:
+      description: >-
+        They select the same service, instance, pod or host. A query that would find
+        nothing is left out.
+      operationId: get_api_v1_analysis_related
+      parameters:
+      - description: The labels of the series or the alert, as a selector.
+        in: query
+        name: series
+        required: false
+        schema:
+          type: string
+      - description: >-
+          The PromQL that has made it. The `=` matchers of its first selector count as
+          labels too.
+        in: query
+        name: query
+        required: false
+        schema:
+          type: string
+      - description: "The start of the time range. Default: an hour before its end."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "Its end. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/Related"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Find the queries for the lines and spans of a series or an alert
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Find the queries for the lines and spans of a series or an alert
+      tags:
+      - Analysis
+      x-role: read@TENANT
+    post:
+      description: >-
+        They select the same service, instance, pod or host. A query that would find
+        nothing is left out.
+      operationId: post_api_v1_analysis_related
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "Its end. Default: now."
+                  type: string
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: >-
+                    The PromQL that has made it. The `=` matchers of its first selector count as
+                    labels too.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                series:
+                  description: The labels of the series or the alert, as a selector.
+                  type: string
+                start:
+                  description: "The start of the time range. Default: an hour before its end."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required: []
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/Related"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Find the queries for the lines and spans of a series or an alert
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Find the queries for the lines and spans of a series or an alert
+      tags:
+      - Analysis
+      x-role: read@TENANT
   /api/v1/check_run:
     post:
       operationId: post_api_v1_check_run
@@ -25058,6 +25229,10 @@ components:
     Diagnosis:
       description: The series that changed with the subject. Times are Unix seconds.
       properties:
+        answer:
+          default: ""
+          description: The best pattern of lines and the best series, in a sentence each.
+          type: string
         changes:
           description: The best match first.
           items:
@@ -25082,6 +25257,12 @@ components:
           description: >-
             The patterns of log lines that are new or far more frequent. It is absent if no
             lines were compared.
+        related:
+          $ref: "#/components/schemas/Related"
+          default: {}
+          description: >-
+            The queries for the lines and spans of the subject's service, instance, pod or
+            host.
         start:
           description: The start of the compared range.
           type: number
@@ -25102,6 +25283,7 @@ components:
             type: string
           type: array
       required:
+      - answer
       - start
       - end
       - step
@@ -25109,6 +25291,7 @@ components:
       - subject
       - changes
       - compared
+      - related
       - warnings
       - doubts
       type: object
@@ -25521,6 +25704,9 @@ components:
       type: object
     Limit:
       properties:
+        byTenant:
+          description: Whether a tenant can have a value of its own.
+          type: boolean
         name:
           type: string
         own:
@@ -25532,6 +25718,7 @@ components:
       - name
       - value
       - own
+      - byTenant
       type: object
     LogChanges:
       description: What changed in the log lines.
@@ -26828,6 +27015,25 @@ components:
       - from
       - what
       - why
+      type: object
+    Related:
+      description: >-
+        Queries for the lines and spans of the same service, instance, pod or host.
+        Each finds something in the time range.
+      properties:
+        lines:
+          description: LogQL for the lines. It is absent if there are none.
+          type: string
+        spans:
+          description: >-
+            The conditions of TraceQL for the spans, without braces. They are absent if
+            there are no spans.
+          type: string
+        warnings:
+          description: What could not be searched, and why.
+          items:
+            type: string
+          type: array
       type: object
     Replica:
       properties:
