@@ -411,7 +411,7 @@ fn the_package_holds_a_node_that_starts() {
     assert!(installed("DEBIAN/control").contains(&format!("\nVersion: {}\n", env!("CARGO_PKG_VERSION"))));
     assert!(installed("usr/share/bash-completion/completions/quorate").contains("transfer-leader"));
     for (alert, url) in runbook_urls() {
-        let runbook = installed(url.strip_prefix("file:///").unwrap());
+        let runbook = installed(&format!("usr/share/doc/quorate/docs/operate/runbooks/{alert}.md"));
         assert!(runbook.starts_with(&format!("# {alert}\n")), "{url}");
     }
     let unit = installed("usr/lib/systemd/system/quorate.service");

@@ -85,10 +85,7 @@ fn a_hint_names_the_command_that_was_meant() {
         "alerts apply alertmanager.yml",
         "`quorate alerts config apply FILE`",
     );
-    nodes.assert_refused(
-        "cluster set retention=30d",
-        "`quorate cluster limits set retention=30d`",
-    );
+    nodes.assert_refused("cluster set retention=30d", "`cluster limits set`");
     nodes.assert_refused(
         "logs search timeout",
         r#"'{service_name=~".+"} |= anywhere("TEXT")'"#,

@@ -47,7 +47,7 @@ pub(super) fn parse(text: &str) -> Result<Assignment, String> {
             .or(Err("a number".to_owned())),
         _ if LIMITS.iter().any(|limit| limit.name == key) => {
             return Err(format!(
-                "`{key}` is a limit; run `quorate cluster limits set {key}={value}`"
+                "`{key}` is a limit; give it to the command `cluster limits set`"
             ));
         }
         _ => {

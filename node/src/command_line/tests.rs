@@ -19,6 +19,8 @@ fn commands() -> Vec<(String, Command)> {
     let mut program = super::command();
     program.build();
     let (mut unvisited, mut all) = (Vec::from_iter(visible(&program)), Vec::new());
+    // The help hides this command, but released charts call it.
+    unvisited.extend(program.find_subcommand("stateful-set"));
     while let Some(command) = unvisited.pop() {
         let name = command.get_bin_name().unwrap().replace("quorate ", "");
         all.push((name, command.clone()));

@@ -111,7 +111,7 @@ impl Relater {
         let own = samples
             .iter()
             .find(|sample| sample.labels.get("instance") == Some(instance));
-        // Several machines behind one address can't be told apart.
+        // Several machines behind one address can't be distinguished.
         let only = samples.first().filter(|_| samples.len() == 1);
         let name = own.or(only).and_then(|sample| sample.labels.get("nodename"));
         Ok(name.map(str::to_owned))

@@ -172,8 +172,7 @@ pub(super) fn candidates<'a>(history: &History<'a>, clues: &Clues) -> Vec<Candid
         Some(one)
     };
     let mut all = Vec::from_iter(history.patterns.iter().filter_map(candidate));
-    let starts = first_steps_of_services(history);
-    all.retain(|one| !is_routine_of_young_service(one, &starts));
+    weigh_young_services(&mut all, history);
     all.order_by(|one, other| other.score.total_cmp(&one.score));
     all.truncate(MAX_CANDIDATES);
     for one in &mut all {
@@ -193,11 +192,21 @@ fn first_steps_of_services<'a>(history: &History<'a>) -> HashMap<&'a str, usize>
     first_steps
 }
 
-/// What a service has logged steadily ever since its start is new, but no change. The lines of the start itself remain.
-fn is_routine_of_young_service(one: &Candidate<'_>, first_steps: &HashMap<&str, usize>) -> bool {
-    let began_with_service = first_step(one.pattern) <= first_steps[one.service] + SLACK_STEPS;
-    let is_harmless = !one.is_trouble || one.pattern.level.starts_with("warn");
-    one.rise.before == 0 && began_with_service && !one.is_brief() && is_harmless
+/// What a service has logged steadily ever since its start is new, but no change. The lines of the start itself remain, and so
+/// do its troubles, because some services log nothing else.
+fn weigh_young_services(all: &mut Vec<Candidate<'_>>, history: &History<'_>) {
+    let first_steps = first_steps_of_services(history);
+    let is_routine = |one: &Candidate<'_>| {
+        let start = first_steps[one.service] + SLACK_STEPS;
+        let began_with_service = one.rise.before == 0 && first_step(one.pattern) <= start;
+        began_with_service && start < history.change && !one.is_brief()
+    };
+    all.retain(|one| one.is_trouble || !is_routine(one));
+    for one in all {
+        if is_routine(one) && one.pattern.level.starts_with("warn") {
+            one.score *= 0.5;
+        }
+    }
 }
 
 /// From 0 to 1: how sure it is that the pattern has changed.

@@ -28,7 +28,7 @@ impl OwnLog {
             reads_own_metric |= selector
                 .name
                 .as_ref()
-                .is_some_and(|name| name.starts_with("quorate_"));
+                .is_some_and(|name| name.split('_').next() == Some(OWN_SERVICE));
             reads_own_metric |= selector.matchers.iter().any(|matcher| {
                 matcher.name() == "job" && matcher.value() == OWN_SERVICE && !matcher.is_negative()
             });

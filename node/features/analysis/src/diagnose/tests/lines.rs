@@ -197,7 +197,10 @@ async fn the_routine_of_a_young_service_is_no_change() {
     log(&mut world, ("mail", "info"), -200..300, 2, "sent # bytes");
     log(&mut world, ("mail", "warn"), -200..300, 7, "box # is nearly full");
     log(&mut world, ("bank", "error"), AFTER, 1, "card # was refused");
-    assert_eq!(texts(&diagnose(&world).await), ["card <_> was refused"]);
+    assert_eq!(
+        texts(&diagnose(&world).await),
+        ["card <_> was refused", "box <_> is nearly full"]
+    );
 }
 
 #[tokio::test]

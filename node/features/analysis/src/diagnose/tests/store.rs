@@ -124,7 +124,7 @@ impl QueryApi for Store {
     }
 
     fn instant(&self, _: Caller, _: InstantParams) -> Answered<'_, Value> {
-        unreachable!()
+        answer(Value::Vector(Vec::new()))
     }
 
     fn raw(&self, _: Caller, _: RawParams) -> Answered<'_, Vec<RawSeries>> {
