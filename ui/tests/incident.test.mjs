@@ -66,7 +66,7 @@ async function followToCause(link, fault, width) {
   await page.goto(link);
   await settled(page);
   if (link.includes('/graph')) {
-    await linkNamed('Traces').and(page.locator('main a')).click();
+    await page.locator('main').getByRole('link', { name: 'Traces', exact: true }).click();
     await page
       .getByRole('row')
       .filter({ has: page.locator('.sign.bad') })

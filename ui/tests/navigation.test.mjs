@@ -9,7 +9,7 @@ const { cluster, page, visit } = await startSession(1);
 
 const WIDE = ['Overview', 'Alerts', 'Dashboards', 'Explore', 'Hosts', 'Metrics', 'Logs', 'Traces', 'Rules'];
 const MEDIUM = WIDE.filter((title) => title !== 'Metrics' && title !== 'Rules');
-const LISTED_VIEWS = 16;
+const LISTED_VIEWS = 17;
 
 const titles = async (selector) => (await page.locator(selector).allInnerTexts()).map((text) => text.trim());
 

@@ -88,6 +88,7 @@ const CONTENTS = {
   cardinality: [['cardinality', /Covers the 8 shards/]],
   map: [['map', /visitors/]],
   rules: [['rules', /HighLoad/]],
+  runbooks: [['runbooks', /QuorateNodeSilent/]],
   notifications: [['notifications', /phone/]],
   'on-call': [['on-call', /ann/]],
   targets: [['targets', /api/]],

@@ -148,7 +148,7 @@ test('on a phone, the header is short and the menu has every view', async () => 
   await visit('hosts');
   assert.ok((await page.locator('.top').boundingBox()).height <= 100);
   await page.locator('.top nav summary').press('Enter');
-  await until('all views', async () => (await page.locator('.top nav a').count()) === 16);
+  await until('all views', async () => (await page.locator('.top nav a').count()) === 17);
   await assertAccessible(page, 'menu');
   await page.keyboard.press('Escape');
   await page.locator('.top nav a', { hasText: 'Map' }).waitFor({ state: 'detached' });
