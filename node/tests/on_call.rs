@@ -216,3 +216,18 @@ fn a_preview_agrees_with_a_rule_test_at_each_minute() {
         "Twice would have failed at"
     );
 }
+
+#[test]
+fn a_configuration_that_is_applied_as_it_was_shown_keeps_its_secrets() {
+    let (hook, nodes) = (Hook::start(), Nodes::bootstrap(1));
+    let config = format!(
+        "route: {{receiver: a, group_wait: 1s}}\nreceivers: [{{name: a, webhook_configs: [{{url: 'http://{}/'}}]}}]\n",
+        hook.address
+    );
+    nodes.apply("alerts config apply", &config);
+    let shown = nodes.run("alerts config show");
+    assert_contains!(shown, "<secret>");
+    nodes.apply("alerts config apply", &shown.replace("1s", "2s"));
+    assert_contains!(nodes.run("alerts config show"), "2s");
+    assert_contains!(nodes.run("alerts test a"), "webhook: delivered");
+}

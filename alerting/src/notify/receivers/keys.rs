@@ -236,8 +236,7 @@ impl<'a> Keys<'a> {
     fn check_url(&self, node: &Node, name: &str, text: &str) {
         // The address may hold a secret, so it isn't shown.
         if text.contains(MASK) {
-            let what =
-                format!("`{name}` reads {MASK}: nothing is delivered until the real one is in its place");
+            let what = format!("`{name}` reads {MASK}: this works only where the real one is stored already");
             self.report.warnings.at(node, what);
         } else if !is_http_url(text) {
             let what = format!("`{name}` takes an address that begins with http:// or https://");

@@ -13,6 +13,7 @@ pub mod on_call;
 mod origin;
 mod requests;
 mod revision;
+mod secrets;
 
 pub use acknowledge::{AcknowledgeChange, AlertSelection, parse_fingerprint};
 pub use counts::{AlertCounts, FailingReceiver, SeverityCount};
@@ -27,3 +28,4 @@ pub use requests::{
 pub use revision::{
     Precondition, Revisions, config_revision, group_revision, namespace_revision, silence_revision,
 };
+pub use secrets::keep_secrets;

@@ -12,8 +12,8 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::{self, BoxStream};
 use quorate_alerting::notify::{
-    Fragment, NotifyConfig, Silence, SilenceMatcher, TemplateFile, file_key, mask_fragment, mask_secrets,
-    parse_matchers, show_matcher,
+    Fragment, NotifyConfig, Silence, SilenceMatcher, TemplateFile, file_key, has_mask, mask_fragment,
+    mask_secrets, parse_matchers, show_matcher,
 };
 use quorate_alerting::rules::MAX_RULE_BYTES;
 use quorate_api::ApiError;
@@ -29,7 +29,8 @@ use quorate_proto::v1::{
 };
 use quorate_ruler_api::on_call::{OnCallChange, OnCallState};
 use quorate_ruler_api::{
-    DispatchedAlert, NotifySource, Precondition, RulerRequest, RulerResponse, alert_preview, silence_revision,
+    DispatchedAlert, NotifySource, Precondition, RulerRequest, RulerResponse, alert_preview, keep_secrets,
+    silence_revision,
 };
 use quorate_runtime::{Clock as _, SystemClock, off_worker};
 use quorate_sorting::Order as _;
@@ -104,9 +105,13 @@ impl AlertsService {
     async fn put_config<T>(
         &self,
         request: &Request<T>,
-        source: NotifySource,
-        precondition: Precondition,
+        mut source: NotifySource,
+        mut precondition: Precondition,
     ) -> Result<(), ApiError> {
+        if has_mask(&source.text) {
+            let stored = self.stored_config(request).await?;
+            precondition = off_worker(true, || keep_secrets(&mut source, precondition, stored))?;
+        }
         grant(request)?.check_file_key(off_worker(true, || file_key(&source.text)))?;
         let what = "change the notification configuration".to_owned();
         let response = self

@@ -6,15 +6,13 @@ use axum::extract::{Path, Request, State};
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
-use quorate_alerting::notify::{
-    NotifyConfig, TemplateFile, file_key, has_mask, is_of_web_ui, mask_by_name, mask_secrets, restore_secrets,
-};
+use quorate_alerting::notify::{NotifyConfig, TemplateFile, file_key, has_mask, mask_by_name, mask_secrets};
 use quorate_api::ApiError;
 use quorate_http_server::app::App;
 use quorate_http_server::params::invalid;
 use quorate_http_server::precondition::{with_412, with_author, with_etag};
 use quorate_http_server::response::{self, Envelope, JsonResult};
-use quorate_ruler_api::{NotifySource, Precondition, RulerRequest, RulerResponse};
+use quorate_ruler_api::{NotifySource, RulerRequest, RulerResponse, keep_secrets};
 use quorate_runtime::off_worker;
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, check_aliases};
 use schemars::JsonSchema;
@@ -125,17 +123,8 @@ pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
             }
         }
         if has_mask(&source.text) {
-            let (old, revision) = stored(&app, &call).await?;
-            let old = old.unwrap_or_default().text;
-            let restored = off_worker(true, || {
-                restore_secrets(&source.text, &old, revision.unwrap_or_default())
-            });
-            source.text = restored.map_err(|diagnostic| bad(diagnostic.to_string()))?;
-            // A secret that somebody replaces meanwhile must not come back. The leader refuses to replace what the web UI
-            // maintains unless the client itself has named a revision.
-            if let Some(revision) = revision.filter(|_| precondition.is_empty() && !is_of_web_ui(&old)) {
-                precondition = Precondition::revision(revision);
-            }
+            let stored = stored(&app, &call).await?;
+            precondition = off_worker(true, || keep_secrets(&mut source, precondition, stored))?;
         }
         call.grant
             .check_file_key(off_worker(true, || file_key(&source.text)))?;

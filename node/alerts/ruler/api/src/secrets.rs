@@ -1,0 +1,23 @@
+//! Keeps the stored secrets when a notification configuration is applied as it was shown, with masks.
+
+use quorate_alerting::notify::{is_of_web_ui, restore_secrets};
+use quorate_api::ApiError;
+use quorate_proto::ErrorCode;
+
+use crate::requests::NotifySource;
+use crate::revision::Precondition;
+
+/// Replaces the masks in `source` by the secrets of the stored configuration. Returns the precondition for the change.
+pub fn keep_secrets(
+    source: &mut NotifySource,
+    precondition: Precondition,
+    (stored, revision): (Option<NotifySource>, Option<u64>),
+) -> Result<Precondition, ApiError> {
+    let stored = stored.unwrap_or_default().text;
+    source.text = restore_secrets(&source.text, &stored, revision.unwrap_or_default())
+        .map_err(|diagnostic| ApiError::new(ErrorCode::BadData, diagnostic.to_string()))?;
+    // A secret that somebody replaces meanwhile must not come back. The leader refuses to replace what the web UI
+    // maintains unless the client itself has named a revision.
+    let revision = revision.filter(|_| precondition.is_empty() && !is_of_web_ui(&stored));
+    Ok(revision.map_or(precondition, Precondition::revision))
+}
