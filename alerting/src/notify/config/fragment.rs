@@ -99,6 +99,7 @@ impl NotifyConfig {
                 root,
                 format!("the notification configuration has the name {name:?} already"),
             );
+            self.shared_names.push(name);
         }
         route
     }

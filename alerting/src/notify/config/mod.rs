@@ -52,6 +52,8 @@ pub struct NotifyConfig {
     pub warnings: Vec<Diagnostic>,
     /// The problems of each [`Fragment`] that has any.
     pub fragment_problems: BTreeMap<String, FragmentProblems>,
+    /// The names of receivers and time intervals that a fragment has too.
+    pub shared_names: Vec<String>,
     /// About the memory of what was read from its texts, with their aliases replaced.
     parsed_bytes: usize,
 }
@@ -157,6 +159,7 @@ impl NotifyConfig {
             resolve_timeout_ms: globals.resolve_timeout_ms,
             warnings: Vec::new(),
             fragment_problems: BTreeMap::new(),
+            shared_names: Vec::new(),
             parsed_bytes: root.memory_bytes() + files.iter().map(|file| file.text.len()).sum::<usize>(),
             routes,
             receivers,

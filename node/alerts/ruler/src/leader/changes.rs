@@ -416,6 +416,11 @@ impl Worker {
         let config = alone.filter(|_| fragments.is_empty());
         let config = config.unwrap_or_else(|| read_config(source.as_ref(), fragments));
         if source.is_some() {
+            if let Some(name) = config.shared_names.first() {
+                return Err(refuse(format!(
+                    "an AlertmanagerConfig of Kubernetes has the name {name:?} already; rename or remove it in the file"
+                )));
+            }
             let bytes = config_bytes(&config, source.as_ref(), fragments);
             self.accounts
                 .rules

@@ -87,6 +87,19 @@ fn a_fragment_is_checked_against_the_configuration_and_keeps_its_last_good_text(
 }
 
 #[test]
+fn a_configuration_may_not_take_the_name_of_a_fragments_receiver() {
+    World::with(1, Setting::USUAL, async |world| {
+        let text = fragment("team", "webhook_configs: [{url: 'http://team.test'}]");
+        let refused = change(world, "default", [("shop/a".into(), Some(text))]).await;
+        assert!(refused.is_empty());
+        let (text, templates) = (CONFIG.replace("nobody", "team"), Vec::new());
+        let request = RulerRequest::PutConfig(NotifySource { text, templates });
+        let error = world.message("default", request).await.unwrap_err();
+        assert!(error.message.contains("has the name \"team\" already"), "{error}");
+    });
+}
+
+#[test]
 fn a_tenant_has_1000_fragments_and_2_mib() {
     World::with(1, Setting::USUAL, async |world| {
         let one = |at: usize, bytes: usize| {
