@@ -109,19 +109,27 @@ impl Drop for Scheduled {
     }
 }
 
+/// What a version of a group takes over from the one before.
+#[derive(Default)]
+pub(crate) struct Carried {
+    /// What each rule wrote last, where that is known.
+    pub(crate) written: Vec<Option<Written>>,
+    /// The tick that was being evaluated or was postponed. Some of its samples may be stored.
+    pub(crate) begun_tick_ms: Option<i64>,
+}
+
 /// The rule groups of a tenant.
 #[derive(Default)]
 pub(crate) struct Schedule(BTreeMap<GroupName, Scheduled>);
 
 impl Schedule {
-    /// Adds a group. `written` has what each of its rules wrote last, where that is known.
     pub(crate) fn add(
         &mut self,
         ruler: &Ruler,
         (tenant_name, tenant): (&str, &Tenant),
         (name, group): (&GroupName, &RuleGroup),
         identities: Vec<Arc<str>>,
-        written: Vec<Option<Written>>,
+        carried: Carried,
     ) {
         let interval_ms = ruler.interval_ms(group).max(1);
         let phase_ms = offset_ms(
@@ -139,10 +147,15 @@ impl Schedule {
             plan: OnceLock::new(),
             is_obsolete: AtomicBool::new(false),
         };
+        let mut written = carried.written;
+        written.resize(group.rules.len(), None);
+        let due_ms = next_tick(last_ms.unwrap_or(ruler.clock.now_ms()), interval_ms, phase_ms);
+        // At the time of a begun tick, the shards would refuse samples and stale markers as duplicates.
+        let earliest_ms = carried.begun_tick_ms.map_or(due_ms, |tick_ms| tick_ms + 1);
         let scheduled = Scheduled {
             version: Arc::new(version),
             phase_ms,
-            next_tick_ms: next_tick(last_ms.unwrap_or(ruler.clock.now_ms()), interval_ms, phase_ms),
+            next_tick_ms: due_ms.max(earliest_ms),
             written,
             is_busy: false,
             began_ms: 0,
@@ -156,26 +169,15 @@ impl Schedule {
         self.0.insert(name.clone(), scheduled);
     }
 
-    /// The tick of a group that is being evaluated or postponed. Some of its samples may be stored.
-    pub(crate) fn begun_tick_ms(&self, name: &GroupName) -> Option<i64> {
-        let group = self.0.get(name)?;
-        (group.is_busy || group.retry_at_ms.is_some()).then_some(group.next_tick_ms)
-    }
-
-    /// Moves a group's next tick behind one that an earlier version has begun. At the same time, the shards would refuse its
-    /// samples and stale markers as duplicates.
-    pub(crate) fn start_after(&mut self, name: &GroupName, begun_tick_ms: i64) {
-        if let Some(group) = self.0.get_mut(name) {
-            group.next_tick_ms = group.next_tick_ms.max(begun_tick_ms + 1);
+    pub(crate) fn remove(&mut self, name: &GroupName) -> Carried {
+        let Some(mut group) = self.0.remove(name) else {
+            return Carried::default();
+        };
+        let has_begun = group.is_busy || group.retry_at_ms.is_some();
+        Carried {
+            written: std::mem::take(&mut group.written),
+            begun_tick_ms: has_begun.then_some(group.next_tick_ms),
         }
-    }
-
-    /// Removes a group, and says what each of its rules wrote last.
-    pub(crate) fn remove(&mut self, name: &GroupName) -> Vec<Option<Written>> {
-        self.0
-            .remove(name)
-            .map(|mut group| std::mem::take(&mut group.written))
-            .unwrap_or_default()
     }
 
     /// When the next group is due, Unix milliseconds.

@@ -18,6 +18,7 @@ use crate::job::{Job, Scope};
 use crate::message::Message;
 use crate::rows::Formats;
 use crate::rule_step::{bytes_of, stale_marker};
+use crate::schedule::Carried;
 use crate::tenant::{GroupName, Progress};
 use crate::transition::{AlertChange, Transition, changes};
 
@@ -104,10 +105,13 @@ impl Worker {
                     is_deleted: false,
                 });
             }
-            let unknown = vec![None; group.rules.len()];
-            self.evaluations
-                .schedule
-                .add(ruler, (&self.name, tenant), (name, group), identities, unknown);
+            self.evaluations.schedule.add(
+                ruler,
+                (&self.name, tenant),
+                (name, group),
+                identities,
+                Carried::default(),
+            );
         }
     }
 
@@ -335,8 +339,8 @@ impl Worker {
         self.tenant.unfinished.remove(name);
         self.evaluations.are_metrics_old = true;
         let mut left = HashMap::new();
-        let begun_tick_ms = self.evaluations.schedule.begun_tick_ms(name);
-        let written = self.evaluations.schedule.remove(name);
+        let mut carried = self.evaluations.schedule.remove(name);
+        let written = std::mem::take(&mut carried.written);
         for (((at, rule), written), identity) in (0..).zip(&old.rules).zip(written).zip(identities(name, old))
         {
             left.insert(
@@ -345,14 +349,14 @@ impl Worker {
             );
         }
         if let Some(group) = self.tenant.rules.get(name).cloned() {
-            let (identities, mut all_written) = (identities(name, &group), Vec::new());
+            let identities = identities(name, &group);
             for (at, identity) in (0..).zip(&identities) {
                 let (alerts, written) = left
                     .remove(identity)
                     .map(|(_, alerts, written)| (alerts, written))
                     .unzip();
                 self.set_active((name.clone(), at), alerts.unwrap_or_default());
-                all_written.push(written.flatten());
+                carried.written.push(written.flatten());
             }
             // Errors are stored by the position of their rule, where another rule may stand now.
             self.tenant.progress.change(name, |progress| {
@@ -361,10 +365,7 @@ impl Worker {
             let (ruler, tenant) = (&self.leadership.ruler, (&*self.name, &self.tenant));
             self.evaluations
                 .schedule
-                .add(ruler, tenant, (name, &group), identities, all_written);
-            if let Some(begun_tick_ms) = begun_tick_ms {
-                self.evaluations.schedule.start_after(name, begun_tick_ms);
-            }
+                .add(ruler, tenant, (name, &group), identities, carried);
         } else {
             self.tenant.progress.remove(name);
         }

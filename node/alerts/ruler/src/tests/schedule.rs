@@ -9,7 +9,7 @@ use tokio::time::{Instant, advance};
 use super::world::{VirtualClock, new_ruler};
 use crate::job::Job;
 use crate::plan::plan;
-use crate::schedule::Schedule;
+use crate::schedule::{Carried, Schedule};
 use crate::slots::Slots;
 use crate::tenant::{GroupName, Progress, Tenant};
 
@@ -65,7 +65,7 @@ async fn a_group_that_reads_the_archive_shares_neither_a_bundle_nor_a_slot() {
             ("t", &tenant),
             (&name, &group),
             vec!["r".into()],
-            vec![None],
+            Carried::default(),
         );
     }
     let stored = Stored { has_archive: true };
@@ -113,7 +113,7 @@ async fn slow_and_failing_groups_hold_up_no_others() {
             ("t", &tenant),
             (&name, &group),
             vec!["a".into()],
-            vec![None],
+            Carried::default(),
         );
     }
     // Each group with the second of its tick.
@@ -165,7 +165,7 @@ async fn a_group_that_fits_series_is_evaluated_alone() {
             ("t", &tenant),
             (&name, &group),
             vec!["r".into()],
-            vec![None],
+            Carried::default(),
         );
     }
     advance(Duration::from_secs(5)).await;
@@ -196,7 +196,7 @@ async fn evaluate_for(durations_ms: impl IntoIterator<Item = u64>) -> (u64, i64)
         ("t", &tenant),
         (&name, &group),
         vec!["a".into()],
-        vec![None],
+        Carried::default(),
     );
     let mut max_late_ms = 0;
     for duration_ms in durations_ms {
@@ -230,31 +230,30 @@ async fn evaluations_that_wait_for_a_failover_skip_no_tick() {
 #[tokio::test(start_paused = true)]
 async fn a_group_that_is_edited_during_a_tick_repeats_it_a_millisecond_later() {
     let ruler = new_ruler(1, VirtualClock(Instant::now()));
-    let (tenant, mut schedule) = (Tenant::default(), Schedule::default());
+    let (mut tenant, mut schedule) = (Tenant::default(), Schedule::default());
     let group = super::group("{name: g, interval: 1s, rules: [{record: a, expr: up}]}");
     let name = GroupName {
         namespace: String::new(),
         group: "g".into(),
     };
-    let mut edited = Schedule::default();
-    for schedule in [&mut schedule, &mut edited] {
-        schedule.add(
-            &ruler,
-            ("t", &tenant),
-            (&name, &group),
-            vec!["a".into()],
-            vec![None],
-        );
-    }
-    assert_eq!(schedule.begun_tick_ms(&name), None);
+    let progress = Progress {
+        last_tick_ms: ruler.clock.now_ms(),
+        rules: Vec::new(),
+    };
+    tenant.progress.put(name.clone(), progress);
+    let replace = |schedule: &mut Schedule| {
+        let carried = schedule.remove(&name);
+        schedule.add(&ruler, ("t", &tenant), (&name, &group), vec!["a".into()], carried);
+    };
+    replace(&mut schedule);
     advance(Duration::from_millis(1_001)).await;
     let begun = schedule.take_due(&ruler, &tenant, &LOCAL).remove(0).remove(0);
 
-    edited.start_after(&name, schedule.begun_tick_ms(&name).unwrap());
-    let repeat = edited.take_due(&ruler, &tenant, &LOCAL).remove(0).remove(0);
+    replace(&mut schedule);
+    let repeat = schedule.take_due(&ruler, &tenant, &LOCAL).remove(0).remove(0);
     assert_eq!(repeat.tick_ms, begun.tick_ms + 1);
-    assert!(edited.done(&ruler, &repeat));
-    assert_eq!(edited.next_ms(), Some(begun.tick_ms + 1_000));
+    assert!(schedule.done(&ruler, &repeat));
+    assert_eq!(schedule.next_ms(), Some(begun.tick_ms + 1_000));
     assert_eq!(ruler.metrics.missed_ticks.get(), 0);
 }
 
@@ -276,7 +275,7 @@ async fn a_group_that_fits_series_takes_no_slot_of_other_groups() {
             ("t", &tenant),
             (&name, &group),
             vec!["r".into()],
-            vec![None],
+            Carried::default(),
         );
     }
     advance(Duration::from_secs(5)).await;
