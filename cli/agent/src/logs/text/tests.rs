@@ -226,7 +226,11 @@ fn a_line_of_a_backlog_is_marked_if_its_own_time_is_not_read() {
         past.catch_up(NOW_NS, true);
         assert_eq!(times(past, &[unread]), [Missing], "appended: {unread}");
     }
-    let doubtful = ["01/02/2027 10:00:00 a", "2027-01-01 10:00:00 CET a"];
+    let doubtful = [
+        "01/02/2027 10:00:00 a",
+        "2027-01-01 10:00:00 CET a",
+        "05.03.24:14:07:09 a",
+    ];
     for line in doubtful {
         assert_eq!(times(&mut Past::default(), &[known, line])[1], Unread(None));
     }

@@ -46,8 +46,8 @@ fn word_around(line: &[u8], place: usize) -> &str {
 
 /// Whether a word is an IP, MAC or PCI address, or a hash.
 fn is_address(word: &str) -> bool {
-    let lengths = Vec::from_iter(word.split([':', '.']).map(str::len));
-    let is_hash = lengths.len() == 1 && word.len() >= 32 && word.contains(char::is_alphabetic);
-    let is_hardware = matches!(lengths[..], [2, 2, 2, 2, 2, 2] | [4, 2, 2, 1]) && word.contains(':');
-    is_hash || is_hardware || word.parse::<IpAddr>().is_ok() || word.parse::<SocketAddr>().is_ok()
+    let is_hash = word.len() >= 32 && !word.contains([':', '.']) && word.contains(char::is_alphabetic);
+    let is_mac = word.split(':').map(str::len).eq([2; 6]);
+    let is_pci = word.contains(':') && word.split([':', '.']).map(str::len).eq([4, 2, 2, 1]);
+    is_hash || is_mac || is_pci || word.parse::<IpAddr>().is_ok() || word.parse::<SocketAddr>().is_ok()
 }
