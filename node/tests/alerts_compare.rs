@@ -91,10 +91,30 @@ fn it_fails_only_if_an_alert_would_no_longer_reach_anybody() {
     ));
     assert_contains!(of_pay, "1 current alert and");
 
+    let muted = OLD.replace(
+        "receiver: shop,",
+        "receiver: shop, mute_time_intervals: [always],",
+    );
+    let always = "time_intervals: [{name: always, time_intervals: [{weekdays: ['sunday:saturday']}]}]";
+    let (has_passed, text) = compare_with(&format!("{muted}{always}"));
+    assert!(!has_passed, "{text}");
+    assert_contains!(text, "3 alerts would reach nobody");
+
     let (has_passed, text) = compare_with(OLD);
     assert!(has_passed, "{text}");
     assert_contains!(
         text,
         "2 current alerts and the examples for each route reach the same receivers"
     );
+}
+
+#[test]
+fn an_alertmanager_that_does_not_respond_is_given_up_at_the_timeout() {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", silent.local_addr().unwrap());
+    let cluster = Cluster::temporary(1, &[]);
+    let mut command = cluster.command(&format!("alerts compare {url} --timeout 1s"));
+    let output = command.output().unwrap();
+    assert!(!output.status.success());
+    assert_contains!(said(&output), "1s");
 }

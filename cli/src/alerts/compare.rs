@@ -6,9 +6,10 @@ use std::path::PathBuf;
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use http::StatusCode;
-use quorate_alerting::notify::NotifyConfig;
+use quorate_alerting::notify::{NotifyConfig, Overrides};
 use quorate_client::{Client, FindRoutesRequest};
 use quorate_proto::ErrorCode;
+use quorate_ruler_api::alert_preview;
 use quorate_series::Labels;
 use quorate_transfer::export::Endpoint;
 use serde::Deserialize;
@@ -18,6 +19,7 @@ use super::matchers;
 use crate::connect::ConnectArgs;
 use crate::print::{self, counted, one_line};
 use crate::table::{show_labels, table};
+use crate::time::now_ms;
 
 /// The largest response of the Alertmanager.
 const MAX_RESPONSE_BYTES: usize = 256 << 20;
@@ -97,7 +99,7 @@ pub(super) async fn run(args: CompareArgs) -> anyhow::Result<()> {
     for alert in current.into_iter().chain(examples) {
         let names = alert.receivers.into_iter().map(|receiver| receiver.name);
         let before = Reached::from_iter(names.filter(|name| !config.integrations(name).is_empty()));
-        let after = reached_in_cluster(&client, &alert.labels).await?;
+        let after = reached_in_cluster(&client, &config, &alert.labels).await?;
         if before != after {
             differences.entry((before, after)).or_default().push(alert.labels);
         }
@@ -126,7 +128,7 @@ async fn get<T: DeserializeOwned>(args: &CompareArgs, resource: &str) -> anyhow:
         "the URL must begin with http:// or https://"
     );
     let url = format!("{}/api/v2/{resource}", args.url.trim_end_matches('/'));
-    let endpoint = Endpoint::new(&url, args.http_config_file.as_deref(), Default::default())?;
+    let endpoint = Endpoint::new(&url, args.http_config_file.as_deref(), args.connect.timeout())?;
     let response = endpoint.get(MAX_RESPONSE_BYTES).await?;
     ensure!(
         response.status != StatusCode::UNAUTHORIZED,
@@ -190,10 +192,21 @@ fn add_labels_of_routes<'a>(
     all.insert(labels);
 }
 
-async fn reached_in_cluster(client: &Client, labels: &HashMap<String, String>) -> anyhow::Result<Reached> {
+/// A muted route reaches nobody, unless the Alertmanager, whose configuration is `old`, mutes that receiver now too.
+async fn reached_in_cluster(
+    client: &Client,
+    old: &NotifyConfig,
+    labels: &HashMap<String, String>,
+) -> anyhow::Result<Reached> {
+    let now_ms = now_ms();
     let request = FindRoutesRequest {
         labels: labels.clone(),
-        time_ms: None,
+        time_ms: Some(now_ms),
+    };
+    let old_routes = alert_preview::routes(old, &Overrides::default(), &request, now_ms)?;
+    let was_muted = |receiver: &str| {
+        let mut muted = old_routes.iter().filter(|route| !route.muted.is_empty());
+        muted.any(|route| route.receiver == receiver)
     };
     let routes = match client.routes(&request).await {
         // The tenant has no configuration.
@@ -201,6 +214,7 @@ async fn reached_in_cluster(client: &Client, labels: &HashMap<String, String>) -
         found => found?,
     };
     let notifying = routes.into_iter().filter(|route| !route.integrations.is_empty());
+    let notifying = notifying.filter(|route| route.muted.is_empty() || was_muted(&route.receiver));
     Ok(notifying.map(|route| route.receiver).collect())
 }
 

@@ -10,7 +10,7 @@ use quorate_terminal::print::{counted, one_line};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::endpoint::{Attempts, Endpoint, MAX_ATTEMPTS, retry_after};
+use super::endpoint::{Attempts, Endpoint, MAX_ATTEMPTS, REQUEST_TIMEOUT, retry_after};
 
 /// The size of a request, unless one document is larger. Hosted services take 10 MiB or more.
 const REQUEST_BYTES: usize = 4 << 20;
@@ -115,7 +115,7 @@ impl BulkReceiver {
         );
         let url = url.trim_end_matches('/').trim_end_matches("/_bulk").to_owned() + PATH;
         Ok(BulkReceiver {
-            endpoint: Endpoint::new(&url, config, timeout)?,
+            endpoint: Endpoint::new(&url, config, timeout.max(REQUEST_TIMEOUT))?,
             max_attempts: (!never_gives_up).then_some(MAX_ATTEMPTS),
             known: never_gives_up,
             request_bytes: REQUEST_BYTES,

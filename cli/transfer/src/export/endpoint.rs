@@ -17,8 +17,8 @@ pub(super) const MAX_ATTEMPTS: u32 = 10;
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));
 /// The longest `Retry-After` that is honoured.
 const LONGEST_WAIT: Duration = Duration::from_secs(300);
-/// The minimum timeout of a request.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+/// The minimum timeout of an export's request.
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A URL with its credentials.
 pub struct Endpoint {
@@ -44,7 +44,7 @@ impl Endpoint {
         Ok(Endpoint {
             client: Client::new(&config, folder)?,
             url: MaskedUrl::new(url),
-            timeout: timeout.max(REQUEST_TIMEOUT),
+            timeout,
         })
     }
 

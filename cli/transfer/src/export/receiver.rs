@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::StatusCode;
 use quorate_outgoing::Error;
 
-use super::endpoint::{Attempts, Endpoint, MAX_ATTEMPTS, retry_after};
+use super::endpoint::{Attempts, Endpoint, MAX_ATTEMPTS, REQUEST_TIMEOUT, retry_after};
 
 /// Enough for any error message.
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
@@ -39,7 +39,7 @@ impl Receiver {
     /// A receiver at `url`. `config` is a file in the format of Prometheus's `http_config`.
     pub(super) fn new(url: &str, config: Option<&Path>, timeout: Duration) -> anyhow::Result<Receiver> {
         Ok(Receiver {
-            endpoint: Endpoint::new(url, config, timeout)?,
+            endpoint: Endpoint::new(url, config, timeout.max(REQUEST_TIMEOUT))?,
             known: false,
         })
     }
