@@ -14,6 +14,10 @@ groups:
           group by (instance) (last_over_time(quorate_kubernetes_states_current[1m]) == 0)
             and on () last_over_time(quorate_kubernetes_states_current[1m]) == 1
 
+      - record: cluster:kubernetes_states_unknown:max
+        # A node that starts while the API server is down knows no states, which must not resolve the alerts.
+        expr: max(last_over_time(quorate_kubernetes_states_current[1m])) == 0
+
       - record: node:kubernetes_not_ready:group
         expr: |
           group by (node) (
@@ -31,6 +35,7 @@ groups:
         expr: |
           group by (node) (
             last_over_time(quorate_kubernetes_node_not_ready{planned="false"}[1m]) unless on (instance) instance:kubernetes_states_old:group
+              or ALERTS{alertname="KubernetesNodeNotReady", alertstate="firing"} and on () cluster:kubernetes_states_unknown:max
           )
         for: 6m
         keep_firing_for: 1m
@@ -46,6 +51,7 @@ groups:
         expr: |
           group by (namespace, pod) (
             last_over_time(quorate_kubernetes_pod_not_scheduled[1m]) unless on (instance) instance:kubernetes_states_old:group
+              or ALERTS{alertname="KubernetesPodNotScheduled", alertstate="firing"} and on () cluster:kubernetes_states_unknown:max
           )
         for: 11m
         keep_firing_for: 1m

@@ -99,6 +99,24 @@ tests:
               description: Its pods are not ready, or can't be created.
               runbook_url: /runbooks?page=KubernetesReplicasMissing
 
+  - name: the only node restarts while the API server is down, and forgets a dead Node
+    interval: 15s
+    input_series:
+      - series: quorate_kubernetes_node_not_ready{instance="1", node="dead", planned="false"}
+        values: 1x40
+      - series: quorate_kubernetes_states_current{instance="1"}
+        values: 1x30 0x50 1x40
+    alert_rule_test:
+      - eval_time: 19m
+        alertname: KubernetesNodeNotReady
+        exp_alerts:
+          - exp_labels: {severity: warning, node: dead}
+            exp_annotations:
+              summary: The Node dead is not ready
+              description: Its pods get no traffic, and are being replaced on other Nodes.
+              runbook_url: /runbooks?page=KubernetesNodeNotReady
+      - {eval_time: 24m, alertname: KubernetesNodeNotReady}
+
   - name: a Node dies and a pod fits nowhere, while others recover just in time
     interval: 15s
     input_series:

@@ -17,16 +17,23 @@ const REMOVAL_TAINTS: [&str; 6] = [
 pub(crate) enum Condition {
     Ordinary,
     /// A Node that is not ready.
-    NotReady {
-        /// Whether it is cordoned or being removed.
-        is_retired: bool,
-    },
+    NotReady(Intent),
     /// A pod that a drain leaves on its Node: one of a DaemonSet, a static one, or one that has ended.
     StaysInDrain,
+    /// A pod that its ReplicaSet or Job replaces without waiting for its Node.
+    Replaceable,
     /// A pod for which the scheduler finds no Node.
     NotScheduled,
     /// A claim that no pod can write to.
     ReadOnly,
+}
+
+/// What is meant to happen to a Node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Intent {
+    Keep,
+    Cordon,
+    Remove,
 }
 
 impl Condition {
@@ -52,10 +59,13 @@ fn of_node(node: &Value) -> Condition {
     }
     let mut taints = items(&node["spec"]["taints"]).iter();
     let is_being_removed = taints.any(|taint| REMOVAL_TAINTS.contains(&text(&taint["key"])));
-    let is_cordoned = node["spec"]["unschedulable"] == true;
-    Condition::NotReady {
-        is_retired: is_cordoned || is_being_removed || is_being_deleted(node),
-    }
+    Condition::NotReady(if is_being_removed || is_being_deleted(node) {
+        Intent::Remove
+    } else if node["spec"]["unschedulable"] == true {
+        Intent::Cordon
+    } else {
+        Intent::Keep
+    })
 }
 
 fn of_pod(pod: &Value) -> Condition {
@@ -66,11 +76,13 @@ fn of_pod(pod: &Value) -> Condition {
     if is_waiting && status_condition(pod, "PodScheduled").is_some_and(is_refused) {
         return Condition::NotScheduled;
     }
-    let mut owners = items(&pod["metadata"]["ownerReferences"]).iter();
-    let belongs_to_node = owners.any(|owner| matches!(text(&owner["kind"]), "DaemonSet" | "Node"));
+    let owners = items(&pod["metadata"]["ownerReferences"]);
+    let belongs_to = |kinds: [&str; 2]| owners.iter().any(|owner| kinds.contains(&text(&owner["kind"])));
     let has_ended = matches!(text(&pod["status"]["phase"]), "Succeeded" | "Failed");
-    if belongs_to_node || has_ended {
+    if belongs_to(["DaemonSet", "Node"]) || has_ended {
         Condition::StaysInDrain
+    } else if belongs_to(["ReplicaSet", "Job"]) {
+        Condition::Replaceable
     } else {
         Condition::Ordinary
     }

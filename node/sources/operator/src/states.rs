@@ -15,7 +15,7 @@ use prometheus_client::registry::Registry;
 use quorate_proto::DEFAULT_TENANT;
 use quorate_scrape_discovery::kubernetes::Resource;
 
-use crate::condition::Condition;
+use crate::condition::{Condition, Intent};
 use crate::object::{Kind, Name, in_turns};
 use crate::report::Report;
 use crate::store::{Changes, Store};
@@ -183,24 +183,32 @@ impl Collector for States {
 fn find(store: &Store, knows_pods: bool) -> BTreeMap<Metric, Vec<(&Name, Labels)>> {
     let mut found: BTreeMap<Metric, Vec<_>> = BTreeMap::new();
     let mut add = |metric, name, labels| found.entry(metric).or_default().push((name, labels));
-    // For the hash of each Node that is not ready, its name and whether that is planned. A pod is related only to its Node.
+    // For the hash of each Node that is not ready: its name, the intent, and whether its state is planned. A pod is related
+    // only to its Node.
     let mut not_ready = BTreeMap::new();
     for (name, node) in store.all(NODE) {
-        if let Condition::NotReady { is_retired } = node.condition {
-            not_ready.insert(name.hash(Resource::Node), (name, is_retired && knows_pods));
+        if let Condition::NotReady(intent) = node.condition {
+            let is_planned = intent != Intent::Keep && knows_pods;
+            not_ready.insert(name.hash(Resource::Node), (name, intent, is_planned));
         }
     }
     for (name, pod) in store.all(POD) {
         if pod.condition == Condition::NotScheduled {
             add(Metric::PodNotScheduled, name, of_object("pod", name));
         }
-        if let Some((node, is_planned)) = pod.related.first().and_then(|node| not_ready.get_mut(node)) {
-            // A cordon is no drain. If the Node goes down with an application's pod, that pod is down too.
-            *is_planned &= pod.condition == Condition::StaysInDrain;
+        let node = pod.related.first().and_then(|node| not_ready.get_mut(node));
+        if let Some((node, intent, is_planned)) = node {
+            // A cordon is no drain. If the Node goes down with an application's pod, that pod is down too. A spot instance is
+            // taken away without a drain, which is routine unless a pod waits for it.
+            let is_replaced = *intent == Intent::Remove && pod.condition == Condition::Replaceable;
+            *is_planned &= is_replaced || pod.condition == Condition::StaysInDrain;
             add(Metric::PodOnNodeNotReady, name, of_pod_on(name, node));
         }
     }
-    for (name, is_planned) in BTreeSet::from_iter(not_ready.into_values()) {
+    let nodes = not_ready
+        .into_values()
+        .map(|(name, _, is_planned)| (name, is_planned));
+    for (name, is_planned) in BTreeSet::from_iter(nodes) {
         add(Metric::NodeNotReady, name, of_node(name, is_planned));
     }
     for (name, claim) in store.all(Kind::PersistentVolumeClaim) {

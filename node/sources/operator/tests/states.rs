@@ -86,6 +86,34 @@ fn only_an_object_in_an_unusual_state_has_a_series() {
 }
 
 #[test]
+fn a_preempted_node_is_planned_unless_a_pod_waits_for_it() {
+    let server = ApiServer::start();
+    let put = |spec: Value, owner: &str| {
+        let mut stopped = node("n1", "192.0.2.1", "Unknown");
+        stopped["spec"] = spec;
+        server.put(&stopped);
+        let mut left = pod("shop/cart", &json!({}), "192.0.2.9");
+        left["metadata"]["ownerReferences"] = json!([{"kind": owner}]);
+        server.put(&left);
+    };
+    let preempted = json!({"taints": [{"key": "cloud.google.com/impending-node-termination"}]});
+    let follower = start(&server);
+    for (spec, owner, is_planned) in [
+        (preempted.clone(), "ReplicaSet", true),
+        (preempted.clone(), "StatefulSet", false),
+        (preempted, "Job", true),
+        (json!({"unschedulable": true}), "ReplicaSet", false),
+    ] {
+        put(spec, owner);
+        let expected = [
+            format!("node_not_ready{{node=n1,planned={is_planned}}} 1"),
+            "pod_on_node_not_ready{namespace=shop,pod=cart,node=n1} 1".to_owned(),
+        ];
+        await_eq(|| states(&follower), expected);
+    }
+}
+
+#[test]
 fn beyond_the_limit_each_namespace_keeps_its_share_and_a_warning_says_so() {
     let server = ApiServer::start();
     for number in 0..4_999 {
