@@ -87,18 +87,14 @@ impl Node {
         GroupClient::new(group, replicas, peers.clone(), view.clone())
     }
 
-    /// Names the remedy in the error of a request to a group that has no quorum. The group's number means nothing to a client.
+    /// Names the remedy in the error of a request to a group that has no quorum.
     pub(crate) fn explained(&self, group: GroupId, mut error: ApiError) -> ApiError {
         let view = self.services.view.get();
         let damage = view.and_then(|view| self.services.replicas.explain_lost_quorum(&view, group));
         if let Some(why) = damage.filter(|_| error.code.retryable()) {
             error.message = why;
         } else if error.code == ErrorCode::NoQuorum {
-            error.message = format!(
-                "no majority of the nodes that store these {} responds; `quorate cluster status` shows which are down, \
-                 and a local read (`--read local`, or `read=local` over HTTP) needs no majority",
-                self.spec.signal.records
-            );
+            return error.without_majority(self.spec.signal.records);
         }
         error
     }

@@ -26,6 +26,15 @@ impl ApiError {
         }
     }
 
+    /// The error of a read of `what`, such as "samples", whose group has no quorum. The group's number means nothing to a client.
+    pub fn without_majority(self, what: &str) -> ApiError {
+        let message = format!(
+            "no majority of the nodes that store these {what} responds; `quorate cluster status` shows which are down, \
+             and a local read (`--read local`, or `read=local` over HTTP) needs no majority"
+        );
+        ApiError { message, ..self }
+    }
+
     /// The same error, asking for a retry after `ms` milliseconds.
     pub fn retry_after(self, ms: u64) -> ApiError {
         ApiError {

@@ -46,8 +46,9 @@ pub(super) async fn fresh_enough(
             let waited = freshness
                 .lagging
                 .wait(replica.group(), min_applied, peers, remaining);
-            let named = |error: ApiError| {
-                ApiError::new(error.code, format!("shard {}: {}", replica.id(), error.message))
+            let named = |error: ApiError| match error.code {
+                ErrorCode::NoQuorum => error.without_majority("samples"),
+                code => ApiError::new(code, format!("shard {}: {}", replica.id(), error.message)),
             };
             waited.await.map_err(named)
         }
