@@ -8,7 +8,7 @@ use crate::field::FieldRef;
 pub(crate) const HASH_BITS: u32 = 24;
 
 /// The keys that a row group must have if a test is to pass in it.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Lookup {
     /// It has this key.
     Key(u32),

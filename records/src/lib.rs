@@ -7,6 +7,7 @@
 //! Backups move the oldest blocks to the archive, where reads find them as *items*.
 //! `docs/reference/formats.md` specifies all formats.
 
+mod alternatives;
 mod archivable;
 mod archive_apply;
 mod archive_entry;

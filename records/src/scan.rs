@@ -189,10 +189,10 @@ impl RunKeys {
 }
 
 /// Keeps what was used last.
-struct Cache<K, V>(RefCell<VecDeque<(K, Arc<V>)>>);
+pub(crate) struct Cache<K, V>(RefCell<VecDeque<(K, Arc<V>)>>);
 
 impl<K: PartialEq, V> Cache<K, V> {
-    fn get(&self, key: K, capacity: usize, load: impl FnOnce() -> Result<V>) -> Result<Arc<V>> {
+    pub(crate) fn get(&self, key: K, capacity: usize, load: impl FnOnce() -> Result<V>) -> Result<Arc<V>> {
         let mut entries = self.0.borrow_mut();
         let found = entries.iter().position(|(other, _)| *other == key);
         let value = match found.and_then(|place| entries.remove(place)) {
@@ -214,6 +214,8 @@ pub struct Scanner {
     pub(crate) requested: RefCell<HashSet<(usize, u64)>>,
     /// How much the next such request may ask for.
     pub(crate) ahead_bytes: Cell<usize>,
+    /// The offsets of the row groups of a block that have the keys of a lookup.
+    pub(crate) looked_up: Cache<(usize, Lookup), Vec<u64>>,
     blocks: Cache<usize, OpenBlock>,
     /// By block, offset and size without compression. A part has no block, and its address for an offset.
     tables: Cache<(Option<usize>, u64, usize), Table>,
@@ -227,6 +229,7 @@ impl Scanner {
             access,
             requested: RefCell::default(),
             ahead_bytes: Cell::default(),
+            looked_up: Cache(RefCell::default()),
             blocks: Cache(RefCell::default()),
             tables: Cache(RefCell::default()),
         }
@@ -444,7 +447,8 @@ impl Scanner {
     ) -> Result<Option<(Arc<Table>, Selection)>> {
         let table = self.table(source)?;
         let mut selection = vec![true; table.rows];
-        keep_matching(&table, filter, &mut selection)?;
+        let filter = self.simplified(filter, source)?;
+        keep_matching(&table, &filter, &mut selection)?;
         if !selection.contains(&true) {
             return Ok(None);
         }

@@ -114,6 +114,10 @@ impl Test {
             (Test::Matches(regex), ValueRef::Text(text)) => regex.is_match(text),
             (Test::DoesNotMatch(regex), ValueRef::Text(text)) => !regex.is_match(text),
             (Test::Contains(part), ValueRef::Text(text)) => text.contains(&**part),
+            // A search for an id compares it with many others, which needs no copies.
+            (Test::ContainsIgnoringCase(part), ValueRef::Text(text)) if text.len() <= part.len() => {
+                text.eq_ignore_ascii_case(part)
+            }
             (Test::ContainsIgnoringCase(part), ValueRef::Text(text)) => {
                 text.to_ascii_lowercase().contains(&part.to_ascii_lowercase())
             }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use proptest::prelude::*;
-use quorate_attribute::Window;
+use quorate_attribute::{Test, Window};
 use quorate_line::{Direction, Line, LineField, LineFilter, LineStream, Needs};
 use quorate_line_store::{Lines, PageRequest, Tail, line_table, merge_pages, unchanged};
 use quorate_records::{Command, PartOutcome, StoreError, encode_part};
@@ -105,6 +105,37 @@ proptest! {
         expected.sort();
         assert_eq!(found, expected);
     }
+}
+
+#[test]
+fn an_id_is_found_in_texts_and_in_metadata_whether_or_not_the_index_knows_it() {
+    let ids = [
+        "4bf92f3577b34da6a3ce929d0e0e4736",
+        "00f067aa0ba902b7c1d2e3f405162738",
+    ];
+    let replica = Replica::new(10);
+    replica.write(&[&[line("x", 1, &format!("text {}", ids[0]))]]);
+    replica.flush();
+    let with_id = |time_ns, id, text| Line {
+        metadata: labels(&[("trace_id", id)]),
+        ..line("x", time_ns, text)
+    };
+    replica.write(&[&[with_id(2, ids[0], "first"), with_id(3, ids[1], "second")]]);
+    replica.flush();
+    let anywhere = |id: &str| {
+        let test = Test::ContainsIgnoringCase(id.to_uppercase().as_str().into());
+        LineFilter::any(
+            [LineField::Text, LineField::AnyValue].map(|field| LineFilter::Test(field, test.clone())),
+        )
+    };
+    let found = |filter| texts(replica.find(&filter));
+    assert_eq!(
+        found(anywhere(ids[0])),
+        [format!("text {}", ids[0]), "first".into()]
+    );
+    assert_eq!(found(anywhere(ids[1])), ["second"]);
+    assert_eq!(found(LineFilter::Not(Box::new(anywhere(ids[0])))), ["second"]);
+    assert_eq!(found(LineFilter::all(ids.map(anywhere))), [""; 0]);
 }
 
 #[test]

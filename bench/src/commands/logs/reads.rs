@@ -54,7 +54,7 @@ pub(crate) const GROUPED: Read = Read {
 };
 
 /// VictoriaLogs searches for a whole word wherever that finds the same lines. [`GROUPED`] is the last.
-pub(crate) const READS: [Read; 8] = [
+pub(crate) const READS: [Read; 9] = [
     Read {
         name: "the newest 100 of a service",
         shape: Shape::Newest,
@@ -62,6 +62,11 @@ pub(crate) const READS: [Read; 8] = [
         logsql: ["$SERVICE"; 2],
     },
     AN_ID,
+    Read {
+        name: "an id, also in metadata",
+        logql: r#"$ALL |= anywhere("$ID")"#,
+        ..AN_ID
+    },
     Read {
         name: "a rare word",
         shape: Shape::Search,
