@@ -206,7 +206,10 @@ test('Explore leads to what changed with its query, and series that changed alik
 test('a subject without a clear change is said to be unsure, once, and one with such a change is not', async () => {
   await visit('changes', { at: ago(INCIDENT_MS), q: 'room_celsius' });
   const text = await page.locator('.findings').innerText();
-  assert.match(text, /^This may be unrelated\. .*\s+Unsure: the subject didn't change clearly at the given time/);
+  assert.match(
+    text,
+    /^This may be unrelated\. .*\s+Unsure: the subject didn't change clearly at the given time/,
+  );
   assert.equal(text.match(/didn't change clearly/g).length, 1);
   assert.match(await textOf('Changed at that time'), /checkout_errors_total/);
   await assertAccessible(page, 'unsure-diagnosis');
