@@ -107,6 +107,18 @@ test('the healthy shop writes info lines and warnings, and nothing fails', async
   assert.deepEqual(shop.notifications, []);
 });
 
+test('a condition without a point, as that of a very new alert, links to lines and traces', async () => {
+  const { page, context } = await open(browser);
+  const q = 'shop_mails_total{job="shop/mailer"} < 0';
+  await page.goto(`${cluster.url()}/explore?${new URLSearchParams({ q })}`);
+  await page.getByText('No data in this time range').waitFor();
+  for (const name of ['Log lines', 'Traces']) {
+    const link = page.locator('main').getByRole('link', { name, exact: true });
+    assert.match(await link.getAttribute('title'), /"mailer"/);
+  }
+  await context.close();
+});
+
 test('each fault notifies its alert alone, from which three clicks lead to a failed trace and the causing line', async () => {
   const notified = [];
   for (const [name, fault] of Object.entries(FAULTS)) {

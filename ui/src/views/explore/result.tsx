@@ -369,22 +369,21 @@ export function Result({ queries, index, time }: ResultProps) {
         <>
           <p class="related-links">
             {found > 0 ? (
-              <>
-                <a href={urlOf('changes', { q: expression, from: time.from, at })}>What changed with it?</a>
-                <Lazy
-                  render={(more) => (
-                    <more.RelatedLinks
-                      labels={sharedLabels(data.matrix, selection)}
-                      query={expression}
-                      span={time}
-                    />
-                  )}
-                />
-              </>
+              <a href={urlOf('changes', { q: expression, from: time.from, at })}>What changed with it?</a>
             ) : (
               // The condition of an alert returns nothing while all is well.
               <AlertLink query={expression} />
             )}
+            {/* An alert that began after the last step has no point yet, but its query names its service. */}
+            <Lazy
+              render={(more) => (
+                <more.RelatedLinks
+                  labels={sharedLabels(data.matrix, selection)}
+                  query={expression}
+                  span={time}
+                />
+              )}
+            />
           </p>
           <Explanation expression={expression} time={time} />
         </>
