@@ -1,5 +1,6 @@
-//! The permit of a read of a replica. Only the read itself finds out whether it reaches the archive, since a search for the
-//! newest records mostly ends before. It then changes queues, so that a store that hangs holds up no recent read.
+//! The permit under which a replica is read. A search for the newest records usually ends before it reaches the
+//! archive, so only the running read finds out whether it needs the archive. It then moves to the archive's queue, so
+//! that an object store that hangs blocks no reads of recent records.
 
 use futures_util::FutureExt as _;
 use parking_lot::Mutex;
@@ -9,7 +10,7 @@ use quorate_runtime::{FairQueue, Permit};
 #[derive(Default)]
 struct State {
     permit: Option<Permit>,
-    /// The queue and the tenant, while it still needs a permit for the archive.
+    /// The archive's queue and the tenant, as long as the read has no permit for the archive.
     gate: Option<(FairQueue, String)>,
     has_read_archive: bool,
     refused: Option<Need>,
@@ -18,7 +19,7 @@ struct State {
 pub(crate) struct Admission(Mutex<State>);
 
 impl Admission {
-    /// That of a read with a permit for local records.
+    /// Returns the admission of a read that holds a permit for local records.
     pub(crate) fn local(permit: Permit, archive_reads: &FairQueue, tenant: &str) -> Admission {
         Admission(Mutex::new(State {
             permit: Some(permit),
@@ -27,7 +28,7 @@ impl Admission {
         }))
     }
 
-    /// That of a read with a permit for the archive, or of a rule, which needs none.
+    /// Returns the admission of a read that holds a permit for the archive, or of a rule's read, which needs no permit.
     pub(crate) fn unrestricted(permit: Option<Permit>) -> Admission {
         Admission(Mutex::new(State {
             permit,
@@ -35,8 +36,9 @@ impl Admission {
         }))
     }
 
-    /// Whether the read may go on into the archive. It never waits, because the read has a thread, memory and its permit.
-    /// A read that can do without the archive first ends without it, so that there is a response if the store hangs.
+    /// Whether the read may continue into the archive. Never waits, because the read holds a thread, memory and its
+    /// permit. A read for which the archive is optional first finishes without it, so that there is a response even if
+    /// the object store hangs.
     pub(crate) fn admit(&self, need: Need) -> bool {
         let mut state = self.0.lock();
         if let Some((queue, tenant)) = &state.gate {
@@ -60,7 +62,7 @@ impl Admission {
         self.0.lock().permit = None;
     }
 
-    /// Why the read has to run again, with a permit for the archive.
+    /// Returns the need that `admit` refused, if any. The read then has to run again with a permit for the archive.
     pub(crate) fn refused(&self) -> Option<Need> {
         self.0.lock().refused
     }

@@ -1,4 +1,4 @@
-//! The disk space of a record group, and who pays when it is used up (FUL-3).
+//! The disk space of a record group, and whose records are deleted or refused when it is used up (FUL-3).
 
 use std::collections::HashMap;
 
@@ -11,11 +11,11 @@ use crate::growth::borrowed_bytes;
 use crate::node::Node;
 use crate::spec::SignalSpec;
 
-/// By default, the records of all signals may take this part of the disk.
+/// By default, the records of all signals together may take the size of the disk divided by this number.
 const DISK_PER_RECORD_BYTE: u64 = 4;
 
-/// The disk space of one group: its share on the node that holds the most groups. Signals without a limit of their
-/// own share one with all others.
+/// Returns the disk space of one group: its share of the limit on the node that holds the most groups. Signals without
+/// a limit of their own share the default limit with all other signals.
 pub(crate) fn max_group_bytes(node: &Node) -> u64 {
     let config = &node.services.config;
     let of_disk = || {
@@ -40,7 +40,7 @@ pub(crate) fn max_group_bytes(node: &Node) -> u64 {
     share_bytes.saturating_add(borrowed_bytes(node, share_bytes))
 }
 
-/// Brings a group that is led here back within its disk space.
+/// Brings a group that this node leads back within its disk space.
 pub(crate) async fn enforce(node: &Node, replica: &Replica, store: &Store) -> Result<(), ApiError> {
     let max_bytes = max_group_bytes(node);
     let DiskUsage {

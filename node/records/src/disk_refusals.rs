@@ -10,17 +10,19 @@ use quorate_runtime::off_worker;
 use crate::fills::{Fill, MIN_BLOCKS};
 use crate::node::Node;
 
-/// Records that are less late than this are never history, however short a flood has made the group's own.
+/// Records younger than this never count as history, even if a flood of writes has left the group with only younger
+/// ones.
 const MIN_HISTORY_AGE_MS: i64 = 3_600_000;
-/// A tenant with at most this part of what the largest has may send late records, because its senders would drop them.
+/// A tenant counts as small if the largest tenant has at least this many times its bytes. A small tenant may still send
+/// late records, because its senders would drop them after a refusal.
 const LARGEST_PER_SMALL_BYTE: u64 = 16;
-/// A larger part takes long enough to unpack to delay other tasks.
+/// Unpacking a part above this size takes long enough to delay other tasks.
 const LONG_PART_BYTES: usize = 16 << 10;
 const NANOS_PER_MILLI: u64 = 1_000_000;
 /// How long a tenant that is refused is asked to wait. Only the next backup frees space.
 const RETRY_AFTER_MS: u64 = 10_000;
 
-/// Fails if the disk limit keeps a part out of a group that is led here.
+/// Fails if a group that this node leads must refuse `part` because of its disk limit.
 pub(crate) fn admit(node: &Node, replica: &Replica, store: &Store, part: &[u8]) -> Result<(), ApiError> {
     let Some(fill) = node.fills.get(replica.id()) else {
         return Ok(());
@@ -36,7 +38,7 @@ pub(crate) fn admit(node: &Node, replica: &Replica, store: &Store, part: &[u8]) 
         );
         return Err(ApiError::new(ErrorCode::Overloaded, what).retry_after(RETRY_AFTER_MS));
     }
-    // The room of one block is left to the records that are current.
+    // The space of one block is reserved for current records.
     let stats = store.stats();
     let has_room = stats.disk_bytes + stats.head_bytes + part.len() as u64
         <= fill.max_bytes - fill.max_bytes / MIN_BLOCKS;
@@ -55,7 +57,7 @@ pub(crate) fn admit(node: &Node, replica: &Replica, store: &Store, part: &[u8]) 
     Err(ApiError::new(ErrorCode::TooLarge, what))
 }
 
-/// Whether the tenant of a part, with that part, is far smaller than the one that has filled the group.
+/// Whether the tenant of `part`, including that part, is far smaller than the group's largest tenant.
 fn is_of_small_tenant(node: &Node, store: &Store, fill: &Fill, part: &[u8]) -> bool {
     let tenant = tenant_of_part(node.spec.signal, part);
     let flushed_bytes = tenant.and_then(|tenant| fill.bytes_by_tenant.get(tenant).copied());
@@ -64,7 +66,7 @@ fn is_of_small_tenant(node: &Node, store: &Store, fill: &Fill, part: &[u8]) -> b
     own_bytes <= largest_bytes / LARGEST_PER_SMALL_BYTE
 }
 
-/// Whether all records of a part are from before those arrived that they would displace.
+/// Whether all records of `part` are older than the arrival time of the records that they would displace.
 fn is_history(node: &Node, store: &Store, fill: &Fill, part: &[u8]) -> bool {
     let Some(oldest_ms) = fill.next_cut_arrival_ms.or_else(|| store.next_cut_arrival_ms()) else {
         return false;

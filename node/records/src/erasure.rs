@@ -18,22 +18,23 @@ use crate::node::Node;
 use crate::placement::Placement;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// An erasure moves the live entries of the journal to the database, so the next one waits this many times as long as it took.
+/// After an erasure, the next one waits this many times as long as it took, because each erasure moves the live entries
+/// of the journal to the database.
 const PAUSE_PER_ERASURE: u32 = 20;
 /// A node that takes longer is reported as not responding.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The Raft logs of a node, in which deleted records stay until they are erased.
 pub struct NodeLogs {
-    /// Their entries.
+    /// The entries of the logs.
     pub log: RaftLog,
-    /// Their files.
+    /// The files that hold the entries.
     pub space: Arc<dyn LogSpace>,
 }
 
-/// Never returns.
+/// Erases the log entries of deleted records once their deletion is flushed. Never returns.
 pub(crate) async fn run(node: &Node, NodeLogs { log, space }: NodeLogs) {
-    // The deletion of each replica after which the journal's segment was last closed.
+    // For each replica, the index of the deletion after which the journal's segment was last closed.
     let mut closed_after: HashMap<ReplicaId, u64> = HashMap::new();
     loop {
         next_tick(CHECK_INTERVAL).await;
@@ -77,15 +78,16 @@ fn erase(space: &dyn LogSpace, purged: &[(Arc<Store>, u64)]) -> io::Result<()> {
     Ok(())
 }
 
-/// Purges the entries through a deletion, whose filter may be a secret too, and returns whether they are gone.
+/// Purges the log up to and including the deletion at index `last`, since its filter may be a secret too. Returns
+/// whether the entries are gone.
 async fn is_purged(replica: &Replica, last: u64) -> bool {
     let group = replica.group();
     purge_through(group, last).await;
     group.status().purged.is_some_and(|purged| purged.index >= last)
 }
 
-/// How many deletions of a tenant this node's replica of a group has not erased, also from the archive. It first
-/// applies what is committed.
+/// Returns how many of a tenant's deletions this node's replica of `group` has not erased yet, locally or from the
+/// archive. The replica first applies all committed entries.
 pub(crate) async fn pending_here(node: &Node, group: GroupId, tenant: &str) -> Result<u64, ApiError> {
     let mut stores: Vec<(Arc<Replica>, Arc<Store>)> = node.stores();
     stores.retain(|(replica, _)| replica.id() == group);
@@ -97,7 +99,8 @@ pub(crate) async fn pending_here(node: &Node, group: GroupId, tenant: &str) -> R
     Ok(pending)
 }
 
-/// The nodes that have not erased all deletions of a tenant, each with their number, or `None` if it doesn't respond.
+/// Returns the nodes that have not erased all deletions of a tenant, each with the number of pending deletions, or with
+/// `None` if the node doesn't respond.
 pub(crate) async fn pending(
     node: &Node,
     placement: Placement,
@@ -123,7 +126,7 @@ pub(crate) async fn pending(
     };
     let mut nodes = BTreeMap::new();
     for (holder, count) in join_all(Vec::from_iter(replicas).into_iter().map(ask)).await {
-        // Each group has every deletion.
+        // Every group has every deletion, so take the maximum and not the sum.
         let most = nodes.entry(holder).or_insert(count);
         *most = most.zip(count).map(|(most, count): (u64, u64)| most.max(count));
     }

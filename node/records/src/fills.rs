@@ -6,15 +6,15 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use quorate_raft_log::GroupId;
 
-/// The disk limit frees about a block at a time, so a group has at least this many when it is full.
+/// The minimum number of blocks in a full group, since the disk limit frees about one block at a time.
 pub(crate) const MIN_BLOCKS: u64 = 8;
 
-/// What writes have to know of a group that is led here, as of the last check of its disk limit.
+/// What writes need to know about a group that this node leads, as of the last check of its disk limit.
 pub(crate) struct Fill {
     pub(crate) max_bytes: u64,
     pub(crate) refused: BTreeSet<String>,
     pub(crate) bytes_by_tenant: BTreeMap<String, u64>,
-    /// When the records arrived that would be deleted next.
+    /// The arrival time of the records that would be deleted next.
     pub(crate) next_cut_arrival_ms: Option<i64>,
 }
 

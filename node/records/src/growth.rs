@@ -21,11 +21,12 @@ use crate::write::Writer;
 
 /// The lease is renewed this often, so that requests don't wait for it and an election of the meta group doesn't end it.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(30);
-/// The time for a renewal, and for each step of a switch.
+/// The timeout of a lease renewal, and of each step of a switch.
 const TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Never returns. It has no timer until the cluster stores records of the signal.
+/// Renews the lease, puts added groups into use and logs the switches. Never returns, and runs no timer until the
+/// cluster stores records of the signal.
 pub(crate) async fn run(writer: Arc<Writer>) {
     let (node, count) = (&*writer.node, writer.node.placement().await.count());
     tokio::join!(renew_lease(node), add_groups(&writer), log_switches(node, count));
@@ -46,7 +47,7 @@ async fn log_switches(node: &Node, mut count: u32) {
 
 async fn renew_lease(node: &Node) {
     loop {
-        // Requests report it once the lease has ended.
+        // Requests report the error once the lease has expired.
         if let Err(error) = node.renew_lease(Instant::now() + TIMEOUT).await {
             tracing::debug!(%error, "the placement of {} is not confirmed", node.records());
         }
@@ -54,7 +55,7 @@ async fn renew_lease(node: &Node) {
     }
 }
 
-/// The placement and the groups that it lacks, once all of these are in the view.
+/// Returns the placement and the groups that are to be added to it, once all of those groups are in the view.
 fn due(node: &Node, view: &View) -> Option<(Placement, Vec<GroupId>)> {
     let placement = Placement::read(node.spec, &view.documents).ok()??;
     let wanted = Placement::wanted_groups(node.spec, view);
@@ -98,7 +99,7 @@ async fn switch(writer: &Writer, view: &View) -> Result<(), ApiError> {
         )
     };
     match tokio::time::timeout(TIMEOUT, stored).await.map_err(late)?? {
-        // After a conflict, another node was first.
+        // A conflict means that another node stored the switch first.
         DocumentOutcome::Stored(_) | DocumentOutcome::Conflict(_) => Ok(()),
         DocumentOutcome::Full(why) => Err(ApiError::new(ErrorCode::TooLarge, why)),
     }
@@ -109,8 +110,8 @@ pub(crate) async fn has_quorum(replica: Arc<Replica>) -> Result<(), ApiError> {
     replica.catch_up(TIMEOUT).await
 }
 
-/// The disk space that a group may take beyond its share. Added groups lower the shares at once, and fill slowly. So the older
-/// groups use their space meanwhile, and delete no records for it.
+/// Returns the disk space that a group may take beyond its share. Adding groups lowers all shares at once, but the new
+/// groups fill slowly. Meanwhile the older groups borrow the unused space, so that they need not delete records.
 pub(crate) fn borrowed_bytes(node: &Node, share_bytes: u64) -> u64 {
     let Some(view) = node.services.view.get() else {
         return 0;
@@ -134,7 +135,7 @@ pub(crate) fn borrowed_bytes(node: &Node, share_bytes: u64) -> u64 {
     )
 }
 
-/// What some groups leave of their shares, divided among those that exceed theirs.
+/// Returns the unused part of the groups' shares, divided among the groups that exceed their share.
 fn unused_per_borrower(share_bytes: u64, group_bytes: &[u64]) -> u64 {
     let unused = group_bytes.iter().map(|bytes| share_bytes.saturating_sub(*bytes));
     let borrowers = group_bytes.iter().filter(|bytes| **bytes > share_bytes).count();

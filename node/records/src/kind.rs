@@ -25,14 +25,14 @@ use crate::placement::Placement;
 use crate::spec::SignalSpec;
 
 impl SignalSpec {
-    /// The kind of its groups. `database_dir` is that of the node's database, so that whatever guards or copies it covers the
-    /// records too.
+    /// Returns the `GroupKind` of the signal's groups. `database_dir` is the directory of the node's database, so that
+    /// whatever protects or copies the database covers the records too.
     pub fn group_kind(&'static self, database_dir: &Path, archive: Arc<dyn Archive>) -> Arc<dyn GroupKind> {
         Arc::new(RecordKind::new(self, database_dir, archive))
     }
 
-    /// Reads the files of the replicas of a node that doesn't run: those of `group`, or of all its groups. It changes nothing.
-    /// `purged` says how far the node's logs are purged, and so what the files must have.
+    /// Verifies the files of a stopped node's replicas, without changing them: those of `group`, or of all the signal's
+    /// groups. `purged` says how far the node's logs are purged, and so which entries the files must contain.
     pub fn verify_replicas(
         &'static self,
         database_dir: &Path,
@@ -67,7 +67,8 @@ impl SignalSpec {
         Ok((store.clone(), Machine::new(store)))
     }
 
-    /// What an entry of one of its groups does, for people who inspect a log. `None` if it can't be decoded.
+    /// Describes a log entry of one of the signal's groups, for people who inspect a log. Returns `None` if the entry
+    /// can't be decoded.
     pub fn describe_entry(&self, entry: &[u8]) -> Option<String> {
         describe_entry(self.signal, entry)
     }
@@ -80,7 +81,7 @@ fn failed(error: StoreError) -> io::Error {
 struct RecordKind {
     of_signal: &'static SignalSpec,
     spec: KindSpec,
-    /// All signals share it.
+    /// The directory of the replicas, which all signals share.
     dir: PathBuf,
     archive: Arc<dyn Archive>,
 }
@@ -167,7 +168,7 @@ impl GroupKind for RecordKind {
 
 struct OpenReplica(Arc<Machine>);
 
-/// The store of a replica; `None` if that is of another kind.
+/// Returns the store of a replica, or `None` if the replica belongs to another kind of group.
 pub fn store_of(replica: &Replica) -> Option<Arc<Store>> {
     replica.state::<OpenReplica>().map(|open| open.0.store.clone())
 }
@@ -185,7 +186,7 @@ impl ReplicaState for OpenReplica {
         self.0.log_bytes.store(0, Ordering::Relaxed);
         flush_blocking(move || {
             at_low_priority(|| store.flush()).map_err(io::Error::other)?;
-            // Earlier flushes may have kept the log.
+            // Return the durable position in any case, because earlier flushes may not have purged the log.
             Ok(store.durable().0.map(|position| position.index))
         })
     }

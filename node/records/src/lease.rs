@@ -16,21 +16,23 @@ use crate::placement::{OPEN_MINUTES, Placement};
 
 const LEASE_MINUTES: u64 = 5;
 const LEASE: Duration = Duration::from_secs(LEASE_MINUTES * 60);
-/// For the difference between two nodes' clocks, which is at most two minutes, and for the commit of a switch.
+/// The margin for the difference between two nodes' clocks, which is at most two minutes, and for the commit of a
+/// switch.
 const MARGIN_MINUTES: u64 = 5;
 const _: () = assert!(LEASE_MINUTES + MARGIN_MINUTES + OPEN_MINUTES <= GROUP_SWITCH_MINUTES);
 
 #[derive(Clone, Copy)]
 struct Confirmed {
     at: Instant,
-    /// The monotonic clock stands still while a machine is suspended.
+    /// The wall-clock time, which is needed because the monotonic clock stands still while a machine is suspended.
     wall_ms: Option<i64>,
 }
 
 #[derive(Default)]
 pub(crate) struct Lease {
     confirmed: Mutex<Option<Confirmed>>,
-    /// This many groups are known to take writes, so that they go on doing so whatever happens to the clock.
+    /// The number of groups that are known to take writes. It is remembered so that they stay open even if the clock
+    /// goes back.
     open_count: AtomicU32,
 }
 
@@ -63,7 +65,7 @@ impl Lease {
         Ok(())
     }
 
-    /// The placement without the groups that take no writes yet.
+    /// Returns the placement without the groups that take no writes yet.
     pub(crate) fn open(&self, placement: Placement, gate: &Gate) -> Result<Placement, ApiError> {
         let open_count = self.open_count.load(Ordering::Relaxed);
         if placement.count() <= open_count.max(placement.first_count())

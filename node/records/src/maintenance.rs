@@ -25,15 +25,16 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const RETENTION_INTERVAL: Duration = Duration::from_secs(10);
 /// While memory is short, heads of this size are flushed.
 const MIN_HEAD_BYTES: u64 = 1 << 20;
-/// A failed compaction would fail again at once.
+/// The pause after a failed compaction, which would fail again if it were retried at once.
 const COMPACTION_BACKOFF: Duration = Duration::from_secs(60);
 const MAX_BLOCK_BYTES: u64 = 256 << 20;
-/// A flush may decode records in this part of the memory that the budget has left.
+/// For decoding records, a flush may use the unused memory of the budget divided by this number.
 const SPARE_PER_SORT_BYTE: u64 = 4;
-/// With less, a flush would split runs too often.
+/// The minimum memory for sorting. With less, a flush would split runs too often.
 const MIN_SORT_BYTES: u64 = 4 << 20;
 
-/// Never returns. It has no timer until the cluster stores records of the signal.
+/// Runs flushes, compactions, retention and erasure. Never returns, and runs no timer until the cluster stores records
+/// of the signal.
 pub(crate) async fn run(node: Arc<Node>, logs: NodeLogs) {
     node.placement().await;
     tokio::join!(
@@ -46,9 +47,9 @@ pub(crate) async fn run(node: Arc<Node>, logs: NodeLogs) {
 
 /// When a replica was flushed.
 struct Flushed {
-    /// The last time that its log was purged too.
+    /// The last time that a flush also purged the replica's log.
     purged_at: Instant,
-    /// Whether it was flushed for its size since then, and so has its own phase.
+    /// Whether the replica has been flushed for its size since then, and so is out of phase with the other replicas.
     is_staggered: bool,
 }
 
@@ -61,8 +62,9 @@ impl Flushed {
     }
 }
 
-/// The part of a full head at which a replica is first flushed, from above 0 to 1. Each argument is a place and a count. Heads
-/// fill at the same pace, so the groups of a node and the replicas of a group take turns from then on.
+/// Returns the fraction of a full head at which a replica is first flushed, above 0 and at most 1. Each argument is an
+/// index and a count. Heads fill at the same pace, so the groups of a node and the replicas of a group take turns from
+/// then on.
 fn first_share((group, groups): (usize, usize), (node, nodes): (usize, usize)) -> f64 {
     let slots = groups * nodes;
     1.0 - ((group * nodes + node * groups) % slots) as f64 / slots as f64
@@ -115,7 +117,7 @@ async fn flush(node: &Node) {
             {
                 // A flush for any other reason empties all heads at once.
                 last.is_staggered = !memory.is_tight() && !store.awaits_flush();
-                // The log is kept, or a follower that is away for a moment would need a snapshot.
+                // Keep the log. Otherwise a follower that is away for a moment would need a snapshot.
                 let store = store.clone();
                 let flushed = flush_blocking(move || {
                     at_low_priority(|| store.flush())
@@ -192,7 +194,7 @@ async fn expire(node: &Node) {
 async fn cut_by_age(node: &Node, replica: &Replica, store: &Store) -> Result<(), ApiError> {
     let (view, now_ms) = (node.services.view.known()?, node.services.gate.stamp()?);
     let clock = view.removal_clock(now_ms);
-    // New records would otherwise arrive in the future, and stay until then.
+    // Otherwise new records would get arrival times in the future, and would be kept until then.
     if view.level >= level::REMOVAL_TIME
         && store.now_ms().saturating_sub(clock.arrival_ms()) > MAX_CLOCK_LAG_MS
     {

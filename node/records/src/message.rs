@@ -12,19 +12,19 @@ use crate::signal::Message;
 /// `D` is the signal's deletion, and `Q` its query. A sender that needs neither leaves them out.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) enum Request<D = (), Q = ()> {
-    /// For the leader, which responds with [`Changed`].
+    /// A write or a deletion. It is sent to the leader, which responds with [`Changed`].
     Change(GroupChange<D>),
-    /// For any replica.
+    /// A read, which any replica can serve.
     Read(Read<Q>),
-    /// For the leader, from format level 7 on. It responds with the number of records that the group didn't have.
+    /// Asks the leader to store the records that the group lacks. The response is their number. Needs format level 7.
     Restore(Restore),
-    /// For any replica, from format level 7 on. It responds with the number of the tenant's deletions that it has not erased.
+    /// Asks any replica how many of a tenant's deletions it has not erased yet. Needs format level 7.
     PendingErasures(String),
-    /// For the leader, from format level 7 on. It responds once a majority has confirmed it.
+    /// Asks the leader to respond once a majority has confirmed its leadership. Needs format level 7.
     HasQuorum,
 }
 
-/// Records of which the leader stores those that the group doesn't have.
+/// Records to restore. The leader stores those that the group doesn't have.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Restore {
     pub(crate) tenant: String,
@@ -35,16 +35,16 @@ pub(crate) struct Restore {
 /// Why only the missing records of a request are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Purpose {
-    /// They come from a backup or an export, and must not displace newer ones.
+    /// The records come from a backup or an export, and must not displace newer ones.
     Restore,
-    /// They are only counted.
+    /// The missing records are only counted.
     DryRun,
-    /// A sender may have sent some of them before.
+    /// A normal write, some of whose records may have been sent before.
     Write,
 }
 
 impl Purpose {
-    /// That of a restore.
+    /// Returns the purpose of a restore or of its dry run.
     pub fn of_restore(is_dry_run: bool) -> Purpose {
         if is_dry_run {
             Purpose::DryRun
@@ -53,7 +53,8 @@ impl Purpose {
         }
     }
 
-    /// Whether it is live data, which runs at the priority of writes and may replace the oldest records.
+    /// Whether the records are live data, which is written at the priority of writes and may replace the oldest
+    /// records.
     pub(crate) fn is_live(self) -> bool {
         self == Purpose::Write
     }

@@ -28,7 +28,7 @@ use crate::spec::{SignalConfig, SignalSpec};
 pub struct NodeServices {
     /// The node's configuration.
     pub config: Arc<Config>,
-    /// The cluster.
+    /// The node's view of the cluster.
     pub view: Arc<CurrentView>,
     /// The open replicas.
     pub replicas: Arc<Replicas>,
@@ -36,17 +36,17 @@ pub struct NodeServices {
     pub leaders: Arc<Leaders>,
     /// The other nodes.
     pub peers: Arc<Peers>,
-    /// Admits entries, and has their time.
+    /// Admits entries and provides their timestamps.
     pub gate: Arc<Gate>,
     /// The node's memory.
     pub memory: Arc<MemoryBudget>,
-    /// The part of it that reads share with queries.
+    /// The part of the node's memory that reads share with queries.
     pub query_memory: Arc<QueryMemory>,
     /// Chooses the replicas that are read.
     pub router: Router,
-    /// The reads of one tenant that may wait for a permit.
+    /// The maximum number of reads of one tenant that may wait for a permit.
     pub max_waiting_per_tenant: Bound,
-    /// Holds the number of groups.
+    /// The documents of the meta group, one of which holds the number of groups.
     pub documents: DocumentStore,
     /// Records deletions.
     pub audit: Audit,
@@ -62,9 +62,9 @@ pub(crate) struct Node {
     pub(crate) fills: Fills,
 }
 
-/// A group's records in memory are flushed at this size, whatever the budget.
+/// The lower and upper bound on the size at which a group's head is flushed, whatever the memory budget.
 const HEAD_BYTES: (u64, u64) = (2 << 20, 16 << 20);
-/// The heads of all groups of all signals may take this part of the memory budget before they are flushed.
+/// Before they are flushed, the heads of all groups of all signals may take the memory budget divided by this number.
 const BUDGET_PER_HEAD_BYTE: u64 = 16;
 
 impl Node {
@@ -72,7 +72,7 @@ impl Node {
         (self.spec.config)(&self.services.config)
     }
 
-    /// What messages call the records.
+    /// Returns the name of the records in messages.
     pub(crate) fn records(&self) -> &'static str {
         self.spec.signal.records
     }
@@ -127,7 +127,7 @@ impl Node {
         }
     }
 
-    /// Returns when the view has every group that may take writes now. That seldom costs a message.
+    /// Waits until the view has every group that may take writes now. This seldom needs a message to the meta group.
     pub(crate) async fn hold_lease(&self, deadline: Instant) -> Result<(), ApiError> {
         if self.lease.holds(&self.services.gate) {
             return Ok(());
@@ -151,7 +151,7 @@ impl Node {
             .map_err(late)?
     }
 
-    /// Waits until the placement of the cluster lists all its groups.
+    /// Waits until the view lists all groups of `placement`.
     pub(crate) async fn bootstrapped(
         &self,
         placement: &Placement,
@@ -175,13 +175,13 @@ impl Node {
         groups.filter(|group| is_record_group(*group)).collect()
     }
 
-    /// The size without compression at which the head of one group is flushed.
+    /// Returns the uncompressed size at which the head of one group is flushed.
     pub(crate) fn flush_bytes(&self) -> u64 {
         let groups = self.record_groups().len().max(1) as u64;
         (self.services.memory.bytes() / BUDGET_PER_HEAD_BYTE / groups).clamp(HEAD_BYTES.0, HEAD_BYTES.1)
     }
 
-    /// Commits a command at a replica that leads, with the time of arrival by the node's clock.
+    /// Commits a command at a leading replica. The entry's arrival time comes from this node's clock.
     pub(crate) async fn propose(&self, replica: &Replica, command: &Command) -> Result<Committed, ApiError> {
         let now_ms = self
             .services

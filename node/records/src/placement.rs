@@ -13,21 +13,21 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 use crate::spec::SignalSpec;
 
 const MAGIC: &[u8; 4] = b"QSPG";
-/// The number of groups.
+/// The format that has only the number of groups.
 const VERSION_1: u8 = 1;
-/// As before, and behind it the switches. It is written only if there is one.
+/// The format that has the first number of groups, followed by the switches. It is written only if there is a switch.
 const VERSION_2: u8 = 2;
 
 const MINUTE_MS: u64 = 60_000;
 const MINUTE_NS: u64 = MINUTE_MS * 1_000_000;
-/// Added groups take writes from this long before their switch. So the group of a record doesn't depend on when it is sent,
-/// unless its time is further ahead than this.
+/// Added groups take writes from this many minutes before their switch. So the group of a record doesn't depend on when
+/// it is sent, unless its timestamp is further in the future than this.
 pub(crate) const OPEN_MINUTES: u64 = 5;
 
-/// The records whose times are from a minute on are spread over more groups.
+/// An increase in the number of groups: records with timestamps from `minute` on are spread over `count` groups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 struct Switch {
-    /// Since the Unix epoch.
+    /// In minutes since the Unix epoch.
     minute: u64,
     count: u32,
 }
@@ -38,12 +38,12 @@ struct Switch {
 pub struct Placement {
     spec: &'static SignalSpec,
     first_count: u32,
-    /// By ascending count. Their minutes don't descend.
+    /// The switches, by ascending count. Their minutes never decrease.
     switches: Vec<Switch>,
 }
 
 impl Placement {
-    /// That of a signal which has always had `count` groups, at least 1.
+    /// Returns the placement of a signal that has always had `count` groups, which must be at least 1.
     pub fn new(spec: &'static SignalSpec, count: u32) -> Placement {
         Placement {
             spec,
@@ -52,7 +52,7 @@ impl Placement {
         }
     }
 
-    /// `None` until the first write of the signal.
+    /// Reads the placement from the meta group's documents. Returns `None` until the first write of the signal.
     pub fn read(spec: &'static SignalSpec, documents: &Documents) -> Result<Option<Placement>, ApiError> {
         let name = spec.signal.records;
         let found = documents.get(DocumentKind::Records, "", name);
@@ -87,7 +87,8 @@ impl Placement {
         }
     }
 
-    /// The change that stores it in place of the document with this revision, or with 0, unless the cluster has one.
+    /// Returns the change that stores the placement if its document still has `revision`. With revision 0, the change
+    /// applies only if the cluster has no placement yet.
     pub fn change(&self, revision: u64) -> DocumentChange {
         let body = if self.switches.is_empty() {
             framed::encode(MAGIC, VERSION_1, &self.first_count)
@@ -125,7 +126,8 @@ impl Placement {
         spec.groups.clone().take(count as usize).collect()
     }
 
-    /// The placement with `count` groups, which must be more than it has, if that is decided at `now_ms`.
+    /// Returns the placement with a switch to `count` groups that is decided at `now_ms`. `count` must exceed the
+    /// current number of groups.
     pub fn grown(mut self, count: u32, now_ms: i64) -> Placement {
         let minute = u64::try_from(now_ms).unwrap_or(0).div_ceil(MINUTE_MS) + GROUP_SWITCH_MINUTES;
         let minute = self
@@ -159,7 +161,7 @@ impl Placement {
         self.spec.groups.clone().take(self.count() as usize)
     }
 
-    /// The times of records from which there are more groups, in ascending order.
+    /// Returns the record timestamps at which the number of groups rises, in ascending order.
     pub fn switches_ns(&self) -> impl Iterator<Item = u64> {
         self.switches
             .iter()
@@ -180,8 +182,8 @@ impl Placement {
         self.moves(tenant, key).map(|(_, group)| group)
     }
 
-    /// Each group of a key, with the minute from which it takes the records. A switch moves a key only to an added group, and
-    /// only as many keys as give all groups equal shares.
+    /// Returns each group of a key, with the minute from which that group takes the key's records. A switch moves keys
+    /// only to added groups, and only as many as are needed to give all groups equal shares.
     fn moves(&self, tenant: &str, key: u128) -> impl Iterator<Item = (u64, GroupId)> {
         let (seed, first_id) = (xxh3_64(tenant.as_bytes()), *self.spec.groups.start());
         let draw = move |seed, count| (xxh3_64_with_seed(&key.to_be_bytes(), seed) % u64::from(count)) as u32;

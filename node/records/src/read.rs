@@ -27,13 +27,14 @@ use crate::node::{Node, stopping};
 use crate::placement::Placement;
 use crate::signal::GroupSignal;
 
-/// A replica that has no read index after this time gives way to another.
+/// If a replica gets no read index within this time, another replica is tried.
 const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(2);
-/// The wait for a replica on a node that has no room for the entries that it lacks.
+/// How long a read waits for a replica whose node has no room for the entries that the replica lacks.
 const EXHAUSTED_TIMEOUT: Duration = Duration::from_millis(50);
 /// A search gets this share of the time that is left, so that what it has found can still be sent.
 const SEARCH_SHARE: f64 = 0.8;
-/// A read that still waits for the archive after this share fails, so that the client gets the reason and not a timeout.
+/// A read that still waits for the archive after this share of its time fails, so that the client gets the reason and
+/// not a timeout.
 pub(crate) const ARCHIVE_SHARE: f64 = 0.9;
 /// A read that can do without the archive waits at most this long for it.
 const WANTED_ARCHIVE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -58,7 +59,7 @@ pub(crate) struct Reads {
     requests: FairQueue,
     /// The reads of this node's replicas. They have permits of their own, so that searches don't delay PromQL.
     replica_reads: FairQueue,
-    /// Those that reach the archive. They keep their permits for as long as the store hangs.
+    /// The reads that reach the archive. They keep their permits for as long as the object store hangs.
     archive_reads: FairQueue,
     lagging: LaggingReplicas,
 }
@@ -83,12 +84,12 @@ impl Reads {
         }
     }
 
-    /// A linearizable read meets every bound on staleness too.
+    /// Whether a read is linearizable. All levels but `Local` are, since that also meets every bound on staleness.
     fn is_linearizable(&self, options: ReadOptions) -> bool {
         options.level.unwrap_or(self.node.services.config.read.level) != ReadLevel::Local
     }
 
-    /// `None` if the cluster has never stored a record of the signal.
+    /// Returns the placement, or `None` if the cluster has never stored a record of the signal.
     pub(crate) async fn placement(
         &self,
         is_linearizable: bool,
@@ -108,7 +109,7 @@ impl Reads {
         Ok(placement)
     }
 
-    /// The responses of the groups to which `route` gives a query.
+    /// Sends each group the query that `route` assigns to it, and returns the responses.
     pub(crate) async fn read_groups<S: GroupSignal>(
         &self,
         caller: &Caller,
@@ -136,7 +137,7 @@ impl Reads {
         caller.deadline.min(Instant::now() + timeout)
     }
 
-    /// As [`Reads::read_groups`], without a slot of the tenant.
+    /// Like [`Reads::read_groups`], but takes none of the tenant's slots.
     pub(crate) async fn read_routed<S: GroupSignal>(
         &self,
         caller: &Caller,
@@ -315,7 +316,7 @@ impl Reads {
             let reader = store.reader(&read.tenant, stop).reserving(reserve);
             let answered = S::execute(reader.admitting(admit), &read.query, query_bytes);
             ending.end();
-            // A search takes the refusal for the end of its time.
+            // A search treats a refusal of memory like its timeout, so report the refusal here.
             refusal.get().cloned().map_or(answered, Err)
         }));
         let ended = match tokio::time::timeout_at(attempt.after(ARCHIVE_SHARE).into(), &mut running).await {
@@ -334,7 +335,8 @@ impl Reads {
     }
 }
 
-/// The contents of the groups' responses, if all responses are of one variant. Otherwise the caller returns an error.
+/// Unwraps the groups' responses, which must all have the given variant. Otherwise the calling function returns an
+/// error.
 #[macro_export]
 macro_rules! replies {
     ($responses:expr, $variant:path) => {{
@@ -355,7 +357,8 @@ pub fn mismatch() -> ApiError {
     )
 }
 
-/// The length of the part of a window that has passed: a search without an end asks for everything until now.
+/// Returns the length of the part of a window that lies in the past. A search without an end asks for everything until
+/// now.
 pub fn past_ms(window: Window) -> i64 {
     let [start_ms, end_ms] = [window.start_ns, window.end_ns].map(|ns| (ns / 1_000_000) as i64);
     end_ms.min(SystemClock.now_ms()) - start_ms
@@ -379,7 +382,7 @@ pub fn read_error(signal: &Signal, error: &StoreError) -> ApiError {
     ApiError::new(code, error.to_string())
 }
 
-/// The error of a request that has waited for the archive for as long as the key `timeout` allows.
+/// Returns the error for a request whose wait for the archive has exceeded the configuration key named by `timeout`.
 pub(crate) fn archive_hangs(node: &Node, timeout: &str) -> ApiError {
     let places = node.services.config.archive_places();
     let store = places.first().map_or("none".into(), ToString::to_string);

@@ -48,7 +48,7 @@ impl Restorer {
         })
     }
 
-    /// Returns the number of missing records, when they are committed.
+    /// Stores the missing records, and returns their number once they are committed.
     pub(crate) async fn restore<S: GroupSignal>(
         &self,
         writer: &Writer,
@@ -114,7 +114,8 @@ impl Restorer {
     ) -> Result<u64, ApiError> {
         let (node, purpose) = (&writer.node, restore.purpose);
         if let Some(store) = store_of(&replica).filter(|store| store.uses_archive()) {
-            // This fills the cache. With the lock, a store that hangs would hold up the tenant's recent records too.
+            // Fill the cache before taking the lock. Under the lock, an object store that hangs would also block the
+            // tenant's recent records.
             let Restore { tenant, records, .. } = restore.clone();
             let read = blocking(move || {
                 if store.archive_may_have(&tenant, &records.0)? {
@@ -122,7 +123,7 @@ impl Restorer {
                 }
                 Ok(())
             });
-            // The sender gets this reason before its request times out.
+            // Give up early, so that the sender gets the reason before its request times out.
             let timeout = node.services.config.write.request_timeout.mul_f64(ARCHIVE_SHARE);
             let read = if purpose.is_live() {
                 tokio::time::timeout(timeout, read)
@@ -171,7 +172,7 @@ impl Restorer {
     }
 }
 
-/// Runs the search for missing records, which holds the tenant's lock.
+/// Runs the search for missing records. The caller holds the tenant's lock meanwhile.
 async fn run_search<T: Send + 'static>(
     purpose: Purpose,
     search: impl FnOnce() -> T + Send + 'static,

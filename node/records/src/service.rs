@@ -1,4 +1,4 @@
-//! What the service of a signal and other nodes call.
+//! The entry point to a signal's record groups, for the signal's service and for other nodes.
 
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
@@ -39,7 +39,8 @@ pub struct RecordGroups<S> {
 }
 
 impl<S: GroupSignal> RecordGroups<S> {
-    /// Registers its metrics. The node has to run [`RecordGroups::maintain`], and to pass it the requests of other nodes.
+    /// Creates the service and registers its metrics. The node has to run [`RecordGroups::maintain`], and to pass it
+    /// the requests of other nodes.
     pub fn new(services: NodeServices, metrics: &Metrics) -> RecordGroups<S> {
         let node = Arc::new(Node {
             spec: S::SPEC,
@@ -57,7 +58,7 @@ impl<S: GroupSignal> RecordGroups<S> {
         }
     }
 
-    /// The parts of its node.
+    /// Returns the node's services.
     pub fn services(&self) -> &NodeServices {
         &self.node.services
     }
@@ -73,7 +74,8 @@ impl<S: GroupSignal> RecordGroups<S> {
         growth::run(self.writer.clone()).boxed()
     }
 
-    /// The nodes that have not erased all deletions of the tenant, each with their number, or `None` if it doesn't respond.
+    /// Returns the nodes that have not erased all deletions of the tenant, each with the number of pending deletions,
+    /// or with `None` if the node doesn't respond.
     pub async fn pending_erasures(&self, caller: &Caller) -> Result<BTreeMap<u64, Option<u64>>, ApiError> {
         match self.reads.placement(true, caller.deadline).await? {
             Some(placement) => erasure::pending(&self.node, placement, &caller.tenant).await,
@@ -81,13 +83,13 @@ impl<S: GroupSignal> RecordGroups<S> {
         }
     }
 
-    /// Waits until the signal has more than `count` groups. It has none until the cluster has stored records of it.
+    /// Waits until the signal has more than `count` groups. A signal has no groups until its first records are stored.
     pub async fn placement_beyond(&self, count: u32) -> Placement {
         self.node.placement_beyond(count).await
     }
 
-    /// Stores records that take `memory_bytes`, and returns when all are committed. The first write creates the groups.
-    /// Unless the signal hides copies, only requests with the same `fingerprint` are repeats of each other.
+    /// Stores records, which take `memory_bytes`, and returns when all are committed. The first write creates the
+    /// groups. Unless the signal hides copies, requests count as duplicates only if they have the same `fingerprint`.
     pub async fn store(
         &self,
         caller: &Caller,
@@ -112,7 +114,8 @@ impl<S: GroupSignal> RecordGroups<S> {
             .await
     }
 
-    /// The responses of one replica of each group to which `route` gives a query. There is none before the first write.
+    /// Reads one replica of each group to which `route` assigns a query, and returns the responses. Before the signal's
+    /// first write there are none.
     pub async fn read(
         &self,
         caller: &Caller,
@@ -122,8 +125,8 @@ impl<S: GroupSignal> RecordGroups<S> {
         self.reads.read_groups::<S>(caller, options, route).await
     }
 
-    /// The same for a rule. It is linearizable whatever `read.level` says, so that no alert fires or resolves on
-    /// stale data, and it doesn't count for `max_concurrent_queries`.
+    /// Like `read`, but for a rule. The read is linearizable whatever `read.level` says, so that no alert fires or
+    /// resolves on stale data, and it doesn't count toward `max_concurrent_queries`.
     pub async fn read_for_rule(
         &self,
         caller: &Caller,
@@ -144,7 +147,8 @@ impl<S: GroupSignal> RecordGroups<S> {
         let Some(placement) = self.reads.placement(true, caller.deadline).await? else {
             return Ok(());
         };
-        // A leader of an earlier release could give a new kind of deletion another meaning.
+        // Check the deletion here too, because a leader of an earlier release could misinterpret a new kind of
+        // deletion.
         S::condition(&deletion, self.node.services.view.known()?.level)?;
         let delete = |group| {
             let (tenant, deletion) = (caller.tenant.to_string(), deletion.clone());

@@ -21,35 +21,37 @@ const PART_BYTES: usize = 1 << 20;
 /// The records of each part of a request, with its group.
 pub type Parts<'a, R> = Vec<(GroupId, Vec<&'a R>)>;
 
-/// What nodes send each other, encoded by postcard.
+/// A value that nodes send each other, encoded by postcard.
 pub trait Message: Serialize + DeserializeOwned + Send + Sync + 'static {}
 
 impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> Message for T {}
 
 /// The requests of a signal, and what they mean for the store of one group.
 pub trait GroupSignal: 'static {
-    /// Its fixed properties.
+    /// The fixed properties of the signal's groups.
     const SPEC: &'static SignalSpec;
 
     /// One record.
     type Record: Sync;
     /// A read of one group.
     type Query: Message + Clone;
-    /// What a replica responds to it.
+    /// A replica's response to a `Query`.
     type Response: Message;
     /// Says which records are to be deleted.
     type Deletion: Message + Clone;
 
-    /// The records of a tenant with the same key are in the same group, unless groups were added between their times.
+    /// Returns the key that places a record. A tenant's records with the same key are in the same group, unless groups
+    /// were added between their timestamps.
     fn placement_key(record: &Self::Record) -> u128;
 
-    /// The time that its sender has given a record. A resend has the same, so it goes to the same group.
+    /// Returns the timestamp that the sender gave a record. A resent record has the same one, so it goes to the same
+    /// group.
     fn time_ns(record: &Self::Record) -> u64;
 
-    /// The memory of a record, without what it shares with the one before it.
+    /// Returns the memory that a record takes, without what it shares with `previous`.
     fn memory_bytes(record: &Self::Record, previous: Option<&Self::Record>) -> usize;
 
-    /// What records count for [`SignalSpec::rate`].
+    /// Returns how much the records count toward [`SignalSpec::rate`].
     fn rate_units(records: &[Self::Record]) -> u64 {
         records.len() as u64
     }
@@ -57,10 +59,11 @@ pub trait GroupSignal: 'static {
     /// The records as the rows of a table.
     fn table(records: &[&Self::Record]) -> TableBuilder;
 
-    /// Reads that take about equally long have the same kind.
+    /// Returns the kind of a read. Reads that take about equally long have the same kind.
     fn read_kind(query: &Self::Query) -> ReadKind;
 
-    /// Whether it is a read of a rule. That doesn't wait for the reads of clients, because the ruler bounds how many run.
+    /// Whether the query is a rule's. Such a read doesn't wait behind those of clients, because the ruler bounds how
+    /// many run.
     fn is_for_rule(_query: &Self::Query) -> bool {
         false
     }
@@ -68,7 +71,7 @@ pub trait GroupSignal: 'static {
     /// Responds to a query from one replica, within `query_bytes` of memory. It blocks.
     fn execute(reader: Reader, query: &Self::Query, query_bytes: u64) -> Result<Self::Response, ApiError>;
 
-    /// What a deletion matches at a format level.
+    /// Returns the filter and the time range that a deletion matches at format level `level`.
     fn condition(deletion: &Self::Deletion, level: u32) -> Result<(Filter, Window), ApiError>;
 
     /// Divides records from a backup into the messages for their groups.
@@ -83,12 +86,13 @@ pub trait GroupSignal: 'static {
         split::<Self>(placement, tenant, records)
     }
 
-    /// How many of the records in a [message](quorate_records::decode_message) from a backup the tenant lacks, and the part
-    /// that adds them. It blocks.
+    /// Returns how many of the records in a [message](quorate_records::decode_message) from a backup the tenant lacks,
+    /// and the part that adds them. It blocks.
     fn missing(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64, Bytes), StoreError>;
 }
 
-/// Divides a request into parts. They depend on the request alone, so that a resend has the same fingerprints (TRC-2).
+/// Divides a request into parts. The parts depend on the request alone, so that a resend has the same fingerprints
+/// (TRC-2).
 pub fn split<'a, S: GroupSignal>(
     placement: &Placement,
     tenant: &str,

@@ -7,11 +7,12 @@ use parking_lot::Mutex;
 use quorate_raft_log::GroupId;
 use tokio::sync::watch;
 
-/// A request that times out doesn't take its part back. So its resend has to wait for that part, before it looks for what is
-/// missing.
+/// Tracks the parts that are submitted and not applied yet. A request that times out doesn't withdraw its part, so its
+/// resend has to wait for that part before it looks for missing records.
 #[derive(Default)]
 pub(crate) struct Submitted {
-    /// Each part holds a receiver of the sender that was the last of its group when it came.
+    /// The generations of each group, oldest first. Each part holds a receiver of the generation that was the newest
+    /// when the part was submitted.
     generations: Mutex<HashMap<GroupId, Vec<watch::Sender<()>>>>,
 }
 
@@ -27,7 +28,8 @@ impl AsRef<[u8]> for Tracked {
 }
 
 impl Submitted {
-    /// The same bytes, which count as submitted until they are dropped. The batcher holds them until their proposal has ended.
+    /// Wraps `part` so that it counts as submitted until the returned bytes are dropped. The batcher holds them until
+    /// their proposal has ended.
     pub(crate) fn track(&self, group: GroupId, part: Bytes) -> Bytes {
         let mut generations = self.generations.lock();
         let of_group = generations
@@ -67,7 +69,7 @@ mod tests {
         let earlier = submitted.track(1, part.clone());
         assert_eq!(earlier, part);
         assert!(submitted.ended(2).now_or_never().is_some());
-        // A wait that is given up must not hide the part from the next.
+        // An abandoned wait must not hide the part from the next wait.
         assert!(submitted.ended(1).now_or_never().is_none());
         let mut ended = submitted.ended(1).boxed();
         let _later = submitted.track(1, part);

@@ -24,27 +24,30 @@ use crate::placement::Placement;
 use crate::signal::{GroupSignal, Message, split};
 use crate::submitted::Submitted;
 
-/// Records that take more memory are encoded for long enough to delay samples.
+/// Encoding records that take this much memory lasts long enough to delay samples.
 pub(crate) const LONG_REQUEST_BYTES: usize = 192 << 10;
-/// The parts of one request that are on their way at a time.
+/// The maximum number of parts of one request that are in flight at a time.
 pub(crate) const PARTS_IN_FLIGHT: usize = 6;
 /// A tenant can have this many deletions waiting even if others have used up [`MAX_PENDING_DELETIONS`].
 const ASSURED_DELETIONS: usize = 10;
-/// Writes are refused while a head exceeds the size at which it is flushed by this many such heads, because the disk doesn't
-/// keep up.
+/// Writes are refused while a head exceeds its flush size by this many times that size, because the disk isn't keeping
+/// up.
 const MAX_EXTRA_HEADS: u64 = 3;
-/// The same in bytes. More would only take memory: this is what a group gets in seconds at the highest rates.
+/// Caps the excess that `MAX_EXTRA_HEADS` allows, in bytes. More would only take memory: at the highest rates, a group
+/// receives this much within seconds.
 const MAX_EXTRA_BYTES: u64 = 16 << 20;
-/// A tenant with less than this part of the largest head may exceed it by half, so that a flood of another doesn't lock it out.
+/// A tenant counts as small if it has less than the maximum head size divided by this number. Its writes may exceed
+/// that maximum by half, so that another tenant's flood doesn't lock it out.
 const HEAD_PER_SMALL_TENANT: u64 = 8;
-/// The tries at a leader after the local replica has lost its quorum.
+/// How often a leader is tried after the local replica has lost its quorum.
 const LOST_TRIES: u32 = 3;
 /// Records get smaller and fewer entries than samples do, because they share the journal.
 const ENTRY_BYTES: usize = 512 << 10;
 const ENTRIES_IN_FLIGHT: usize = 2;
 const QUEUED_PARTS: usize = 256;
 
-/// Equal parts with the same salt are stored once. Records with ids need none.
+/// Returns the salt of the part at index `place` of a request. Equal parts with the same salt are stored once. Records
+/// with ids need no salt.
 fn salt<S: GroupSignal>(fingerprint: u64, place: u64) -> u64 {
     if S::SPEC.signal.hides_copies || mutant!("line_salt_ignored") {
         return 0;
@@ -119,7 +122,8 @@ impl Writer {
         })
     }
 
-    /// The groups of the signal that take writes. The first write of the cluster stores it.
+    /// Returns the placement of the groups that take writes. The signal's first write in the cluster stores the
+    /// placement.
     pub(crate) async fn placement(&self, deadline: Instant) -> Result<Placement, ApiError> {
         let services = &self.node.services;
         if services.view.known()?.level < self.node.spec.level {
@@ -223,7 +227,7 @@ impl Writer {
         })
     }
 
-    /// Commits a change at a replica that leads.
+    /// Commits a change at a leading replica.
     pub(crate) async fn commit<S: GroupSignal>(
         &self,
         replica: &Arc<Replica>,
@@ -244,7 +248,7 @@ impl Writer {
                     filter,
                     window,
                 };
-                // A deletion has no outcome, unless replicas can't decode it.
+                // The reply to a deletion is empty, unless the replicas can't decode it.
                 if !self.node.propose(replica, &command).await?.reply.is_empty() {
                     let what = "the conditions of the deletion are nested too deeply, so nothing was deleted; split it";
                     return Err(ApiError::new(ErrorCode::BadData, what));
@@ -281,7 +285,7 @@ impl Writer {
     }
 }
 
-/// Whether a head takes no more records of a tenant.
+/// Whether a head is too full to take more records from a tenant that has `tenant_bytes` in it.
 fn is_head_full(flush_bytes: u64, head_bytes: u64, tenant_bytes: impl FnOnce() -> u64) -> bool {
     let max_bytes = flush_bytes + MAX_EXTRA_BYTES.min(MAX_EXTRA_HEADS * flush_bytes);
     head_bytes > max_bytes

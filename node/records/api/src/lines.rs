@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::reply::{Listed, Reply, Restored};
 
-/// The most lines of one page.
+/// The maximum number of lines in one page.
 pub const MAX_LINES: usize = 10_000;
 /// A page ends early when its lines take this much memory.
 pub const MAX_PAGE_BYTES: usize = 16 << 20;
@@ -21,13 +21,13 @@ pub const MAX_PAGE_BYTES: usize = 16 << 20;
 pub struct LineSearch {
     /// A selector and its stages.
     pub query: String,
-    /// The times of the lines.
+    /// The time range of the lines.
     pub window: Window,
-    /// Their order.
+    /// The order in which the lines are returned.
     pub direction: Direction,
-    /// From 1 to [`MAX_LINES`].
+    /// The maximum number of lines in the page, from 1 to [`MAX_LINES`].
     pub limit: usize,
-    /// The [`LinePage::next`] of the page before, of an otherwise equal search. Its limit may differ.
+    /// The [`LinePage::next`] of the previous page. The search must be the same as for that page, except for `limit`.
     pub cursor: Option<String>,
 }
 
@@ -36,12 +36,13 @@ pub struct LineSearch {
 pub struct LinePage {
     /// The lines, in the order of the search. Lines of one stream and time are in the order of their arrival, or its reverse.
     pub entries: Vec<Entry>,
-    /// The cursor of the next page, if more lines may follow. With fewer entries than the limit, the page has ended at
-    /// [`MAX_PAGE_BYTES`]. It is safe in a URL.
+    /// The cursor of the next page, if more lines may follow. A page that has a cursor and fewer entries than the limit
+    /// has reached [`MAX_PAGE_BYTES`]. The cursor is safe in a URL.
     pub next: Option<String>,
-    /// [`LineApi::follow`] returns from here the lines that this search couldn't see yet. It is safe in a URL.
+    /// The position from which [`LineApi::follow`] returns the lines that this search couldn't see yet. It is safe in a
+    /// URL.
     pub position: String,
-    /// What was read for it.
+    /// How much was read to produce the page.
     pub scanned: Scanned,
 }
 
@@ -50,7 +51,7 @@ pub struct LinePage {
 pub struct Arrived {
     /// The lines, by time.
     pub entries: Vec<Entry>,
-    /// The position after them.
+    /// The position after `entries`, from which the next call continues.
     pub position: String,
     /// Whether more lines have arrived than one response holds.
     pub has_more: bool,
@@ -65,12 +66,12 @@ pub struct Scanned {
     pub bytes: u64,
 }
 
-/// Which lines a list is made from, or which are deleted.
+/// Selects the lines that a list is made from, or that are deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LineSelection {
     /// A selector, with filters of the text and of structured metadata. For a list it may be `{}`, which matches all.
     pub query: String,
-    /// The times of the lines.
+    /// The time range of the lines.
     pub window: Window,
 }
 
@@ -88,9 +89,9 @@ pub struct PatternSearch {
 /// A deletion whose lines are hidden, and may still be on a disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PendingErasure {
-    /// The node.
+    /// The id of the node.
     pub node: u64,
-    /// How many deletions of the tenant its replicas have not erased yet. `None` if the node doesn't respond.
+    /// How many of the tenant's deletions the node's replicas have not erased yet. `None` if the node doesn't respond.
     pub deletions: Option<u64>,
 }
 
@@ -107,19 +108,19 @@ pub trait LineApi: Send + Sync {
         refused()
     }
 
-    /// Like [`LineApi::store`], but only for the lines that the tenant doesn't have. Equal lines must be in one request,
-    /// because it adds as many of them as the request has more than the tenant.
+    /// Like [`LineApi::store`], but only for the lines that the tenant doesn't have. Equal lines must be sent in one
+    /// request, because they are counted: a line that the request has three times and the tenant once is added twice.
     fn restore<'a>(&'a self, _: &'a Caller, _: &'a DecodedLines, _is_dry_run: bool) -> Reply<'a, Restored> {
         refused()
     }
 
-    /// One page of lines. It fails if it can't read all that it needs in time.
+    /// Returns one page of lines. Fails if it can't read all that it needs in time.
     fn search<'a>(&'a self, _: &'a Caller, _: LineSearch, _: ReadOptions) -> Reply<'a, LinePage> {
         refused()
     }
 
-    /// The lines of a query that have arrived after a position, whatever their times. It doesn't wait for any. Each line is
-    /// returned once, through any node.
+    /// Returns the lines of a query that have arrived after a position, whatever their timestamps, without waiting for
+    /// new ones. Each line is returned once, even if the calls go to different nodes.
     fn follow<'a>(
         &'a self,
         _: &'a Caller,
@@ -177,13 +178,14 @@ pub trait LineApi: Send + Sync {
         refused()
     }
 
-    /// The nodes that may still have bytes of the tenant's deleted lines. It is empty when all are erased.
+    /// Returns the nodes that may still have bytes of the tenant's deleted lines. The list is empty once all are
+    /// erased.
     fn pending_erasures<'a>(&'a self, _: &'a Caller) -> Reply<'a, Vec<PendingErasure>> {
         refused()
     }
 }
 
-/// The error of a request whose query has failed.
+/// Converts the error of a query into an API error.
 pub fn query_error(error: QueryError) -> ApiError {
     let code = match error {
         QueryError::Invalid(_) => ErrorCode::BadData,
@@ -194,7 +196,7 @@ pub fn query_error(error: QueryError) -> ApiError {
     ApiError::new(code, error.to_string())
 }
 
-/// Calls `parse` with the text of a query, and on a blocking thread if it may compile regular expressions.
+/// Calls `parse` with the text of a query. The call runs on a blocking thread if it may compile regular expressions.
 pub async fn parse_query<T: Send + 'static>(
     tenant: &str,
     text: &str,
@@ -206,7 +208,7 @@ pub async fn parse_query<T: Send + 'static>(
     parsing::parse(tenant, is_quick, move || parse(&text)).await
 }
 
-/// Refuses every call: for tests of frontends.
+/// A `LineApi` that refuses every call, for tests of frontends.
 #[derive(Debug)]
 pub struct NoLines;
 

@@ -7,7 +7,7 @@ use quorate_api::ApiError;
 use quorate_sorting::Order as _;
 use serde::{Deserialize, Serialize};
 
-/// The most entries of a list of keys, values, operations or streams.
+/// The maximum number of entries in a list of keys, values, operations or streams.
 pub const MAX_LISTED: usize = 10_000;
 
 /// The result of a call.
@@ -23,7 +23,7 @@ pub struct Listed<T> {
 }
 
 impl<T> Listed<T> {
-    /// The distinct entries of all lists.
+    /// Merges lists into one, sorted by `order` and without duplicates.
     pub fn merge(lists: Vec<Listed<T>>, order: impl Fn(&T, &T) -> Ordering) -> Listed<T> {
         let is_incomplete = lists.iter().any(|list| list.is_incomplete);
         let mut entries: Vec<T> = lists.into_iter().flat_map(|list| list.entries).collect();

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::reply::{Listed, Reply, Restored};
 
-/// The most spans that are returned of one trace, besides those that failed.
+/// The maximum number of spans that are returned for one trace, not counting spans that failed.
 pub const MAX_SPANS_OF_TRACE: usize = 10_000;
 /// The most traces that a search returns.
 pub const MAX_TRACES: usize = 2_000;
@@ -21,16 +21,17 @@ pub const MAX_TRACES: usize = 2_000;
 /// A trace as it is returned.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Trace {
-    /// Its spans, by start and id, each once. It is empty if the trace is unknown.
+    /// The spans of the trace, ordered by start and id, without duplicates. Empty if the trace is unknown.
     pub spans: Vec<Span>,
-    /// How many further spans it has, which were too many to return.
+    /// The number of spans that were left out because the trace has too many.
     pub omitted: u64,
-    /// Whether the archive may have further spans of it, and was not searched.
+    /// Whether the archive may have more spans of the trace, but was not searched.
     pub lacks_archive: bool,
 }
 
 impl Trace {
-    /// Whether there is a sign that spans were left out. If the archive was not searched, that is a missing parent.
+    /// Whether there is evidence of missing spans: some were omitted, or the archive was not searched and a parent is
+    /// missing.
     pub fn is_partial(&self) -> bool {
         self.omitted > 0 || (self.lacks_archive && self.lacks_parent())
     }
@@ -50,9 +51,9 @@ pub type SearchPosition = (u64, TraceId);
 /// Which spans a list is made from.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Selection {
-    /// When they start.
+    /// The time range in which the spans start.
     pub window: Window,
-    /// TraceQL, whose conditions on single spans narrow them down.
+    /// A TraceQL query. Its conditions on single spans narrow the selection.
     pub query: Option<String>,
 }
 
@@ -89,7 +90,7 @@ pub trait TraceApi: Send + Sync {
         refused()
     }
 
-    /// Changes some of those settings, records who did it, and returns all of them.
+    /// Changes some of the tenant's settings for span metrics, records who did it, and returns all of the settings.
     fn set_span_metrics_settings<'a>(
         &'a self,
         _: &'a Caller,
@@ -102,7 +103,8 @@ pub trait TraceApi: Send + Sync {
     /// The trace with this id.
     fn trace<'a>(&'a self, caller: &'a Caller, id: TraceId, read: ReadOptions) -> Reply<'a, Trace>;
 
-    /// The next spans of a trace of any size, and whether more follow. They take at most 16 MiB of memory.
+    /// Returns the next page of spans of a trace of any size, and whether more follow. A page takes at most 16 MiB of
+    /// memory.
     fn trace_page<'a>(
         &'a self,
         _: &'a Caller,
@@ -124,8 +126,8 @@ pub trait TraceApi: Send + Sync {
         refused()
     }
 
-    /// For each id its trace, as far as a few MiB hold them. That is quicker than [`TraceApi::trace`] for each, which
-    /// gets those that are `None` here.
+    /// Returns the trace of each id, up to a few MiB in total. This is faster than one call of [`TraceApi::trace`] per
+    /// id. Use that method for the traces that are `None` here.
     fn small_traces<'a>(
         &'a self,
         _: &'a Caller,
@@ -174,7 +176,7 @@ pub trait TraceApi: Send + Sync {
     fn delete<'a>(&'a self, caller: &'a Caller, deletion: Deletion, change: Change) -> Reply<'a, ()>;
 }
 
-/// Refuses every call: for tests of frontends.
+/// A `TraceApi` that refuses every call, for tests of frontends.
 #[derive(Debug)]
 pub struct NoTraces;
 

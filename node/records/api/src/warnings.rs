@@ -5,7 +5,7 @@ use quorate_traceql::{MAX_RESULT_BYTES, SearchResult};
 use crate::reply::{Listed, MAX_LISTED};
 use crate::traces::Trace;
 
-/// Says so if a trace lacks spans, or may.
+/// Returns a warning if a trace lacks spans, or may lack some.
 pub fn trace_warning(trace: &Trace) -> Option<String> {
     let (id, returned) = (trace.spans.first()?.trace_id, trace.spans.len() as u64);
     let all = returned.saturating_add(trace.omitted);
@@ -26,7 +26,7 @@ pub fn trace_warning(trace: &Trace) -> Option<String> {
     })
 }
 
-/// Says what a search has left out.
+/// Returns warnings about what a search has left out.
 pub fn search_warnings(result: &SearchResult) -> Vec<String> {
     let truncation = (result.truncated_traces > 0).then(|| {
         let traces = result.truncated_traces;
@@ -35,7 +35,7 @@ pub fn search_warnings(result: &SearchResult) -> Vec<String> {
     gap_warning(result).into_iter().chain(truncation).collect()
 }
 
-/// Says so if a search has covered its time range, but not all of the time around it.
+/// Returns a warning if a search has covered its time range, but not all of the time around it.
 pub fn reach_warning(result: &SearchResult) -> Option<String> {
     let reach_s = result.outside_reach_ns? / 1_000_000_000;
     Some(format!(
@@ -43,11 +43,11 @@ pub fn reach_warning(result: &SearchResult) -> Option<String> {
     ))
 }
 
-/// Says so if a search has not covered its time range.
+/// Returns a warning if a search has not covered its time range.
 fn gap_warning(result: &SearchResult) -> Option<String> {
     let time_ns = result.searched_back_to_ns?;
     let time = jiff::Timestamp::from_nanosecond(time_ns.into()).unwrap_or_default();
-    // A result doesn't say which limit has ended it, but an empty one can't have reached that of its size.
+    // A result doesn't say which limit ended the search, but an empty result can't have reached the size limit.
     let why = if result.traces.is_empty() {
         "ran out of time".to_owned()
     } else {
@@ -62,7 +62,7 @@ fn gap_warning(result: &SearchResult) -> Option<String> {
     ))
 }
 
-/// Says so if a list may lack entries.
+/// Returns a warning if a list may lack entries.
 pub fn list_warning<T>(listed: &Listed<T>) -> Option<String> {
     let warning =
         || format!("the list may be incomplete: it reached {MAX_LISTED} entries, or the time ran out");

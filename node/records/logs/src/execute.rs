@@ -1,4 +1,4 @@
-//! Handles a request from the store of one replica. All of it blocks.
+//! Executes a request on the store of one replica. All functions here block.
 
 use quorate_api::ApiError;
 use quorate_line::{LineBatch, LineFilter, LineStream};
@@ -11,7 +11,7 @@ use quorate_records_api::{LineSelection, Listed, MAX_LISTED, Scanned, query_erro
 
 use crate::message::{Aggregated, Paged, ReadQuery, Response};
 
-/// A read also holds row groups, and its response is encoded.
+/// The query memory that a read needs per byte of its result, since it also holds row groups and encodes its response.
 const QUERY_BYTES_PER_RESULT_BYTE: u64 = 4;
 
 fn failed(error: StoreError) -> ApiError {
@@ -88,7 +88,7 @@ fn respond(lines: &Lines, query: &ReadQuery, query_bytes: u64) -> Result<Respons
             })?)
         }
         ReadQuery::Streams(selection) => Response::Streams(list(lines, selection, |stream, found| {
-            // No text has this byte.
+            // The byte 0xff is a safe separator, because UTF-8 never contains it.
             let pieces = stream
                 .labels()
                 .iter()
@@ -146,7 +146,7 @@ fn shapes(lines: &Lines, query: &str, steps: PatternSteps, max_bytes: usize) -> 
     let (mut counter, mut added) = (counter.stopping(lines.stop()), Ok(()));
     let read = lines.scan(&query.filter(), steps.window, &counter.needs(), &mut |batch| {
         added = counter.add(batch);
-        // Merging shapes copies them.
+        // The memory counts twice, because merging shapes copies them.
         added.is_ok().then(|| 2 * counter.memory_bytes())
     });
     added.map_err(query_error)?;

@@ -7,14 +7,14 @@ use quorate_logql::{Partial, PatternSteps, Shapes, Times};
 use quorate_records_api::{LineSelection, Listed, Scanned};
 use serde::{Deserialize, Serialize};
 
-/// Queries travel as text, and each replica parses them.
+/// A read of lines. Queries are sent as text, and each replica parses them.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) enum ReadQuery {
     Page(String, PageRequest),
     Arrived {
         query: String,
         tail: Tail,
-        /// The most lines, and their most bytes.
+        /// The maximum number of lines, and their maximum total size in bytes.
         limits: (usize, usize),
     },
     Metrics(String, Times),
@@ -38,14 +38,14 @@ pub(crate) enum Response {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Paged {
     pub(crate) page: Page,
-    /// Where a follower goes on.
+    /// The position from which a client that follows the lines continues.
     pub(crate) tail: Tail,
     pub(crate) scanned: Scanned,
 }
 
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Aggregated {
-    /// One for each range of the plan.
+    /// One partial result for each range of the plan.
     pub(crate) partials: Vec<Partial>,
     pub(crate) scanned: Scanned,
 }

@@ -1,4 +1,4 @@
-//! What frontends call.
+//! The implementation of `LineApi`, which frontends call.
 
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Instant;
@@ -34,7 +34,7 @@ use crate::metrics::LineMetrics;
 use crate::signal::LineSignal;
 use crate::token::Token as _;
 
-/// The most lines, and their most bytes, that a follower gets at a time.
+/// The maximum number of lines, and of their bytes, that one call of `follow` returns.
 const FOLLOWED: (usize, usize) = (5_000, 4 << 20);
 
 /// The lines of the cluster, as one node serves them.
@@ -48,12 +48,12 @@ pub struct Logs {
 enum User {
     /// Frontends and sources, whose lines are cleaned.
     Clients(OnceLock<Weak<Cleaner>>),
-    /// It only reads.
+    /// The ruler, which only reads.
     Ruler,
 }
 
 impl Logs {
-    /// Registers its metrics. The node has to run [`Logs::maintain`].
+    /// Creates the service and registers its metrics. The node has to run [`Logs::maintain`].
     pub fn new(services: NodeServices, metrics: &Metrics) -> Logs {
         Logs {
             groups: Arc::new(RecordGroups::new(services, metrics)),
@@ -62,7 +62,8 @@ impl Logs {
         }
     }
 
-    /// The same lines for the ruler, which bounds its reads itself. The limits on a tenant's queries don't apply to them.
+    /// Returns a handle to the same lines for the ruler. The limits on a tenant's queries don't apply to it, because
+    /// the ruler bounds its reads itself.
     pub fn for_rules(&self) -> Logs {
         Logs {
             groups: self.groups.clone(),
@@ -71,7 +72,7 @@ impl Logs {
         }
     }
 
-    /// No line is stored before this is called, because it might have a secret.
+    /// Sets the cleaner. No line is stored before this is called, because an uncleaned line might contain a secret.
     pub fn clean_with(&self, cleaner: &Arc<Cleaner>) {
         if let User::Clients(own) = &self.user {
             own.get_or_init(|| Arc::downgrade(cleaner));
@@ -174,8 +175,8 @@ fn total(each: impl Iterator<Item = Scanned>) -> Scanned {
     })
 }
 
-/// The position after what the groups have returned. A node that doesn't know all groups yet keeps the tails that the others had
-/// `before`, or it would send the follower back to their beginning.
+/// Encodes the position after the lines that the groups have returned. For groups that this node doesn't know yet, it
+/// keeps the tails in `before`. Otherwise the client would be sent back to the beginning of those groups.
 fn position(groups: &[Paged], before: &[Tail]) -> String {
     let unknown = before.iter().skip(groups.len()).copied();
     Vec::from_iter(groups.iter().map(|group| group.tail).chain(unknown)).to_text()
@@ -203,7 +204,7 @@ impl LineApi for Logs {
         Box::pin(async move {
             let cleaned = self.cleaned(caller, request)?;
             let request = cleaned.as_ref().unwrap_or(request);
-            // Without a fingerprint, only this node's own retries are known as repeats.
+            // Without a fingerprint, only this node's own retries are recognized as duplicates.
             let fingerprint = request.fingerprint.filter(|_| !mutant!("line_resend_doubled"));
             let fingerprint = fingerprint.unwrap_or_else(rand::random);
             if request.only_missing {
@@ -215,7 +216,7 @@ impl LineApi for Logs {
                     .store(caller, &request.lines, request.memory_bytes, fingerprint)
                     .await?;
             }
-            // A request that failed comes again, and is counted then.
+            // Only successful requests are counted, because a failed one is sent again.
             let (metrics, labels) = (&self.metrics, [("protocol", protocol)]);
             metrics
                 .accepted
@@ -297,7 +298,7 @@ impl LineApi for Logs {
             };
             let groups: Vec<Paged> = replies!(self.groups.read(caller, read, route).await?, Response::Page);
             if groups.is_empty() {
-                // No replica has checked it.
+                // No replica has validated the query, so do it here.
                 parse_query(&caller.tenant, &query, line_query).await?;
             }
             let has_more = groups.iter().any(|group| group.page.is_cut);
@@ -364,7 +365,7 @@ impl LineApi for Logs {
                     abort: &|| (Instant::now() >= deadline).then_some(Abort::Timeout),
                     ..EvalOptions::default()
                 };
-                // The series that are made of the partial results take about as much as these.
+                // The series that are built from the partial results take about as much memory again.
                 lease.grow_to(2 * held_bytes as u64)?;
                 Ok((
                     plan.evaluate(partials, &options, &PromQlEngine(Some(lease)))
@@ -392,7 +393,7 @@ impl LineApi for Logs {
             let lease = memory.lease_for_part(&caller.tenant, caller.deadline);
             let _ends_wait_when_dropped = lease.cancel_on_drop();
             blocking(move || {
-                // Merging shapes copies them.
+                // The memory counts twice, because merging shapes copies them.
                 lease.grow_to(2 * groups.iter().map(Shapes::memory_bytes).sum::<usize>() as u64)?;
                 Ok(Patterns::of(groups, search.by_service))
             })

@@ -48,7 +48,7 @@ fn config(config: &Config) -> SignalConfig {
             max_running_per_tenant: Bound::set_by("half of logs.max_concurrent_reads", permits.div_ceil(2)),
             ..QueueOptions::new("line_reads", "reads of lines")
         },
-        // They mostly wait.
+        // Reads of the archive mostly wait, so more of them may run at once.
         archive_reads: QueueOptions {
             max_running: Bound::set_by("twice logs.max_concurrent_reads", 2 * permits),
             max_running_per_tenant: Bound::set_by("logs.max_concurrent_reads", permits),
@@ -117,7 +117,7 @@ impl GroupSignal for LineSignal {
         Ok((stored_filter(&filter), deletion.window))
     }
 
-    /// The leader counts equal lines, so it has to see them together.
+    /// Keeps equal lines in one part, because the leader counts them and so has to see them together.
     fn split_restored<'a>(placement: &Placement, tenant: &str, lines: &'a [Line]) -> Parts<'a, Line> {
         let (mut parts, mut part_of) = (Parts::new(), HashMap::with_capacity(lines.len()));
         for (number, (group, part)) in split::<LineSignal>(placement, tenant, lines)

@@ -15,7 +15,7 @@ const VERSION: u8 = 1;
 /// A value that clients see as a text.
 pub(crate) trait Token: Serialize + DeserializeOwned {
     const MAGIC: &'static [u8; 4];
-    /// What messages call it.
+    /// The name of the token in error messages.
     const NAME: &'static str;
 
     fn to_text(&self) -> String {

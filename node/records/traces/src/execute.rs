@@ -1,4 +1,4 @@
-//! Handles a request from the store of one replica. All of it blocks.
+//! Executes a request on the store of one replica. All functions here block.
 
 use std::cell::Cell;
 
@@ -17,13 +17,14 @@ use quorate_traceql::{Outline, Plan, Query, Source, VisitBatch, VisitTrace};
 use crate::message::{ReadQuery, Response};
 use crate::tags::narrowed;
 
-/// A search evaluates this many spans of one trace.
+/// The maximum number of spans of one trace that a search evaluates.
 const MAX_SEARCHED_SPANS: usize = 100_000;
 /// The spans that are read of one trace take at most this much memory.
 const MAX_TRACE_BYTES: usize = 64 << 20;
 /// A page of a trace takes at most this much memory, so that it fits into a response of gRPC.
 pub(crate) const MAX_PAGE_BYTES: usize = 16 << 20;
-/// The reader also holds the failed spans of a trace, and row groups.
+/// The query memory that is needed per byte of a trace, since the reader also holds the trace's failed spans and row
+/// groups.
 const QUERY_BYTES_PER_TRACE_BYTE: u64 = 4;
 
 pub(crate) fn plan(query: &Query) -> Result<Plan, ApiError> {
@@ -47,7 +48,8 @@ pub(crate) fn filter_of(selection: &Selection) -> Result<Filter, ApiError> {
     }
 }
 
-/// A trace is cut so that it fits into `query_bytes`, the memory of one query. Otherwise it would fail each search that meets it.
+/// Executes a read. A trace is truncated to fit into `query_bytes`, the memory of one query. Otherwise it would fail
+/// every search that comes across it.
 pub(crate) fn execute(
     reader: quorate_records::Reader,
     query: &ReadQuery,
@@ -97,7 +99,8 @@ pub(crate) fn execute(
     answered.map_err(|error| read_error(&SPANS, &error))
 }
 
-/// The outer error refuses the query, and the inner one is a failure of the read.
+/// Evaluates a metrics query on this replica. The outer error refuses the query, and the inner one is a failure of the
+/// read.
 fn aggregate(
     query: &MetricsQuery,
     source: &Searched<'_>,
@@ -122,7 +125,8 @@ fn encode(spans: &[Span]) -> Blob {
     Blob(encode_spans(&spans.iter().collect::<Vec<_>>()).into())
 }
 
-/// One reader reads them all, so that a row group with several of them is decoded once.
+/// Reads traces until one doesn't fit into `left_bytes`. One reader reads them all, so that a row group with several of
+/// them is decoded once.
 fn small_traces(
     reader: &Reader,
     ids: &[TraceId],

@@ -14,20 +14,20 @@ pub(crate) enum ReadQuery {
     Keys(Selection),
     Values(Vec<Field>, Selection),
     Operations(String, Window),
-    /// Those of the first traces that are whole within the given bytes of memory.
+    /// Asks for as many of the traces, from the first on, as fit completely into the given bytes of memory.
     SmallTraces(Vec<TraceId>, usize),
     Metrics(MetricsQuery),
     TracePage(TraceId, Option<SpanPosition>),
     SearchPage(Search, Option<SearchPosition>),
-    /// From format level 7 on, it takes the place of `Search`.
+    /// Replaces `Search` from format level 7 on.
     SearchWithReach(Search),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Response {
-    /// No read gets it. It keeps the positions of the others.
+    /// Never the response to a read. This variant only keeps the positions of the others stable.
     Changed,
-    /// The spans are encoded as columns, in which they share their streams.
+    /// A trace. The spans are encoded as columns, in which they share their streams.
     Trace {
         spans: Blob,
         omitted: u64,
@@ -36,7 +36,7 @@ pub(crate) enum Response {
     Keys(Listed<(Scope, Text)>),
     Values(Listed<Value>),
     Operations(Listed<(Text, Kind)>),
-    /// The spans of each.
+    /// The id and the encoded spans of each trace.
     SmallTraces(Vec<(TraceId, Blob)>),
     Metrics(PartialMetrics),
     /// The spans, and whether more follow.

@@ -33,7 +33,7 @@ pub(crate) fn decode_trace(spans: &[u8], omitted: u64) -> Result<Trace, ApiError
 }
 
 impl Node {
-    /// What each group that may have spans of a trace has of it.
+    /// Returns the part of a trace from each group that may have spans of it.
     pub(crate) async fn parts(
         &self,
         caller: &Caller,
@@ -106,7 +106,7 @@ impl Node {
                 ..
             }) => {
                 limits.check_range(|| past_ms(Window { start_ns, end_ns }))?;
-                // A step is read whole, however short the range is.
+                // Check the step too, because a whole step is read however short the range is.
                 if let Step::Nanoseconds(step_ns) = step {
                     limits.check_step(step_ns / 1_000_000)?;
                 }

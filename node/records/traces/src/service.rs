@@ -1,4 +1,4 @@
-//! What frontends call.
+//! The implementation of `TraceApi`, which frontends call.
 
 use std::sync::Arc;
 
@@ -35,8 +35,8 @@ pub struct Traces {
 }
 
 impl Traces {
-    /// Registers its metrics. `write` stores the metrics from spans.
-    /// The node has to run [`Traces::maintain`] and [`Traces::compute_metrics`].
+    /// Creates the service and registers its metrics. `write` stores the metrics from spans. The node has to run
+    /// [`Traces::maintain`] and [`Traces::compute_metrics`].
     pub fn new(services: NodeServices, write: Arc<dyn WriteApi>, metrics: &Metrics) -> Traces {
         let node = Arc::new(Node {
             write,
@@ -61,7 +61,7 @@ impl Traces {
         span_metrics::run(self.node.clone()).boxed()
     }
 
-    /// Sends a query for a page, unless a node may not know it.
+    /// Sends a query for a page. Fails if the format level allows nodes that don't know such queries.
     async fn read_page(
         &self,
         caller: &Caller,
@@ -99,7 +99,7 @@ impl TraceApi for Traces {
                 .groups
                 .store(caller, &request.spans, request.memory_bytes, 0)
                 .await?;
-            // A request that failed comes again, and is counted then.
+            // Only successful requests are counted, because a failed one is sent again.
             let (metrics, labels) = (&self.node.metrics, [("protocol", protocol)]);
             metrics
                 .accepted
@@ -215,7 +215,7 @@ impl TraceApi for Traces {
                 let what = format!("a search returns at most {MAX_TRACES} traces, and the limit is {limit}");
                 return Err(ApiError::new(ErrorCode::BadData, what));
             }
-            // A mistake is reported also while there are no groups to ask.
+            // Validate the query here, so that a mistake is reported even while there are no groups to ask.
             plan(&search.query)?;
             let query = if self.node.groups.services().view.known()?.level >= level::TRACE_PAGES {
                 ReadQuery::SearchWithReach(search.clone())

@@ -46,7 +46,7 @@ fn config(config: &Config) -> SignalConfig {
             max_running_per_tenant: Bound::set_by("half of traces.max_concurrent_reads", permits.div_ceil(2)),
             ..QueueOptions::new("span_reads", "reads of spans")
         },
-        // They mostly wait.
+        // Reads of the archive mostly wait, so more of them may run at once.
         archive_reads: QueueOptions {
             max_running: Bound::set_by("twice traces.max_concurrent_reads", 2 * permits),
             max_running_per_tenant: Bound::set_by("traces.max_concurrent_reads", permits),
@@ -65,7 +65,7 @@ impl GroupSignal for SpanSignal {
     type Response = Response;
     type Deletion = Deletion;
 
-    /// So a trace is in one group.
+    /// Places a span by its trace id, so that a trace is in one group.
     fn placement_key(span: &Span) -> u128 {
         span.trace_id.0
     }
@@ -142,7 +142,7 @@ mod tests {
         Placement::new(&SPAN_GROUPS, 3)
     }
 
-    /// It has 4 groups from minute 16 on, and 12 from minute 25 on.
+    /// Returns a placement that has 4 groups from minute 16 on, and 12 from minute 25 on.
     fn grown() -> Placement {
         three().grown(4, 1).grown(12, 600_000)
     }
@@ -156,7 +156,7 @@ mod tests {
         Placement::read(&SPAN_GROUPS, &documents)
     }
 
-    /// Stored traces are found only while these stay as they are.
+    /// Stored traces can be found only as long as the encoding and the hash stay the same.
     #[test]
     fn the_document_and_the_groups_of_traces_are_stable() {
         let document = three().change(0);

@@ -27,14 +27,14 @@ fn position(span: &Span) -> SpanPosition {
     (span.start_ns, span.span_id, span.kind)
 }
 
-/// The final copies, in the order of a trace.
+/// Sorts spans in the order of a trace, and keeps only the final copy of each.
 fn ordered(mut spans: Vec<Span>) -> Vec<Span> {
     spans.order_by_key(|span| (position(span), Reverse(span.duration_ns)));
     spans.dedup_by_key(|span| position(span));
     spans
 }
 
-/// A trace from its parts, within the limits on the number of spans.
+/// Joins the parts of a trace, within the limits on the number of spans.
 pub(crate) fn join(mut parts: Vec<Trace>) -> Trace {
     parts.retain(|part| !part.spans.is_empty());
     if parts.len() <= 1 {
@@ -54,13 +54,14 @@ pub(crate) fn join(mut parts: Vec<Trace>) -> Trace {
     }
 }
 
-/// A page of a trace from the pages of its parts. Each comes with whether more spans follow.
+/// Joins the pages of a trace's parts into one page. Each page comes with a flag that says whether more spans follow.
 pub(crate) fn join_pages(mut pages: Vec<(Vec<Span>, bool)>) -> (Vec<Span>, bool) {
     pages.retain(|(spans, _)| !spans.is_empty());
     if pages.len() <= 1 {
         return pages.pop().unwrap_or_default();
     }
-    // A part whose page is cut may have spans between those that others have after it.
+    // Stop at the earliest end of a truncated page, because that part may have more spans that sort before those of
+    // other parts.
     let cut = pages.iter().filter(|(_, has_more)| *has_more);
     let last = cut.filter_map(|(spans, _)| spans.last().map(position)).min();
     let mut spans = ordered(pages.into_iter().flat_map(|(spans, _)| spans).collect());
@@ -110,13 +111,13 @@ pub(crate) enum Extent {
     Page(Option<SearchPosition>),
 }
 
-/// What becomes of a trace of which a search has found parts.
+/// The result of evaluating a whole trace after a search has found parts of it.
 enum Verdict {
-    /// It matches as a whole.
+    /// The trace matches as a whole.
     Matches(Box<Found>),
-    /// It is too large to be evaluated here, so what its parts have yielded stands.
+    /// The trace is too large to be evaluated here, so the results for its parts are kept.
     Unknown,
-    /// It doesn't match as a whole, or an earlier page has had it.
+    /// The trace doesn't match as a whole, or an earlier page has returned it.
     Absent,
 }
 
@@ -141,7 +142,7 @@ fn judge(search: &Search, plan: &Plan, extent: Extent, parts: Vec<Trace>) -> Ver
     find(&whole.spans).map_or(Verdict::Absent, |found| Verdict::Matches(Box::new(found)))
 }
 
-/// Leaves a trace in the results at most once, at the place of its newest part.
+/// Applies a verdict, so that the trace is in the results at most once, at the position of its newest part.
 fn apply(results: &mut [SearchResult], limit: usize, id: TraceId, verdict: Verdict) {
     let places = results.iter().enumerate().filter_map(|(number, result)| {
         let at = result
@@ -160,7 +161,7 @@ fn apply(results: &mut [SearchResult], limit: usize, id: TraceId, verdict: Verdi
     }
     for (_, number, at) in places {
         let result = &mut results[number];
-        // The group has stopped at the limit, and the result would now pass for all that it has.
+        // The group stopped at the limit. Record how far it searched, or the shorter result would look complete.
         if result.traces.len() >= limit {
             let last_ns = result.traces.last().map(|found| found.time_ns);
             result.searched_back_to_ns = result.searched_back_to_ns.max(last_ns);
@@ -169,7 +170,8 @@ fn apply(results: &mut [SearchResult], limit: usize, id: TraceId, verdict: Verdi
     }
 }
 
-/// Whether a search may have followed the trace across a switch, if it were in one group.
+/// Whether a switch is so close to the trace that a search would have followed the trace across it, had the trace been
+/// in one group.
 fn is_near_switch(placement: &Placement, found: &Found) -> bool {
     let summary = &found.summary;
     let end_ns = found
@@ -188,8 +190,8 @@ fn is_near_switch(placement: &Placement, found: &Found) -> bool {
 }
 
 impl Node {
-    /// Merges the results of all groups, in the order of their ids. A trace that is in several groups is evaluated again as a
-    /// whole. One of which no part matches alone is missing.
+    /// Merges the results of all groups, which are in the order of the groups' ids. A trace that is in several groups
+    /// is evaluated again as a whole. A trace is missed if none of its parts matches on its own.
     pub(crate) async fn merge_results(
         &self,
         caller: &Caller,
@@ -209,7 +211,7 @@ impl Node {
         Ok(quorate_traceql::merge(results, search.limit))
     }
 
-    /// The traces in the results of which another group has spans too.
+    /// Returns the traces in the results that also have spans in another group.
     async fn straddling(
         &self,
         caller: &Caller,
@@ -236,7 +238,8 @@ impl Node {
         }
         let twice = finds.into_iter().filter(|(_, count)| *count > 1);
         let mut straddling: Vec<TraceId> = twice.map(|(id, _)| id).collect();
-        // Most of these have no span there. A response ends before the first trace that doesn't fit into it.
+        // Most of these traces have no span in the other group. A response ends before the first trace that doesn't fit
+        // into it.
         let mut others = Vec::from_iter(others);
         while !others.is_empty() {
             let share = SMALL_TRACES_BYTES / others.len();

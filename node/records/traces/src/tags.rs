@@ -7,7 +7,8 @@ use quorate_span::{Field, Filter};
 use quorate_span_store::Reader;
 use quorate_traceql::{TRACE_REACH_NS, TagTraces};
 
-/// An editor waits for the list. If a group has more traces that may match, none is read, and too much is suggested.
+/// The maximum number of traces that are read, because an editor waits for the list. If a group has more candidates,
+/// none is read, and the list suggests too much.
 pub(crate) const MAX_TAG_TRACES: usize = 100;
 
 /// Restricts the `filter` of a selection to the traces that match its query.

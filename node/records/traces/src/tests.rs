@@ -91,7 +91,8 @@ fn caller(tenant: &str) -> Caller {
     }
 }
 
-/// A trace of one span for each id. A higher id is newer, and the name says whether it is even.
+/// Returns a request with a single-span trace for each id. A higher id is newer, and the span's name says whether the
+/// id is even.
 fn request(ids: impl IntoIterator<Item = u64>) -> DecodedSpans {
     let stream = Arc::new(Stream {
         resource: vec![Attribute::new(SERVICE_NAME, "shop")],

@@ -1,31 +1,32 @@
-//! The subjects of a tenant that have had spans lately. They count for `max_span_operations`.
+//! The subjects of a tenant that have had spans recently. They count toward `max_span_operations`.
 
 use std::collections::BTreeMap;
 
 use super::count::{Counts, Subject};
 use super::settings::Settings;
 
-/// The series of a subject go on for this long after its last span, so that `rate` shows 0 and not a gap.
+/// The series of a subject continue for this long after its last span, so that `rate` shows 0 and not a gap.
 const ACTIVE_MS: i64 = 15 * 60_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Active {
-    /// What the subjects were counted by.
+    /// The settings under which the subjects were counted.
     pub(super) settings: Settings,
     /// When each subject was last counted.
     subjects: BTreeMap<Subject, i64>,
 }
 
-/// Counts within the limit.
+/// The counts that remain after the limit on subjects is applied.
 #[derive(Debug, Default)]
 pub(super) struct Admitted {
     pub(super) counts: BTreeMap<Subject, Counts>,
-    /// Those of their subjects that were not active.
+    /// The subjects in `counts` that were not active before.
     pub(super) new: Vec<Subject>,
 }
 
 impl Active {
-    /// Other labels or buckets make other series. Those have to begin with 0, and the old ones must not take their room.
+    /// Adopts `settings`, and forgets all subjects if the labels or buckets have changed. Such a change creates new
+    /// series, which have to begin with 0, and the old ones must not use up the limit.
     pub(super) fn follow(&mut self, settings: &Settings) {
         if self.settings.labels != settings.labels || self.settings.buckets_ns != settings.buckets_ns {
             self.subjects.clear();
@@ -33,7 +34,8 @@ impl Active {
         self.settings.clone_from(settings);
     }
 
-    /// Beyond `limit` subjects, new ones are counted as their fallbacks. All but the last fallbacks may take as many again.
+    /// Applies the limit to the counts. Beyond `limit` subjects, a new one is counted under one of its fallbacks. The
+    /// first two fallbacks may together add another `limit` subjects, and the last is always admitted.
     pub(super) fn admit(
         &mut self,
         counted: BTreeMap<Subject, Counts>,
@@ -64,7 +66,8 @@ impl Active {
         admitted
     }
 
-    /// Forgets the subjects that are no longer active, and returns those of the others that were not counted since `since_ms`.
+    /// Forgets the subjects that are no longer active, and returns the active ones that were not counted since
+    /// `since_ms`.
     pub(super) fn idle(&mut self, since_ms: i64) -> Vec<Subject> {
         self.subjects
             .retain(|_, counted_ms| (since_ms - *counted_ms).abs() < ACTIVE_MS);

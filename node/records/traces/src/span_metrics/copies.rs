@@ -1,19 +1,19 @@
 //! Decides which copy of a span counts, and in which step.
 //!
-//! A sender may send a span when it starts, and again when it has ended. So a span that may be unfinished waits for a minute,
-//! like an unanswered call. It counts as it is only if no finished copy has arrived by then.
+//! A sender may send a span when it starts, and again when it has ended. So a span that may be unfinished waits for a
+//! minute, like an unanswered call. The unfinished copy counts only if no finished copy has arrived by then.
 
 use quorate_records::{Arrival, Extension};
 use quorate_span::Span;
 use quorate_span_store::may_be_unfinished;
 
-/// What counting has to know of its step.
+/// The properties of a step that counting depends on.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Bounds {
-    /// Earlier steps have counted the spans through this entry.
+    /// Earlier steps have counted the spans up to and including this log index.
     pub(super) after_index: u64,
-    /// It is `None` before format level 7: a node of an earlier release may repeat such a step, so it has to be counted as
-    /// that release does.
+    /// The step's extension, or `None` before format level 7. A node of an earlier release may repeat such a step, so
+    /// it has to be counted the way that release does.
     pub(super) extension: Option<Extension>,
     pub(super) time_ms: i64,
 }
@@ -34,14 +34,14 @@ pub(super) struct Chosen<'a> {
     /// When the first copy arrived.
     pub(super) first: Arrival,
     pub(super) turn: Turn,
-    /// Whether it may be unfinished.
+    /// Whether this copy may be unfinished, and so has to wait.
     pub(super) waits: bool,
     /// The step in which the wait of the first copy ends. `None` if that copy didn't have to wait.
     pub(super) end_of_wait: Option<Turn>,
 }
 
 impl Chosen<'_> {
-    /// Whether it has ended so late that its unfinished copy was counted already.
+    /// Whether the span finished so late that its unfinished copy was already counted.
     pub(super) fn counts_again(&self) -> bool {
         self.turn == Turn::Now && self.end_of_wait == Some(Turn::Earlier)
     }
@@ -54,7 +54,7 @@ impl Bounds {
         after_index.is_some_and(|after_index| arrival.index > after_index)
     }
 
-    /// One copy of each span. Copies are next to each other, in the order of their arrival.
+    /// Chooses one copy of each span. In `spans`, copies must be adjacent and in the order of their arrival.
     pub(super) fn choose<'a>(&self, spans: &'a [(Arrival, Span)]) -> Vec<Chosen<'a>> {
         let is_copy = |(_, one): &(Arrival, Span), (_, other): &(Arrival, Span)| {
             (one.span_id, one.kind) == (other.span_id, other.kind)
@@ -84,7 +84,7 @@ impl Bounds {
         }
     }
 
-    /// `None` for a copy that counts at once.
+    /// Returns the step in which the wait of a copy ends, or `None` if the copy counts at once.
     fn end_of_wait(&self, (arrival, span): &(Arrival, Span)) -> Option<Turn> {
         if !self.is_of_level_8(*arrival) || !may_be_unfinished(span) {
             return None;

@@ -15,15 +15,16 @@ use super::settings::Settings;
 pub(super) const PAIRING_MS: i64 = 60_000;
 /// The attribute that names the other end of a request.
 pub(super) const PEER: &str = "peer.service";
-/// The attributes by which a client names its server, the best first. Before format level 8, only the first does.
+/// The attributes by which a client names its server, in order of preference. Before format level 8, only the first is
+/// used.
 pub(super) const SERVER_KEYS: [&str; 3] = [PEER, "service.peer.name", "server.service.name"];
-/// The same for a server that names its client.
+/// Like `SERVER_KEYS`, for a server that names its client.
 const CLIENT_KEYS: [&str; 3] = [PEER, "service.peer.name", "client.service.name"];
-/// The longest value of a label that a tenant has chosen. Each of dozens of series repeats it.
+/// The maximum length of the value of a tenant's custom label. Each of dozens of series repeats the value.
 const MAX_LABEL_BYTES: usize = 128;
-/// What stands for names beyond the limit.
+/// The placeholder for names beyond the limit on subjects.
 const OTHER: &str = "other";
-/// The attributes that name a database if no peer does, the best first.
+/// The attributes that name a database if no peer attribute does, in order of preference.
 const DATABASE_NAMES: [&str; 5] = [
     "server.address",
     "db.namespace",
@@ -53,7 +54,7 @@ pub(super) fn keys(settings: &Settings) -> Vec<&str> {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Subject {
     pub(super) topic: Topic,
-    /// The values of the labels that the tenant has chosen. That of a missing attribute is empty.
+    /// The values of the tenant's custom labels. A missing attribute gives an empty value.
     pub(super) labels: Vec<Text>,
 }
 
@@ -83,8 +84,8 @@ pub(super) enum Connection {
 }
 
 impl Subject {
-    /// What it is counted as beyond the limit: an operation first loses the values of its chosen labels, then its name, and
-    /// then its service too.
+    /// Returns the subjects under which this one is counted beyond the limit. An operation first loses the values of
+    /// its custom labels, then its name, and then its service too.
     pub(super) fn fallbacks(&self) -> [Subject; 3] {
         let [unnamed, last] = [false, true].map(|is_last| match &self.topic {
             Topic::Operation {
@@ -114,9 +115,9 @@ impl Subject {
 /// A histogram of durations.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Latency {
-    /// Not cumulative. It ends with the last bucket that is not empty.
+    /// The count of each bucket, not cumulative. The list ends with the last bucket that is not empty.
     pub(super) buckets: Vec<u64>,
-    /// An integer, so that the order of the spans doesn't change it.
+    /// The sum of the durations. It is an integer, so that it doesn't depend on the order of the spans.
     pub(super) sum_ns: u128,
     /// The duration and the trace of the slowest span.
     pub(super) slowest: Option<(u64, TraceId)>,
@@ -147,7 +148,7 @@ impl Latency {
 pub(super) struct Counts {
     pub(super) total: u64,
     pub(super) failed: u64,
-    /// Of an operation, or of the server of an edge.
+    /// The latency of an operation, or of the server side of an edge.
     pub(super) latency: Latency,
     pub(super) client_latency: Latency,
 }
@@ -165,7 +166,7 @@ impl Counts {
 #[derive(Debug, PartialEq)]
 pub(super) struct Counted {
     pub(super) settings: Settings,
-    /// In an order that all replicas share.
+    /// The counts by subject, in an order that is the same on all replicas.
     pub(super) counts: BTreeMap<Subject, Counts>,
     pub(super) old_spans: u64,
 }
@@ -177,7 +178,8 @@ pub(super) struct Counter<'a> {
     settings: &'a Settings,
     counts: HashMap<Subject, Counts>,
     old_spans: u64,
-    /// The calls that were first sent unfinished. They are judged with their traces, which have their finished copies.
+    /// The calls that were first sent unfinished. `count_trace` decides whether they were answered, because the trace
+    /// has their finished copies.
     judged_calls: HashSet<(TraceId, SpanId)>,
 }
 
@@ -200,7 +202,7 @@ impl<'a> Counter<'a> {
             callers.map(|caller| (caller.span.span_id, caller)).collect();
         let mut answered = HashSet::new();
         for chosen @ &Chosen { span, .. } in &spans {
-            // In Zipkin's model, a server shares the id of its client. Its parent is then that of its client.
+            // In Zipkin's model, a server span shares the id of its client span, and so has the client's parent.
             let is_shared = self.is_extended() && find(&span.attributes, ZIPKIN_SHARED).is_some();
             let caller = callers
                 .get(&span.span_id)
@@ -227,7 +229,8 @@ impl<'a> Counter<'a> {
         }
     }
 
-    /// The store's search for unanswered calls decides alike, so that a call counts as answered or as unanswered.
+    /// Whether `callee` arrived in time to answer `caller`. The store's search for unanswered calls uses the same rule,
+    /// so that each call counts either as answered or as unanswered.
     fn is_answer_in_time(&self, caller: &Chosen<'_>, callee: &Chosen<'_>) -> bool {
         let called = caller.first;
         let is_judged =
@@ -268,7 +271,7 @@ impl<'a> Counter<'a> {
         }
     }
 
-    /// An edge counts with the later of its two spans.
+    /// Counts the edge between two spans, in the step of the later one.
     fn count_pair(&mut self, caller: &Chosen<'_>, callee: &Chosen<'_>) {
         let turns = [caller.turn, callee.turn];
         if turns.contains(&Turn::Later) || !turns.contains(&Turn::Now) {
@@ -280,7 +283,8 @@ impl<'a> Counter<'a> {
         }
         if self.is_extended() {
             let (called, is_late) = (caller.first, !self.is_answer_in_time(caller, callee));
-            // These count by the client's span alone.
+            // Calls of a database, and calls of a named peer that answered late, are counted from the client's span
+            // alone.
             let counts_alone = self.database_of(called, caller.span).is_some()
                 || is_late && self.peer_of(called, caller.span).is_some();
             let are_old =
@@ -298,7 +302,7 @@ impl<'a> Counter<'a> {
         self.count(edge, Some(caller.span), Some(callee.span));
     }
 
-    /// Counts a call that has waited for its answer in vain. It follows [`Counter::count_trace`].
+    /// Counts a call that got no answer in time. Must be called after [`Counter::count_trace`].
     pub(super) fn count_unanswered(&mut self, arrival: Arrival, call: &Span) {
         if let Some(peer) = self.peer_of(arrival, call)
             && !self.judged_calls.contains(&(call.trace_id, call.span_id))
@@ -315,7 +319,7 @@ impl<'a> Counter<'a> {
 
     fn count(&mut self, topic: Topic, client: Option<&Span>, server: Option<&Span>) {
         let (settings, spans) = (self.settings, || client.into_iter().chain(server));
-        // The client goes first, so that an edge keeps its labels when the server stops answering.
+        // The client's attributes take precedence, so that an edge keeps its labels when the server stops answering.
         let label = |key: &String| spans().find_map(|span| label_of(span, key)).unwrap_or_default();
         let labels = settings.labels.iter().map(label).collect();
         let counts = self.counts.entry(Subject { topic, labels }).or_default();
@@ -329,9 +333,10 @@ impl<'a> Counter<'a> {
         self.bounds.extension.is_some()
     }
 
-    /// Both times are in the log, so every leader decides alike.
+    /// Whether a span arrived too long after its end to be counted. Both times are in the log, so every leader decides
+    /// alike.
     fn is_old(&self, arrival: Arrival, span: &Span) -> bool {
-        // After the clock was set back, the time of arrivals stays ahead for a day, and that of steps doesn't.
+        // After the clock was set back, arrival times stay ahead for a day, but the times of steps don't.
         let arrived_ms = u64::try_from(arrival.time_ms.min(self.bounds.time_ms)).unwrap_or(0);
         let age_ms = arrived_ms.saturating_sub(span.end_ns() / 1_000_000);
         self.is_extended() && self.settings.max_age_ms > 0 && age_ms > self.settings.max_age_ms
@@ -384,7 +389,7 @@ fn is_caller(span: &Span) -> bool {
     matches!(span.kind, Kind::Client | Kind::Producer)
 }
 
-/// The first of these attributes that has a text.
+/// Returns the value of the first of these attributes that is a non-empty string.
 fn first_text_of<'a>(span: &'a Span, keys: &[&str]) -> Option<&'a str> {
     let mut texts = keys
         .iter()
@@ -392,7 +397,8 @@ fn first_text_of<'a>(span: &'a Span, keys: &[&str]) -> Option<&'a str> {
     texts.find(|text| !text.is_empty())
 }
 
-/// As in Tempo, the resource goes before the span.
+/// Returns the label value for the attribute `key`, truncated if necessary. As in Tempo, the resource takes precedence
+/// over the span.
 fn label_of(span: &Span, key: &str) -> Option<Text> {
     let text: Text = match find(&span.stream.resource, key).or_else(|| find(&span.attributes, key))? {
         Value::Text(text) => text.clone(),

@@ -43,10 +43,11 @@ use crate::signal::SPAN_GROUPS;
 /// label has to distinguish the groups, and their deltas never conflict.
 const PERIOD_MS: i64 = 200;
 const SUBJECTS_PER_WRITE: usize = 100;
-/// Sorting this many takes long enough to delay the writes of samples on the same thread.
+/// Sorting more subjects than this takes long enough to delay the writes of samples on the same thread.
 const MANY_SUBJECTS: usize = 1_000;
 
-/// Never returns. It has no timer until the cluster stores spans.
+/// Computes the metrics of all span groups that this node leads. Never returns, and runs no timer until the cluster
+/// stores spans.
 pub(crate) async fn run(node: Arc<Node>) {
     let (interval, counting) = (
         node.groups.services().config.traces.metrics_interval,
@@ -66,7 +67,8 @@ pub(crate) async fn run(node: Arc<Node>) {
     }
 }
 
-/// Each group has its own `offset` in the interval, which spreads their work.
+/// Runs a pass over `group` in each interval while this node leads it. Each group has its own `offset` in the interval,
+/// which spreads their work.
 async fn run_group(node: &Node, group: GroupId, offset: Duration, counting: &Mutex<()>) {
     let (interval, mut tenants) = (
         node.groups.services().config.traces.metrics_interval,
@@ -205,7 +207,8 @@ impl Pass<'_> {
         time_ms - time_ms % PERIOD_MS + 2 * i64::from(self.replica.id() - SPAN_GROUPS.groups.start()) + 1
     }
 
-    /// The store ignores a checkpoint that doesn't advance, such as that of a leader that was replaced meanwhile.
+    /// Commits a checkpoint. Fails if the store ignores it because it doesn't advance, as happens to a leader that was
+    /// replaced meanwhile.
     async fn commit(&self, checkpoint: Checkpoint) -> Result<(), ApiError> {
         self.node.groups.checkpoint(self.replica, checkpoint).await?;
         if self.store.checkpoint() == checkpoint {
@@ -231,7 +234,8 @@ impl Pass<'_> {
             .await
     }
 
-    /// What a tenant's own limits refuse is lost, because waiting for it would hold up all other tenants.
+    /// Writes counts as deltas. Those that the tenant's own limits refuse are lost, because retrying would delay all
+    /// other tenants.
     async fn write(
         &self,
         tenant: &str,

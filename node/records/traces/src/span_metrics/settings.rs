@@ -17,9 +17,10 @@ const VERSION: u8 = 1;
 
 const MAX_LABELS: usize = 10;
 const MAX_KEY_BYTES: usize = 128;
-/// Each bucket takes two series of an operation, and four of an edge.
+/// The maximum number of buckets. Each bucket takes two series for an operation, and four for an edge.
 const MAX_BUCKETS: usize = 32;
-/// A step that is repeated finds its settings unless they have changed more often since it began.
+/// How many earlier versions of the settings are kept. A repeated step finds its settings unless they have changed more
+/// often than this since it began.
 const MAX_EARLIER: usize = 8;
 /// The labels that the series have already.
 const OWN_LABELS: [&str; 8] = [
@@ -33,10 +34,10 @@ const OWN_LABELS: [&str; 8] = [
     "le",
 ];
 
-/// Its fields are stored in this order.
+/// A tenant's settings for span metrics. The fields are stored in this order, so they must not be reordered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Settings {
-    /// The keys of the attributes that are further labels.
+    /// The keys of the attributes that become additional labels.
     pub(super) labels: Vec<String>,
     /// The upper bounds of the buckets, ascending.
     pub(super) buckets_ns: Vec<u64>,
@@ -44,12 +45,13 @@ pub(super) struct Settings {
     pub(super) max_age_ms: u64,
 }
 
-/// A node of another release may repeat a step, so only a new format level may change these.
+/// Only a new format level may change the defaults, because a node of another release may repeat a step.
 impl Default for Settings {
     fn default() -> Settings {
         Settings {
             labels: Vec::new(),
-            // Tempo's for operations, from 2 ms to 16 s. Edges use them too, because its own for those begin at 100 ms.
+            // Tempo's buckets for operations, from 2 ms to 16 s. Edges use them too, because Tempo's buckets for edges
+            // begin at 100 ms.
             buckets_ns: (0..14).map(|doubled| 2_000_000 << doubled).collect(),
             // Longer than Tempo's 30 s, because senders retry for minutes while they get 503.
             max_age_ms: 5 * 60_000,
@@ -66,7 +68,7 @@ pub(super) fn label_name(key: &str) -> String {
 }
 
 impl Settings {
-    /// A tenant's settings when the documents had this revision.
+    /// Returns the settings that a tenant had when the documents were at `revision`.
     pub(super) fn at(documents: &Documents, tenant: &str, revision: u64) -> Result<Settings, ApiError> {
         let (since, Stored { current, earlier }) = Stored::read(documents, tenant)?;
         let in_force = earlier.iter().rfind(|(since, _)| *since <= revision);
@@ -106,7 +108,7 @@ impl Settings {
                 "buckets: expected at most {MAX_BUCKETS}, found {buckets}"
             ));
         }
-        // Labels show the bounds as floats, so those have to differ.
+        // Labels show the bounds as floats, so the bounds have to differ as floats.
         if !self
             .buckets_ns
             .is_sorted_by(|a, b| (*a as f64 / 1e9) < (*b as f64 / 1e9))
@@ -137,11 +139,11 @@ impl Settings {
     }
 }
 
-/// The document. It is never removed, because a step may need its earlier settings.
+/// The stored form of a tenant's settings. The document is never removed, because a step may need the earlier settings.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Stored {
     current: Settings,
-    /// Oldest first, each with the revision from which it was in force.
+    /// The earlier settings, oldest first, each with the revision from which it was in force.
     earlier: Vec<(u64, Settings)>,
 }
 
@@ -151,7 +153,8 @@ fn unreadable(tenant: &str, why: &str) -> ApiError {
 }
 
 impl Stored {
-    /// With its revision, which is 0 for a tenant that has chosen nothing.
+    /// Returns the revision and the content of a tenant's document. The revision is 0 if the tenant has never set
+    /// anything.
     fn read(documents: &Documents, tenant: &str) -> Result<(u64, Stored), ApiError> {
         let Some(document) = documents.get(KIND, tenant, NAME) else {
             return Ok((0, Stored::default()));

@@ -13,15 +13,15 @@ use super::copies::Bounds;
 use super::count::{Counted, Counter, PAIRING_MS, PEER, SERVER_KEYS, keys};
 use super::settings::Settings;
 
-/// The most spans that are counted at a time, which bounds the memory of their counts.
+/// The maximum number of spans that are counted at a time, which bounds the memory of their counts.
 const RANGE_SPANS: usize = 40_000;
 
 /// How far a pass counts. It is fixed when the pass begins, so that the pass ends while spans keep arriving.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Goal {
-    /// The last entry with spans.
+    /// The index of the last entry with spans.
     pub(super) index: u64,
-    /// The time with which a span would arrive.
+    /// The arrival time that a span would get when the pass begins.
     pub(super) log_ms: i64,
 }
 
@@ -29,9 +29,9 @@ pub(super) struct Goal {
 pub(super) struct Step {
     pub(super) after_index: u64,
     pub(super) through_index: u64,
-    /// The timestamp of its counts.
+    /// The timestamp of the step's counts.
     pub(super) time_ms: i64,
-    /// `None` if it began before format level 7.
+    /// The step's extension, or `None` if the step began before format level 7.
     pub(super) extension: Option<Extension>,
 }
 
@@ -46,8 +46,8 @@ impl Step {
         })
     }
 
-    /// The step after `checkpoint`. `None` if it would have no spans: checkpoints are entries too, so an idle group would
-    /// never stop writing them. `revision` is that of the documents.
+    /// Returns the step after `checkpoint`, or `None` if it would have no spans. Checkpoints are log entries too, so an
+    /// idle group would otherwise never stop writing them. `revision` is the revision of the documents.
     pub(super) fn next(
         store: &Store,
         checkpoint: Checkpoint,
@@ -66,7 +66,7 @@ impl Step {
         let extension = is_extended.then(|| {
             let calls_after_index = match checkpoint.extension {
                 Some(previous) => previous.delayed_through_index,
-                // The first such step takes over the calls that may still get an answer.
+                // The first step with an extension takes over the calls that may still get an answer.
                 None => store
                     .waited_through(through_index, goal.log_ms, 2 * PAIRING_MS)
                     .min(checkpoint.index),
@@ -89,7 +89,7 @@ impl Step {
         })
     }
 
-    /// The checkpoint that begins it after `previous`.
+    /// Returns the checkpoint that follows `previous` and marks this step as begun.
     pub(super) fn begun(self, previous: Checkpoint) -> Checkpoint {
         Checkpoint {
             pending: Some((self.through_index, self.time_ms)),
@@ -98,7 +98,7 @@ impl Step {
         }
     }
 
-    /// The checkpoint that ends it.
+    /// Returns the checkpoint that marks this step as done.
     pub(super) fn done(self) -> Checkpoint {
         Checkpoint {
             index: self.through_index,
@@ -108,7 +108,8 @@ impl Step {
         }
     }
 
-    /// Its counts, by tenant. It blocks. The spans of a tenant that is not counted are not read.
+    /// Counts the step's spans by tenant, and blocks meanwhile. The spans of tenants that `is_counted` rejects are not
+    /// read.
     pub(super) fn count(
         self,
         store: &Store,
@@ -127,7 +128,7 @@ impl Step {
             .map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))
     }
 
-    /// The spans that it reads.
+    /// Returns the selection of spans that the step reads.
     fn arrivals(self) -> Arrivals {
         let mut arrivals = Arrivals::new(self.after_index, self.through_index, PAIRING_MS);
         if let Some(extension) = self.extension

@@ -1,4 +1,4 @@
-//! Steps over a real store, in the time of its log.
+//! Tests of steps on a real store. Time is simulated by the timestamps in its log.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ struct Group {
     documents: Documents,
     level: u32,
     is_counted: bool,
-    /// The failed and all requests of each subject.
+    /// For each subject, the number of failed requests and of all requests.
     totals: BTreeMap<String, (u64, u64)>,
     old_spans: u64,
 }
@@ -123,7 +123,7 @@ impl Group {
     }
 }
 
-/// A span that ends at [`START_MS`]. The parent 0 is none.
+/// Returns a span that ends at [`START_MS`]. A `parent` of 0 means no parent.
 fn span(service: &str, kind: Kind, (trace, id, parent): (u128, u64, u64)) -> Span {
     Span {
         stream: Arc::new(Stream {
@@ -299,7 +299,7 @@ fn users_queues_and_databases_have_one_edge_each() {
 fn steps_count_as_the_last_release_does_until_the_upgrade_is_finalized() {
     let mut group = graph_of_all_kinds(level::SPAN_METRIC_SETTINGS - 1);
     assert_eq!(group.store.checkpoint().extension, None);
-    // A step that began before is finished the same way, and its calls still find their answers.
+    // A step that began at the old level is finished by the old rules, and its calls still find their answers.
     group.write(&[call(6), span("mail", Kind::Consumer, (7, 1, 0))]);
     group.begin().unwrap();
     group.level = level::HIGHEST;
@@ -518,7 +518,7 @@ fn spans_from_before_format_level_8_keep_the_rules_of_their_level() {
     group.level = level::FINAL_SPAN_STATES;
     group.write(&[failed(answer(1)), named(3)]);
     group.pass_after(1);
-    // A successor has not heard of the level yet.
+    // The next leader doesn't know of the new format level yet.
     group.level = level::FINAL_SPAN_STATES - 1;
     group.pass_after(100);
     assert_eq!(group.operations(), ["pay 0/1", "shop 0/2"]);
