@@ -1,4 +1,4 @@
-//! Lets the index decide for the texts of a row group that is read only because its attributes may match.
+//! Uses the index to rule out tests of the text in a row group that is read only because its attributes may match.
 
 use std::borrow::Cow;
 
@@ -8,11 +8,13 @@ use crate::field::{Filter, Place};
 use crate::index::lookup_of;
 use crate::scan::{Scanner, Source};
 
-/// A read keeps this many results of the index. It reads a few blocks at a time, each for a few texts.
+/// The number of index lookups that a read caches. A read works on a few blocks at a time, and looks up a few texts in
+/// each.
 const CACHED_LOOKUPS: usize = 24;
 
 impl Scanner {
-    /// A filter that selects the same rows of a source, without the tests of texts that the index rules out there.
+    /// Returns a filter that selects the same rows of `source`, without the tests of texts that the index rules out
+    /// there.
     pub(crate) fn simplified<'a>(&self, filter: &'a Filter, source: &Source) -> Result<Cow<'a, Filter>> {
         match source {
             // The index of an archived block would cost further requests.

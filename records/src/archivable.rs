@@ -1,5 +1,7 @@
-//! What a backup asks of a store of records. The archive holds a prefix of the log: replicas flush and compact differently,
-//! so an item stands for a range of entries, and every replica then drops its own records of these.
+//! The interface between a backup and a store of records.
+//!
+//! The archive holds a prefix of the log. Replicas flush and compact differently, so an item stands for a range of
+//! entries, and every replica then drops its own records of those entries.
 
 use std::cell::RefCell;
 use std::io;
@@ -19,7 +21,8 @@ use crate::page::whole;
 use crate::snapshot::file_chunk;
 use crate::store::Store;
 
-/// An entry lists no further draft once it has this size. The next backup prepares those again.
+/// Once an entry has reached this size, no further draft is added to it. The next backup prepares the remaining drafts
+/// again.
 const MAX_LISTING_BYTES: usize = 1 << 20;
 
 fn unreadable(draft: &Draft) -> io::Error {
@@ -42,7 +45,7 @@ impl Store {
         writer: &mut dyn ItemWriter,
     ) -> Result<Option<Draft>> {
         let (manifest, writer) = (self.durable_manifest(), RefCell::new(writer));
-        // Apply would ignore the draft.
+        // Without an opening entry, the state machine would ignore the draft.
         if manifest.masks.archived.opening.is_none() {
             return Ok(None);
         }
@@ -88,7 +91,7 @@ impl Archivable for Store {
         if has_old_records || self.has_items_due(&view.masks) {
             return Some(entry_of(self.signal(), now_ms, OPEN, &[]));
         }
-        // An empty list ends the work of the last backup, for which deletions would go on waiting.
+        // An empty list closes the work of the last backup. Otherwise deletions would keep waiting for it.
         let opening = view.masks.archived.opening;
         opening.map(|_| entry_of(self.signal(), now_ms, LIST, &[0]))
     }

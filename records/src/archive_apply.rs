@@ -1,4 +1,5 @@
-//! Applies the entries that concern the archive. It never reads the store, and doesn't look at the replica's own blocks.
+//! Applies the entries that concern the archive. This never reads the object store, and doesn't look at the replica's
+//! own blocks.
 
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ use crate::masks::Masks;
 const MAX_OPEN_MS: i64 = 24 * 60 * 60 * 1_000;
 
 impl Masks {
-    /// `time_ms` is that of the entry.
+    /// Applies the command of the entry with this `index` and `time_ms`.
     pub(crate) fn apply_to_archive(&mut self, index: u64, time_ms: i64, command: ArchiveCommand) {
         let archived = Arc::make_mut(&mut self.archived);
         match command {
@@ -26,7 +27,7 @@ impl Masks {
             }
             ArchiveCommand::List(changes) if changes.is_empty() => archived.opening = None,
             ArchiveCommand::List(changes) => {
-                // TRC-8. The masks are sure to have only the deletions and watermarks since the opening entry.
+                // TRC-8. Only the deletions and watermarks since the opening entry are guaranteed to be in the masks.
                 let is_current = |change: &Change| {
                     let since_opening = |opening: Opening| (opening.index..index).contains(&change.as_of);
                     archived.opening.is_some_and(since_opening) || mutant!("stale_record_draft_listed")
@@ -51,7 +52,8 @@ impl Masks {
         self.unlist_expired();
     }
 
-    /// Every replica keeps the watermarks that hide records of an item, so all unlist the same.
+    /// Removes the items whose records have all expired. Every replica keeps the watermarks that hide records of an
+    /// item, so all replicas remove the same items.
     pub(crate) fn unlist_expired(&mut self) {
         let is_live = |item: &&Item| !self.hides_block(&item.block, item.entries.start);
         if !self.archived.items.iter().all(|item| is_live(&item)) {
@@ -60,7 +62,8 @@ impl Masks {
         }
     }
 
-    /// Whether a deletion would wait in vain for the drafts of the latest backup, at this entry and time of the log.
+    /// Whether a deletion would wait in vain for the drafts of the latest backup, as of entry `index` and the log time
+    /// `now_ms`.
     pub(crate) fn has_outdated_opening(&self, index: u64, now_ms: i64) -> bool {
         let (Some(opening), Some(deletion)) = (self.archived.opening, self.deletions.last()) else {
             return false;
@@ -71,7 +74,7 @@ impl Masks {
 }
 
 impl Archived {
-    /// Ignores a change that doesn't fit the items as they are.
+    /// Applies a change to the list of items, or ignores it if it doesn't fit the current items.
     fn take(&mut self, change: Change) {
         let (Description { work, block }, purged_before) =
             (change.description, change.as_of.saturating_add(1));
@@ -89,7 +92,7 @@ impl Archived {
             Work::Add(entries) if entries.start > self.first_local && !mutant!("archive_skips_entries") => {}
             Work::Add(entries) if entries.end <= self.first_local || entries.end > purged_before => {}
             Work::Add(entries) => {
-                // The disk limit may have deleted its first records meanwhile.
+                // The disk limit may have deleted the draft's first records meanwhile.
                 self.items.extend(new(self.first_local..entries.end));
                 self.first_local = entries.end;
             }

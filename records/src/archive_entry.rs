@@ -16,18 +16,18 @@ const CLEAN: u8 = 2;
 
 /// What a backup has prepared.
 pub(crate) enum Work {
-    /// It has the visible records of these entries, which were local.
+    /// The draft has the visible records of these entries, which were local until now.
     Add(Range<u64>),
-    /// It has the visible records of these consecutive items.
+    /// The draft has the visible records of these consecutive items, and replaces them.
     Replace(Vec<ItemRef>),
-    /// It has found no deleted record in these items.
+    /// The backup has found no deleted record in these items.
     Clean(Vec<ItemRef>),
 }
 
 /// The description of a draft.
 pub(crate) struct Description {
     pub(crate) work: Work,
-    /// `None` if it has written no record.
+    /// The draft's block, or `None` if the draft has no records.
     pub(crate) block: Option<(FileId, Summary)>,
 }
 
@@ -75,7 +75,7 @@ impl Description {
 pub(crate) struct Change {
     pub(crate) as_of: u64,
     pub(crate) description: Description,
-    /// It is there if the description has a block.
+    /// The item in the archive. It is present exactly if the description has a block.
     pub(crate) item: Option<ItemRef>,
 }
 
@@ -99,9 +99,9 @@ impl Change {
 pub(crate) enum ArchiveCommand {
     /// A backup begins to prepare items.
     Open,
-    /// It has finished these drafts. With none, it has no further one.
+    /// A backup has finished these drafts. An empty list says that no more follow.
     List(Vec<Change>),
-    /// These items are lost.
+    /// Removes items that are lost.
     Discard(Vec<ItemRef>),
     /// The disk limit deletes the local records through this entry.
     Evict(u64),

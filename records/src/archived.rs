@@ -18,11 +18,11 @@ use crate::page::{list, option, put_option, put_range, range};
 #[derive(Clone)]
 pub(crate) struct Item {
     pub(crate) reference: ItemRef,
-    /// Its summary has no services, and few intervals.
+    /// The block. Its summary lists no services and only a few intervals.
     pub(crate) block: Arc<Block>,
-    /// The entries that it stands for. Its records of earlier ones are hidden.
+    /// The log entries that the item stands for. Any records of earlier entries in it are hidden.
     pub(crate) entries: Range<u64>,
-    /// It has no record that the deletion of an earlier entry hides.
+    /// The item has no record that is hidden by a deletion before this index.
     pub(crate) purged_before: u64,
 }
 
@@ -31,16 +31,17 @@ pub(crate) struct Item {
 pub(crate) struct Opening {
     pub(crate) index: u64,
     pub(crate) time_ms: i64,
-    /// The backup has listed items. Further entries of it follow within moments, if at all.
+    /// Whether the backup has listed items. Its further entries follow within moments, if at all.
     pub(crate) has_listed: bool,
 }
 
 #[derive(Clone, Default)]
 pub(crate) struct Archived {
     pub(crate) opening: Option<Opening>,
-    /// The replica's own records of earlier entries are hidden. Items have them, unless the disk limit has deleted them.
+    /// The replica's own records of entries before this index are hidden. The items have them, unless the disk limit
+    /// has deleted them.
     pub(crate) first_local: u64,
-    /// In the order of their entries.
+    /// The items, in the order of their entries.
     pub(crate) items: Vec<Item>,
 }
 
@@ -95,7 +96,7 @@ impl Archived {
     }
 }
 
-/// What messages call the records that have arrived within these times.
+/// Returns a name, for messages, of the records that arrived between these times.
 pub(crate) fn name_of_arrivals(first_ms: i64, last_ms: i64) -> String {
     format!(
         "the arrivals from {} to {}",
@@ -104,7 +105,7 @@ pub(crate) fn name_of_arrivals(first_ms: i64, last_ms: i64) -> String {
     )
 }
 
-/// Appends what stays in memory of an archived block.
+/// Appends the outline of an archived block, which is the part that stays in memory.
 pub(crate) fn put_outline(out: &mut Vec<u8>, file: FileId, summary: &Summary) {
     file.put(out);
     put_u64(out, summary.tenants.len() as u64);
@@ -119,7 +120,7 @@ pub(crate) fn put_outline(out: &mut Vec<u8>, file: FileId, summary: &Summary) {
     put_u64(out, summary.longest_id as u64);
 }
 
-/// No block is this large. The bound keeps a malformed size from taking memory.
+/// No block is this large. The bound keeps a malformed size from causing a huge allocation.
 const MAX_FILE_BYTES: u64 = 1 << 40;
 
 pub(crate) fn outline(reader: &mut Reader<'_>) -> Option<(FileId, Summary)> {

@@ -1,5 +1,5 @@
-//! Reads a block from the archive. Its item holds the chunks as which a snapshot sends the file, so that it shares the
-//! objects of a backup.
+//! Reads a block from the archive. The block's item holds the same chunks in which a snapshot sends the file, so that
+//! it can share the objects of a backup.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -11,23 +11,23 @@ use quorate_series::varint::put_u64;
 use crate::error::{Result, StoreError};
 use crate::page::{CHECKSUM_BYTES, Chunking, HEADER_BYTES};
 
-/// Before the size and the offset, a chunk has its header, its kind and the hash of its file.
+/// The bytes of a chunk before its size and offset: the header, the kind of chunk and the hash of the file.
 const FIXED_PREFIX_BYTES: u64 = HEADER_BYTES as u64 + 1 + 16;
 
 /// Why a read asks for the archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Need {
-    /// It fails without it.
+    /// The read fails without the archive.
     Required,
-    /// Without it, it says that its result may lack records.
+    /// The read can do without the archive, and then reports that its result may lack records.
     Wanted,
 }
 
-/// How one read gets at the archive.
+/// One read's access to the archive.
 #[derive(Clone)]
 pub(crate) struct Access {
     pub(crate) archive: Arc<dyn Archive>,
-    /// Is asked before blocks of the archive are opened.
+    /// Called before blocks of the archive are opened. The read may open them only if it returns true.
     pub(crate) admit: Arc<dyn Fn(Need) -> bool + Send + Sync>,
     pub(crate) stop: Arc<dyn Fn() -> bool + Send + Sync>,
 }
@@ -61,7 +61,7 @@ impl Access {
         Ok(files.iter().zip(directories).map(open).collect())
     }
 
-    /// Requests frames together, and returns whether the cache has taken them all.
+    /// Requests frames in one batch, and returns whether they all fit into the cache.
     pub(crate) fn prefetch(&self, mut frames: Vec<(ItemRef, usize)>) -> Result<bool> {
         if frames.is_empty() {
             return Ok(true);
@@ -73,7 +73,8 @@ impl Access {
     }
 }
 
-/// What each chunk has of a file, and where that begins among the values of its item.
+/// Returns for each chunk the range of the file that it holds, and the offset at which those bytes begin in the values
+/// of the item.
 fn chunks_of(chunking: Chunking) -> Vec<(Range<u64>, u64)> {
     let (mut chunks, mut offset, mut end, mut numbers) = (Vec::new(), 0, 0, Vec::new());
     while offset < chunking.bytes {
@@ -96,12 +97,13 @@ pub(crate) struct ArchivedFile {
     item: ItemRef,
     directory: Arc<Directory>,
     chunks: Vec<(Range<u64>, u64)>,
-    /// Pages are small, so the next one is often in the same frame.
+    /// The last frame that was read, with its number. Pages are small, so the next page is often in the same frame.
     last: Mutex<Option<(usize, Frame)>>,
 }
 
 impl ArchivedFile {
-    /// It is no damage of the replica, and another replica would read the same.
+    /// Returns the error for a damaged item. It doesn't count as damage to the replica, since another replica would
+    /// read the same bytes.
     pub(crate) fn damaged(&self, problem: &str) -> StoreError {
         let (group, name) = (self.item.group, u128::from_be_bytes(self.item.name));
         ArchiveError::Lost(format!(
@@ -110,7 +112,7 @@ impl ArchivedFile {
         .into()
     }
 
-    /// The ranges of the item's values that hold a range of the file. What is beyond its last chunk is left out.
+    /// Returns the ranges of the item's values that hold a range of the file. Bytes beyond the last chunk are left out.
     fn values_of(&self, bytes: Range<u64>) -> impl Iterator<Item = Range<u64>> {
         let first = self.chunks.partition_point(|(chunk, _)| chunk.end <= bytes.start);
         self.chunks[first..].iter().map_while(move |(chunk, start)| {

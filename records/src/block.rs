@@ -20,13 +20,14 @@ use crate::table::Table;
 use crate::values::small;
 
 pub(crate) const BLOCK: &[u8; 4] = b"QRGN";
-/// The records of a block have arrived within this time.
+/// The maximum time between the arrivals of any two records of a block.
 pub(crate) const MAX_ARRIVAL_MS: u64 = 24 * 60 * 60 * 1_000;
 const MINUTE_MS: i64 = 60_000;
-/// The index of a block of such a size is sent in small chunks. In a larger one, two usual frames are less than a hundredth.
+/// The index of a block with a size in this range is sent in small chunks. In a larger block, two frames of the usual
+/// size are less than a hundredth of it.
 const SMALL_BLOCK_BYTES: Range<u64> = 64 << 10..16 << 20;
 const MALFORMED_SUMMARY: &str = "its summary is malformed, or its checksum is wrong";
-/// Contains no time.
+/// An empty window, for a `Holding` without a known gap.
 pub(crate) const NO_GAP: Window = Window {
     start_ns: 1,
     end_ns: 0,
@@ -38,23 +39,23 @@ pub struct RowGroup {
     pub(crate) tenant: Text,
     pub(crate) extent: Extent,
     pub(crate) offset: u64,
-    /// Of the page with the list of columns.
+    /// The size of the page with the list of columns.
     pub(crate) list_bytes: usize,
     pub(crate) bytes: usize,
-    /// About what it takes without compression.
+    /// The approximate size without compression.
     pub(crate) plain_bytes: usize,
-    /// Of all its bytes, for when it is copied.
+    /// The checksum of all bytes of the row group, for when it is copied.
     pub(crate) checksum: u32,
 }
 
 /// What a block holds of one tenant.
 pub(crate) struct Holding {
     pub(crate) extent: Extent,
-    /// Of its row groups.
+    /// The size of the tenant's row groups.
     pub(crate) bytes: u64,
     pub(crate) services: Services,
-    /// No record starts or lasts in these times. Only archived blocks know a gap: without it, one record from a clock that
-    /// is ahead would send all recent reads to the archive.
+    /// A time range that no record overlaps. Only archived blocks record a gap. Without it, one record from a clock
+    /// that is ahead would send all reads of recent times to the archive.
     pub(crate) gap: Window,
 }
 
@@ -100,7 +101,7 @@ impl Interval {
     }
 }
 
-/// Joins neighbours of the same minute, up to `max_records`. The parts of one entry are always joined.
+/// Joins adjacent intervals of the same minute, up to `max_records`. The parts of one entry are always joined.
 pub(crate) fn join_intervals(intervals: impl Iterator<Item = Interval>, max_records: usize) -> Vec<Interval> {
     let mut joined: Vec<Interval> = Vec::new();
     for next in intervals {
@@ -127,7 +128,8 @@ pub(crate) struct Summary {
     pub(crate) index: Index,
     pub(crate) directory_offset: u64,
     pub(crate) directory_bytes: usize,
-    /// No id in its texts is longer. Only archived blocks know less than the maximum, which spares a search the keys of longer ids.
+    /// An upper bound on the length of the ids in the block's texts. Only archived blocks have a bound below the
+    /// maximum, which lets a search skip the keys of longer ids.
     pub(crate) longest_id: usize,
 }
 
@@ -229,12 +231,12 @@ pub(crate) enum Location {
 pub(crate) struct Block {
     pub(crate) location: Location,
     pub(crate) summary: Summary,
-    /// Of all tenants.
+    /// The extent of the records of all tenants.
     pub(crate) extent: Extent,
 }
 
 impl Block {
-    /// `None` if the summary has no tenant.
+    /// Creates a block, or returns `None` if the summary has no tenant.
     pub(crate) fn new(location: Location, summary: Summary) -> Option<Arc<Block>> {
         let extents = summary.tenants.values().map(|holding| holding.extent);
         let extent = extents.reduce(Extent::join)?;
@@ -268,7 +270,7 @@ impl Block {
         self.id().bytes
     }
 
-    /// How snapshots and the archive cut its file.
+    /// Returns how snapshots and the archive split the block's file into chunks.
     pub(crate) fn chunking(&self) -> Chunking {
         let row_groups = self.summary.tenants.values().map(|holding| holding.bytes);
         let index_offset = row_groups.fold((HEADER_BYTES + CHECKSUM_BYTES) as u64, u64::saturating_add);
@@ -324,7 +326,8 @@ pub(crate) struct OpenBlock {
 }
 
 impl OpenBlock {
-    /// As many as the index knows. Of two copies of a record, the one that came first is in the earlier row group or row.
+    /// Returns the row groups, as many as the index has. Of two copies of a record, the one that arrived first is in
+    /// the earlier row group or row.
     pub(crate) fn row_groups(&self) -> Result<&[RowGroup]> {
         if let Some(row_groups) = self.row_groups.get() {
             return Ok(row_groups);

@@ -19,14 +19,15 @@ use crate::table::{NO_REFERENCE, OTHER_REFERENCE, Table};
 use crate::text::{Templates, Texts, Variables, encode_by_row, split};
 use crate::values;
 
-/// About what the numbers of a row take.
+/// The approximate size of the numbers of a row.
 const ROW_BYTES: usize = 24;
-/// About what a column takes in memory when it is decoded, besides its content.
+/// The approximate memory of a decoded column, not counting its content.
 const COLUMN_BYTES: usize = 256;
 /// In a run of at most this many rows, references are resolved without a hash table.
 const SHORT_RUN: usize = 32;
 
-/// A table whose rows are copied, and the codes that its items have in the builder. So an item is hashed once, not for each row.
+/// A table whose rows are copied, and the codes that its items have in the builder. The codes let each item be hashed
+/// once, not once per row.
 pub(crate) struct CopySource<'a> {
     rows: Rows<'a>,
     /// Where the items of each property, and then of each attribute, begin in `codes`.
@@ -36,9 +37,9 @@ pub(crate) struct CopySource<'a> {
     columns: Vec<Option<u32>>,
     /// The code of each shape.
     shapes: Vec<Option<u32>>,
-    /// With the code of each template.
+    /// The table's texts, and the builder's code for each template.
     texts: Option<(Texts<'a>, Vec<Option<u32>>)>,
-    /// That of the last row, with its code.
+    /// The arrival of the last copied row, and its code in the builder.
     arrival: (Arrival, Option<u32>),
 }
 
@@ -63,9 +64,9 @@ impl<'a> CopySource<'a> {
         })
     }
 
-    /// Prepares for another builder.
+    /// Forgets all codes, so that rows can be copied to another builder.
     pub(crate) fn forget(&mut self) {
-        // Every row has an arrival, so without its code nothing was copied.
+        // Every row has an arrival, so if that has no code, nothing was copied.
         if self.arrival.1.take().is_some() {
             self.codes.fill(None);
             self.columns.fill(None);
@@ -111,12 +112,12 @@ pub struct TableBuilder {
     templates: DictionaryBuilder,
     variables: Vec<u64>,
     keys: Interner,
-    /// Each with the last row that has it.
+    /// The column of each attribute, with the last row that has the attribute.
     attributes: Vec<(DictionaryBuilder, usize)>,
     shape: Vec<u32>,
     item: Vec<u8>,
     last_stream: Option<(Arc<Stream>, Vec<u8>)>,
-    /// About what the table takes without compression.
+    /// The approximate size of the table without compression.
     pub(crate) bytes: usize,
 }
 
@@ -189,7 +190,8 @@ impl TableBuilder {
         self.bytes += self.templates.push(&self.item) + size_of_val(&self.variables[before..]);
     }
 
-    /// Copies a row. After rows of `source` went to another builder, it has to [forget](CopySource::forget) their codes.
+    /// Copies a row. If rows of `source` were copied to another builder before, `source` must first
+    /// [forget](CopySource::forget) their codes.
     pub(crate) fn push_row(&mut self, source: &mut CopySource<'_>, row: usize) {
         let CopySource {
             rows,
@@ -237,7 +239,7 @@ impl TableBuilder {
         self.push_numbers(rows.numbers(row), rows.ids.iter().map(|ids| ids[row]));
     }
 
-    /// Gives the next row the item that `put` writes, in a property.
+    /// Sets a property of the next row to the item that `put` writes.
     pub fn push_property(&mut self, property: usize, put: impl FnOnce(&mut Vec<u8>)) {
         self.item.clear();
         put(&mut self.item);
@@ -263,7 +265,7 @@ impl TableBuilder {
         }
     }
 
-    /// Ends a row. `ids` has one for each of the signal's columns of ids.
+    /// Ends a row. `ids` has one value for each of the signal's id columns.
     pub fn end_row(&mut self, numbers: Numbers, ids: impl IntoIterator<Item = u64>) {
         let shape = put_shape(&mut self.item, &mut self.shape);
         self.bytes += self.properties[self.signal.shape_column()].push(shape);
@@ -283,7 +285,7 @@ impl TableBuilder {
         self.numbers.chunk_by(|one, next| one.run_key == next.run_key)
     }
 
-    /// The table of a part or a message.
+    /// Encodes the table for a part or a message.
     pub(crate) fn finish(self) -> Encoded {
         let texts = || {
             [
@@ -294,7 +296,7 @@ impl TableBuilder {
         self.encode(self.signal.has_text.then(texts))
     }
 
-    /// The table of a row group, whose variables are in columns.
+    /// Encodes the table for a row group, in which the variables are stored by column.
     pub(crate) fn finish_row_group(mut self) -> (Encoded, Option<GroupTexts>) {
         if !self.signal.has_text {
             return (self.encode(None), None);
@@ -317,7 +319,7 @@ impl TableBuilder {
         )
     }
 
-    /// `texts` has the pieces of the templates and of the variables.
+    /// Encodes all columns. `texts` has the pieces of the templates and of the variables.
     fn encode(&self, texts: Option<[[Vec<u8>; 2]; 2]>) -> Encoded {
         let mut encoder = IntsEncoder::new();
         let properties = self
@@ -359,8 +361,8 @@ impl TableBuilder {
         }
     }
 
-    /// The first start of a run counts from that of the run before, and others from the row before. In a row group, no
-    /// difference is negative.
+    /// Returns the starts as differences. The first start of a run is relative to the first start of the previous run,
+    /// and each other start to the previous row. In a row group, no difference is negative.
     fn start_differences(&self) -> Vec<i64> {
         let (mut differences, mut first) = (Vec::with_capacity(self.rows()), 0);
         for run in self.runs() {
@@ -373,7 +375,8 @@ impl TableBuilder {
         differences
     }
 
-    /// A number for each row, and the ids that no other row of its run has.
+    /// Encodes a column of references to ids. Returns a number for each row, and the bytes of the referenced ids that
+    /// no other row of the same run has.
     fn references(&self, references: &[u64]) -> (Vec<i64>, Vec<u8>) {
         let (mut numbers, mut others) = (Vec::with_capacity(self.rows()), Vec::new());
         for run in self.runs() {

@@ -1,4 +1,5 @@
-//! Goes through the parts and row groups that may match, in the order of their times. A block is opened when its turn comes.
+//! Iterates over the parts and row groups that may match, in the order of their times. A block is opened only when the
+//! iteration reaches it.
 
 use std::collections::BinaryHeap;
 use std::ops::RangeInclusive;
@@ -17,7 +18,7 @@ use crate::scan::Source;
 use crate::select::{Selection, keep};
 use crate::table::Table;
 
-/// This many archived blocks are first opened together, and each further time four times as many.
+/// The number of archived blocks that are opened together the first time. Each further batch is four times as large.
 const FIRST_ARCHIVED_BLOCKS: usize = 8;
 
 enum Pending {
@@ -29,34 +30,38 @@ enum Pending {
 pub struct Found {
     /// The part or row group.
     pub table: Arc<Table>,
-    /// Its matching rows, of which there may be none.
+    /// The table's matching rows, of which there may be none.
     pub selection: Selection,
     /// Among tables with records of one entry, those with the earlier records have the lower numbers.
     pub number: usize,
 }
 
-/// Tables that reach equally far into the window come by their [numbers](Found::number), in the same direction as times.
+/// An iteration over tables by time. Tables that begin at the same time in the window are ordered by their
+/// [numbers](Found::number), in the same direction as the times.
 pub struct ByTime<'a> {
     reader: &'a Reader,
     filter: Filter,
     lookup: Lookup,
     window: Window,
     entries: RangeInclusive<u64>,
-    /// All ones to go forward, which reverses the order of the heap.
+    /// The mask that the keys in `order` are XORed with. It is all ones when going forward, which reverses the order of
+    /// the heap.
     flip: u64,
-    /// The first start in the window that it meets, and the place in `pending`.
+    /// For each pending item, the first start that the iteration can reach in it within the window, and its index in
+    /// `pending`.
     order: BinaryHeap<(u64, u64)>,
     pending: Vec<Option<Pending>>,
     archived_at_once: usize,
 }
 
 impl Reader {
-    /// Goes through the parts and row groups that may match, by their latest start.
+    /// Iterates over the parts and row groups that may match, by descending latest start.
     pub fn newest_first(&self, filter: Filter, window: Window) -> ByTime<'_> {
         self.by_time(filter, window, 0..=u64::MAX, false)
     }
 
-    /// The same for the records of some entries of the log, and by the earliest start if `is_forward`.
+    /// Like `newest_first`, but only for the records of the log entries in `entries`. If `is_forward`, it iterates by
+    /// ascending earliest start.
     pub fn by_time(
         &self,
         filter: Filter,
@@ -105,12 +110,12 @@ impl ByTime<'_> {
         self.pending.push(Some(pending));
     }
 
-    /// No record that is still to come precedes this time. `None` at the end.
+    /// Returns a time that no remaining record precedes in the direction of the iteration, or `None` at the end.
     pub fn next_ns(&self) -> Option<u64> {
         self.order.peek().map(|(first_ns, _)| first_ns ^ self.flip)
     }
 
-    /// The places in `pending` that `is_wanted` chooses, in the order of their turns.
+    /// Returns the indexes in `pending` that `is_wanted` chooses, in the order in which they will be visited.
     fn upcoming(&self, is_wanted: impl Fn(&Pending) -> bool) -> Vec<usize> {
         let place = |(_, place): &(u64, u64)| (place ^ self.flip) as usize;
         let mut turns = Vec::from_iter(
@@ -122,7 +127,7 @@ impl ByTime<'_> {
         turns.into_iter().rev().map(place).collect()
     }
 
-    /// Finds the row groups of a block. If it is archived, it does so for the next archived ones too.
+    /// Finds the row groups of a block. If the block is archived, the next archived blocks are opened along with it.
     fn open(&mut self, block: usize) -> Result<()> {
         let (reader, mut blocks) = (self.reader, vec![block]);
         let view = &reader.scanner.view;

@@ -21,7 +21,7 @@ use crate::streams::{resource_with, service_of, stream};
 use crate::table::Table;
 use crate::values;
 
-/// In place of a code: the row has no item, or the item has no code yet.
+/// Stands in for a code if a row has no item, or an item has no code yet.
 const NONE: u32 = u32::MAX;
 
 /// The matching rows of one part or row group. There is at least one. Columns are decoded when they are asked for.
@@ -32,14 +32,14 @@ pub struct Matches<'a> {
     pub rows: Vec<usize>,
 }
 
-/// Takes the matches of one table. An error ends the scan.
+/// A callback that takes the matches of one table. An error ends the scan.
 pub type VisitMatches<'a> = dyn FnMut(&Matches<'_>) -> Result<()> + 'a;
 
 /// A scan that has found its sources.
 pub struct Scan<'a> {
     /// The parts and row groups with starts in the window, oldest first.
     pub sources: Vec<Source>,
-    /// The places of those that may match, by ascending first start.
+    /// The indexes of the sources that may match, by ascending first start.
     matching: Vec<usize>,
     reader: &'a Reader,
     filter: &'a Filter,
@@ -60,7 +60,8 @@ impl Reader {
         })
     }
 
-    /// The parts and row groups with starts in the window, oldest first, and the places of those that may match.
+    /// Returns the parts and row groups with starts in the window, oldest first, and the indexes of those that may
+    /// match.
     fn sources_in(&self, filter: &Filter, window: Window) -> Result<(Vec<Source>, Vec<usize>)> {
         let (scanner, mut sources, mut matching) = (&self.scanner, Vec::new(), Vec::new());
         let (tenant, lookup) = (&self.tenant, lookup_of(scanner.signal, filter));
@@ -95,13 +96,13 @@ impl Reader {
 }
 
 impl Scan<'_> {
-    /// Visits each matching record once. The tables come by their first start.
+    /// Visits each matching record once. The tables are ordered by their first start.
     pub fn run(&self, visit: &mut VisitMatches<'_>) -> Result<()> {
         self.run_narrowed(&mut |_, _| Ok(size_of_val(&self.sources[..])), visit)
     }
 
-    /// Like [`Scan::run`]. `narrow` gets the place of each source with matches, and may unselect rows of it. It returns how
-    /// many bytes of memory it holds.
+    /// Like [`Scan::run`], but `narrow` gets the index of each source with matches and may deselect rows of it.
+    /// `narrow` returns how many bytes of memory it holds.
     pub fn run_narrowed(
         &self,
         narrow: &mut dyn FnMut(usize, &mut [bool]) -> Result<usize>,
@@ -127,12 +128,12 @@ impl Scan<'_> {
 }
 
 impl Matches<'_> {
-    /// The start of each.
+    /// Returns the start of each matching row.
     pub fn starts_ns(&self) -> Result<Vec<u64>> {
         self.table.starts().map(|starts| self.of_rows(starts))
     }
 
-    /// The duration of each.
+    /// Returns the duration of each matching row.
     pub fn durations_ns(&self) -> Result<Vec<u64>> {
         self.table.durations().map(|durations| self.of_rows(durations))
     }
@@ -141,7 +142,7 @@ impl Matches<'_> {
         self.rows.iter().map(|row| numbers[*row]).collect()
     }
 
-    /// The first value of a field in each.
+    /// Returns the first value of a field in each matching row.
     pub fn column(&self, field: &Field) -> Result<Column> {
         let Matches { table, rows } = self;
         let each = |value: &dyn Fn(usize) -> Result<Option<Value>>| {
@@ -182,7 +183,7 @@ impl Matches<'_> {
     }
 }
 
-/// Decodes each item that a row uses, once. `None` if one is malformed.
+/// Builds a column, decoding each item that a row uses only once. Returns `None` if an item is malformed.
 fn of_items(
     items: &Dictionary,
     rows: impl ExactSizeIterator<Item = u32>,

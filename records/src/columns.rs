@@ -7,21 +7,21 @@ use crate::page::{Packer, list, whole};
 
 /// In a row group, a piece of at most this many bytes stays in the list, because a page of its own would be larger.
 const MAX_INLINE_BYTES: usize = 128;
-/// Far more than the bytes of a part or row group allow.
+/// The maximum number of rows in a table. It is far more than fit into the bytes of a part or row group.
 const MAX_ROWS: usize = 1 << 26;
 
-/// The log entry that brought a record.
+/// The log entry that wrote a record.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Arrival {
-    /// Its index.
+    /// The index of the entry.
     pub index: u64,
-    /// The time of the log when it was applied.
+    /// The time of the log when the entry was applied.
     pub time_ms: i64,
 }
 
 pub(crate) enum Piece {
     Inline(Bytes),
-    /// The offset counts from the first page.
+    /// A piece in a page of its own. The offset is relative to the first page.
     Page {
         offset: u64,
         length: usize,
@@ -43,12 +43,13 @@ pub(crate) struct Encoded {
 }
 
 impl Encoded {
-    /// The list with all pieces in it.
+    /// Encodes the list of columns with all pieces inline.
     pub(crate) fn inline(&self) -> Vec<u8> {
         self.list(|_, _| None)
     }
 
-    /// The pages of the list and of the large pieces. `pack` gets the numbers of the column and of the piece.
+    /// Returns the page with the list of columns, and the pages of the large pieces. `pack` gets the numbers of the
+    /// column and of the piece.
     pub(crate) fn pages(
         &self,
         packer: &mut Packer,
@@ -63,7 +64,7 @@ impl Encoded {
         (packer.pack(&list), pages)
     }
 
-    /// `as_page` returns the length of the page that it made of a piece, if it made one.
+    /// Encodes the list of columns. `as_page` may store a piece as a page, and then returns the page's length.
     fn list(&self, mut as_page: impl FnMut((usize, usize), &[u8]) -> Option<usize>) -> Vec<u8> {
         let mut out = Vec::new();
         put_u64(&mut out, self.rows as u64);
@@ -84,7 +85,7 @@ impl Encoded {
     }
 }
 
-/// The number of rows, and at least `fixed` columns.
+/// Decodes the number of rows and the columns, of which there must be at least `fixed`.
 pub(crate) fn decode_list(bytes: &Bytes, fixed: usize) -> Option<(usize, Vec<Column>)> {
     let (mut number, mut end) = (0, 0u64);
     let mut piece = |reader: &mut Reader<'_>| {

@@ -15,8 +15,8 @@ use crate::store::Store;
 
 /// At most this many blocks are joined at once.
 const MAX_JOINED: usize = 16;
-/// Blocks are joined only if the result is this many times the largest of them. That bounds how often a record is
-/// copied by a logarithm.
+/// Blocks are joined only if the result is at least this many times as large as the largest of them. So a record is
+/// copied only a logarithmic number of times.
 const MIN_GROWTH: u64 = 3;
 
 /// One step of compaction.
@@ -28,10 +28,10 @@ struct Step<'a> {
 }
 
 impl Store {
-    /// Does one step of compaction, and returns whether it did something. If `stop` ends it, it did nothing.
+    /// Does one step of compaction, and returns whether it did something. A step that `stop` ends has no effect.
     ///
-    /// Deleted records are erased first. Expired records are erased when they are half of a block, or all that it has of a
-    /// tenant. Both wait until their entry is flushed.
+    /// Deleted records are erased first. Expired records are erased when they make up half of a block, or all of a
+    /// tenant's records in it. In both cases the entry that hides them must be flushed first.
     pub fn compact(&self, stop: &dyn Fn() -> bool) -> Result<bool, StoreError> {
         let _compacting = self.compacting.lock();
         let (manifest, installs) = {
@@ -55,7 +55,8 @@ impl Store {
 
 /// Whether erasing the expired records of a block is worth copying the others.
 fn is_mostly_expired(listed: &Listed, masks: &Masks) -> bool {
-    // Only one block has both archived and later records, and its local copy is to go at once.
+    // Only one block can have both archived and later records, and its copy of the archived ones should be removed at
+    // once.
     if listed.block.extent.index.min < masks.first_local() {
         return true;
     }
@@ -73,7 +74,8 @@ fn is_mostly_expired(listed: &Listed, masks: &Masks) -> bool {
     expired_bytes > 0.0 && 2.0 * expired_bytes >= bytes
 }
 
-/// How many blocks from the first on can be one block of at most `max_bytes`, and how many of them are worth joining, or 0.
+/// Returns how many of the first blocks fit into one block of at most `max_bytes`, and how many of them are worth
+/// joining, which may be 0.
 pub(crate) fn joinable<'a>(
     store: &Store,
     blocks: impl Iterator<Item = &'a Block>,
@@ -152,7 +154,7 @@ impl Step<'_> {
         }
     }
 
-    /// The oldest and then longest row of blocks that may be joined.
+    /// Returns the range of blocks to join: of the ranges that begin with the oldest possible block, the longest.
     fn worth_joining(&self) -> Option<Range<usize>> {
         let (blocks, max_bytes) = (&self.manifest.blocks, self.store.max_block_bytes());
         (0..blocks.len()).find_map(|from| {

@@ -14,7 +14,7 @@ impl Store {
             .count()
     }
 
-    /// How many deletions of a tenant are pending, or [kept](crate::Options::keeps_deletions).
+    /// Returns how many deletions of a tenant are pending or [kept](crate::Options::keeps_deletions).
     pub fn unerased_deletions(&self, tenant: &str) -> usize {
         let masks = self.state.lock().masks.clone();
         masks
@@ -24,7 +24,7 @@ impl Store {
             .count()
     }
 
-    /// The entry of the last deletion that is kept and flushed, so that the log before it can be purged.
+    /// Returns the index of the last deletion that is kept and flushed, so that the log before it can be purged.
     pub fn last_flushed_deletion(&self) -> Option<u64> {
         let state = self.state.lock();
         let flushed = self.kept_from(&state)..state.manifest.progress.next_index();
@@ -32,7 +32,8 @@ impl Store {
         indexes.filter(|index| flushed.contains(index)).max()
     }
 
-    /// Notes that the log is purged through an entry. The manifest forgets the deletions through it, as soon as they are erased.
+    /// Records that the log is purged through `through_index`. The manifest forgets the deletions up to that index as
+    /// soon as their records are erased.
     pub fn release_deletions(&self, through_index: u64) -> Result<()> {
         let installs = {
             let mut state = self.state.lock();

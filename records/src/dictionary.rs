@@ -9,7 +9,7 @@ use quorate_series::varint::{Reader, put_u64};
 
 use crate::page::rest;
 
-/// Numbers byte strings in the order in which they first come.
+/// Assigns codes to byte strings, in the order of their first occurrence.
 #[derive(Default)]
 pub(crate) struct Interner {
     bytes: Vec<u8>,
@@ -25,7 +25,7 @@ fn item<'a>(bytes: &'a [u8], ends: &[usize], code: u32) -> &'a [u8] {
     &bytes[start..ends[code as usize]]
 }
 
-/// The table uses the lowest and the highest bits of a hash.
+/// Widens a hash to 64 bits by repeating it, because the hash table uses both the lowest and the highest bits.
 #[inline]
 fn spread(hash: u32) -> u64 {
     u64::from(hash) << 32 | u64::from(hash)
@@ -67,7 +67,8 @@ pub(crate) fn plane_starts(codes: &[u8]) -> Vec<usize> {
 #[derive(Default)]
 pub(crate) struct DictionaryBuilder {
     items: Interner,
-    /// 0 for an item that is new, so that unique items need no space for their codes. Otherwise the code plus 1.
+    /// The symbol of each row: 0 for a new item, so that unique items need no space for their codes, and otherwise the
+    /// code plus 1.
     symbols: Vec<u32>,
     last: Option<u32>,
 }
@@ -86,7 +87,7 @@ impl DictionaryBuilder {
         if is_new { 2 + item.len() } else { 1 }
     }
 
-    /// Like [`DictionaryBuilder::push`], for an item of another column. `known` is its code in this one, once it has one.
+    /// Like [`DictionaryBuilder::push`], for an item of another column. `known` caches the item's code in this column.
     #[inline]
     pub(crate) fn push_copy<'a>(
         &mut self,
@@ -102,7 +103,7 @@ impl DictionaryBuilder {
         bytes
     }
 
-    /// The codes and the items.
+    /// Returns the encoded codes and the encoded items.
     pub(crate) fn finish(&self, encoder: &mut IntsEncoder) -> [Vec<u8>; 2] {
         let distinct = self.items.ends.len();
         let mut codes = Vec::with_capacity(4 + self.symbols.len() * planes(distinct));
@@ -144,7 +145,7 @@ impl Dictionary {
                 *code |= u32::from(*byte) << (8 * plane);
             }
         }
-        // Without branches, because no processor predicts which items are new.
+        // This loop has no branches, because a processor can't predict which items are new.
         let (mut known, mut is_valid) = (0u32, true);
         for code in &mut codes {
             let is_new = *code == 0;
@@ -168,7 +169,7 @@ impl Dictionary {
         })
     }
 
-    /// The number of its items.
+    /// Returns the number of distinct items.
     #[inline]
     pub fn distinct(&self) -> usize {
         self.ends.len()

@@ -9,7 +9,8 @@ use crate::entry::Command;
 use crate::scan::View;
 use crate::store::Store;
 
-/// What brings a store back within its disk space. The files go when the commands are flushed and compaction has run.
+/// The measures that bring a store back within its disk space. The files are removed once the commands are flushed and
+/// compaction has run.
 #[derive(Debug, Default)]
 pub struct Relief {
     /// The commands that delete records.
@@ -21,19 +22,20 @@ pub struct Relief {
 /// The disk space of a store, measured against its limit.
 #[derive(Debug)]
 pub struct DiskUsage {
-    /// What the local files hold of each tenant.
+    /// The bytes that each tenant takes in the local files.
     pub bytes_by_tenant: BTreeMap<String, u64>,
-    /// When the records arrived that the disk limit would delete next: the oldest local ones of the largest tenant.
+    /// The arrival time of the records that the disk limit would delete next, which are the oldest local ones of the
+    /// largest tenant.
     pub next_cut_arrival_ms: Option<i64>,
-    /// It is empty if the commands so far suffice.
+    /// What has to be done to meet the limit. It is empty if the commands so far suffice.
     pub relief: Relief,
 }
 
-/// What one block has of one tenant.
+/// The records of one tenant in one block.
 struct Share {
-    /// When the first of them arrived.
+    /// The arrival time of the first of these records.
     first_arrival_ms: i64,
-    /// The last entry with such records.
+    /// The index of the last entry with such records.
     last_index: u64,
     bytes: u64,
 }
@@ -41,7 +43,7 @@ struct Share {
 /// The local records of a tenant that have not expired.
 #[derive(Default)]
 struct Usage {
-    /// The oldest first.
+    /// The tenant's share of each block, oldest first.
     shares: VecDeque<Share>,
     bytes: u64,
 }
@@ -71,7 +73,8 @@ impl<'a> Sizes<'a> {
         sizes
     }
 
-    /// Divides a block with its index among its tenants, in proportion to their rows.
+    /// Adds a block. Its size, including its index, is divided among its tenants in proportion to the bytes of their
+    /// rows.
     fn add(&mut self, view: &View, block: &'a Block) {
         self.blocks.push(block);
         let holdings = &block.summary.tenants;
@@ -123,7 +126,7 @@ impl<'a> Sizes<'a> {
 
     /// Expires the oldest records of whichever tenant is the largest, until `excess_bytes` are gone.
     fn expire_largest(mut self, excess_bytes: u64) -> Vec<Command> {
-        // Compaction copies the other tenants' records of a block, which pays only if about a block is freed.
+        // Free at least about a block, because compaction has to copy the other tenants' records of the block.
         let oldest_block_bytes = self.blocks.first().map_or(0, |block| block.bytes());
         let rounding_bytes = self.tenants.len() as u64;
         let mut left_bytes = excess_bytes.max(oldest_block_bytes.saturating_sub(rounding_bytes));
@@ -145,7 +148,8 @@ impl<'a> Sizes<'a> {
         watermarks.into_iter().map(command).collect()
     }
 
-    /// The tenants that exceed an equal share of what the smaller ones leave of `max_bytes`. The largest is always among them.
+    /// Returns the tenants that exceed an equal share of what the smaller tenants leave of `max_bytes`. The largest
+    /// tenant is always among them.
     fn large_tenants(&self, max_bytes: u64) -> BTreeSet<String> {
         let mut ascending: Vec<(u64, &str)> = self
             .tenants
@@ -165,8 +169,9 @@ impl<'a> Sizes<'a> {
         large.iter().map(|(_, tenant)| (*tenant).to_owned()).collect()
     }
 
-    /// A watermark would hide a tenant's archived records too, and an eviction takes whole blocks. So only blocks without a
-    /// small tenant are evicted, and the large tenants are refused if that is not enough.
+    /// Returns the relief for a store that uses the archive. A watermark would hide a tenant's archived records too,
+    /// and an eviction takes whole blocks. So only blocks without a small tenant are evicted, and the large tenants are
+    /// refused if that is not enough.
     fn evict_or_refuse(self, max_bytes: u64) -> Relief {
         let large = self.large_tenants(max_bytes);
         let mut bytes = self.total_bytes;
@@ -189,7 +194,7 @@ impl<'a> Sizes<'a> {
 }
 
 impl Store {
-    /// Who takes the disk space of the store, and what gets its files down to `max_disk_bytes`.
+    /// Returns which tenants use the store's disk space, and how to get its files down to `max_disk_bytes`.
     pub fn disk_usage(&self, max_disk_bytes: u64) -> DiskUsage {
         let view = self.view();
         let sizes = Sizes::of(&view);
@@ -200,7 +205,7 @@ impl Store {
         }
     }
 
-    /// The same as [`DiskUsage::next_cut_arrival_ms`].
+    /// Returns just [`DiskUsage::next_cut_arrival_ms`].
     pub fn next_cut_arrival_ms(&self) -> Option<i64> {
         let view = self.view();
         Sizes::of(&view).next_cut_arrival_ms(&view)

@@ -29,7 +29,8 @@ use crate::text;
 
 /// Small blocks are joined up to this many times [`Options::min_archived_bytes`](crate::Options::min_archived_bytes).
 const JOINED_PER_MIN_BYTE: u64 = 8;
-/// An item keeps this many intervals in memory, so retention is exact to an hour in a block of a day.
+/// The maximum number of intervals that an item keeps in memory. Retention is thus exact to an hour in a block of a
+/// day.
 const MAX_INTERVALS: i128 = 24;
 /// One draft looks for deleted records in at most this many items, with about this many bytes.
 const MAX_CHECKED: (usize, u64) = (64, 1 << 30);
@@ -39,9 +40,9 @@ const DOWNLOAD_BYTES: u64 = 16 * CHUNK_BYTES as u64;
 /// A draft whose rows are still to be written.
 pub(crate) struct Drafted {
     pub(crate) work: Work,
-    /// A local file.
+    /// The draft's block, in a local file.
     pub(crate) block: Option<Arc<Block>>,
-    /// The first entry after those that it concerns.
+    /// The index of the first entry after those that the draft covers.
     pub(crate) next_index: u64,
     pub(crate) name: String,
 }
@@ -54,7 +55,7 @@ fn name_of<'a>(blocks: impl Iterator<Item = &'a Arc<Block>>) -> String {
     name_of_arrivals(first_ms, last_ms)
 }
 
-/// The local blocks with visible records from an entry on that are due, oldest first.
+/// Returns the local blocks that are due for the archive and have visible records from entry `from` on, oldest first.
 pub(crate) fn due_blocks<'a>(
     manifest: &'a Manifest,
     masks: &Masks,
@@ -66,7 +67,8 @@ pub(crate) fn due_blocks<'a>(
         .blocks
         .iter()
         .filter(|listed| !masks.hides_block(&listed.block, from));
-    // A block that a wrong clock has stamped ahead is older than those after it, and must not keep them.
+    // A block that a wrong clock has stamped in the future is older than the blocks after it, and must not hold them
+    // back.
     let old =
         live.take_while(|listed| last_ms(listed) < before_ms || last_ms(listed) > manifest.progress.now_ms);
     let mut due = Vec::from_iter(old);
@@ -74,8 +76,8 @@ pub(crate) fn due_blocks<'a>(
     due
 }
 
-/// Whether a tenant's records in an item have all expired, by a shorter retention than that of the others. Once the common
-/// watermark has reached an item, it is soon unlisted anyway.
+/// Whether all of some tenant's records in an item have expired, because its retention is shorter than that of the
+/// others. Returns false once the common watermark has reached the item, which is then soon removed anyway.
 fn has_expired_tenant(masks: &Masks, item: &Item) -> bool {
     let mut tenants = item.block.summary.tenants.iter();
     masks.first_index <= item.block.extent.index.min
@@ -83,17 +85,18 @@ fn has_expired_tenant(masks: &Masks, item: &Item) -> bool {
 }
 
 impl Store {
-    /// [`joinable`] for the archive, where only small blocks are joined. Others keep the objects that a backup has uploaded.
+    /// Like [`joinable`], but for the archive, where only small blocks are joined. Larger blocks keep the objects that
+    /// a backup has uploaded.
     fn joinable_in_archive<'a>(&self, blocks: impl Iterator<Item = &'a Block>) -> (usize, usize) {
         let min_bytes = self.options.min_archived_bytes;
         let small = blocks.take_while(|block| block.bytes() < min_bytes);
         joinable(self, small, min_bytes.saturating_mul(JOINED_PER_MIN_BYTE))
     }
 
-    /// How many items from the first on are rewritten as one, whatever deletions there are.
+    /// Returns how many of the first items should be rewritten as one, regardless of deletions.
     fn items_to_rewrite(&self, masks: &Masks, items: &[Item]) -> usize {
         match self.joinable_in_archive(items.iter().map(|item| &*item.block)) {
-            // No later item can be added to these.
+            // The next item doesn't fit, so no later item can ever be joined with these.
             (fitting @ 2.., _) if fitting < items.len() => fitting,
             (_, 0) => items
                 .first()
@@ -131,7 +134,7 @@ impl Drafter<'_> {
         let archived = &self.manifest.masks.archived;
         for number in archived.items.partition_point(|item| item.entries.end <= from)..archived.items.len() {
             match self.of_items(number) {
-                // The backup reports it. Until it is back or given up, it must not hold up the others.
+                // The backup reports a lost item. Until the item is back or discarded, it must not block the others.
                 Ok(None) | Err(StoreError::Archive(ArchiveError::Lost(_))) => {}
                 drafted => return drafted,
             }
@@ -166,7 +169,7 @@ impl Drafter<'_> {
         }))
     }
 
-    /// A draft that begins with this item, if it needs one.
+    /// Returns a draft that begins with the item at index `first`, if that item needs one.
     fn of_items(&self, first: usize) -> Result<Option<Drafted>> {
         let masks = &*self.manifest.masks;
         let items = &masks.archived.items[first..];
@@ -194,7 +197,7 @@ impl Drafter<'_> {
         )))
     }
 
-    /// How many items from this one on await a deletion, and have no record that it hides.
+    /// Returns how many consecutive items from `first` on await a deletion but have no record that it hides.
     fn clean_items(&self, first: usize, max_items: usize) -> Result<usize> {
         let (masks, mut bytes) = (&*self.manifest.masks, 0);
         let items = &masks.archived.items;
@@ -223,7 +226,8 @@ impl Drafter<'_> {
         Ok(numbers.len())
     }
 
-    /// An expired record counts too, because a deletion is to erase it.
+    /// Whether a deletion hides a record in these row groups. An expired record counts too, because a deletion has to
+    /// erase it.
     fn has_deleted(&self, scanner: &Scanner, number: usize, row_groups: &[u32]) -> Result<bool> {
         if row_groups.is_empty() {
             return Ok(false);
@@ -250,7 +254,7 @@ impl Drafter<'_> {
         Ok(false)
     }
 
-    /// A local copy of an item's file, which goes when it is dropped.
+    /// Downloads an item into a local file, which is removed when the block is dropped.
     fn download(&self, item: &Item) -> Result<Arc<Block>> {
         let (access, directory) = (self.store.access(), &self.store.directory);
         let (mut chunks, mut copy) = (item.block.open_file(&access)?.chunks(), directory.create()?);
@@ -266,7 +270,7 @@ impl Drafter<'_> {
         Block::load(directory.finish(copy)?)
     }
 
-    /// Reads the new block for what describes it, and for its digest if it replaces local records.
+    /// Reads the new block to compute its description, and its digest if it replaces local records.
     pub(crate) fn describe(
         &self,
         work: Work,
@@ -292,7 +296,7 @@ impl Drafter<'_> {
         Ok((description, digest))
     }
 
-    /// What stays in memory of the scanner's only block.
+    /// Returns the outline of the scanner's only block, which is the part that stays in memory.
     fn outline(&self, scanner: &Scanner, block: &Block) -> Result<Summary> {
         let mut times: BTreeMap<Text, Times> = BTreeMap::new();
         let mut longest_id = 0;
@@ -357,7 +361,8 @@ fn drafted(items: &[Item], work: impl FnOnce(Vec<ItemRef>) -> Work, block: Optio
     }
 }
 
-/// A hash of what may have hidden records of a draft since the opening entry. All replicas keep that, whatever they have erased.
+/// Returns a hash of everything that may have hidden records of a draft since the opening entry. All replicas keep that
+/// information, whatever they have erased.
 fn basis(masks: &Masks, entries: &Range<u64>, description: &Description) -> u64 {
     let opened_at = masks.archived.opening.map_or(u64::MAX, |opening| opening.index);
     let mut numbers = vec![

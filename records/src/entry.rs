@@ -33,7 +33,7 @@ const ANY: u8 = 1;
 const EXISTS: u8 = 2;
 const MATCHES: u8 = 3;
 const DOES_NOT_MATCH: u8 = 4;
-/// The first of [`COMPARISONS`].
+/// The tag of the first of [`COMPARISONS`]. The others follow in order.
 const COMPARE: u8 = 5;
 const COMPARISONS: [Comparison; 6] = [
     Comparison::Equal,
@@ -43,41 +43,41 @@ const COMPARISONS: [Comparison; 6] = [
     Comparison::Greater,
     Comparison::GreaterOrEqual,
 ];
-/// This and the following tags exist from format level 7 on.
+/// The tags from here on exist from format level 7 on.
 const NOT: u8 = 11;
 const CONTAINS: u8 = 12;
 const CONTAINS_IGNORING_CASE: u8 = 13;
 /// A filter that is nested deeper makes its entry malformed.
 const MAX_FILTER_DEPTH: usize = 128;
 
-/// The place of an entry in the log.
+/// The position of an entry in the log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position {
-    /// The term of the leader that appended it.
+    /// The term of the leader that appended the entry.
     pub term: u64,
-    /// Its index.
+    /// The index of the entry.
     pub index: u64,
 }
 
 /// How far the leader has processed the records, such as by turning them into metrics. The store only keeps the furthest one.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Checkpoint {
-    /// The last entry that is done.
+    /// The index of the last entry that is processed.
     pub index: u64,
-    /// The time of that step.
+    /// The time of the last finished step.
     pub time_ms: i64,
     /// The index and time of a step that has begun.
     pub pending: Option<(u64, i64)>,
-    /// Only from format level 7 on.
+    /// More state of the latest step. Only present from format level 7 on.
     pub extension: Option<Extension>,
 }
 
-/// What a [`Checkpoint`] says besides about the latest step, which may be pending.
+/// The additional state that a [`Checkpoint`] has about the latest step, which may be pending.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Extension {
-    /// The last entry of which earlier steps have also done the delayed work, such as counting unanswered calls.
+    /// The last entry for which earlier steps have also done the delayed work, such as counting unanswered calls.
     pub delayed_after_index: u64,
-    /// The same with this step.
+    /// The last entry for which the delayed work is done once this step has finished.
     pub delayed_through_index: u64,
     /// The revision of the meta group's documents whose settings the step follows.
     pub revision: u64,
@@ -86,7 +86,7 @@ pub struct Extension {
 }
 
 impl Checkpoint {
-    /// Whether it is further than another. That of a leader which was replaced meanwhile is not.
+    /// Whether this checkpoint is further than `other`. The checkpoint of a leader that was replaced meanwhile is not.
     pub(crate) fn is_after(self, other: Checkpoint) -> bool {
         (self.index, self.pending.is_some()) > (other.index, other.pending.is_some())
             || quorate_fault::mutant!("span_checkpoint_goes_back")
@@ -100,18 +100,18 @@ pub enum Command {
     Write(Vec<Bytes>),
     /// Hides the records of earlier entries up to an index.
     Watermark {
-        /// `None` for all tenants.
+        /// The tenant whose records are hidden, or `None` for all tenants.
         tenant: Option<String>,
         /// The last entry whose records are hidden.
         through_index: u64,
     },
     /// Hides the matching records of earlier entries.
     Delete {
-        /// Whose records.
+        /// The tenant whose records are deleted.
         tenant: String,
-        /// Which of them. It is nested at most 128 deep.
+        /// The condition that the records match. It may be nested at most 128 deep.
         filter: Filter,
-        /// When they start.
+        /// The time range in which the records start.
         window: Window,
     },
     /// Replaces the checkpoint, if it is further.
@@ -203,7 +203,7 @@ pub(crate) fn decode_entry<'a>(signal: &Signal, bytes: &'a [u8]) -> Option<(i64,
     })
 }
 
-/// What an entry does, for people who inspect a log. `None` if it can't be decoded.
+/// Describes an entry, for people who inspect a log. Returns `None` if it can't be decoded.
 pub fn describe_entry(signal: &Signal, bytes: &[u8]) -> Option<String> {
     let (now_ms, command) = decode_entry(signal, bytes)?;
     let records = signal.records;

@@ -8,12 +8,12 @@ use quorate_archive::ArchiveError;
 /// Why a call of the store failed.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// The file system refused.
+    /// A call of the file system failed.
     #[error("cannot access {}: {cause}", path.display())]
     Io {
         /// The file or directory.
         path: PathBuf,
-        /// What the system said.
+        /// The error of the operating system.
         cause: io::Error,
     },
     /// Bytes are missing, or are not those that were written.
@@ -21,7 +21,7 @@ pub enum StoreError {
     Damaged {
         /// The file or message.
         place: String,
-        /// What is wrong with it.
+        /// What is wrong with the file or message.
         problem: &'static str,
     },
     /// An intact file has a format that this program doesn't know.
@@ -29,7 +29,7 @@ pub enum StoreError {
     UnknownFormat {
         /// The file or message.
         place: String,
-        /// The version of its format.
+        /// The version of the format.
         version: u8,
     },
     /// An intact file or message belongs to a store of another signal.
@@ -39,9 +39,9 @@ pub enum StoreError {
     OtherSignal {
         /// The file or message.
         place: String,
-        /// The number of its signal.
+        /// The id of the signal that the file or message belongs to.
         signal: u8,
-        /// What the store holds.
+        /// The name of the records that this store holds.
         expected: &'static str,
     },
     /// A snapshot can't be taken or installed. The state of the replica is unharmed.

@@ -66,12 +66,12 @@ impl Bounds<u64> {
 #[derive(Debug, Clone, Copy)]
 pub struct Extent {
     pub(crate) records: u64,
-    /// Of their starts.
+    /// The bounds of the records' starts.
     pub start_ns: Bounds<u64>,
     pub(crate) duration_ns: Bounds<u64>,
-    /// Of the entries that brought them.
+    /// The bounds of the indexes of the entries that wrote the records.
     pub index: Bounds<u64>,
-    /// Of the times of those entries.
+    /// The bounds of the times of those entries.
     pub arrival_ms: Bounds<i64>,
 }
 
@@ -102,7 +102,7 @@ impl Extent {
         self.start_ns.overlaps(window) && self.durations_may_match(filter)
     }
 
-    /// No record comes closer to the window, with its start or with its end.
+    /// Returns a lower bound on the distance between the window and any record, measured from its start or its end.
     pub(crate) fn distance_ns(&self, window: Window) -> u64 {
         let before_ns = window
             .start_ns
@@ -156,7 +156,7 @@ impl Extent {
     }
 }
 
-/// The services of some records in the order of their names, each with the bounds of its starts. `None` if they are too many.
+/// The services of some records, sorted by name, each with the bounds of its starts. `None` if there are too many.
 pub(crate) struct Services(pub(crate) Option<Vec<(Text, Bounds<u64>)>>);
 
 impl Services {

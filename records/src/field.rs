@@ -8,7 +8,7 @@ pub const SERVICE: u8 = 1;
 pub const DURATION: u8 = 5;
 /// The name of the instrumentation scope.
 pub const SCOPE_NAME: u8 = 9;
-/// Its version.
+/// The version of the instrumentation scope.
 pub const SCOPE_VERSION: u8 = 10;
 /// An attribute of the resource. From this number on, fields are attributes, and have a key.
 pub const RESOURCE_ATTRIBUTE: u8 = 32;
@@ -46,13 +46,13 @@ pub enum Place {
     Attribute,
     /// In all attributes of the record and of its stream. No format has such a field.
     AnyAttribute,
-    /// It is the duration.
+    /// The field is the record's duration.
     Duration,
-    /// It is the key of the record's run, as 32 digits.
+    /// The field is the key of the record's run, as 32 digits.
     RunKey,
-    /// It is the id column with this number, as 16 digits.
+    /// The field is the id column with this number, as 16 digits.
     Id(usize),
-    /// It is the text.
+    /// The field is the record's text.
     Text,
 }
 
@@ -74,7 +74,7 @@ impl Field {
         }
     }
 
-    /// The same field, borrowed.
+    /// Returns this field as a `FieldRef`.
     pub fn borrowed(&self) -> FieldRef<'_> {
         let (number, key) = (self.number, &*self.key);
         FieldRef { number, key }
@@ -84,14 +84,14 @@ impl Field {
 /// A borrowed [`Field`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FieldRef<'a> {
-    /// Its number.
+    /// The number of the field.
     pub number: u8,
-    /// Empty unless it is an attribute.
+    /// The key of an attribute. Empty for all other fields.
     pub key: &'a str,
 }
 
 impl FieldRef<'_> {
-    /// A field that is no attribute.
+    /// Returns a field that is not an attribute.
     #[inline]
     pub const fn intrinsic(number: u8) -> FieldRef<'static> {
         FieldRef { number, key: "" }

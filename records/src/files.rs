@@ -22,7 +22,7 @@ use crate::page::{CHUNK_BYTES, Chunking};
 use crate::signal::Signal;
 
 const MANIFEST: &str = "MANIFEST";
-/// While this file exists, all others are void.
+/// The marker of a directory that is being erased. While it exists, all other files are invalid.
 const ERASED: &str = "ERASED";
 const TEMPORARY: &str = ".tmp";
 /// What Linux and macOS report for a sector that can't be read.
@@ -81,7 +81,7 @@ pub(crate) fn create_directory(path: &Path) -> Result<()> {
     }
 }
 
-/// What is in a directory; nothing if it is missing.
+/// Returns the paths in a directory, or none if the directory is missing.
 pub(crate) fn paths_in(path: &Path) -> Result<Vec<PathBuf>> {
     let paths = fs::read_dir(path).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
     match paths {
@@ -102,7 +102,8 @@ pub(crate) fn remove(path: &Path) -> Result<()> {
     }
 }
 
-/// Removes the directory of a replica. After a crash it is whole, or the next open or erase finishes the work.
+/// Removes the directory of a replica. After a crash, either the directory is still intact, or the next open or erase
+/// finishes removing it.
 pub(crate) fn erase(path: &Path) -> Result<()> {
     if !path.try_exists().map_err(StoreError::io(path))? {
         return Ok(());
@@ -125,7 +126,7 @@ pub(crate) fn manifest_path(dir: &Path) -> PathBuf {
     dir.join(MANIFEST)
 }
 
-/// `None` in a new directory.
+/// Reads the manifest's bytes. Returns `None` in a new directory.
 pub(crate) fn read_manifest(dir: &Path) -> Result<Option<Vec<u8>>> {
     let path = manifest_path(dir);
     match fs::read(&path) {
@@ -140,7 +141,7 @@ pub(crate) fn read_manifest(dir: &Path) -> Result<Option<Vec<u8>>> {
     }
 }
 
-/// Separates the failures of a read that mean damage from the others.
+/// Converts the error of a read, and classifies it as damage if that is what it means.
 fn unreadable(path: &Path, error: io::Error) -> StoreError {
     let problem = match error.kind() {
         ErrorKind::NotFound => "it is missing",
@@ -153,11 +154,11 @@ fn unreadable(path: &Path, error: io::Error) -> StoreError {
 
 #[derive(Default)]
 struct Uses {
-    /// How many [`Pinned`] each file has. The same content can be written or installed twice.
+    /// The number of [`Pinned`] handles of each file. The same content can be written or installed twice.
     pins: HashMap<u128, usize>,
     /// The files that the manifest on disk may name.
     named: HashSet<u128>,
-    /// The directory may belong to another store by now.
+    /// Whether the store is closed. If so, the directory may belong to another store by now.
     is_closed: bool,
 }
 
@@ -166,7 +167,7 @@ pub(crate) struct Directory {
     pub(crate) path: PathBuf,
     uses: Mutex<Uses>,
     temporaries: AtomicU64,
-    /// The place and the problem of the first damage that a reader has met.
+    /// The location and description of the first damage that a reader has found.
     damage: Mutex<Option<(String, &'static str)>>,
 }
 
@@ -176,7 +177,8 @@ impl Directory {
             erase(path)?;
         }
         create_directory(path)?;
-        // A killed process may have renamed a manifest without syncing that. It must be durable before orphans go.
+        // A killed process may have renamed a manifest without syncing the directory. The rename must be durable before
+        // orphaned files are removed.
         sync_directory(path)?;
         Ok(Arc::new(Directory {
             signal,
@@ -195,7 +197,7 @@ impl Directory {
         manifest_path(&self.path)
     }
 
-    /// Remembers `error` if it is damage, and the first.
+    /// Remembers `error` if it is the first one that means damage.
     pub(crate) fn note(&self, error: &StoreError) {
         if let StoreError::Damaged { place, problem } = error
             && !mutant!("span_damage_forgotten")
@@ -213,7 +215,7 @@ impl Directory {
         *self.damage.lock() = None;
     }
 
-    /// Replaces the manifest, atomically and durably. The caller has pinned the files that it names.
+    /// Replaces the manifest, atomically and durably. The caller must have pinned the files that the manifest names.
     pub(crate) fn write_manifest(&self, bytes: &[u8], named: HashSet<u128>) -> Result<()> {
         sync_directory(&self.path)?;
         // If a step fails, either manifest may be the one that a restart finds.
@@ -230,7 +232,7 @@ impl Directory {
         Ok(())
     }
 
-    /// Removes what a crash has left.
+    /// Removes what a crash has left behind: temporary files, and files that are not in `named`.
     pub(crate) fn keep_only(&self, named: HashSet<u128>) -> Result<()> {
         for path in paths_in(&self.path)? {
             let is_temporary = path.to_string_lossy().ends_with(TEMPORARY);
@@ -265,7 +267,7 @@ impl Directory {
         Ok(pinned)
     }
 
-    /// Keeps the file of this name from being removed. It need not exist yet.
+    /// Keeps the file with this id from being removed. The file need not exist yet.
     pub(crate) fn pin(self: &Arc<Self>, id: FileId) -> Arc<Pinned> {
         *self.uses.lock().pins.entry(id.hash).or_default() += 1;
         Arc::new(Pinned {
@@ -321,7 +323,8 @@ impl Drop for NewFile {
     }
 }
 
-/// A file that stays as long as this does, or a manifest names it. It holds no file descriptor.
+/// A handle to a file, which is kept as long as a handle exists or a manifest names it. The handle holds no file
+/// descriptor.
 pub(crate) struct Pinned {
     directory: Arc<Directory>,
     pub(crate) path: PathBuf,
@@ -333,7 +336,7 @@ impl Pinned {
         self.directory.signal
     }
 
-    /// The directory notes all damage that is met in the file.
+    /// Opens the file. Any damage that is found in it is recorded in the `Directory`.
     pub(crate) fn open(&self) -> Result<OpenFile> {
         match OpenFile::open(&self.path, self.id) {
             Ok(file) => Ok(OpenFile {
@@ -371,7 +374,7 @@ enum Content {
 
 pub(crate) struct OpenFile {
     content: Content,
-    /// `None` if the file is no part of an open store.
+    /// The directory that records damage, or `None` if the file is not part of an open store.
     directory: Option<Arc<Directory>>,
     pub(crate) id: FileId,
 }
@@ -394,7 +397,7 @@ impl OpenFile {
         }
     }
 
-    /// The frames of the archive that hold some of its bytes. A local file has none.
+    /// Returns the frames of the archive that hold a range of the file. A local file has none.
     pub(crate) fn frames_of(&self, bytes: Range<u64>) -> Vec<(ItemRef, usize)> {
         match &self.content {
             Content::Local(..) => Vec::new(),
@@ -435,7 +438,7 @@ impl OpenFile {
         self.chunks_with(u64::MAX)
     }
 
-    /// With small chunks from an offset on.
+    /// Returns a reader of the file's chunks, which are small from the offset `small_from` on.
     pub(crate) fn chunks_with(self, small_from: u64) -> Chunks {
         Chunks {
             chunking: Chunking {
@@ -447,7 +450,7 @@ impl OpenFile {
         }
     }
 
-    /// Compares all of its bytes with its name.
+    /// Checks that the hash of the file's content matches its name.
     pub(crate) fn verify(self) -> Result<()> {
         let mut chunks = self.chunks();
         while !chunks.is_done() {
@@ -464,7 +467,7 @@ pub(crate) struct Chunks {
     chunking: Chunking,
 }
 
-/// How much of a file was read, and the hash of that.
+/// How much of a file was read, and the hash of those bytes.
 #[derive(Default)]
 pub(crate) struct ReadProgress {
     pub(crate) offset: u64,

@@ -1,5 +1,5 @@
-//! The fingerprints of recent parts, by which apply knows a repeat. They are numbered in the order of their arrival, so
-//! that a flush writes only the new ones.
+//! The fingerprints of recent parts, by which the state machine recognizes duplicates. They are numbered in the order
+//! of their arrival, so that a flush writes only the new ones.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::BuildHasher;
@@ -24,12 +24,12 @@ const MAX_JOINED: u64 = 65_536;
 /// A fingerprint, and when it arrived.
 pub(crate) type Stamped = ([u8; 16], i64);
 
-/// Which fingerprints count.
+/// Which fingerprints are still valid.
 #[derive(Clone, Default)]
 pub(crate) struct Validity {
-    /// The numbers of those that are remembered.
+    /// The numbers of the fingerprints that are remembered.
     pub(crate) numbers: Range<u64>,
-    /// By the hash of a tenant, the first number after its last deletion.
+    /// For the hash of each tenant, the first number after the tenant's last deletion.
     pub(crate) cleared_before: BTreeMap<u64, u64>,
 }
 
@@ -100,7 +100,7 @@ impl Fingerprints {
         self.numbers.insert_unique(hash(&end), end, hash);
     }
 
-    /// Forgets those that are too old, or too many.
+    /// Forgets the fingerprints that are too old, and the oldest ones beyond `max`.
     pub(crate) fn expire(&mut self, now_ms: i64, max: usize) {
         while let Some((fingerprint, time_ms)) = self.queue.front()
             && (self.queue.len() > max || now_ms.saturating_sub(*time_ms).saturating_abs() > REMEMBERED_MS)
@@ -117,7 +117,7 @@ impl Fingerprints {
         }
     }
 
-    /// Forgets those of a tenant.
+    /// Forgets the fingerprints of a tenant.
     pub(crate) fn clear(&mut self, tenant: &str) {
         let Validity {
             numbers,
@@ -127,8 +127,9 @@ impl Fingerprints {
         cleared_before.retain(|_, before| *before > numbers.start);
     }
 
-    /// Removes the segments that are obsolete, and returns the fingerprints that the others lack. A segment is also
-    /// replaced if it is no larger than the new one, so that files are few and a fingerprint is seldom written again.
+    /// Removes obsolete segments from the list, and returns the fingerprints that the remaining ones lack. A segment
+    /// that is no larger than the new one is also replaced, so that there are few files and a fingerprint is seldom
+    /// written again.
     pub(crate) fn unsaved(&self, segments: &mut Vec<Segment>) -> Vec<Stamped> {
         let Range { start, end } = self.validity.numbers;
         segments.retain(|segment| segment.numbers.end > start);

@@ -31,7 +31,7 @@ impl Store {
         else {
             return Ok(None);
         };
-        // This keeps the files pinned, so that none is unlinked under the lock.
+        // The clone keeps the files pinned, so that none is unlinked under the lock.
         let before = state.manifest.clone();
         let (validity, mut segments) = (state.fingerprints.validity.clone(), before.segments.clone());
         let (unsaved, installs) = (state.fingerprints.unsaved(&mut segments), state.installs);
@@ -63,7 +63,8 @@ impl Store {
         Ok(is_committed.then_some(position.index))
     }
 
-    /// Records nearly always take less on disk than unpacked in the head. Those whose index makes them larger are written in halves.
+    /// Writes parts as one block, or in halves if that block exceeds the size limit. That is rare: records take more on
+    /// disk than unpacked in the head only if their index is large.
     fn write_within_limit(&self, parts: &[&Part], masks: &Masks, out: &mut Vec<Arc<Block>>) -> Result<()> {
         let block = self.write_block(parts, masks)?;
         let entries: Vec<usize> = entries(parts).map(<[_]>::len).collect();
@@ -149,7 +150,8 @@ fn entries<'a, 'b>(parts: &'a [&'b Part]) -> impl Iterator<Item = &'a [&'b Part]
     parts.chunk_by(|one, next| one.arrival.index == next.arrival.index)
 }
 
-/// Splits between entries, so that each piece has at most `max_bytes` and one day of arrival.
+/// Splits parts at the boundaries of entries, so that each piece has at most `max_bytes` and spans at most one day of
+/// arrivals.
 fn split_into_blocks<'a, 'b>(parts: &'a [&'b Part], max_bytes: u64) -> Vec<&'a [&'b Part]> {
     let (mut pieces, mut from, mut to, mut bytes) = (Vec::new(), 0, 0, 0);
     for entry in entries(parts) {

@@ -1,4 +1,5 @@
-//! Chooses the [gap](crate::block::Holding::gap) of an archived block, in which recent reads are to stay.
+//! Chooses the [gap](crate::block::Holding::gap) of an archived block. Reads of recent times should fall into it, so
+//! that they can skip the block.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +18,7 @@ pub(crate) struct Times {
     usual_until_ns: u64,
     /// The first time after all usual records.
     after_usual_ns: u64,
-    /// The times of the others, by the binary logarithm of how far they are ahead.
+    /// The time ranges of the records from clocks that are ahead, by the binary logarithm of how far ahead they are.
     ahead: BTreeMap<u32, Window>,
 }
 
@@ -41,8 +42,9 @@ impl Times {
         window.end_ns = window.end_ns.max(end_ns);
     }
 
-    /// The time without records that serves best from `now_ms` on. Near times count more than far ones, because the block may
-    /// have expired by then: a gap from the first to the tenth day is worth as much as one from the tenth to the hundredth.
+    /// Returns the time range without records that is most useful from `now_ms` on. Near times count more than far
+    /// ones, because the block may have expired by then: a gap from the first to the tenth day is worth as much as one
+    /// from the tenth to the hundredth.
     pub(crate) fn best_gap(&self, now_ms: i64) -> Window {
         if self.ahead.is_empty() && self.after_usual_ns < u64::MAX {
             return Window {
@@ -79,7 +81,7 @@ mod tests {
 
     const ARRIVAL_MS: i64 = 1_800_000_000_000;
 
-    /// The gap of records that are this many hours ahead, in hours after their arrival.
+    /// Returns the gap for records that are the given numbers of hours ahead, in hours after their arrival.
     fn gap_hours(ahead: &[u64], archived_after_hours: i64) -> (u64, u64) {
         let mut times = Times::new(ARRIVAL_MS);
         for hours in ahead {

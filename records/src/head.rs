@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::part::Part;
 
-/// A copy of the head shares lists of this many parts with it, so that it is quick.
+/// The head keeps its parts in lists of this length. A clone shares the lists, which makes cloning fast.
 const LIST_PARTS: usize = 256;
 
 /// Parts in the order of their arrival.
@@ -31,7 +31,7 @@ impl Head {
         self.lists.iter().flat_map(|list| list.iter())
     }
 
-    /// The parts of the entries after this one.
+    /// Returns a head with the parts of the entries after `index`.
     pub(crate) fn after(&self, index: u64) -> Head {
         let later: Vec<_> = self
             .parts()

@@ -23,14 +23,14 @@ use crate::values::walk_attribute;
 
 /// A bucket has from this many to twice as many pairs, on average.
 const BUCKET_PAIRS: u64 = 512;
-/// An offset, a length and a checksum.
+/// The size of a pointer to a bucket: an offset, a length and a checksum.
 const POINTER_BYTES: usize = 8 + 4 + CHECKSUM_BYTES;
 const MALFORMED_PAGE: &str = "a page of its index is malformed, or its checksum is wrong";
 
 /// A hash, and the number of a row group that has a key with it.
 pub(crate) type Pair = (u32, u32);
 
-/// The keys of a table and of its texts. Some come several times.
+/// Returns the index keys of a table and of its texts, possibly with duplicates.
 pub(crate) fn keys_of(table: &Table, texts: Option<Texts<'_>>) -> Result<Vec<u32>> {
     let signal = table.signal;
     let mut keys: Vec<u32> = table.runs()?.iter().flat_map(|run| run_keys(run.key)).collect();
@@ -56,7 +56,7 @@ pub(crate) fn keys_of(table: &Table, texts: Option<Texts<'_>>) -> Result<Vec<u32
     Ok(keys)
 }
 
-/// What a row group with a matching record has of the keys of [`keys_of`].
+/// Returns a condition on the keys from [`keys_of`] that every row group with a record that matches `filter` satisfies.
 pub(crate) fn lookup_of(signal: &Signal, filter: &Filter) -> Lookup {
     let each = |filters: &[Filter]| filters.iter().map(|filter| lookup_of(signal, filter)).collect();
     match filter {
@@ -128,7 +128,7 @@ impl Index {
         offset..offset.saturating_add(POINTER_BYTES as u64)
     }
 
-    /// Reads that pointer.
+    /// Reads the pointer to the bucket of a key, and returns where the bucket is in the file.
     pub(crate) fn bucket_of_key(&self, file: &OpenFile, hash: u32) -> Result<Range<u64>> {
         let (offset, length) = self.pointer(file, self.bucket_of(hash))?;
         Ok(offset..offset.saturating_add(length.into()))
@@ -147,7 +147,7 @@ impl Index {
         pointer.ok_or_else(|| file.damaged(MALFORMED_PAGE))
     }
 
-    /// The pairs of a bucket, each as its hash times the number of row groups, plus its row group.
+    /// Reads the pairs of a bucket. Each is encoded as `hash * row_groups + row_group`.
     fn bucket(&self, file: &OpenFile, bucket: u32) -> Result<Vec<u64>> {
         let (offset, length) = self.pointer(file, bucket)?;
         let pairs = |reader: &mut Reader<'_>| {
@@ -183,7 +183,7 @@ impl Index {
             .unwrap_or_else(|| (0..self.row_groups).collect()))
     }
 
-    /// `None` if the lookup rules out no row group.
+    /// Returns the row groups that satisfy a lookup, or `None` if the lookup rules out none.
     fn narrowed(&self, file: &OpenFile, lookup: &Lookup) -> Result<Option<Vec<u32>>> {
         match lookup {
             Lookup::Key(key) => self.row_groups_with(file, *key).map(Some),

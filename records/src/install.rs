@@ -19,7 +19,7 @@ use crate::snapshot::{CHUNK, FILE, KEEP, MANIFEST, hashes_in};
 use crate::store::{State, Store};
 
 const STAGED: &str = "staged";
-/// A hundred thousand blocks need 3 MiB.
+/// The maximum size of a manifest in a snapshot. A hundred thousand blocks need only 3 MiB.
 const MAX_MANIFEST_BYTES: usize = 256 << 20;
 
 /// A snapshot that is arriving. If it is dropped, the state of the store stays as it is.
@@ -37,7 +37,8 @@ fn refused(reason: &str) -> StoreError {
     StoreError::Snapshot(reason.to_owned())
 }
 
-/// Damage in what arrives says nothing about the state of the receiver.
+/// Turns damage into an error of the snapshot, because damage in what arrives says nothing about the state of the
+/// receiver.
 fn of_snapshot(error: StoreError) -> StoreError {
     match error {
         StoreError::Damaged { place, problem } => {
@@ -56,7 +57,7 @@ impl Store {
     /// [`Snapshot::resume`](crate::Snapshot::resume).
     pub fn staged(&self) -> (u64, Vec<u8>) {
         let (mut bytes, mut description) = (0, Vec::new());
-        // What can't be listed is sent again.
+        // Errors can be ignored, because files that aren't listed are sent again.
         for path in paths_in(&self.staged_path()).unwrap_or_default() {
             if let (Some(hash), Ok(metadata)) = (hash_in(&path), path.metadata()) {
                 bytes += metadata.len();
@@ -175,7 +176,7 @@ impl Install {
         let staged = |id: FileId| store.staged_path().join(name_of(id.hash));
         for id in decoded.files().filter(|id| !self.arrived.contains(id)) {
             if let Err(error) = OpenFile::open(&staged(id), id).and_then(OpenFile::verify) {
-                // The next attempt then sends it.
+                // Remove the file, so that the next attempt sends it.
                 remove(&staged(id))?;
                 return Err(of_snapshot(error));
             }

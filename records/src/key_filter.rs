@@ -2,13 +2,13 @@
 
 use crate::keys::{HASH_BITS, Lookup};
 
-/// With two bits set for each key, at most one in twenty missing keys is taken for present.
+/// With this many bits per key, of which two are set, the false positive rate is at most one in twenty.
 const MIN_BITS_PER_KEY: usize = 8;
 
 pub(crate) struct KeyFilter(Box<[u64]>);
 
 impl KeyFilter {
-    /// With too few bytes for its keys, it takes more of the missing ones for present.
+    /// Builds a filter of at most `max_bytes`. If that is too small for the keys, there are more false positives.
     pub(crate) fn new(keys: &[u32], max_bytes: usize) -> KeyFilter {
         let words = (keys.len() * MIN_BITS_PER_KEY).div_ceil(64).next_power_of_two();
         let words = words.min(1 << (max_bytes / size_of::<u64>()).max(1).ilog2());

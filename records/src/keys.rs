@@ -10,13 +10,14 @@ pub(crate) const HASH_BITS: u32 = 24;
 /// The keys that a row group must have if a test is to pass in it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Lookup {
-    /// It has this key.
+    /// The row group has this key.
     Key(u32),
     /// All of these hold. The empty list rules out no row group.
     All(Vec<Lookup>),
     /// One of these holds.
     Any(Vec<Lookup>),
-    /// This holds, and a text has an id of at least this many bytes. Only archived blocks know their longest id.
+    /// The inner lookup holds, and a text has an id of at least this many bytes. Only archived blocks know their
+    /// longest id.
     Id(usize, Box<Lookup>),
 }
 
@@ -29,7 +30,7 @@ fn short(hash: u64) -> u32 {
 pub struct FieldKeys(u64);
 
 impl FieldKeys {
-    /// Those of this field.
+    /// Returns the maker of the keys of `field`.
     #[inline]
     pub fn of(field: FieldRef<'_>) -> FieldKeys {
         FieldKeys(xxh3_64_with_seed(field.key.as_bytes(), field.number.into()))
@@ -47,7 +48,8 @@ impl FieldKeys {
         short(xxh3_64_with_seed(text, self.0))
     }
 
-    /// Values that are equal have the same key, so integers count as floats. `None` for values that equal nothing.
+    /// Returns the key of a value, or `None` for a value that equals nothing. Equal values must have the same key, so
+    /// integers are hashed as floats.
     #[inline]
     pub fn value(self, value: ValueRef<'_>) -> Option<u32> {
         // The addition turns -0 into 0.
@@ -68,7 +70,7 @@ impl FieldKeys {
         keys.extend(self.value(value));
     }
 
-    /// What a test needs of the keys of [`FieldKeys::put`].
+    /// Returns the lookup that a test implies for the keys that [`FieldKeys::put`] adds.
     pub fn lookup(self, test: &Test) -> Lookup {
         match test {
             Test::Compare(Comparison::Equal, value) => self
@@ -79,13 +81,14 @@ impl FieldKeys {
     }
 }
 
-/// A run has two keys, because it is looked for in all blocks, and one key would name too many wrong row groups.
+/// Returns the keys of a run. There are two, because a run is looked up in all blocks, and one key would give too many
+/// false positives.
 pub(crate) fn run_keys(run_key: u128) -> [u32; 2] {
     [0, 1].map(|seed| short(xxh3_64_with_seed(&run_key.to_be_bytes(), seed)))
 }
 
 impl Lookup {
-    /// Whether it rules out no table, whatever its keys.
+    /// Whether every table satisfies the lookup, whatever its keys.
     pub(crate) fn is_always_true(&self) -> bool {
         match self {
             Lookup::Key(_) => false,

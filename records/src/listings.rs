@@ -47,7 +47,7 @@ impl<T> Listing<T> {
         self.results.contains_key(&self.key)
     }
 
-    /// Adds a result, unless there is one whose key is these pieces.
+    /// Adds a result, unless one with the same key exists. The key is the concatenation of the pieces in `key`.
     pub fn add(&mut self, key: &[&[u8]], result: impl FnOnce() -> T) {
         if self.has(key) {
             return;
@@ -71,7 +71,7 @@ impl<T> Listing<T> {
 }
 
 impl Listing<Value> {
-    /// Texts sort before other values.
+    /// The prefix of the key of a text, which makes texts sort before other values.
     const TEXT: &'static [u8] = &[0];
 
     fn add_value(&mut self, value: ValueRef<'_>) {
@@ -132,7 +132,7 @@ impl Reader {
                 .copied();
             for attribute in distinct(attributes, table.attributes()) {
                 let key = table.key(attribute as usize);
-                // The values of a key are read only until it is listed.
+                // Skip the values of a key that is already listed.
                 if !found.is_partial && !found.has(&[&[ATTRIBUTE], key.as_bytes()]) {
                     let field = Field {
                         number: ATTRIBUTE,
@@ -200,7 +200,8 @@ impl Reader {
         found.is_partial
     }
 
-    /// Answers from the summaries. It reads records only for a service that a window or a mask leaves in doubt.
+    /// Lists the services from the summaries. Records are read only for a service that a window or a mask leaves in
+    /// doubt.
     fn services(&self, window: Window, limit: usize) -> Result<(Vec<Value>, bool)> {
         let (scanner, tenant, mut found) = (&self.scanner, &*self.tenant, Listing::new(limit));
         let parts: Vec<_> = scanner

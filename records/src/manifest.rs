@@ -41,7 +41,7 @@ impl Progress {
 #[derive(Clone)]
 pub(crate) struct Listed {
     pub(crate) block: Arc<Block>,
-    /// It has no record that the deletion of an earlier entry hides.
+    /// The block has no record that is hidden by a deletion before this index.
     pub(crate) purged_before: u64,
 }
 
@@ -60,7 +60,7 @@ impl Listed {
 pub(crate) struct Manifest {
     pub(crate) progress: Progress,
     pub(crate) masks: Arc<Masks>,
-    /// In the order of their entries.
+    /// The blocks, in the order of their entries.
     pub(crate) blocks: Vec<Listed>,
     pub(crate) validity: Validity,
     pub(crate) segments: Vec<Segment>,
@@ -80,14 +80,14 @@ impl Manifest {
         self.files().map(|file| file.id.bytes).sum()
     }
 
-    /// Whether a deletion may hide records in the blocks, or of later entries.
+    /// Whether a deletion may hide records in the blocks, or records of entries that are not flushed yet.
     pub(crate) fn awaits(&self, deletion: &Deletion) -> bool {
         deletion.index >= self.progress.next_index()
             || self.blocks.iter().any(|listed| listed.awaits(deletion))
     }
 
-    /// `all` without what hides nothing in the blocks and in the archive, and can't hide anything of later entries. The deletions from the entry
-    /// `kept_from` on stay.
+    /// Returns `all` without the deletions and watermarks that hide nothing in the blocks or the archive, and can't
+    /// hide records of later entries. The deletions from entry `kept_from` on are always kept.
     pub(crate) fn still_needed(&self, all: &Masks, kept_from: u64) -> Arc<Masks> {
         let (mut masks, next_index) = (all.clone(), self.progress.next_index());
         masks.deletions.retain(|deletion| {
@@ -138,7 +138,7 @@ impl Manifest {
             segment.file.id.put(out);
             put_range(out, &segment.numbers);
         }
-        // Without an archive, the manifest is that of format level 6.
+        // Without an archive, the manifest has the layout of format level 6.
         if self.masks.archived.is_used() {
             self.masks.archived.put(out);
         }
@@ -146,7 +146,7 @@ impl Manifest {
     }
 }
 
-/// A manifest whose files have not been looked at.
+/// A decoded manifest whose files have not been opened yet.
 pub(crate) struct Decoded {
     pub(crate) progress: Progress,
     masks: Masks,

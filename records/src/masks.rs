@@ -15,7 +15,7 @@ use crate::select::{keep, keep_matching, keep_window};
 use crate::table::Table;
 
 pub(crate) struct Deletion {
-    /// Its own entry. It hides records of earlier ones.
+    /// The index of the deletion's entry. It hides only records of earlier entries.
     pub(crate) index: u64,
     pub(crate) tenant: String,
     pub(crate) filter: Filter,
@@ -23,7 +23,8 @@ pub(crate) struct Deletion {
 }
 
 impl Deletion {
-    /// Whether it may hide some of these records. Deletions of the entries before `purged_before` were erased from them.
+    /// Whether the deletion may hide some of the records in `extent`. Deletions before the index `purged_before` were
+    /// already erased from them.
     pub(crate) fn may_hide(&self, tenant: &str, extent: &Extent, purged_before: u64) -> bool {
         self.index >= purged_before
             && self.index > extent.index.min
@@ -31,7 +32,7 @@ impl Deletion {
             && extent.may_match(&self.filter, self.window)
     }
 
-    /// The same for a block.
+    /// Like `may_hide`, for the records of a block.
     pub(crate) fn may_hide_in(&self, block: &Block, purged_before: u64) -> bool {
         let holding = block.summary.tenants.get(&*self.tenant);
         holding.is_some_and(|holding| {
@@ -44,10 +45,10 @@ impl Deletion {
 pub(crate) struct Masks {
     /// The first entry that has not expired.
     pub(crate) first_index: u64,
-    /// The same for the tenants whose watermark is further.
+    /// The first unexpired entry of each tenant whose own watermark is beyond `first_index`.
     pub(crate) first_index_of: BTreeMap<String, u64>,
     pub(crate) deletions: Vec<Arc<Deletion>>,
-    /// It is replaced only when it changes.
+    /// The state of the archive. The `Arc` is replaced only when the state changes.
     pub(crate) archived: Arc<Archived>,
 }
 
@@ -81,12 +82,12 @@ impl Masks {
         self.archived.first_local
     }
 
-    /// Whether all of these records have expired, or are of entries before `first_index`.
+    /// Whether all records in `extent` have expired, or belong to entries before `first_index`.
     pub(crate) fn hides_all(&self, tenant: &str, extent: &Extent, first_index: u64) -> bool {
         extent.index.max < self.first_visible(tenant).max(first_index)
     }
 
-    /// The same for a block.
+    /// Like `hides_all`, for all tenants of a block.
     pub(crate) fn hides_block(&self, block: &Block, first_index: u64) -> bool {
         let mut tenants = block.summary.tenants.iter();
         tenants.all(|(tenant, holding)| self.hides_all(tenant, &holding.extent, first_index))
@@ -107,7 +108,7 @@ impl Masks {
         }) || items.iter().any(is_listed) && !mutant!("deletion_forgets_archived_records")
     }
 
-    /// The same for the watermark of a tenant.
+    /// Whether a tenant's watermark may hide records of an item, or of one that a backup is preparing.
     pub(crate) fn archive_needs_watermark(&self, tenant: &str, first_index: u64) -> bool {
         let Archived { opening, items, .. } = &*self.archived;
         let oldest = items
@@ -117,7 +118,8 @@ impl Masks {
             && !mutant!("watermark_forgets_archived_records")
     }
 
-    /// What may hide some of these records. Those of entries before `first_index` are hidden too.
+    /// Returns the mask of what may hide some of the records in `extent`. Records of entries before `first_index` are
+    /// hidden too.
     pub(crate) fn of(&self, tenant: &str, extent: &Extent, purged_before: u64, first_index: u64) -> Mask<'_> {
         let deletions = self.deletions.iter().map(|deletion| &**deletion);
         Mask {
@@ -149,7 +151,7 @@ impl Mask<'_> {
         }
     }
 
-    /// Leaves the rows selected that it doesn't hide.
+    /// Deselects the rows that the mask hides.
     pub fn keep_visible(&self, table: &Table, selection: &mut [bool]) -> Result<()> {
         if let Some(first_index) = self.first_index {
             keep(selection, table.arrivals()?, |arrival| {

@@ -9,11 +9,12 @@ use zstd_safe::zstd_sys::ZSTD_EndDirective::{ZSTD_e_end, ZSTD_e_flush};
 use zstd_safe::{CCtx, CParameter, DCtx, InBuffer, OutBuffer, ResetDirective, SafeResult};
 
 pub(crate) const CHECKSUM_BYTES: usize = 4;
-/// Four letters, the version and the signal.
+/// The size of a header: four letters, the version and the signal.
 pub(crate) const HEADER_BYTES: usize = 6;
 /// Files are verified and sent in pieces of this size.
 pub(crate) const CHUNK_BYTES: usize = 1 << 20;
-/// The same for the index of a small block. Each such chunk is a frame in the store, of which a lookup reads two.
+/// The size of the chunks that hold the index of a small block. Each such chunk is a frame in the object store, and a
+/// lookup reads two of them.
 const SMALL_CHUNK_BYTES: u64 = 8 << 10;
 const PLAIN: u8 = 0;
 const ZSTD: u8 = 1;
@@ -28,13 +29,13 @@ pub(crate) fn seal(mut bytes: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
-/// What precedes the checksum, if that is right.
+/// Returns the bytes before the checksum, or `None` if the checksum is wrong.
 pub(crate) fn unseal(bytes: &[u8]) -> Option<&[u8]> {
     let (content, checksum) = bytes.split_last_chunk::<CHECKSUM_BYTES>()?;
     (!content.is_empty() && crc32c::crc32c(content) == u32::from_le_bytes(*checksum)).then_some(content)
 }
 
-/// Bytes whose statistics change at some places, so that zstd should begin a new entropy code there.
+/// Bytes whose statistics change at some offsets, where zstd should begin a new entropy code.
 #[derive(Default)]
 pub(crate) struct Sections {
     pub(crate) bytes: Vec<u8>,
@@ -65,19 +66,19 @@ impl Packer {
         for (end, directive) in ends.chain([(plain.len(), ZSTD_e_end)]) {
             let mut section = InBuffer::around(&plain[std::mem::replace(&mut start, end)..end]);
             if self.context.compress_stream2(&mut out, &mut section, directive)? > 0 {
-                // There is no room for the rest, so it takes more than without compression.
+                // The output buffer is full, so compression would only make the page larger.
                 return Ok(plain.len());
             }
         }
         Ok(out.pos())
     }
 
-    /// A page with its checksum. It is compressed if that makes it smaller.
+    /// Returns a page with its checksum. The content is compressed if that makes it smaller.
     pub(crate) fn pack(&mut self, plain: &[u8]) -> Vec<u8> {
         self.pack_with(plain, &[], ZSTD_LEVEL)
     }
 
-    /// The same for [`Sections`], and with a level of zstd.
+    /// Like `pack`, with the `starts` of [`Sections`] and a zstd compression level.
     pub(crate) fn pack_with(&mut self, plain: &[u8], starts: &[usize], level: i32) -> Vec<u8> {
         let room = zstd_safe::compress_bound(plain.len());
         self.packed.resize(room.max(self.packed.len()), 0);
@@ -102,7 +103,7 @@ impl Packer {
 }
 
 thread_local! {
-    /// Making a context takes longer than unpacking a small column.
+    /// The context is reused, because creating one takes longer than unpacking a small column.
     static CONTEXT: RefCell<DCtx<'static>> = RefCell::new(DCtx::create());
 }
 
@@ -131,7 +132,7 @@ pub fn rest<'a>(reader: &mut Reader<'a>) -> &'a [u8] {
     reader.take(reader.remaining()).unwrap_or_default()
 }
 
-/// Takes a count, and as many items. Each item takes at least a byte, so a wrong count reserves no memory.
+/// Reads a count, followed by that many items. Each item takes at least a byte, so a corrupt count reserves no memory.
 pub fn list<'a, T, C: FromIterator<T>>(
     reader: &mut Reader<'a>,
     mut item: impl FnMut(&mut Reader<'a>) -> Option<T>,
@@ -139,7 +140,7 @@ pub fn list<'a, T, C: FromIterator<T>>(
     (0..reader.varint()?).map(|_| item(reader)).collect()
 }
 
-/// Reads something that takes all of `bytes`.
+/// Calls `read` on `bytes`, and returns `None` unless it consumes all of them.
 pub fn whole<'a, T>(bytes: &'a [u8], read: impl FnOnce(&mut Reader<'a>) -> Option<T>) -> Option<T> {
     let mut reader = Reader::new(bytes);
     read(&mut reader).filter(|_| reader.is_empty())

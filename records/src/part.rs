@@ -1,4 +1,4 @@
-//! Records between nodes and in the log: a table that is packed with snappy.
+//! The encoding of records between nodes and in the log: a table that is compressed with snappy.
 
 use std::collections::HashSet;
 use std::sync::OnceLock;
@@ -25,7 +25,7 @@ const MESSAGE: &[u8; 4] = b"QRSP";
 const PART: &[u8; 4] = b"QRPT";
 /// Snappy can't shrink anything by a greater factor.
 const MAX_RATIO: usize = 32;
-/// The filter of a part takes at most this share of its size.
+/// The key filter of a part takes at most the part's packed size divided by this number.
 const PACKED_PER_KEY_BYTE: usize = 3;
 
 fn pack(mut out: Vec<u8>, table: &[u8]) -> Vec<u8> {
@@ -58,7 +58,7 @@ pub fn decode_message(signal: &'static Signal, bytes: &[u8]) -> Result<Table> {
 }
 
 /// Encodes a table for [`Command::Write`](crate::Command::Write). Equal input gives equal bytes, which are stored once.
-/// Parts with different values of `salt` are no repeats of each other.
+/// Parts with different values of `salt` never count as duplicates.
 pub fn encode_part(tenant: &str, table: TableBuilder, salt: u64) -> Bytes {
     let (mut out, table) = (table.signal.header(PART), table.finish().inline());
     out.extend(xxh3_128_with_seed(&table, xxh3_64(tenant.as_bytes()) ^ salt).to_le_bytes());
@@ -84,7 +84,7 @@ pub fn latest_time_of_part(signal: &'static Signal, bytes: &[u8]) -> Option<u64>
     Some(Extent::of(&table).ok()?.start_ns.max)
 }
 
-/// The 32 bits by which the head knows whether a part may have a run.
+/// Returns a 32-bit hash of a run key, by which the head knows whether a part may have the run.
 pub(crate) fn short_key(run_key: u128) -> u32 {
     xxh3_64(&run_key.to_le_bytes()) as u32
 }
@@ -96,22 +96,24 @@ pub struct Part {
     pub(crate) arrival: Arrival,
     pub(crate) extent: Extent,
     pub(crate) services: Services,
-    /// Sorted.
+    /// The `short_key` of each run, sorted.
     pub(crate) short_keys: Box<[u32]>,
-    /// Only parts with texts get one, because searching these takes much longer than unpacking them. The first search makes
-    /// it, since most parts are flushed without one.
+    /// A Bloom filter of the part's index keys. Only parts with texts get one, because searching those takes much
+    /// longer than unpacking them. The first search builds it, since most parts are flushed without ever being
+    /// searched.
     keys: OnceLock<KeyFilter>,
-    /// About the memory that a flush needs for it, besides [`Part::memory_bytes`].
+    /// The approximate memory that a flush needs for the part, besides [`Part::memory_bytes`].
     pub(crate) decoded_bytes: u64,
     /// What [`Part::memory_bytes`] would be if it were unpacked.
     pub(crate) plain_bytes: u64,
     signal: &'static Signal,
-    /// It is unpacked only while it is read or flushed.
+    /// The compressed table. It is unpacked only while it is read or flushed.
     packed: Box<[u8]>,
 }
 
 impl Part {
-    /// `None` if it is malformed. Everything is checked, so that no read or flush can fail by it later.
+    /// Decodes a part, or returns `None` if it is malformed. Everything is validated here, so that the part can't make
+    /// a later read or flush fail.
     pub(crate) fn decode(signal: &'static Signal, bytes: &[u8], arrival: Arrival) -> Option<Part> {
         let (fingerprint, tenant, packed) = sections(signal, bytes)?;
         let list = unpack(packed)?;
@@ -153,7 +155,7 @@ impl Part {
         Table::in_memory(self.signal, &list, Some(self.arrival))
     }
 
-    /// False only if it lacks the index keys of a lookup.
+    /// Returns false only if the part lacks the index keys of a lookup.
     pub(crate) fn may_have(&self, lookup: &Lookup) -> Result<bool> {
         if !self.signal.has_text || lookup.is_always_true() {
             return Ok(true);
@@ -166,7 +168,7 @@ impl Part {
         Ok(self.keys.get_or_init(|| keys).may_have(lookup))
     }
 
-    /// The most memory that its filter takes.
+    /// Returns the maximum memory of the part's key filter.
     fn key_bytes(&self) -> usize {
         usize::from(self.signal.has_text) * self.packed.len() / PACKED_PER_KEY_BYTE
     }

@@ -1,5 +1,6 @@
-//! Reads of archived blocks. A request to the store takes long, so each step is taken for many blocks together: their
-//! directories of frames, the pointers of the index, its buckets, the directories of row groups, and the row groups.
+//! Reads of archived blocks. A request to the object store is slow, so each step is done for many blocks at once. The
+//! steps read their directories of frames, the pointers of the index, its buckets, the directories of row groups, and
+//! the row groups.
 
 use std::ops::Range;
 
@@ -16,13 +17,13 @@ use crate::scan::{Scanner, Source};
 
 /// At most this many blocks are open for one step.
 pub(crate) const MAX_BLOCKS_AT_ONCE: usize = 256;
-/// A read first requests this much of row groups ahead, and twice as much each further time, up to the second number.
-/// So one that ends early has requested little.
+/// The first and the largest size of a read-ahead of row groups. The size doubles each time, so a read that ends early
+/// has requested little.
 const AHEAD_BYTES: (usize, usize) = (1 << 20, 32 << 20);
 
 /// What is known of the keys of a block.
 struct Known {
-    /// For each key that was looked up.
+    /// The row groups of each key that was looked up.
     row_groups: HashMap<u32, Vec<u32>>,
     longest_id: usize,
 }
@@ -34,7 +35,7 @@ enum Outcome {
     Only(Vec<u32>),
 }
 
-/// Adds the keys that should be looked up next to `wanted`.
+/// Evaluates a lookup as far as the known keys allow, and adds the keys that should be looked up next to `wanted`.
 fn evaluate(lookup: &Lookup, known: &Known, wanted: &mut Vec<u32>) -> Outcome {
     let (wanted_before, mut undecided) = (wanted.len(), 0);
     let decided = match lookup {
@@ -57,7 +58,8 @@ fn evaluate(lookup: &Lookup, known: &Known, wanted: &mut Vec<u32>) -> Outcome {
                 let before = wanted.len();
                 match evaluate(lookup, known, wanted) {
                     Outcome::Every => {}
-                    // The first key often rules a block out, and each costs a frame. The more have passed, the more follow.
+                    // Ask for few keys at a time, since the first often rules a block out and each costs a frame. The
+                    // more keys have passed, the more are requested at once.
                     Outcome::Undecided if undecided >= (2 * passed).max(1) => wanted.truncate(before),
                     Outcome::Undecided => undecided += 1,
                     Outcome::Only(row_groups) => {
@@ -116,8 +118,8 @@ impl Scanner {
         self.access.prefetch(frames.collect()).map(drop)
     }
 
-    /// For each of some blocks, the row groups that have the keys of a lookup. The numbers of archived blocks come first. If
-    /// they have such row groups, their directories are then in the cache.
+    /// Returns for each block in `numbers` the row groups that satisfy a lookup. `numbers` must list archived blocks
+    /// first. Afterwards, the directories of archived blocks with such row groups are in the cache.
     pub(crate) fn look_up(&self, numbers: &[usize], lookup: &Lookup) -> Result<Vec<Vec<u32>>> {
         let (archived, local) =
             numbers.split_at(numbers.partition_point(|number| self.view.is_archived(*number)));
@@ -180,7 +182,8 @@ impl Scanner {
         Ok(found)
     }
 
-    /// The whole summaries of at most [`MAX_BLOCKS_AT_ONCE`] archived blocks. Each is decoded when its turn comes.
+    /// Returns the full summaries of at most [`MAX_BLOCKS_AT_ONCE`] archived blocks. Each is decoded when the iterator
+    /// reaches it.
     pub(crate) fn summaries(
         &self,
         numbers: &[usize],
@@ -191,7 +194,7 @@ impl Scanner {
         Ok(blocks.into_iter().map(|open| Summary::load(&open.file)))
     }
 
-    /// The block and the bytes of a row group in the archive that was not requested yet.
+    /// Returns the block and the byte range of `source`, if it is an archived row group that was not requested yet.
     fn unrequested(&self, source: &Source) -> Option<(usize, Range<u64>)> {
         let Source::RowGroup(number, row_group) = source else {
             return None;
@@ -201,13 +204,13 @@ impl Scanner {
         (self.view.is_archived(*number) && is_new()).then_some((*number, bytes))
     }
 
-    /// Whether [`Scanner::read_ahead`] would make a request for it.
+    /// Whether [`Scanner::read_ahead`] would make a request for `source`.
     pub(crate) fn must_request(&self, source: &Source) -> bool {
         self.unrequested(source).is_some()
     }
 
-    /// Takes the sources that will be read next, in their order. If the first is in the archive, it is requested together with
-    /// some of the others.
+    /// Prefetches from `upcoming`, the sources that will be read next, in order. If the first is in the archive, it is
+    /// requested together with some of the others.
     pub fn read_ahead<'a>(&self, upcoming: impl IntoIterator<Item = &'a Source>) -> Result<()> {
         let mut upcoming = upcoming.into_iter();
         let Some(first) = upcoming.next().and_then(|first| self.unrequested(first)) else {

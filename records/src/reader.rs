@@ -17,8 +17,8 @@ use crate::scan::{Scanner, Source};
 
 /// Reading the run keys of a row group costs about as much as this many lookups in an index.
 const LOOKUPS_PER_ROW_GROUP: usize = 8;
-/// Blocks outside of the times that were asked for are searched, the nearest first, for the cost of this many lookups. So a
-/// few runs are found whole however long they last, and no read slows down as history grows.
+/// The budget, in lookups, for searching blocks outside of the requested times, nearest first. So a few runs are found
+/// in full however long they last, and no read slows down as history grows.
 const MAX_FAR_LOOKUPS: usize = 4_096;
 /// Opening a block costs about as much as this many lookups.
 const LOOKUPS_PER_BLOCK: usize = 8;
@@ -27,7 +27,7 @@ const LOOKUPS_PER_BLOCK: usize = 8;
 pub struct Reader {
     /// Reads the tables.
     pub scanner: Scanner,
-    /// Whose records they are.
+    /// The tenant whose records are read.
     pub tenant: String,
     stop: Arc<dyn Fn() -> bool + Send + Sync>,
     reserve: Box<dyn Fn(u64) -> bool + Send + Sync>,
@@ -53,8 +53,8 @@ impl Reader {
         }
     }
 
-    /// The same reader, which calls `reserve` after each part or row group with about how many bytes it holds. If that returns
-    /// false, the read ends as if it were stopped.
+    /// Makes the reader call `reserve` after each part or row group, with about how many bytes it holds. If that
+    /// returns false, the read ends as if it were stopped.
     #[must_use]
     pub fn reserving(self, reserve: impl Fn(u64) -> bool + Send + Sync + 'static) -> Reader {
         Reader {
@@ -63,31 +63,31 @@ impl Reader {
         }
     }
 
-    /// The same reader, which asks `admit` before it opens blocks of the archive.
+    /// Makes the reader ask `admit` before it opens blocks of the archive.
     #[must_use]
     pub fn admitting(mut self, admit: impl Fn(Need) -> bool + Send + Sync + 'static) -> Reader {
         self.scanner.access.admit = Arc::new(admit);
         self
     }
 
-    /// Asks for the archive, where the read can do without it.
+    /// Whether a read for which the archive is optional may use it. A refusal is recorded for `has_skipped_archive`.
     pub fn may_read_archive(&self) -> bool {
         let is_admitted = (self.scanner.access.admit)(Need::Wanted);
         self.has_skipped_archive.fetch_or(!is_admitted, Relaxed);
         is_admitted
     }
 
-    /// Notes that the read does without the archive, though that may have records for it.
+    /// Records that the read skips the archive, although the archive may have records for it.
     pub fn skip_archive(&self) {
         self.has_skipped_archive.store(true, Relaxed);
     }
 
-    /// Whether it has done so, or was refused the archive, so that the result may lack records.
+    /// Whether the read has skipped the archive or was refused access to it, so that the result may lack records.
     pub fn has_skipped_archive(&self) -> bool {
         self.has_skipped_archive.load(Relaxed)
     }
 
-    /// Says whether the read has to end. Once it does, it stays so.
+    /// Returns a function that says whether the read has to stop. Once it returns true, it always does.
     pub fn stop(&self) -> Arc<dyn Fn() -> bool + Send + Sync> {
         self.stop.clone()
     }
@@ -111,14 +111,14 @@ impl Reader {
         Ok(sources)
     }
 
-    /// The archived blocks whose records may start or last in a window.
+    /// Returns the archived blocks whose records may overlap a window.
     fn archived_blocks(&self, window: Window) -> impl Iterator<Item = usize> {
         let blocks = self.scanner.holdings(&self.tenant);
         let archived = blocks.take_while(|(number, _)| self.scanner.view.is_archived(*number));
         archived.filter_map(move |(number, holding)| holding.may_touch(window).then_some(number))
     }
 
-    /// False if no archived record starts or lasts in a window. It reads nothing.
+    /// Returns false if no archived record overlaps a window. Reads nothing from the archive.
     pub fn archive_may_touch(&self, window: Window) -> bool {
         self.archived_blocks(window).next().is_some()
     }

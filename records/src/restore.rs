@@ -14,9 +14,9 @@ use crate::table::Table;
 /// The records of a tenant that [`Store::visit_tenant`] has left out.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Omitted {
-    /// These are deleted or expired, and compaction has not erased them yet.
+    /// The number of records that are deleted or expired, but not yet erased by compaction.
     pub hidden: u64,
-    /// These arrived too early.
+    /// The number of records that arrived before `from_ms`.
     pub too_old: u64,
 }
 
@@ -55,7 +55,8 @@ impl Store {
         Ok(omitted)
     }
 
-    /// False if the archive has no record of a tenant from the times of those in a [message](decode_message). It makes no request.
+    /// Returns false if the archive has no record of a tenant in the time range of the records in a
+    /// [message](decode_message). Makes no request to the archive.
     pub fn archive_may_have(&self, tenant: &str, message: &[u8]) -> Result<bool> {
         let starts = Extent::of(&decode_message(self.signal(), message)?)?.start_ns;
         let (start_ns, end_ns) = (starts.min, starts.max);
@@ -64,8 +65,9 @@ impl Store {
             .archive_may_touch(Window { start_ns, end_ns }))
     }
 
-    /// The salt for a [part](crate::encode_part) of restored records. A watermark leaves the fingerprints, so without it records
-    /// that were restored and expired within the hour would pass for a repeat.
+    /// Returns the salt for a [part](crate::encode_part) of restored records. A watermark doesn't clear the
+    /// fingerprints. Without the salt, records that were restored and expired within the last hour would be dropped as
+    /// duplicates when they are restored again.
     pub fn restore_salt(&self, tenant: &str) -> u64 {
         self.state.lock().masks.first_visible(tenant)
     }

@@ -5,13 +5,15 @@ use std::sync::Arc;
 use crate::store::Store;
 
 impl Store {
-    /// An index through which all records arrived before a time of the log. Records of the last minute before that time may be
-    /// left, or of the last hour if they are archived. `None` if a watermark there would hide nothing new, of the tenant if one is given.
+    /// Returns an index up to which all records arrived before the log time `before_ms`. It may leave out the records
+    /// of the last minute before that time, or of the last hour if they are archived. Returns `None` if a watermark
+    /// there would hide no further records, of `tenant` if one is given.
     pub fn watermark_for_age(&self, tenant: Option<&str>, before_ms: i64) -> Option<u64> {
         let (now_ms, view) = (self.now_ms(), self.view());
         let index = view
             .intervals()
-            // An interval that a wrong clock has stamped ahead is older than those after it, and must not keep them.
+            // An interval that a wrong clock has stamped in the future is older than those after it, and must not hold
+            // them back.
             .take_while(|interval| interval.last_ms < before_ms || interval.last_ms > now_ms)
             .filter(|interval| interval.last_ms < before_ms)
             .last()?

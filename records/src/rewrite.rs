@@ -15,17 +15,17 @@ use crate::store::Store;
 use crate::table::Table;
 use crate::writer::{BlockWriter, sorted_rows};
 
-/// A row group that loses records gets new keys while these take less than 32 MiB. Later ones keep the keys of the erased records,
-/// which are hashes of 24 bits.
+/// A row group that loses records gets fresh index keys, until there are this many pairs, which take 32 MiB. Later row
+/// groups keep the keys of the erased records, which are hashes of 24 bits.
 const MAX_NEW_PAIRS: usize = 4 << 20;
 
 /// A block that is being rewritten.
 pub(crate) struct Input {
     open: OpenBlock,
-    /// The numbers of its row groups that have hidden records.
+    /// The numbers of the block's row groups that have hidden records.
     masked: BTreeSet<usize>,
     purged_before: u64,
-    /// Its records of earlier entries are left out.
+    /// The block's records of entries before this index are left out.
     first_index: u64,
 }
 
@@ -44,7 +44,7 @@ struct Member<'a> {
 
 pub(crate) struct Rewriter<'a> {
     pub(crate) store: &'a Store,
-    /// They are durable.
+    /// The durable masks.
     pub(crate) masks: &'a Masks,
     pub(crate) stop: &'a dyn Fn() -> bool,
 }
@@ -101,8 +101,8 @@ impl Rewriter<'_> {
         Ok((table, selection))
     }
 
-    /// Writes one block with the visible records of consecutive ones, if they have any. Its file goes when it is dropped,
-    /// unless a manifest names it.
+    /// Writes one block with the visible records of consecutive blocks, if they have any. The file is removed when the
+    /// block is dropped, unless a manifest names it.
     pub(crate) fn write(&self, inputs: &[Input]) -> Result<Option<Arc<Block>>> {
         let options = &self.store.options;
         let mut tenants: BTreeMap<&Text, Vec<Member<'_>>> = BTreeMap::new();
@@ -152,7 +152,7 @@ impl Rewriter<'_> {
         writer.finish(intervals, inherited, self.stop)
     }
 
-    /// Makes at most one row group of a group, and returns it if it has to inherit the keys of the group.
+    /// Merges the row groups in `group` into at most one. Returns its number if it has to inherit their index keys.
     fn write_row_group(
         &self,
         writer: &mut BlockWriter,

@@ -19,7 +19,8 @@ use crate::values;
 
 /// Memory for this many attributes of each row is reserved at once.
 const USUAL_ATTRIBUTES: usize = 12;
-/// About what each of these takes while a table is decoded and copied. A value is one of a row, and an item a distinct one.
+/// The approximate memory of a column, and below of a row, a value and an item, while a table is decoded and copied. A
+/// value is counted once per row, and an item once per distinct value.
 const COLUMN_BYTES: usize = 384;
 const ROW_BYTES: usize = 112;
 const VALUE_BYTES: usize = 12;
@@ -28,15 +29,15 @@ const ITEM_BYTES: usize = 16;
 /// The numbers of a row.
 #[derive(Clone, Copy)]
 pub struct Numbers {
-    /// Its run key.
+    /// The key of the row's run.
     pub run_key: u128,
-    /// Nanoseconds since the Unix epoch.
+    /// The start, in Unix nanoseconds.
     pub start_ns: u64,
-    /// 0 for a record that has only a time.
+    /// The duration, which is 0 for a record that has only a time.
     pub duration_ns: u64,
 }
 
-/// A table of which all columns are decoded, and put together for a range of its rows.
+/// A table with all columns decoded, and assembled into rows for a range of row numbers.
 pub struct Rows<'a> {
     /// The table.
     pub table: &'a Table,
@@ -65,7 +66,7 @@ impl<'a> Rows<'a> {
         Rows::new(table, None, 0..table.rows)
     }
 
-    /// With `only`, the attributes with other keys are not read.
+    /// Assembles the rows in `range`. With `only`, attributes with other keys are not read.
     pub fn new(table: &'a Table, only: Option<&[&str]>, range: Range<usize>) -> Result<Rows<'a>> {
         let (mut attributes, mut places) = (Vec::new(), vec![None; table.attributes()]);
         for (number, place) in places.iter_mut().enumerate() {
@@ -128,7 +129,7 @@ impl<'a> Rows<'a> {
         })
     }
 
-    /// About the memory that copying all rows of the table takes.
+    /// Returns the approximate memory that copying all rows of the table takes.
     pub(crate) fn decoded_bytes(&self) -> Result<u64> {
         let columns = self
             .properties
@@ -233,7 +234,7 @@ impl<T: Clone> Decoded<T> {
         decoded.clone()
     }
 
-    /// The item of a row. It is decoded when it is first asked for.
+    /// Returns the item of a row, which is decoded on first use.
     pub fn of_row(
         &mut self,
         column: &Dictionary,
@@ -244,7 +245,7 @@ impl<T: Clone> Decoded<T> {
     }
 }
 
-/// Decodes what every record has. The records share their streams and texts.
+/// Decodes the fields that records of every signal have. The decoded records share their streams and texts.
 pub struct RowDecoder<'a> {
     /// The columns of the table.
     pub rows: Rows<'a>,
@@ -254,8 +255,8 @@ pub struct RowDecoder<'a> {
 }
 
 impl<'a> RowDecoder<'a> {
-    /// It decodes only selected rows. With `only`, records and resources have just the attributes with these keys, and
-    /// streams have no scope.
+    /// Creates a decoder for the selected rows only. With `only`, records and resources have just the attributes with
+    /// these keys, and streams have no scope.
     pub fn new(table: &'a Table, only: Option<&'a [&'a str]>, selection: &[bool]) -> Result<RowDecoder<'a>> {
         let end = selection.iter().rposition(|is| *is).map_or(0, |last| last + 1);
         let rows = Rows::new(table, only, selected(selection).next().unwrap_or(0)..end)?;

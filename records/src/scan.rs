@@ -34,14 +34,14 @@ const CACHED_TABLES: usize = 8;
 /// Codes and numbers are wider once they are decoded.
 const DECODED_PER_PLAIN_BYTE: usize = 3;
 
-/// The state of a replica at one position. It pins its files.
+/// The state of a replica at one position of the log. A view pins its files.
 #[derive(Clone, Default)]
 pub(crate) struct View {
     pub(crate) position: Option<Position>,
     pub(crate) head: Head,
     pub(crate) manifest: Arc<Manifest>,
     pub(crate) masks: Arc<Masks>,
-    /// Archived records are then missing.
+    /// Whether the view leaves out the archived records.
     pub(crate) omits_archive: bool,
 }
 
@@ -49,9 +49,9 @@ pub(crate) struct View {
 #[derive(Clone, Copy)]
 pub(crate) struct Viewed<'a> {
     pub(crate) block: &'a Arc<Block>,
-    /// It has no record that the deletion of an earlier entry hides.
+    /// The block has no record that is hidden by a deletion before this index.
     pub(crate) purged_before: u64,
-    /// Its records of earlier entries are hidden.
+    /// The block's records of entries before this index are hidden.
     pub(crate) first_index: u64,
 }
 
@@ -81,7 +81,8 @@ impl View {
         }
     }
 
-    /// Blocks are numbered in the order of their entries, so the archived ones come first.
+    /// Whether the block with this number is archived. Blocks are numbered in the order of their entries, so the
+    /// archived ones come first.
     pub(crate) fn is_archived(&self, number: usize) -> bool {
         number < self.items().len()
     }
@@ -140,12 +141,12 @@ impl View {
 pub enum Source {
     /// A part in the head.
     Part(Arc<Part>),
-    /// With the number of its block.
+    /// A row group, with the number of its block.
     RowGroup(usize, RowGroup),
 }
 
 impl Source {
-    /// Whose records it has.
+    /// Returns the tenant whose records the source has.
     pub fn tenant(&self) -> &Text {
         match self {
             Source::Part(part) => &part.tenant,
@@ -153,7 +154,7 @@ impl Source {
         }
     }
 
-    /// The block of a row group, and where it is in that.
+    /// Returns the number of a row group's block and its offset in that block, or `None` for a part.
     pub(crate) fn place(&self) -> Option<(usize, u64)> {
         match self {
             Source::Part(_) => None,
@@ -161,7 +162,7 @@ impl Source {
         }
     }
 
-    /// Their bounds.
+    /// Returns the bounds of the source's records.
     pub fn extent(&self) -> &Extent {
         match self {
             Source::Part(part) => &part.extent,
@@ -188,7 +189,7 @@ impl RunKeys {
     }
 }
 
-/// Keeps what was used last.
+/// A small cache that evicts the least recently used entry.
 pub(crate) struct Cache<K, V>(RefCell<VecDeque<(K, Arc<V>)>>);
 
 impl<K: PartialEq, V> Cache<K, V> {
@@ -205,19 +206,20 @@ impl<K: PartialEq, V> Cache<K, V> {
     }
 }
 
-/// Reads the tables of a store at one position, and keeps the last ones.
+/// Reads the tables of a store at one position, and caches the most recently used ones.
 pub struct Scanner {
     pub(crate) signal: &'static Signal,
     pub(crate) view: View,
     pub(crate) access: Access,
     /// The block and offset of each row group that was requested from the archive.
     pub(crate) requested: RefCell<HashSet<(usize, u64)>>,
-    /// How much the next such request may ask for.
+    /// How many bytes the next request to the archive may ask for.
     pub(crate) ahead_bytes: Cell<usize>,
     /// The offsets of the row groups of a block that have the keys of a lookup.
     pub(crate) looked_up: Cache<(usize, Lookup), Vec<u64>>,
     blocks: Cache<usize, OpenBlock>,
-    /// By block, offset and size without compression. A part has no block, and its address for an offset.
+    /// The cached tables, keyed by block, offset and uncompressed size. A part has no block, and uses its address as
+    /// the offset.
     tables: Cache<(Option<usize>, u64, usize), Table>,
 }
 
@@ -263,7 +265,8 @@ impl Scanner {
             .filter(move |part| *part.tenant == *tenant && part.arrival.index >= first_index)
     }
 
-    /// Visits the parts and row groups of all tenants, oldest first. `wanted` is asked for blocks too.
+    /// Visits the parts and row groups of all tenants that `wanted` chooses, oldest first. `wanted` is also called with
+    /// the extents of whole blocks.
     pub fn each_source(
         &self,
         wanted: impl Fn(&Extent) -> bool,
@@ -272,7 +275,7 @@ impl Scanner {
         self.each_source_by_tenant(|_, extent| wanted(extent), visit)
     }
 
-    /// The same for a choice that depends on the tenant.
+    /// Like `each_source`, but the choice may depend on the tenant.
     pub(crate) fn each_source_by_tenant(
         &self,
         wanted: impl Fn(&str, &Extent) -> bool,
@@ -347,8 +350,8 @@ impl Scanner {
         })
     }
 
-    /// The row groups of some blocks that have the keys of a lookup, and visible records of the tenant. The numbers of
-    /// archived blocks come first.
+    /// Returns the row groups of some blocks that satisfy a lookup and have visible records of the tenant. `numbers`
+    /// must list archived blocks first.
     pub(crate) fn sources_with(
         &self,
         numbers: &[usize],
@@ -363,7 +366,7 @@ impl Scanner {
         Ok(sources)
     }
 
-    /// Those of some row groups of a block that have visible records of the tenant.
+    /// Returns the row groups in `row_groups` that `wanted` chooses and that have visible records of the tenant.
     pub(crate) fn sources(
         &self,
         number: usize,
@@ -389,16 +392,16 @@ impl Scanner {
             .collect())
     }
 
-    /// The last entry whose effect it shows, or 0.
+    /// Returns the index of the last entry whose effect the scanner shows, or 0.
     pub fn applied_index(&self) -> u64 {
         self.view.position.map_or(0, |position| position.index)
     }
 
-    /// The table of a source, with its hidden rows.
+    /// Returns the table of a source, including its hidden rows.
     pub fn table(&self, source: &Source) -> Result<Arc<Table>> {
         match source {
             Source::Part(part) => {
-                // The view keeps the part, so its address is its own.
+                // The view keeps the part alive, so no other part can have its address.
                 let key = (None, Arc::as_ptr(part).addr() as u64, part.plain_bytes as usize);
                 self.tables.get(key, CACHED_TABLES, || part.table())
             }
@@ -413,7 +416,7 @@ impl Scanner {
         }
     }
 
-    /// About the memory of the tables that it keeps.
+    /// Returns the approximate memory of the cached tables.
     pub(crate) fn cached_bytes(&self) -> usize {
         let tables = self.tables.0.borrow();
         tables

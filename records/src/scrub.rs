@@ -9,7 +9,7 @@ use crate::manifest::Decoded;
 use crate::signal::Signal;
 use crate::store::Store;
 
-/// How far the scrub of a store is. It keeps no file from being removed, because it may rest for hours.
+/// The progress of a store's scrub. It pins no files, because a scrub may pause for hours.
 pub struct Scrub {
     /// The files that are left. The last one is being read.
     files: Vec<FileId>,
@@ -18,7 +18,8 @@ pub struct Scrub {
 }
 
 impl Store {
-    /// The first damage that a reader has met since the store was opened, or since a scrub last found it intact.
+    /// Returns the first damage that a reader has found since the store was opened, or since a scrub last found it
+    /// intact.
     pub fn damage(&self) -> Option<StoreError> {
         self.directory.damage()
     }
@@ -40,13 +41,14 @@ impl Store {
         }
     }
 
-    /// Reads at most a megabyte more, and returns how many bytes that were. `None` means that the scrub has ended, and that
-    /// the store is intact. Damage is returned and [noted](Self::damage).
+    /// Verifies at most one more megabyte, and returns the number of bytes read. `None` means that the scrub has ended
+    /// and the store is intact. Damage is returned and [noted](Self::damage).
     pub fn scrub_step(&self, scrub: &mut Scrub) -> Result<Option<u64>, StoreError> {
         let Some(&id) = scrub.files.last() else {
             let checked = decode_manifest(self.signal(), &self.directory.path);
             checked.inspect_err(|error| self.directory.note(error))?;
-            // Damage that a reader has met meanwhile may be in a file that the scrub had already passed.
+            // Forget only damage from before the scrub. What a reader has found since may be in a file that the scrub
+            // had already passed.
             if scrub.was_damaged {
                 self.directory.forget_damage();
             }
@@ -87,9 +89,9 @@ fn decode_manifest(signal: &Signal, dir: &Path) -> Result<Decoded> {
 pub struct Verified {
     /// How many files the manifest names.
     pub files: u64,
-    /// Their size.
+    /// The total size of those files.
     pub bytes: u64,
-    /// One for a manifest that is damaged or behind the log, and one for each file that is damaged or can't be read.
+    /// One error if the manifest is damaged or behind the log, and one for each file that is damaged or can't be read.
     pub problems: Vec<StoreError>,
 }
 

@@ -21,13 +21,13 @@ pub fn selected(selection: &[bool]) -> impl Iterator<Item = usize> {
     (0..selection.len()).filter(|row| selection[*row])
 }
 
-/// Leaves the rows selected that start in the window.
+/// Deselects the rows that don't start in the window.
 pub(crate) fn keep_window(table: &Table, window: Window, selection: &mut [bool]) -> Result<()> {
     keep(selection, table.starts()?, |start| window.contains(*start));
     Ok(())
 }
 
-/// Leaves the rows selected that match.
+/// Deselects the rows that don't match `filter`.
 pub fn keep_matching(table: &Table, filter: &Filter, selection: &mut [bool]) -> Result<()> {
     if !selection.contains(&true) {
         return Ok(());
@@ -56,7 +56,7 @@ pub fn keep_matching(table: &Table, filter: &Filter, selection: &mut [bool]) -> 
     }
 }
 
-/// Leaves the rows selected for whose value in a column `holds` is true.
+/// Deselects the rows for whose value in `column` `holds` is false.
 pub fn keep<T>(selection: &mut [bool], column: &[T], mut holds: impl FnMut(&T) -> bool) {
     for (is_selected, value) in selection.iter_mut().zip(column) {
         *is_selected = *is_selected && holds(value);
@@ -152,13 +152,14 @@ fn select_passing(table: &Table, attribute: usize, test: &Test, selection: &mut 
     Ok(())
 }
 
-/// Says whether a number in a column of ids is an id.
+/// Returns a predicate for whether a value in an id column is an id. In a column of references, 0 is not.
 pub(crate) fn is_id(table: &Table, number: usize) -> impl Fn(u64) -> bool + use<> {
     let is_optional = table.signal.ids[number] == IdColumn::Reference;
     move |id| id != 0 || !is_optional
 }
 
-/// A test of ids. For equality, only the one id that can pass is turned into digits.
+/// Returns a predicate that applies `test` to an id. For equality, only the one id that can pass is converted to
+/// digits.
 fn id_test(test: &Test) -> impl Fn(&u64) -> bool {
     let only = match test {
         Test::Compare(Comparison::Equal, Value::Text(digits)) => u64::from_str_radix(digits, 16).ok(),
@@ -167,7 +168,8 @@ fn id_test(test: &Test) -> impl Fn(&u64) -> bool {
     move |id| only.is_none_or(|only| only == *id) && with_digits(&id.to_be_bytes(), |id| test.passes(id))
 }
 
-/// Visits the values that a field has in the selected rows, most of them once.
+/// Visits the values that a field has in the selected rows. Most values are visited only once, however many rows have
+/// them.
 pub(crate) fn visit_values(
     table: &Table,
     field: &Field,
@@ -224,7 +226,7 @@ pub(crate) fn visit_values(
     Ok(())
 }
 
-/// Each of the codes once. They are below `count`.
+/// Removes the duplicates from `codes`, which must be below `count`.
 pub fn distinct(codes: impl Iterator<Item = u32>, count: usize) -> impl Iterator<Item = u32> {
     let mut is_new = vec![true; count];
     codes.filter(move |code| std::mem::take(&mut is_new[*code as usize]))

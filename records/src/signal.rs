@@ -15,25 +15,26 @@ const VERSION: u8 = 1;
 /// A kind of record. Every record has a stream, attributes, a start, a duration and a *run key* of 128 bits. A flush puts the
 /// records with the same run key next to each other, and the index finds them by it. All of this is a part of the formats.
 pub struct Signal {
-    /// Its number in the header of every format.
+    /// The signal's number in the header of every format.
     pub id: u8,
-    /// What messages call its records: `spans`.
+    /// The name of the records in messages, such as `spans`.
     pub records: &'static str,
-    /// The names of its *properties* after the [stream](STREAM), which have the numbers from 1 on. A property is a column
-    /// in which each record has one *item* of bytes. Equal items are stored once in a table.
+    /// The names of the signal's *properties* after the [stream](STREAM), which are numbered from 1. A property is a
+    /// column in which each record has one *item* of bytes. Equal items are stored once in a table.
     pub properties: &'static [&'static str],
-    /// Its columns of 64-bit ids.
+    /// The signal's columns of 64-bit ids.
     pub ids: &'static [IdColumn],
     /// Whether each record has a text, in which the index finds any substring.
     pub has_text: bool,
     /// Whether reads show equal records once. Only then may a deletion forget the parts of its tenant, so that they can be
     /// sent again.
     pub hides_copies: bool,
-    /// The order of its runs in a block. The records of a run are in the order of their starts, and then of their arrival.
+    /// The order of the runs in a block. The records within a run are ordered by their start, and then by their
+    /// arrival.
     pub order: Order,
     /// The number and place of each field besides [those of every signal](crate::field).
     pub fields: &'static [(u8, Place)],
-    /// Reads and indexes the items of its properties.
+    /// Reads and indexes the items of the signal's properties.
     pub items: &'static dyn Items,
 }
 
@@ -42,7 +43,8 @@ pub struct Signal {
 pub enum IdColumn {
     /// The ids are random.
     Random,
-    /// An id is 0 for none, or most likely that of another record of the run in the first column, which is [`Self::Random`].
+    /// Each id is 0 for none, or usually refers to another record of the same run by its id in the first column, which
+    /// is [`Self::Random`].
     Reference,
 }
 
@@ -51,14 +53,15 @@ pub enum IdColumn {
 pub enum Order {
     /// By their first start, which suits many short runs.
     Start,
-    /// By their key, which suits runs that go on all the time.
+    /// By their key, which suits runs that never end.
     RunKey,
 }
 
-/// What the items of a signal's own properties mean. Filters, the index and listings all see them through this, so they
-/// agree with each other. It is called for each distinct item of a table, not for each record.
+/// Interprets the items of a signal's own properties. Filters, the index and listings all read items through this
+/// trait, so they agree with each other. Its methods are called for each distinct item of a table, not for each record.
 pub trait Items: Sync {
-    /// Visits each value of each field in an item. `None` if the item is malformed; apply then refuses its part.
+    /// Visits each value of each field in an item. Returns `None` if the item is malformed, and the store then refuses
+    /// the item's part.
     fn walk(&self, property: usize, item: &[u8], visit: &mut VisitField<'_>) -> Option<()>;
 
     /// The first whole value of the attribute with this key in an item. Only properties with attributes need it. The outer
@@ -80,7 +83,7 @@ pub trait Items: Sync {
 }
 
 impl Signal {
-    /// Its field with this number, if it has one. `key` is empty unless that is an attribute.
+    /// Returns the signal's field with this number, if it has one. `key` is empty unless the field is an attribute.
     pub fn field(&self, number: u8, key: &str) -> Option<Field> {
         let &(_, place) = COMMON
             .iter()
@@ -106,17 +109,19 @@ impl Signal {
         }
     }
 
-    /// The keys of each record's attributes, as the numbers of their columns. It follows the properties.
+    /// Returns the number of the shape column, which follows the properties. A shape lists the keys of a record's
+    /// attributes, as the numbers of their columns.
     pub(crate) fn shape_column(&self) -> usize {
         1 + self.properties.len()
     }
 
-    /// The index and time of each record's entry. It has no rows in a part.
+    /// Returns the number of the column with the index and time of each record's entry. That column has no rows in a
+    /// part.
     pub(crate) fn arrival_column(&self) -> usize {
         self.shape_column() + 1
     }
 
-    /// The lengths and keys of the runs.
+    /// Returns the number of the column with the lengths and keys of the runs.
     pub(crate) fn run_column(&self) -> usize {
         self.arrival_column() + 1
     }
@@ -125,22 +130,23 @@ impl Signal {
         self.run_column() + 1 + number
     }
 
-    /// The starts and the durations.
+    /// Returns the number of the column with the starts and the durations.
     pub(crate) fn time_column(&self) -> usize {
         self.id_column(self.ids.len())
     }
 
-    /// The templates of the texts, if it has texts.
+    /// Returns the number of the column with the templates of the texts, if the signal has texts.
     pub(crate) fn template_column(&self) -> usize {
         self.time_column() + 1
     }
 
-    /// Their variables: the first piece has them in a part, and the second in a row group.
+    /// Returns the number of the column with the variables of the texts. A part has them in the first piece, and a row
+    /// group in the second.
     pub(crate) fn variable_column(&self) -> usize {
         self.template_column() + 1
     }
 
-    /// The number of columns before those of attributes, and the tag of these.
+    /// Returns the number of columns before the attribute columns, which is also the tag of every attribute column.
     pub(crate) fn fixed_columns(&self) -> usize {
         self.time_column() + if self.has_text { 3 } else { 1 }
     }
@@ -150,12 +156,12 @@ impl Signal {
         column <= self.arrival_column() || column == self.template_column() || column >= self.fixed_columns()
     }
 
-    /// The beginning of a format.
+    /// Returns the header of the format with this magic.
     pub(crate) fn header(&self, magic: &[u8; 4]) -> Vec<u8> {
         [magic, &[VERSION, self.id][..]].concat()
     }
 
-    /// What is between the header and the checksum.
+    /// Checks the header and the checksum, and returns the bytes between them.
     pub(crate) fn content<'a>(
         &self,
         magic: &[u8; 4],

@@ -16,7 +16,7 @@ use crate::signal::Signal;
 use crate::store::Store;
 
 pub(crate) const CHUNK: &[u8; 4] = b"QRSN";
-/// The hashes of the staged files that the snapshot leaves out.
+/// The kind of chunk that lists the hashes of the staged files that the snapshot leaves out.
 pub(crate) const KEEP: u8 = 1;
 /// A piece of a file.
 pub(crate) const FILE: u8 = 2;
@@ -43,13 +43,14 @@ pub(crate) fn file_chunk(signal: &Signal, chunks: &mut Chunks) -> Result<Vec<u8>
     Ok(seal(out))
 }
 
-/// The durable state of a store. Its files stay until it is dropped.
+/// The durable state of a store. Its files are kept until the snapshot is dropped.
 pub struct Snapshot {
-    /// The last entry in it.
+    /// The last entry in the snapshot.
     pub position: Position,
     /// The membership at that entry; empty if there is none.
     pub membership: Bytes,
-    /// The items of the archive that it lists, as [`ItemRef::encode_all`] writes them. It has none of their bytes.
+    /// The items of the archive that the snapshot lists, as [`ItemRef::encode_all`] writes them. The snapshot has none
+    /// of their content.
     pub references: Vec<u8>,
     directory: Arc<Directory>,
     disk_bytes: u64,
@@ -59,11 +60,11 @@ pub struct Snapshot {
     files: VecDeque<Arc<Pinned>>,
     /// Where the small chunks of each block begin.
     small_from: HashMap<FileId, u64>,
-    /// Reads the first of them.
+    /// The reader of the first file in `files`.
     reading: Option<Chunks>,
-    /// What is not sent of it.
+    /// The part of the manifest that is not sent yet.
     manifest: Bytes,
-    /// Until its first chunk is sent.
+    /// The hash of the manifest, until its first chunk is sent.
     manifest_hash: Option<u64>,
 }
 
@@ -93,7 +94,7 @@ impl Store {
 }
 
 impl Snapshot {
-    /// The size of its files.
+    /// Returns the total size of the snapshot's files.
     pub fn disk_bytes(&self) -> u64 {
         self.disk_bytes
     }
@@ -119,8 +120,8 @@ impl Snapshot {
         });
     }
 
-    /// A hash of its content, if the next chunk begins a section. The chunks of a section depend only on that content.
-    /// The sections are the blocks, the files of fingerprints and, last, the manifest.
+    /// If the next chunk begins a section, returns a hash of the section's content. The chunks of a section depend only
+    /// on that content. The sections are the blocks, the files of fingerprints and, last, the manifest.
     pub fn next_section(&self) -> Option<u64> {
         if !self.kept.is_empty() || self.reading.is_some() {
             return None;
@@ -144,7 +145,8 @@ impl Snapshot {
 
     /// The next chunk, of at most about 1 MiB. `None` at the end. It fails while the store [is damaged](Store::damage).
     pub fn next_chunk(&mut self) -> Result<Option<Bytes>, StoreError> {
-        // SCB-1. Refusing the snapshot itself would stop the Raft group, which also takes one to purge its log.
+        // SCB-1. Fail here and not when the snapshot is taken. That would stop the Raft group, which also takes a
+        // snapshot to purge its log.
         if let Some(damage) = self.directory.damage() {
             return Err(damage);
         }

@@ -25,11 +25,12 @@ use crate::reader::Reader;
 use crate::scan::{Scanner, View};
 use crate::signal::Signal;
 
-/// Once [`Store::pending_deletions`] has reached this number, a leader proposes only the first few of a tenant, because
-/// every read evaluates them all. Apply can't refuse one, since replicas compact at different times.
+/// Once [`Store::pending_deletions`] has reached this number, a leader proposes only the first few deletions of a
+/// tenant, because every read evaluates them all. The state machine can't refuse a deletion, since replicas compact at
+/// different times.
 pub const MAX_PENDING_DELETIONS: usize = 100;
 
-/// The most memory in which a flush decodes and sorts parts, apart from the last one that it takes.
+/// The maximum memory in which a flush decodes and sorts parts, not counting the last part that it takes.
 pub const MAX_SORT_BYTES: u64 = 16 << 20;
 
 /// The sizes of a store, and its archive.
@@ -43,7 +44,7 @@ pub struct Options {
     pub max_block_bytes: u64,
     /// Compaction joins at least this many blocks.
     pub min_compacted_blocks: usize,
-    /// The number of parts that are remembered, to detect their repeats. It must be the same on all replicas.
+    /// The number of parts that are remembered in order to detect duplicates. It must be the same on all replicas.
     pub max_fingerprints: usize,
     /// Whether a deletion is remembered, also through restarts, until [`Store::release_deletions`] says that the log has none
     /// of its records.
@@ -69,14 +70,14 @@ impl Default for Options {
     }
 }
 
-/// What became of a part.
+/// The result of applying a part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PartOutcome {
-    /// Its records were stored.
+    /// The part's records were stored.
     Stored,
-    /// The same part was stored before.
+    /// The part is a duplicate of one that was stored before.
     Repeated,
-    /// It can't be decoded, and nothing of it was stored.
+    /// The part can't be decoded, and nothing of it was stored.
     Malformed,
 }
 
@@ -85,7 +86,7 @@ pub enum PartOutcome {
 pub struct Stats {
     /// The memory of the records that are not flushed.
     pub head_bytes: u64,
-    /// The memory that they would take if they were unpacked.
+    /// The memory that the unflushed records would take if they were unpacked.
     pub plain_head_bytes: u64,
     /// The size of the files that the manifest names.
     pub disk_bytes: u64,
@@ -95,7 +96,7 @@ pub struct Stats {
     pub blocks: u64,
 }
 
-/// A summary of the visible records. Replicas at one position have the same.
+/// A summary of the visible records. Replicas at the same position have the same checksum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Checksum {
     /// The last entry that was applied.
@@ -114,7 +115,7 @@ pub(crate) struct State {
     pub(crate) manifest: Arc<Manifest>,
     /// The deletions from this entry on stay in the masks, although they may hide nothing any more.
     pub(crate) kept_from: u64,
-    /// Counts the installed snapshots. A flush or compaction that began before the last one is void.
+    /// The number of installed snapshots. A flush or compaction that began before the last install is discarded.
     pub(crate) installs: u64,
 }
 
@@ -155,7 +156,7 @@ pub struct Store {
     pub(crate) options: Options,
     max_block_bytes: AtomicU64,
     sort_bytes: AtomicU64,
-    /// It is never held during I/O.
+    /// The state in memory. This lock is never held during I/O.
     pub(crate) state: Mutex<State>,
     /// Held while the manifest is replaced.
     pub(crate) committing: Mutex<()>,
@@ -176,7 +177,7 @@ impl Store {
                 decoded.load(|id| directory.pin(id))?
             }
             None => {
-                // From now on, files without a manifest are damage.
+                // Write a manifest at once, so that files without a manifest always mean damage.
                 let empty = Manifest::default();
                 directory.write_manifest(&empty.encode(signal), empty.hashes())?;
                 empty
@@ -195,7 +196,8 @@ impl Store {
         }))
     }
 
-    /// Removes the directory of a store that nothing writes to any more, durably. It may be missing, or partly removed.
+    /// Durably removes the directory of a store that nothing writes to any more. The directory may be missing, or
+    /// partly removed.
     pub fn erase(dir: &Path) -> Result<(), StoreError> {
         files::erase(dir)
     }
@@ -215,7 +217,7 @@ impl Store {
         self.sort_bytes.load(Ordering::Relaxed)
     }
 
-    /// What it holds.
+    /// Returns the signal whose records the store holds.
     pub fn signal(&self) -> &'static Signal {
         self.directory.signal
     }
@@ -234,7 +236,8 @@ impl Store {
         let index = position.index;
         let time_ms = match command {
             entry::Decoded::SetBack if !quorate_fault::mutant!("span_time_stays_ahead") => stamp_ms,
-            // A backup doesn't guard against a clock that is ahead, as writes do.
+            // Ignore the time of a backup's entry, because backups, unlike writes, don't guard against a clock that is
+            // ahead.
             entry::Decoded::Archive(_) => self.now_ms(),
             _ => stamp_ms.max(self.now_ms()),
         };
@@ -291,7 +294,7 @@ impl Store {
         self.state.lock().progress.position = Some(position);
     }
 
-    /// Applies a membership, which is only kept.
+    /// Applies a membership entry. The store only saves the membership and doesn't interpret it.
     pub fn apply_membership(&self, position: Position, membership: Bytes) {
         let progress = &mut self.state.lock().progress;
         (progress.position, progress.membership) = (Some(position), Some(membership));
@@ -318,7 +321,7 @@ impl Store {
         self.state.lock().progress.now_ms
     }
 
-    /// How much it holds.
+    /// Returns how much the store holds.
     pub fn stats(&self) -> Stats {
         let (head_bytes, plain_head_bytes, head_records, manifest) = {
             let state = self.state.lock();
@@ -339,7 +342,7 @@ impl Store {
         }
     }
 
-    /// What the tenant of an encoded part has of [`Stats::plain_head_bytes`].
+    /// Returns the share of [`Stats::plain_head_bytes`] that belongs to the tenant of an encoded part.
     pub fn head_bytes_of_sender(&self, part: &[u8]) -> u64 {
         let tenant = sections(self.signal(), part).map(|(_, tenant, _)| tenant);
         let head = self.state.lock().head.clone();
@@ -391,7 +394,7 @@ impl Store {
         Reader::new(self.scanner(), tenant, stop)
     }
 
-    /// Reads all visible local records.
+    /// Computes the checksum, which reads all visible local records.
     pub fn checksum(&self) -> Result<Checksum, StoreError> {
         self.checksum_unless(&|| false)
     }
@@ -411,8 +414,8 @@ impl Store {
         })
     }
 
-    /// Changes the manifest, durably, and drops from memory what it now covers. It does nothing, and returns false, if
-    /// the number of `installs` has changed.
+    /// Changes the manifest durably, and drops from memory what the new one covers. Does nothing and returns false if
+    /// the store's number of installs is no longer `installs`.
     pub(crate) fn commit(&self, installs: u64, change: impl FnOnce(&mut Manifest)) -> Result<bool> {
         let _committing = self.committing.lock();
         // The old manifest outlives the lock of the state, because dropping it may unlink files.

@@ -7,7 +7,7 @@ use crate::field::{FieldRef, RESOURCE_ATTRIBUTE, SCOPE_ATTRIBUTE, SCOPE_NAME, SC
 use crate::page::whole;
 use crate::values::{attributes, put_attributes, small, value, value_ref, walk_attributes};
 
-/// The service comes first, so that it is found without reading the resource.
+/// Encodes a stream. The service comes first, so that it can be found without reading the resource.
 pub(crate) fn put_stream(out: &mut Vec<u8>, stream: &Stream) {
     put_bytes(out, stream.service().as_bytes());
     put_attributes(out, &stream.resource, 0);
@@ -41,7 +41,7 @@ pub fn stream(bytes: &[u8]) -> Option<Stream> {
     })
 }
 
-/// A stream that has nothing but the attributes of its resource with these keys.
+/// Decodes only the resource attributes with these keys, and returns a stream that has nothing else.
 pub(crate) fn resource_with(stream: &[u8], keys: &[&str]) -> Option<Stream> {
     let (reader, mut resource) = (&mut Reader::new(stream), Vec::with_capacity(1));
     reader.bytes()?;

@@ -16,9 +16,10 @@ use crate::signal::{IdColumn, Signal};
 use crate::text::{Templates, Texts, Variables};
 use crate::values::small;
 
-/// In a column of references: the record has none.
+/// In a column of references, says that the record has no reference.
 pub(crate) const NO_REFERENCE: i64 = 0;
-/// In a column of references: the id follows. Greater numbers give the distance to the row with the id.
+/// In a column of references, says that the id is stored separately. Greater numbers give the distance to the row that
+/// has the id.
 pub(crate) const OTHER_REFERENCE: i64 = 1;
 
 enum Origin {
@@ -30,15 +31,15 @@ enum Origin {
 
 /// Consecutive rows with one run key.
 pub struct Run {
-    /// Their run key.
+    /// The run key of the rows.
     pub key: u128,
-    /// Their numbers.
+    /// The numbers of the rows.
     pub rows: Range<usize>,
 }
 
 /// A part or a row group.
 pub struct Table {
-    /// The number of its rows.
+    /// The number of rows.
     pub rows: usize,
     pub(crate) signal: &'static Signal,
     origin: Origin,
@@ -177,7 +178,7 @@ impl Table {
         Ok(Texts { templates, variables })
     }
 
-    /// A column that has a code for each row.
+    /// Returns the column of a property, which has a code for each row.
     pub fn property(&self, property: usize) -> Result<&Dictionary> {
         self.dictionary(property)
     }
@@ -204,7 +205,7 @@ impl Table {
             .position(|column| column.key == key.as_bytes())
     }
 
-    /// A column that has a code for each row whose shape names it.
+    /// Returns the column of an attribute, which has a code for each row whose shape lists the attribute.
     pub(crate) fn attribute(&self, attribute: usize) -> Result<&Dictionary> {
         self.dictionary(self.signal.fixed_columns() + attribute)
     }
@@ -221,7 +222,7 @@ impl Table {
         self.intact((rows.len() == self.attribute(attribute)?.codes.len()).then_some(rows))
     }
 
-    /// The attributes of each item of the column of shapes. They exist, and are distinct.
+    /// Returns the attributes of each shape, after checking that they exist and are distinct.
     pub(crate) fn shapes(&self) -> Result<&Vec<Vec<u32>>> {
         self.once(&self.shapes, || {
             let mut last_shape = vec![usize::MAX; self.attributes()];
@@ -237,7 +238,7 @@ impl Table {
         })
     }
 
-    /// They cover all rows, and none is empty. A run key may have several.
+    /// Returns the runs, which cover all rows and are never empty. Several runs may have the same key.
     pub fn runs(&self) -> Result<&Vec<Run>> {
         self.once(&self.runs, || {
             let (lengths, ids) = (
@@ -318,7 +319,7 @@ impl Table {
         })
     }
 
-    /// The entry that has brought each row.
+    /// Returns the entry that wrote each row.
     pub fn arrivals(&self) -> Result<&Vec<Arrival>> {
         self.once(&self.arrivals, || {
             if let Origin::Memory(Some(arrival)) = self.origin {

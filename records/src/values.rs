@@ -15,12 +15,12 @@ pub(crate) const FLOAT: u8 = 5;
 pub(crate) const BYTES: u8 = 6;
 pub(crate) const ARRAY: u8 = 7;
 pub(crate) const MAP: u8 = 8;
-/// A text that takes the rest of an item of a dictionary, which knows the length already.
+/// The tag of a text that takes the rest of a dictionary item. It needs no length, because the dictionary knows it.
 pub(crate) const LAST_TEXT: u8 = 9;
-/// Values are nested at most so deep, which is twice what decoders accept. Deeper ones are stored as empty.
+/// The maximum nesting depth of values, which is twice what decoders accept. Deeper values are stored as empty.
 pub(crate) const MAX_DEPTH: usize = 64;
 
-/// Appends a value after which nothing follows.
+/// Appends a value that is the last thing in its item.
 pub(crate) fn put_last_value(out: &mut Vec<u8>, value: &Value) {
     match value {
         Value::Text(text) => put_last_text(out, text),

@@ -17,12 +17,12 @@ use crate::select::{Selection, selected};
 use crate::signal::{Order, Signal};
 use crate::table::Table;
 
-/// Templates that take at most this are worth a slower level of zstd, because that is still quick for each row.
+/// Templates up to this total size are compressed at a slower zstd level, because the cost per row is still small.
 const FEW_TEMPLATE_BYTES: usize = 256 << 10;
 const FEW_TEMPLATES_LEVEL: i32 = 6;
 
-/// The table and row of each selected record, by the order of the runs and its own start. Records that are equal
-/// in these keep their order.
+/// Returns the table and row of each selected record, sorted by run in the given `order`, and within a run by start.
+/// The sort is stable.
 pub(crate) fn sorted_rows(order: Order, tables: &[(Table, Selection)]) -> Result<Vec<(usize, usize)>> {
     let mut rows: Vec<(u128, u64, u32, u32)> = Vec::new();
     for (number, (table, selection)) in tables.iter().enumerate() {
@@ -87,7 +87,8 @@ impl BlockWriter {
         })
     }
 
-    /// Adds a row group of at least one row, and returns its number. Without `index`, it has to inherit its keys.
+    /// Adds a row group of at least one row, and returns its number. If `index` is false, its keys are not computed,
+    /// and it has to inherit them.
     pub(crate) fn add(&mut self, tenant: &Text, builder: TableBuilder, index: bool) -> Result<u32> {
         let (signal, plain_bytes) = (self.directory.signal, builder.bytes);
         let (encoded, texts) = builder.finish_row_group();
@@ -117,7 +118,8 @@ impl BlockWriter {
         self.append(row_group, &bytes, &table)
     }
 
-    /// Adds a row group of another block as it is, and returns its number. It has to inherit its keys.
+    /// Copies a row group of another block unchanged, and returns its number. The row group has to inherit its index
+    /// keys.
     pub(crate) fn copy(&mut self, from: &OpenBlock, row_group: &RowGroup) -> Result<u32> {
         let bytes = from.file.read(row_group.offset, row_group.bytes)?;
         if crc32c::crc32c(&bytes) != row_group.checksum {
@@ -152,7 +154,7 @@ impl BlockWriter {
         Ok(self.row_groups.len() as u32 - 1)
     }
 
-    /// Syncs the file. `None` if it has no record.
+    /// Finishes and syncs the file, and returns the block, or `None` if it has no records.
     pub(crate) fn finish(
         mut self,
         mut intervals: Vec<Interval>,

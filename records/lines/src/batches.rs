@@ -9,14 +9,15 @@ use quorate_records::{Result, Rows, Table, Texts};
 
 use crate::signal::line_stream;
 
-/// A batch ends when its texts take this much. A row group may have far more, because its lines share their templates.
+/// A batch ends when its texts reach this size. The texts of a row group may expand to far more, because its lines
+/// share their templates.
 const BATCH_TEXT_BYTES: usize = 512 << 10;
-/// The streams that a read keeps decoded take at most about this much.
+/// The approximate maximum size of the decoded streams that a read caches.
 const MAX_CACHED_BYTES: usize = 4 << 20;
-/// In place of a code.
+/// Marks an item that has no code in the batch yet.
 const UNKNOWN: u32 = u32::MAX;
 
-/// Decoded streams, by their bytes. Most tables of a read have the same ones.
+/// A cache of decoded streams, keyed by their encoded bytes. Most tables of a read have the same streams.
 #[derive(Default)]
 pub(crate) struct StreamCache {
     streams: HashMap<Box<[u8]>, Arc<LineStream>>,
@@ -39,7 +40,7 @@ impl StreamCache {
     }
 }
 
-/// The lines of one table. It decodes only the columns that are needed.
+/// Turns the lines of one table into batches. Only the columns that are needed are decoded.
 pub(crate) struct Batches<'a> {
     table: &'a Table,
     texts: Option<Texts<'a>>,
@@ -68,7 +69,7 @@ impl<'a> Batches<'a> {
         })
     }
 
-    /// Fills the batch with the first of some rows, and returns how many these are.
+    /// Fills the batch with a prefix of `rows`, and returns the length of that prefix.
     pub(crate) fn fill(&mut self, rows: &[usize], streams: &mut StreamCache) -> Result<usize> {
         let (table, batch) = (self.table, &mut self.batch);
         let mut count = rows.len();

@@ -17,27 +17,28 @@ use crate::batches::{Batches, StreamCache};
 /// The first batch of a table has this many rows, and each further one twice as many as the one before.
 const FIRST_ROWS: usize = 128;
 
-/// Runs the stages of a query: it visits the lines of a batch that pass, with their rows, until the visitor returns false.
+/// Runs the stages of a query on a batch. It calls the visitor with the row and the entry of each line that passes,
+/// until the visitor returns false.
 pub type Stages<'a> = dyn FnMut(&LineBatch, &mut dyn FnMut(usize, Entry) -> bool) + 'a;
 
-/// A cursor knows this many of the last lines of its place one by one.
+/// A cursor stores individual hashes for this many of the last lines at its `Place`.
 const KNOWN_LINES: usize = 16;
 
-/// Where a line is among the lines of a tenant. Lines of one stream and time are in one group.
+/// The position of a line among the lines of a tenant. Lines with the same stream and time are in the same group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Place {
-    /// Its time.
+    /// The time of the line, in Unix nanoseconds.
     pub time_ns: u64,
-    /// The key of its stream.
+    /// The key of the line's stream.
     pub stream: u64,
-    /// The entry that has brought it.
+    /// The index of the log entry that wrote the line.
     pub index: u64,
-    /// A hash of the stored line. Lines that differ only in this are at the same place.
+    /// A hash of the stored line. It is not part of the order: lines that differ only in it are at the same `Place`.
     hash: u32,
 }
 
 impl Place {
-    /// What places are ordered by.
+    /// Returns the key by which places are ordered.
     pub fn key(self) -> [u64; 3] {
         [self.time_ns, self.stream, self.index]
     }
@@ -50,12 +51,13 @@ pub struct Cursor {
     returned: Returned,
 }
 
-/// The lines of one place that pages have had. Their number wouldn't do, because some may be deleted before the next page.
+/// The lines at one `Place` that earlier pages have returned. A count alone wouldn't do, because some of them may be
+/// deleted before the next page.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Returned {
-    /// The hashes of the last ones, the latest first.
+    /// The hashes of the last lines, the latest first.
     last: [Option<u32>; KNOWN_LINES],
-    /// The number of those before them, and the sum of their hashes.
+    /// The number of lines before those in `last`, and the sum of their hashes.
     earlier: (u64, u32),
 }
 
@@ -70,7 +72,8 @@ impl Returned {
         }
     }
 
-    /// Whether the next line of the place is one of them, which it then forgets.
+    /// Returns whether the next line at the `Place`, which has `hash`, was already returned. If so, the line is removed
+    /// from this set.
     fn take(&mut self, hash: u32) -> bool {
         if let (count @ 1.., sum) = self.earlier {
             self.earlier = (count - 1, sum.wrapping_sub(hash));
@@ -82,7 +85,7 @@ impl Returned {
     }
 }
 
-/// A hash of all by which a deletion can tell the lines of one place apart.
+/// Returns a hash of everything by which a deletion can distinguish the lines at one `Place`.
 fn line_hash(batch: &LineBatch, row: usize) -> u32 {
     let own = batch
         .metadata_of(row)
@@ -93,18 +96,18 @@ fn line_hash(batch: &LineBatch, row: usize) -> u32 {
     hashes.fold(xxh3_64(batch.text(row).as_bytes()), u64::wrapping_add) as u32
 }
 
-/// Which lines a page has.
+/// Specifies the lines of a page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PageRequest {
-    /// Their times.
+    /// The time range of the lines.
     pub window: Window,
-    /// Their order.
+    /// The order of the lines.
     pub direction: Direction,
-    /// The end of the page before.
+    /// The end of the previous page.
     pub after: Option<Cursor>,
-    /// The most lines; at least 1.
+    /// The maximum number of lines, at least 1.
     pub limit: usize,
-    /// The most memory that they take, unless the first alone takes more.
+    /// The maximum memory of the lines. The first line is returned even if it alone takes more.
     pub max_bytes: usize,
 }
 
@@ -113,17 +116,18 @@ pub struct PageRequest {
 pub struct Page {
     /// The lines, in the order of the request.
     pub lines: Vec<(Place, Entry)>,
-    /// Whether more may follow. Such a page is not empty.
+    /// Whether more lines may follow. If so, the page is not empty.
     pub is_cut: bool,
-    /// Whether a deletion has made it unknown where the page before ended. This page is wrong then.
+    /// Whether a deletion has made it impossible to tell where the previous page ended. If so, this page is wrong.
     pub has_lost_cursor: bool,
 }
 
-/// A place, the number of a table and a row. Ranks ascend in both directions.
+/// The sort key of a line: the key of its `Place`, the number of its table, and its row. Ranks ascend in the order of
+/// the page, whichever its direction.
 type Rank = [u64; 5];
 
 impl PageRequest {
-    /// Going backward, all bits are flipped, which reverses the order.
+    /// Returns the mask that numbers are XORed with. For a backward read it flips all bits, which reverses the order.
     fn flip(&self) -> u64 {
         match self.direction {
             Direction::Forward => 0,
@@ -146,10 +150,11 @@ impl PageRequest {
     }
 }
 
-/// The page of the cluster, from those of its groups.
+/// Merges the pages of all groups into one page.
 pub fn merge_pages(request: &PageRequest, pages: Vec<Page>) -> Page {
     let cut = pages.iter().filter(|page| page.is_cut);
-    // A group whose page is cut may have lines between those that others have after it.
+    // Stop at the earliest end of a truncated page, because that group may have more lines that sort before those of
+    // other groups.
     let last = cut
         .filter_map(|page| Some(request.rank(page.lines.last()?.0.key())))
         .min();
@@ -172,14 +177,14 @@ pub fn merge_pages(request: &PageRequest, pages: Vec<Page>) -> Page {
     }
 }
 
-/// Keeps the first lines of those that it is given.
+/// Collects the lines with the lowest ranks that fit into a page.
 struct First<'a> {
     request: &'a PageRequest,
     lines: BTreeMap<Rank, (u32, Entry)>,
     bytes: usize,
-    /// No line from here on fits into the page.
+    /// No line with this rank or a higher one fits into the page.
     end: Option<Rank>,
-    /// The lines at the place of the cursor that are still to be left out. They come in their order.
+    /// The lines at the cursor's `Place` that still have to be skipped. They are added in their order.
     skipped: Returned,
 }
 
@@ -188,7 +193,7 @@ impl First<'_> {
         self.end.is_none_or(|end| *rank < end)
     }
 
-    /// Returns whether a later line may still fit.
+    /// Offers a line to the page, and returns whether a later line may still fit.
     fn add(&mut self, rank: Rank, hash: u32, entry: Entry) -> bool {
         if !self.has_room(&rank) {
             return false;
@@ -242,7 +247,8 @@ impl First<'_> {
 
     fn finish(self) -> Page {
         let flip = self.request.flip();
-        // Other groups have no line of the place, and skip none.
+        // Only one group has lines at the cursor's `Place`. The others skip nothing, which doesn't mean that the cursor
+        // is lost.
         let before = self.request.after.map(|after| after.returned.earlier);
         let line = |(rank, (hash, entry)): (Rank, (u32, Entry))| {
             let [time_ns, stream, index, ..] = rank.map(|number| number ^ flip);
@@ -265,7 +271,7 @@ impl First<'_> {
     }
 }
 
-/// Reads a page of the lines that some entries of the log have brought.
+/// Reads a page of the lines that the log entries in `entries` have written.
 pub(crate) fn read_page(
     reader: &Reader,
     filter: Filter,

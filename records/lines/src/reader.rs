@@ -14,15 +14,16 @@ use crate::batches::{Batches, StreamCache};
 use crate::page::{Cursor, Page, PageRequest, Stages, read_page};
 use crate::signal::stored_filter;
 
-/// A follower that is behind reads about this many lines of all tenants at a time.
+/// A client that follows the lines and is behind advances by about this many lines of all tenants at a time.
 const FOLLOWED_LINES: usize = 100_000;
 
-/// How far a follower has read the log of a group.
+/// How far a client that follows the lines has read the log of a group.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tail {
-    /// It has the lines of all entries through this one.
+    /// The client has the lines of all entries up to and including this index.
     index: u64,
-    /// It has those of the next entries, through this one, up to a cursor.
+    /// A range of entries that is partly read: the client has the lines of the entries after `index` through the given
+    /// index, up to the cursor.
     begun: Option<(u64, Cursor)>,
 }
 
@@ -30,12 +31,13 @@ pub struct Tail {
 pub struct Lines(Reader);
 
 impl Lines {
-    /// `reader` must be that of a store of lines.
+    /// Wraps `reader`, which must belong to a store of lines.
     pub fn new(reader: Reader) -> Lines {
         Lines(reader)
     }
 
-    /// Says whether the read has to end. A read fails if that is so after its stages, so these may then skip their work.
+    /// Returns a function that says whether the read has to stop. If it does so after the stages have run, the read
+    /// fails, so the stages may then skip their work.
     pub fn stop(&self) -> Arc<dyn Fn() -> bool + Send + Sync> {
         self.0.stop()
     }
@@ -45,7 +47,7 @@ impl Lines {
         read_page(&self.0, stored_filter(filter), 0..=u64::MAX, request, stages)
     }
 
-    /// What follows this is what the reader doesn't see.
+    /// Returns the tail at the end of what this reader sees.
     pub fn tail(&self) -> Tail {
         Tail {
             index: self.0.scanner.applied_index(),
@@ -53,7 +55,8 @@ impl Lines {
         }
     }
 
-    /// Some of the lines that have arrived after `tail`, which it moves past them. The page is cut if more have arrived.
+    /// Returns a page of the lines that have arrived after `tail`, and moves `tail` past them. The page's `is_cut` is
+    /// set if more have arrived.
     pub fn arrived(
         &self,
         filter: &LineFilter,
@@ -108,7 +111,8 @@ impl Lines {
         })
     }
 
-    /// The results that `add` finds in the streams of matching lines, and whether the limit or the time ended the list early.
+    /// Returns the results that `add` finds in the streams of matching lines, and whether the limit or the timeout
+    /// ended the list early.
     pub fn list<T>(
         &self,
         filter: &LineFilter,

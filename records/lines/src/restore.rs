@@ -20,17 +20,18 @@ use crate::batches::{Batches, StreamCache};
 use crate::page::{PageRequest, read_page};
 use crate::signal::{LINES, line_table, stored_filter};
 
-/// The lines and the bytes that are read at a time. Each page decodes the row groups that it touches again.
+/// The number of lines and of bytes that are read at a time. Each page decodes the row groups that it touches again.
 const PAGE: (usize, usize) = (100_000, 64 << 20);
-/// The search for missing lines reads at most this number of windows,
+/// The maximum number of time windows that the search for missing lines reads.
 const MAX_WINDOWS: usize = 16;
-/// which are further apart than this.
+/// The search for missing lines merges time windows that are at most this far apart.
 const MIN_GAP_NS: u64 = 60_000_000_000;
-/// A filter of more services costs more than it saves.
+/// The maximum number of services in a filter. A longer filter costs more than it saves.
 const MAX_SERVICES: usize = 16;
 
-/// A row of a batch. A restore doesn't keep shared metadata apart, so this has all metadata, by name. The names
-/// are those that queries show, so that a line from an export equals the stored one.
+/// Returns the stream of a row and all its metadata, sorted by name. That includes the stream's metadata, because a
+/// restore doesn't keep them apart. The names are those that queries show, so that a line from an export equals the
+/// stored one.
 fn whole_line(batch: &LineBatch, row: usize) -> (&Arc<LineStream>, Vec<Label>) {
     let stream = &batch.streams[batch.stream_codes[row] as usize];
     let own = batch
@@ -68,7 +69,7 @@ fn entry(batch: &LineBatch, row: usize) -> Entry {
     }
 }
 
-/// The stages of a query that has none.
+/// Visits every line of a batch. It serves as the `Stages` of a query that has no stages.
 pub fn unchanged(batch: &LineBatch, visit: &mut dyn FnMut(usize, Entry) -> bool) {
     for row in 0..batch.times_ns.len() {
         if !visit(row, entry(batch, row)) {
@@ -77,7 +78,7 @@ pub fn unchanged(batch: &LineBatch, visit: &mut dyn FnMut(usize, Entry) -> bool)
     }
 }
 
-/// Equal streams are shared, so that a table or a request has each once.
+/// Converts an entry to a line. Equal streams are shared, so that a table or a request has each only once.
 fn to_line(entry: Entry, streams: &mut HashMap<Vec<Label>, Arc<LineStream>>) -> Line {
     let new = |labels: &Vec<Label>| Arc::new(LineStream::new(labels.clone(), Vec::new()));
     Line {
@@ -88,8 +89,9 @@ fn to_line(entry: Entry, streams: &mut HashMap<Vec<Label>, Arc<LineStream>>) -> 
     }
 }
 
-/// Visits the lines of a tenant that arrived from `from_ms` on, by time. Each call has the lines of one stream and time, and
-/// each line has the metadata of its stream as its own. If `visit` returns false, it fails with [`StoreError::Stopped`].
+/// Visits the lines of a tenant that arrived from `from_ms` on, in the order of their times. Each call of `visit` gets
+/// the lines of one stream and time, and each line has the metadata of its stream as its own. Fails with
+/// [`StoreError::Stopped`] if `visit` returns false.
 pub fn visit_tenant(
     store: &Store,
     tenant: &str,
@@ -174,7 +176,7 @@ fn windows(mut times_ns: Vec<u64>) -> Vec<Window> {
     }))
 }
 
-/// A filter that all these lines pass, and that lets the index skip other services.
+/// Returns a filter that all of `entries` pass, and that lets the index skip other services.
 fn of_their_services(entries: &[Entry]) -> Filter {
     let services = entries.iter().map(|entry| {
         let label = entry.labels.iter().find(|(name, _)| **name == *SERVICE_NAME);
@@ -189,8 +191,8 @@ fn of_their_services(entries: &[Entry]) -> Filter {
         })
 }
 
-/// How many of the lines in a [message](decode_message) the tenant lacks, and the part that adds them. Of equal lines, it lacks
-/// as many as the message has more.
+/// Returns how many of the lines in a [message](decode_message) the tenant lacks, and the part that adds them. A line
+/// that the message has three times and the store once counts as missing twice.
 pub fn missing_part(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64, Bytes)> {
     let (sent, mut cache) = (decode_message(&LINES, message)?, StreamCache::default());
     let (mut entries, mut places, starts) = (Vec::new(), HashSet::new(), sent.starts()?);
@@ -228,7 +230,7 @@ pub fn missing_part(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64,
     let lines: Vec<Line> = missing
         .map(|entry| to_line(entry.clone(), &mut streams))
         .collect();
-    // These lines are missing now, so they are no repeat of any part so far.
+    // These lines are missing now, so use a new salt: their part must not count as a duplicate of an earlier one.
     let salt = reader.scanner.applied_index();
     let part = encode_part(tenant, line_table(&Vec::from_iter(&lines)), salt);
     Ok((lines.len() as u64, part))

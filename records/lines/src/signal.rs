@@ -1,5 +1,5 @@
-//! How a line is a record. Its labels are the resource of its stream, the stream's metadata are the attributes of its scope,
-//! and its own metadata are attributes.
+//! How a line is stored as a record. Its labels are the resource of its stream, the stream's metadata are the
+//! attributes of its scope, and its own metadata are attributes.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use quorate_records::field::{
 };
 use quorate_records::{Items, Numbers, Order, Signal, TableBuilder, decode_stream};
 
-/// The number of the field that is the text.
+/// The field number of a line's text.
 const TEXT: u8 = 2;
 
 /// Lines as a signal.
@@ -43,7 +43,7 @@ fn stored_stream(stream: &LineStream) -> Arc<Stream> {
     })
 }
 
-/// The stream in an item of a table. `None` if it is malformed.
+/// Decodes the stream in an item of a table. Returns `None` if it is malformed.
 pub(crate) fn line_stream(item: &[u8]) -> Option<LineStream> {
     let label = |attribute: Attribute| match attribute.value {
         Value::Text(value) => Some((attribute.key, value)),
@@ -83,7 +83,7 @@ fn field(number: u8, key: &str) -> Field {
     LINES.field(number, key).expect("lines have this field")
 }
 
-/// A filter by the fields of the store.
+/// Translates a filter on lines into one on the fields of the store.
 pub fn stored_filter(filter: &LineFilter) -> Filter {
     let each = |filters: &[LineFilter]| filters.iter().map(stored_filter).collect();
     match filter {

@@ -65,7 +65,7 @@ fn formats_are_those_of_the_golden_files() {
     assert_eq!(texts(replica.reopen().find(&ALL)), expected);
 }
 
-/// With a right checksum, the damage reaches the decoders, as that of a faulty encoder would.
+/// The test repairs the checksum, so that the damage reaches the decoders, as the output of a faulty encoder would.
 #[test]
 fn a_malformed_part_is_refused_or_never_fails_reads_and_flushes() {
     let (replica, part, mut refused) = (Replica::new(100), part(), 0);
@@ -75,7 +75,7 @@ fn a_malformed_part_is_refused_or_never_fails_reads_and_flushes() {
         .enumerate()
     {
         let mut damaged = content.to_vec();
-        // Another fingerprint, so that it is no repeat.
+        // Change the fingerprint, so that the part isn't dropped as a duplicate.
         damaged[6..14].copy_from_slice(&(number as u64).to_le_bytes());
         damaged[place] ^= change;
         damaged.extend(crc32c::crc32c(&damaged).to_le_bytes());

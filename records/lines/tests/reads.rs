@@ -11,13 +11,14 @@ use quorate_records::{Command, PartOutcome, StoreError, encode_part};
 
 use crate::replica::{ALL, Replica, TENANT, contains, labels, line, request, texts};
 
-/// Entries, their parts, and the stream and time of their lines. Most lines share both with others.
+/// Generates entries, which are lists of parts, which list the stream and time of each line. Most lines share both with
+/// other lines.
 fn entries() -> impl Strategy<Value = Vec<Vec<Vec<(u8, u64)>>>> {
     let part = prop::collection::vec((0..3u8, 0..4u64), 1..9);
     prop::collection::vec(prop::collection::vec(part, 1..4), 1..7)
 }
 
-/// The lines of an entry, whose texts go on counting from `all`.
+/// Returns the lines of an entry, and appends them to `all`. Their texts continue the numbering of `all`.
 fn numbered(entry: &[Vec<(u8, u64)>], all: &mut Vec<Line>) -> Vec<Vec<Line>> {
     let mut next = |(stream, time_ns): &(u8, u64)| {
         all.push(line(
@@ -37,7 +38,7 @@ fn slices(parts: &[Vec<Line>]) -> Vec<&[Line]> {
     parts.iter().map(Vec::as_slice).collect()
 }
 
-/// Replicas of one group: one never flushes, one flushes, and one compacts too.
+/// Writes to three replicas of one group: one never flushes, one flushes, and one also compacts.
 fn write_to_all(replicas: &[Replica; 3], parts: &[Vec<Line>]) {
     replicas.iter().for_each(|replica| replica.write(&slices(parts)));
     replicas[1..].iter().for_each(Replica::flush);
@@ -253,7 +254,8 @@ fn a_page_fails_if_its_stages_were_stopped() {
 #[test]
 fn a_deletion_between_two_pages_loses_no_other_line_of_their_time() {
     let letters = "abcdefghijklmnopqrstuvwxyz";
-    // The lines of the first page, those that are deleted, and the second page unless it is refused.
+    // Each case has the length of the first page, the lines that are deleted, and the second page, or `None` if it is
+    // refused.
     for (first, deleted, second) in [
         (3, "ac", Some(&letters[3..])),
         (16, &letters[..16], Some(&letters[16..])),

@@ -85,7 +85,7 @@ impl Replica {
         self.store.apply(Position { term, index }, &entry).unwrap()
     }
 
-    /// One entry with these parts.
+    /// Applies one entry with these parts.
     pub(crate) fn write(&self, parts: &[&[Line]]) {
         let part =
             |(salt, lines): (u64, &&[Line])| encode_part(TENANT, line_table(&Vec::from_iter(*lines)), salt);

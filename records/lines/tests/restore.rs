@@ -1,4 +1,4 @@
-//! A restore adds exactly the lines that are missing, although equal lines may all be true.
+//! A restore adds exactly the lines that are missing, even though equal lines may all be genuine.
 
 use std::sync::Arc;
 

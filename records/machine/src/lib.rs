@@ -11,16 +11,17 @@ use quorate_raft_log::{
 };
 use quorate_records::{Install, PartOutcome, Position, Snapshot, Store};
 
-/// The reply to an entry of writes has a byte for each part. This one says that the part is stored.
+/// Says that a part is stored. The reply to an entry of writes has one such byte for each part.
 pub const STORED: u8 = 0;
-/// This one says that it can't be decoded.
+/// The byte in a reply that says that a part can't be decoded.
 pub const MALFORMED: u8 = 1;
 
 /// One replica of a record group.
 pub struct Machine {
-    /// Its records.
+    /// The replica's records.
     pub store: Arc<Store>,
-    /// The bytes of snapshots that have arrived. They show the planner that a move goes on. Each install shares it.
+    /// The bytes of snapshots that have arrived, which show the planner that a move makes progress. Each running
+    /// install holds a clone of this `Arc`.
     pub received_bytes: Arc<AtomicU64>,
     /// The bytes of the entries that were applied since the log was last purged.
     pub log_bytes: AtomicU64,
@@ -38,7 +39,8 @@ impl Machine {
         }
     }
 
-    /// A replica that follows the log again doesn't need an interrupted snapshot, whose records would never expire.
+    /// Discards the files of an interrupted snapshot, unless an install is running. A replica that follows the log
+    /// again doesn't need them, and their records would never expire.
     fn discard_staged(&self) {
         if Arc::strong_count(&self.received_bytes) == 1
             && self.may_have_staged.swap(false, Ordering::Relaxed)
@@ -117,7 +119,7 @@ impl StateMachine for Machine {
 
 struct Outgoing {
     snapshot: Snapshot,
-    /// A replica isn't erased while its store is shared.
+    /// Holds the store, because a replica isn't erased while its store is shared.
     _store: Arc<Store>,
 }
 

@@ -16,31 +16,31 @@ use crate::items;
 use crate::rows::SpanDecoder;
 use crate::store::Spans;
 
-/// Takes a tenant, and spans of one of its traces, each with its arrival.
+/// A callback that takes a tenant and spans of one of its traces, each with its arrival.
 pub type VisitTrace<'a> = dyn FnMut(&str, &[(Arrival, Span)]) + 'a;
 
 /// What is read of a tenant's spans.
 #[derive(Debug, Clone, Copy)]
 pub enum Wanted<'a> {
-    /// They are skipped.
+    /// The spans are skipped.
     Nothing,
-    /// They and their resources have just the attributes with these keys, and no scope, events, links, trace state or status
-    /// message. So they are small, whatever they carry.
+    /// The spans and their resources have only the attributes with these keys, and no scope, events, links, trace state
+    /// or status message. That keeps them small, whatever was stored.
     Attributes(&'a [&'a str]),
-    /// They are whole.
+    /// The spans are read in full.
     Everything,
 }
 
-/// Which spans [`Spans::visit_arrivals`] gives.
+/// Selects the spans that [`Spans::visit_arrivals`] visits.
 #[derive(Debug, Clone)]
 pub struct Arrivals {
-    /// The spans are in the entries after this one.
+    /// The range begins after the entry with this index.
     pub after_index: u64,
-    /// The last entry with spans.
+    /// The index of the last entry in the range.
     pub through_index: u64,
-    /// How long before them the earlier spans of their traces may have arrived.
+    /// How long before a trace's first entry in the range its earlier spans may have arrived and still be included.
     pub lookback_ms: i64,
-    /// Earlier entries whose spans without a duration are given too. If it is set, a span whose first copy
+    /// A range of earlier entries whose spans without a duration are visited too. If it is set, a span whose first copy
     /// [may be unfinished](may_be_unfinished) also appears with its first finished copy.
     pub unfinished: Option<RangeInclusive<u64>>,
 }
@@ -74,13 +74,13 @@ impl Arrivals {
     }
 }
 
-/// Whether a span looks as one does that is sent when it starts: it has neither a duration nor a status.
+/// Whether a span looks like one that was sent when it started: it has neither a duration nor a status.
 pub fn may_be_unfinished(span: &Span) -> bool {
     span.duration_ns == 0 && span.status == Status::Unset
 }
 
 struct Trace {
-    /// When its first entry in the range arrived.
+    /// The arrival time of the trace's first entry in the range.
     first_ms: i64,
     spans: Vec<(Arrival, Span)>,
     earlier: Vec<(Arrival, Span)>,
@@ -101,15 +101,15 @@ impl Trace {
 type Traces = HashMap<u128, Trace>;
 
 impl Spans<'_> {
-    /// Visits each trace with a span among the arrivals, by tenant and id.
+    /// Visits each trace that has a span in `arrivals`, ordered by tenant and id.
     ///
-    /// It gives those spans, and the trace's spans of earlier entries that arrived at most `lookback_ms` before its first
-    /// entry in the range, up to [`Spans::max_lookback_spans`] of the latest. They
-    /// are in the order of their ids. A span that came twice appears once, with its first entry, but see
-    /// [`Arrivals::unfinished`]. Spans of different kinds are distinct, because Zipkin's clients and servers share
-    /// an id. Restored spans are left out.
+    /// `visit` gets those spans, plus the trace's spans from earlier entries that arrived at most `lookback_ms` before
+    /// its first entry in the range. Of the earlier spans, only the latest [`Spans::max_lookback_spans`] are included.
+    /// The spans are ordered by id. A span that arrived twice appears once, with its first entry, but see
+    /// [`Arrivals::unfinished`]. Spans of different kinds are distinct, because Zipkin's clients and servers share an
+    /// id. Restored spans are left out.
     ///
-    /// The whole range is in memory. `wanted_of` is asked for each tenant.
+    /// The whole range is held in memory. `wanted_of` says for each tenant what to read.
     pub fn visit_arrivals<'a>(
         &self,
         arrivals: &Arrivals,
@@ -173,7 +173,7 @@ impl Spans<'_> {
     }
 }
 
-/// Hides rows, and returns a decoder if any is left.
+/// Deselects hidden and restored rows, and returns a decoder if any row is left.
 pub(crate) fn decoder<'a>(
     scanner: &Scanner,
     source: &Source,

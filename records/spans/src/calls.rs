@@ -16,32 +16,32 @@ use crate::store::Spans;
 /// span that is its child, or has its id.
 #[derive(Debug, Clone, Copy)]
 pub struct Calls<'a> {
-    /// The calls are in the entries after this one.
+    /// The calls are in the entries after this index.
     pub after_index: u64,
-    /// The last entry with calls.
+    /// The index of the last entry that is searched for calls.
     pub through_index: u64,
-    /// The calls have an attribute with one of these keys.
+    /// Only calls that have an attribute with one of these keys are considered.
     pub keys: &'a [&'a str],
-    /// The last entry with answers.
+    /// The index of the last entry that is searched for answers.
     pub answers_through_index: u64,
     /// An answer arrives at most this long before or after its call.
     pub pairing_ms: i64,
-    /// A call that arrives again within this time is a copy. It is not shorter than `pairing_ms`.
+    /// A call that arrives again within this time is a copy. Must not be less than `pairing_ms`.
     pub copies_ms: i64,
 }
 
 /// The calls of a tenant for which no answer was found so far.
 #[derive(Default)]
 struct Open {
-    /// Spares most rows a lookup in `calls`.
+    /// The ids of the calls' traces, which spare most rows a lookup in `calls`.
     traces: HashSet<u128>,
-    /// By the ids of trace and span.
+    /// The arrival of each call, by trace id and span id.
     calls: HashMap<(u128, u64), Arrival>,
 }
 
 impl Spans<'_> {
-    /// Visits each call without an answer, with its tenant. A call that came twice within `copies_ms` appears only with its
-    /// first entry. Restored calls are left out. `wanted_of` is asked for each tenant.
+    /// Visits each call without an answer, with its tenant. A call that arrived twice within `copies_ms` appears only
+    /// with its first entry. Restored calls are left out. `wanted_of` says for each tenant what to read.
     pub fn visit_unanswered<'a>(
         &self,
         calls: Calls<'_>,
@@ -131,7 +131,8 @@ impl Open {
         })
     }
 
-    /// Also removes the calls of which the table has an earlier copy. A deleted answer is an answer still.
+    /// Removes the calls that `table` answers, and those of which it has an earlier copy. A deleted answer still counts
+    /// as an answer.
     fn remove_answered(&mut self, table: &Table, calls: Calls<'_>) -> Result<()> {
         for run in table.runs()?.iter().filter(|run| self.traces.contains(&run.key)) {
             let (ids, parents) = (table.ids(SPAN_IDS)?, table.ids(PARENT_IDS)?);

@@ -13,13 +13,14 @@ use quorate_sorting::Order as _;
 
 use crate::fields::{SPAN_IDS, property};
 
-/// What lies behind the scan is forgotten when this many entries, or twice as many as were left last time, are known.
+/// What the scan has passed is pruned once this many entries are known, or twice as many as the last pruning left if
+/// that is more.
 const MIN_FORGOTTEN: usize = 4_096;
 
 /// The trace, start, id and kind of a span.
 type Key = (u128, u64, u64, Option<u8>);
 
-/// Where a copy is, with its duration.
+/// The location and the duration of a copy.
 #[derive(Clone, Copy)]
 struct Row {
     duration_ns: u64,
@@ -29,14 +30,15 @@ struct Row {
 
 pub(crate) struct Copies<'a> {
     reader: &'a Reader,
-    /// Oldest first.
+    /// The parts and row groups of the scan, oldest first.
     sources: &'a [Source],
-    /// The places of the sources that are still to be read, by descending first start.
+    /// The indexes of the sources that are still to be read, by descending first start.
     unread: Vec<usize>,
-    /// For the traces of row groups: the last start of those that have it, and its source and run unless it is in `finals`.
+    /// For each trace: the last start in the sources that have it, and its only source and run, unless its spans are in
+    /// `finals`.
     traces: HashMap<u128, (u64, Option<(u32, u32)>)>,
     finals: HashMap<Key, Row>,
-    /// By source.
+    /// The rows that are superseded by another copy, by source.
     superseded: HashMap<u32, Vec<u32>>,
     superseded_rows: usize,
     forget_at: usize,
@@ -63,7 +65,8 @@ impl<'a> Copies<'a> {
         maps + size_of_val(self.sources) + self.superseded_rows * size_of::<u32>()
     }
 
-    /// Leaves the rows of a source selected that are final copies. It is called by ascending first start of the sources.
+    /// Deselects the rows of the source at index `place` that are not final copies. Must be called for the sources in
+    /// ascending order of their first start.
     pub(crate) fn keep_final(&mut self, place: usize, selection: &mut [bool]) -> Result<()> {
         let starts = self.sources[place].extent().start_ns;
         if self.traces.len() + self.finals.len() >= self.forget_at {
@@ -79,7 +82,7 @@ impl<'a> Copies<'a> {
         Ok(())
     }
 
-    /// Reads the sources that have starts within these.
+    /// Reads the unread sources whose range of starts overlaps `starts`.
     fn read_through(&mut self, starts: Bounds<u64>) -> Result<()> {
         let (sources, scanner) = (self.sources, &self.reader.scanner);
         let bounds = |place: usize| sources[place].extent().start_ns;
@@ -94,7 +97,7 @@ impl<'a> Copies<'a> {
             scanner.read_ahead([&place].into_iter().chain(unread).map(|place| &sources[*place]))?;
             let (table, mut own) = (scanner.table(&sources[place])?, Vec::new());
             for (number, run) in table.runs()?.iter().enumerate() {
-                // The rows of a part have no order, and most of its traces go on in other parts.
+                // The rows of a part are not sorted, and most of its traces continue in other parts.
                 let is_plain =
                     matches!(sources[place], Source::RowGroup(..)) && !has_copies(&table, &run.rows)?;
                 let only = is_plain.then_some((place as u32, number as u32));
@@ -157,7 +160,7 @@ impl<'a> Copies<'a> {
 
 /// Whether two rows of a run that is sorted by start have the same start and id.
 fn has_copies(table: &Table, rows: &Range<usize>) -> Result<bool> {
-    /// More rows with one start are left to the hash table.
+    /// If more rows than this have the same start, they are left to the hash table.
     const MAX_COMPARED: usize = 32;
     let mut first = rows.start;
     for same in table.starts()?[rows.clone()].chunk_by(|one, next| one == next) {

@@ -25,7 +25,7 @@ pub(crate) mod property {
 
 /// The number of the column with the ids of the spans.
 pub(crate) const SPAN_IDS: usize = 0;
-/// That of the column with the ids of their parents. A root has 0.
+/// The number of the column with the ids of the spans' parents. A root has 0.
 pub(crate) const PARENT_IDS: usize = 1;
 
 const NAME: u8 = 0;
@@ -101,7 +101,7 @@ pub(crate) fn stored_field(field: &Field) -> field::Field {
         .expect("the signal declares every field of a span")
 }
 
-/// A condition on spans, as the store takes it.
+/// Translates a filter on spans into one on the fields of the store.
 pub fn stored_filter(filter: &Filter) -> field::Filter {
     filter.map(stored_field)
 }

@@ -18,31 +18,31 @@ use crate::rows::SpanDecoder;
 /// How much of each trace [`Reader::traces`] reads. The fields are the arguments of [`Reader::trace_with`].
 #[derive(Debug, Clone, Copy)]
 pub struct TraceLimits<'a> {
-    /// The most spans of a trace.
+    /// The maximum number of spans of a trace.
     pub max_spans: usize,
-    /// The most memory of a trace, and of the traces that wait for further spans.
+    /// The maximum memory of a trace, and of all traces that wait for further spans.
     pub max_bytes: usize,
     /// The keys of the only attributes that are needed.
     pub only: Option<&'a [&'a str]>,
 }
 
-/// What the columns tell about some traces, in their order. Each copy of a span counts.
+/// What the columns tell about some traces, in the order in which they were requested. Each copy of a span counts.
 pub struct Outlines {
-    /// From the first start to the last end of a span. `None` if the trace has no span.
+    /// For each trace, the time from the first start to the last end of a span, or `None` if it has no span.
     pub times: Vec<Option<Window>>,
-    /// No span of the trace has more children.
+    /// For each trace, an upper bound on the number of children of any of its spans.
     pub max_children: Vec<u32>,
-    /// For one trace after the other, how many of its spans match each filter.
+    /// How many spans match each filter: first the counts of the first trace, then those of the second, and so on.
     pub counts: Vec<u32>,
 }
 
-/// The place of each trace among those that were asked for.
+/// The index of each trace among the requested ones, by trace id.
 type Places = HashMap<u128, usize>;
 
-/// The rows that a part or row group has of those traces.
+/// The rows of the requested traces in one part or row group.
 struct Pieces {
     table: Arc<Table>,
-    /// Each with the place of its trace.
+    /// The rows of each run, with the index of its trace.
     runs: Vec<(usize, Range<usize>)>,
     /// The visible rows of the runs.
     selection: Selection,
@@ -56,7 +56,8 @@ struct Partial {
 }
 
 impl Reader {
-    /// The outlines of distinct traces. Spans that lie wholly outside of `around` may be missing.
+    /// Returns the outlines of the traces in `ids`, which must be distinct. Spans that lie wholly outside of `around`
+    /// may be missing.
     pub fn outlines(
         &self,
         ids: &[TraceId],
@@ -84,8 +85,8 @@ impl Reader {
         Ok(outlines)
     }
 
-    /// Visits those of some distinct traces that have spans, each with its place in `ids` and what [`Reader::trace_with`]
-    /// returns for it. Spans that lie wholly outside of `around` may be missing.
+    /// Visits each trace in `ids` that has spans, with its index in `ids` and what [`Reader::trace_with`] returns for
+    /// it. The ids must be distinct. Spans that lie wholly outside of `around` may be missing.
     pub fn traces(
         &self,
         ids: &[TraceId],
@@ -150,7 +151,7 @@ impl Reader {
         self.sources_of_runs(&Vec::from_iter(ids.iter().map(|id| id.0)), around)
     }
 
-    /// `None` if the source has none of the traces.
+    /// Returns the rows that a source has of the traces in `places`, or `None` if it has no visible ones.
     fn pieces(&self, source: &Source, places: &Places) -> Result<Option<Pieces>> {
         let table = self.scanner.table(source)?;
         let runs = table.runs()?.iter();
@@ -221,7 +222,7 @@ impl Partial {
         self.spans.push(span);
     }
 
-    /// The final copies, by start and id.
+    /// Returns the final copy of each span, ordered by start and id.
     fn finish(mut self) -> Vec<Span> {
         let key = |span: &Span| (span.start_ns, span.span_id, span.kind);
         self.spans

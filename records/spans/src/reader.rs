@@ -16,7 +16,7 @@ use crate::sources::{FarSpans, each_source_of_trace, needs_archive, rows_of_trac
 
 /// Beyond its limits, [`Reader::trace`] returns at most this many failed spans.
 pub const MAX_FURTHER_FAILED_SPANS: usize = 1_000;
-/// These may take this much memory.
+/// The maximum memory of the failed spans that are returned beyond the limits.
 const MAX_FURTHER_FAILED_BYTES: usize = 16 << 20;
 
 /// The spans of one tenant, as they were when the reader was made.
@@ -33,13 +33,13 @@ impl Deref for Reader {
 /// The start, id and kind of a span. Spans that agree in these are copies.
 type SpanKey = (u64, u64, Option<u8>);
 
-/// The longest beginning of a trace that fits the limits, in whatever order its spans are offered.
+/// Collects the longest prefix of a trace that fits the limits, in whatever order its spans are offered.
 struct FirstSpans {
     max_spans: usize,
     max_bytes: usize,
-    /// Each with the number of its copies.
+    /// The spans so far, each with the number of its copies.
     spans: BTreeMap<SpanKey, (Span, u64)>,
-    /// How many of them share each stream, whose memory counts once.
+    /// How many of the spans share each stream, whose memory counts once.
     streams: HashMap<*const Stream, usize>,
     bytes: usize,
     /// The first span that is known not to fit.
@@ -104,21 +104,22 @@ impl FirstSpans {
 }
 
 impl Reader {
-    /// `reader` is that of a store of [`SPANS`](crate::SPANS).
+    /// Wraps `reader`, which must belong to a store of [`SPANS`](crate::SPANS).
     pub fn new(reader: quorate_records::Reader) -> Reader {
         Reader(reader)
     }
 
-    /// The spans of a trace by start and id, and how many were omitted. Of spans with the same id, kind and start, only
-    /// the final copy is returned. That is the longest one, and of several such the one that arrived first.
+    /// Returns the spans of a trace, ordered by start and id, and how many were omitted. Of spans with the same id,
+    /// kind and start, only the final copy is returned: the longest one, or on a tie the one that arrived first.
     ///
-    /// Beyond `max_spans`, or `max_bytes` of memory with their streams, these are the first spans and up to
-    /// [`MAX_FURTHER_FAILED_SPANS`] failed ones. The very first span is returned whatever its size. Each copy of an
-    /// omitted span counts, because telling them apart would take unbounded memory.
+    /// If the trace exceeds `max_spans`, or `max_bytes` of memory including streams, the result has its first spans and
+    /// up to [`MAX_FURTHER_FAILED_SPANS`] further failed ones. The very first span is returned whatever its size. Each
+    /// copy of an omitted span counts as omitted, because recognizing copies would take unbounded memory.
     ///
-    /// The archive is searched if no span is local, if it has spans within an hour of the local ones, or if these lack a
-    /// parent. In the last case the read can do without it. The reader [says](quorate_records::Reader::has_skipped_archive)
-    /// whether the tenant has archived spans that were not searched.
+    /// The archive is searched if no span is local, if the archive has spans within an hour of the local ones, or if
+    /// the local spans lack a parent. In the last case the archive is optional. The reader
+    /// [says](quorate_records::Reader::has_skipped_archive) whether the tenant has archived spans that were not
+    /// searched.
     pub fn trace(
         &self,
         id: TraceId,
@@ -128,8 +129,8 @@ impl Reader {
         self.read_trace(id, max_spans, max_bytes, None, FarSpans::Wanted)
     }
 
-    /// Like [`Reader::trace`] for a search, which doesn't ask the archive for a missing parent. With `only`,
-    /// it reads as little as [`Spans::visit_arrivals`](crate::Spans::visit_arrivals) does.
+    /// Like [`Reader::trace`], but for a search, so a missing parent is not looked up in the archive. With `only`, it
+    /// reads as little as [`Spans::visit_arrivals`](crate::Spans::visit_arrivals) does.
     pub fn trace_with(
         &self,
         id: TraceId,
@@ -140,7 +141,7 @@ impl Reader {
         self.read_trace(id, max_spans, max_bytes, only, FarSpans::Ignored)
     }
 
-    /// Requests together what [`Reader::trace_with`] will read of the archive for each of these traces.
+    /// Prefetches in one batch what [`Reader::trace_with`] will read from the archive for these traces.
     pub fn prefetch_traces(&self, ids: &[TraceId]) -> Result<(), StoreError> {
         if !self.archive_may_touch(Window::ALL) {
             return Ok(());
@@ -182,8 +183,8 @@ impl Reader {
         Ok((spans, stored - copies.iter().sum::<u64>()))
     }
 
-    /// Like [`Reader::trace`] without further failed spans, for the spans that follow the one with this start, id and kind.
-    /// It also returns whether more follow. It always searches the archive.
+    /// Like [`Reader::trace`], but returns the spans that follow the start, id and kind in `after`, and whether more
+    /// follow. It adds no further failed spans, and always searches the archive.
     pub fn trace_page(
         &self,
         id: TraceId,
@@ -201,7 +202,8 @@ impl Reader {
         Ok((spans.collect(), page.end.is_some()))
     }
 
-    /// Returns how many spans of the trace it has offered.
+    /// Offers a source's spans of the trace to `first`, and the failed ones also to `failed`. Returns the number of
+    /// spans.
     fn offer_spans(
         &self,
         source: &Source,
@@ -217,7 +219,7 @@ impl Reader {
         }
         let (starts, durations, ids) = (table.starts()?, table.durations()?, table.ids(SPAN_IDS)?);
         let (kinds, statuses) = (table.property(property::KIND)?, table.property(property::STATUS)?);
-        // Of most row groups of a huge trace, no span is needed.
+        // Create the decoder lazily, because most row groups of a huge trace have no span that is needed.
         let mut decoder = None;
         let mut decode = |row| match &mut decoder {
             Some(decoder) => SpanDecoder::span(decoder, row),
@@ -235,8 +237,9 @@ impl Reader {
         Ok(selected(&selection).count() as u64)
     }
 
-    /// Each trace that has a matching span in the window, once, with the start of the latest such span. They come by
-    /// descending start and id, and row groups are read only as far as the caller goes. Nothing follows an error.
+    /// Returns each trace that has a matching span in the window, once, with the start of the latest such span. The
+    /// order is by descending start and id, and row groups are read only as the iterator advances. The iterator ends
+    /// after an error.
     pub fn candidates<'a>(
         &'a self,
         filter: &'a Filter,

@@ -39,9 +39,9 @@ impl Spans<'_> {
         encode_part(tenant, table_of(spans, true), self.store.restore_salt(tenant))
     }
 
-    /// Those of the spans that the tenant doesn't have, each once and in their order. Spans of one trace are the same if
-    /// they have the same id, kind and start, as for [`Reader::trace`](crate::Reader::trace). A copy is missing if it is longer
-    /// than all others.
+    /// Returns the spans in `spans` that the tenant doesn't have, each once and in their original order. Spans of one
+    /// trace are copies if they have the same id, kind and start, as for [`Reader::trace`](crate::Reader::trace). A
+    /// copy counts as missing if it is longer than all other copies.
     pub fn missing<'a>(&self, tenant: &str, spans: &'a [Span]) -> Result<Vec<&'a Span>, StoreError> {
         let reader = self.store.reader(tenant, Arc::new(|| false));
         let mut places = HashMap::with_capacity(spans.len());
@@ -90,7 +90,7 @@ impl Spans<'_> {
                 remove_stored(&source, *id)?;
             }
         }
-        // A copy has the same start, so spans of local times need no request.
+        // A copy has the same start, so the archive is asked only if it has spans from that time.
         let starts = || spans.iter().map(|span| span.start_ns);
         let (start_ns, end_ns) = (starts().min().unwrap_or(0), starts().max().unwrap_or(0));
         let keys = Vec::from_iter(traces.iter().map(|id| id.0));

@@ -43,7 +43,8 @@ pub(crate) fn table_of(spans: &[&Span], are_restored: bool) -> TableBuilder {
     table
 }
 
-/// Encodes less than 3 GiB of spans for another node. They keep their order. A parent with the id 0 becomes none.
+/// Encodes spans for another node, in their order. They must take less than 3 GiB. A parent id of 0 is decoded as no
+/// parent.
 pub fn encode_spans(spans: &[&Span]) -> Vec<u8> {
     encode_message(span_table(spans))
 }
@@ -60,7 +61,7 @@ pub fn encode_part(tenant: &str, spans: &[&Span]) -> Bytes {
     quorate_records::encode_part(tenant, span_table(spans), 0)
 }
 
-/// Makes spans of rows. They share their streams and texts.
+/// Decodes rows into spans, which share their streams and texts.
 pub(crate) struct SpanDecoder<'a> {
     records: RowDecoder<'a>,
     names: Decoded<Text>,

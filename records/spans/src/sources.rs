@@ -1,4 +1,5 @@
-//! Decides whether a trace is looked up in the archive. Its local spans decide, so that a recent trace doesn't wait for the store.
+//! Decides whether a trace is looked up in the archive. That depends on its local spans, so that reading a recent trace
+//! doesn't wait for the object store.
 
 use hashbrown::HashSet;
 use quorate_attribute::Window;
@@ -9,16 +10,17 @@ use quorate_traceql::TRACE_REACH_NS;
 
 use crate::fields::{PARENT_IDS, SPAN_IDS};
 
-/// What a read does about archived spans of a trace that are far from its local ones in time. Mostly there are none, and a
-/// missing parent hasn't ended yet or wasn't sampled. But a consumer may also continue a trace days after its producer.
+/// Whether a read looks for archived spans of a trace that are far from its local ones in time. Usually there are none,
+/// and a missing parent hasn't ended yet or wasn't sampled. But a consumer may also continue a trace days after its
+/// producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FarSpans {
-    /// They are not looked for, as a search follows a trace only for [`TRACE_REACH_NS`].
+    /// Far spans are not looked for, since a search follows a trace only for [`TRACE_REACH_NS`].
     Ignored,
-    /// They are looked for if a parent is missing and the reader [may do so](Reader::may_read_archive). Otherwise the reader
-    /// [notes](Reader::has_skipped_archive) that they weren't.
+    /// Far spans are looked for if a parent is missing and the reader [may do so](Reader::may_read_archive). Otherwise
+    /// the reader [notes](Reader::has_skipped_archive) that they weren't.
     Wanted,
-    /// They are looked for.
+    /// Far spans are always looked for.
     Required,
 }
 

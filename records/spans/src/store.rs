@@ -12,7 +12,7 @@ pub struct Spans<'a> {
 }
 
 impl Spans<'_> {
-    /// With the limits that nodes use.
+    /// Returns the spans of `store`, with the limits that nodes use.
     pub fn of(store: &Store) -> Spans<'_> {
         Spans {
             store,

@@ -19,10 +19,10 @@ use crate::replica::{Replica, TENANT, at, chunks, part, reader, scrub, small, sp
 const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = 24 * HOUR_MS;
 const HOUR_NS: u64 = 3_600_000_000_000;
-/// Everything is due.
+/// A cutoff so late that all spans are due for the archive.
 const LATER: Option<i64> = Some(i64::MAX);
 
-/// Counts the calls that would wait for the store, one after the other.
+/// Counts the sequential round trips to the object store that a read would wait for.
 #[derive(Debug)]
 struct Rounds(Arc<MemoryArchive>, AtomicU64);
 
@@ -52,7 +52,7 @@ struct Group {
 }
 
 impl Group {
-    /// It joins no blocks.
+    /// Returns a group that doesn't join blocks for the archive.
     fn new() -> Group {
         Group::with(Options {
             min_archived_bytes: 0,
@@ -139,7 +139,7 @@ impl Group {
         }
     }
 
-    /// The rounds and the bytes that a read takes with a cold cache. It must announce every frame.
+    /// Returns the round trips and the bytes that a read takes with a cold cache. The read must announce every frame.
     fn cost(&self, read: impl FnOnce(&Reader)) -> (u64, u64) {
         self.archive.clear_cache();
         let counters = [
@@ -168,7 +168,7 @@ fn scanned(reader: &Reader, window: Window) -> usize {
     visited.map(|()| count).unwrap()
 }
 
-/// Spans of `bytes` that can't be compressed, each in a trace of its own.
+/// Returns spans with `bytes` of incompressible data, each in a trace of its own.
 fn noise(traces: std::ops::Range<u128>, start_ns: u64, bytes: usize) -> Vec<Span> {
     let mut random = Random::new(traces.start as u64);
     Vec::from_iter(traces.map(|trace| {
@@ -186,7 +186,7 @@ fn an_item_has_the_rows_of_a_backup_and_snapshots_carry_only_its_reference() {
     group.write_at(1_000, &spans);
     let (mut of_backup, mut of_item) = (Vec::new(), Vec::new());
     let chunks = chunks(&mut group.store().snapshot().unwrap());
-    // The last two have the fingerprints and the manifest.
+    // The last two chunks hold the fingerprints and the manifest.
     for chunk in &chunks[..chunks.len() - 2] {
         pieces(chunk).for_each(|row| push_row(&mut of_backup, row));
     }
@@ -507,7 +507,7 @@ fn a_trace_that_lacks_a_parent_is_whole_or_says_that_it_may_not_be() {
     let refusing = Reader::new(refusing.admitting(|need| need == Need::Required));
     assert_eq!(refusing.trace(TraceId(1), 9, usize::MAX).unwrap().0, [consumer]);
     assert!(refusing.has_skipped_archive());
-    // An export has no way to say so.
+    // An export fails, because it has no way to report that the archive was skipped.
     assert!(refusing.trace_page(TraceId(1), None, 9, usize::MAX).is_err());
 }
 
@@ -634,7 +634,7 @@ fn the_disk_limit_refuses_a_large_tenant_whose_blocks_have_a_small_one_too() {
     group.back_up(LATER);
     let flood = Vec::from_iter((100..400).map(|trace| span(trace, 1)));
     let mut parts = vec![part("flood", &flood), part(TENANT, &flood[..30])];
-    // These make an equal share smaller than what that tenant has.
+    // These tiny tenants make an equal share smaller than what the small tenant has.
     parts.extend((0..18).map(|tiny| part(&tiny.to_string(), &flood[..1])));
     group.commit(&encode_entry(&SPANS, 1_000, &Command::Write(parts)));
     group.settle();

@@ -1,4 +1,4 @@
-//! Single promises of the store, and its limits.
+//! Tests of individual guarantees of the store, and of its limits.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -259,7 +259,7 @@ fn with_new_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
-/// With a right checksum, the damage reaches the decoders, as that of a faulty encoder would.
+/// The test repairs the checksum, so that the damage reaches the decoders, as the output of a faulty encoder would.
 #[test]
 fn malformed_entries_and_parts_never_fail_apply_reads_or_flushes() {
     let replica = Replica::new(Options {

@@ -77,7 +77,7 @@ impl Model {
         );
     }
 
-    /// Takes a step of a backup. Any step may be the last, and any entry may come late or lack a draft.
+    /// Takes one step of a backup. The backup may stop after any step, and any entry may be late or lack a draft.
     fn back_up(&mut self, step: u64, archive: &MemoryArchive, replicas: &[Replica], random: &mut Random) {
         match step % 3 {
             _ if random.below(8) == 0 => {}
@@ -314,7 +314,7 @@ impl Model {
         assert_eq!(found, expected, "{fields:?} by {filter:?} in {window:?}");
     }
 
-    /// The blocks are so few that spans outside of the window are found too.
+    /// Checks reads of many traces. There are so few blocks that spans outside of the window are found too.
     fn check_many_traces(&self, store: &Store, random: &mut Random) {
         let (tenant, around, filters) = (
             random.pick(&TENANTS),

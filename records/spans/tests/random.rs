@@ -1,4 +1,4 @@
-//! Random spans and filters, from so few values that they often meet.
+//! Random spans and filters, drawn from so few values that they often match.
 
 use std::sync::Arc;
 

@@ -24,7 +24,7 @@ pub(crate) fn at(index: u64) -> Position {
     Position { term: 1, index }
 }
 
-/// A span that starts at its id.
+/// Returns a span whose start time equals its id.
 pub(crate) fn span(trace: u128, id: u64) -> Span {
     Span {
         stream: Arc::new(Stream {
@@ -78,7 +78,7 @@ impl Replica {
         }
     }
 
-    /// Loses what is not flushed.
+    /// Reopens the store, which loses what is not flushed.
     pub(crate) fn reopen(self) -> Replica {
         drop(self.store);
         let store = Store::open(&SPANS, self.dir.path(), self.options.clone()).unwrap();
@@ -150,7 +150,7 @@ impl Replica {
             .collect()
     }
 
-    /// The files whose content begins with this.
+    /// Returns the files whose content begins with `magic`.
     pub(crate) fn files(&self, magic: &str) -> Vec<PathBuf> {
         let paths = std::fs::read_dir(self.dir.path())
             .unwrap()

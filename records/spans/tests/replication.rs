@@ -45,7 +45,7 @@ struct Group {
     members: Vec<Member>,
     log: Vec<Entry>,
     requests: Vec<Vec<Span>>,
-    /// What the first replica that was checked at an index had.
+    /// For each index, the checksum of the first replica that was checked there.
     checksums: BTreeMap<u64, Checksum>,
     /// The rarer events that have happened.
     seen: BTreeSet<&'static str>,
@@ -119,7 +119,7 @@ impl Group {
         }
     }
 
-    /// Loses what isn't flushed, and applies the node's own log again.
+    /// Restarts a member, which loses what isn't flushed and applies its own log again.
     fn crash(&self, member: Member) -> Member {
         let (applied, replica) = (member.applied(), member.replica.reopen());
         let member = Member { replica, ..member };
@@ -144,7 +144,8 @@ impl Group {
         Member::new()
     }
 
-    /// The replica has each span of its entries once. Reads drop copies, so the number in the checksum has to show those.
+    /// Checks that the replica has each span of its entries once. Reads hide copies, so copies would show only in the
+    /// count in the checksum.
     fn check(&self, member: &Member) -> Checksum {
         let (store, index): (&Store, _) = (&member.replica.store, member.applied());
         let visible = self.log[..index as usize]

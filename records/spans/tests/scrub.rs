@@ -1,4 +1,4 @@
-//! Scrubs, the damage that readers meet, and the check of a store that isn't open.
+//! Scrubs, damage that readers detect, and the verification of a store that isn't open.
 
 use std::path::Path;
 
@@ -19,7 +19,7 @@ fn flip(path: &Path, at: impl Fn(usize) -> usize) {
     std::fs::write(path, bytes).unwrap();
 }
 
-/// A replica with one block of more than two steps.
+/// Returns a replica with one block, whose scrub takes more than two steps.
 fn large() -> Replica {
     let (replica, mut random) = (Replica::new(Options::default()), Random::new(1));
     let noisy = |id| {

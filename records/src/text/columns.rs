@@ -5,28 +5,30 @@ use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64, unzigzag, zigz
 
 use crate::page::Sections;
 
-/// A shorter column is a list of varints.
+/// A column with fewer values is stored as a list of varints.
 const MIN_VALUES: usize = 4;
-/// A shorter plane stays among the headers, because a code of its own would take more than it saves.
+/// A plane shorter than this is stored among the headers, because an entropy code of its own would take more than it
+/// saves.
 const MIN_OWN_PLANE: usize = 192;
 /// A size is estimated from about this many numbers.
 const SAMPLES: usize = 256;
-/// A column gets no dictionary if nearly all of its first values are distinct.
+/// A column gets no dictionary if nearly all of this many first values are distinct.
 const PROBED_VALUES: usize = 1_024;
-/// About what an entropy code takes for each byte that occurs.
+/// The approximate cost of an entropy code, in bits for each distinct byte value.
 const SYMBOL_BITS: f32 = 5.0;
 
-/// The flags of a column: its numbers are the errors of a prediction; it has a dictionary; codes count back from the newest.
+/// The flags of a column. `ERRORS`: its numbers are the errors of a prediction. `DICTIONARY`: it has a dictionary.
+/// `BACKWARDS`: its codes count back from the newest value.
 const ERRORS: u8 = 1;
 const DICTIONARY: u8 = 2;
 const BACKWARDS: u8 = 4;
 /// The symbols of a column with a dictionary. Greater ones are codes.
 const NEW: u64 = 0;
 const SAME: u64 = 1;
-/// In the width of a sequence: its numbers are differences.
+/// A flag in the width of a sequence, which says that its numbers are differences.
 const DIFFERENCES: u8 = 0x10;
 
-/// How a sequence of numbers becomes small ones.
+/// The transformation that turns a sequence of values into small numbers.
 #[derive(Clone, Copy)]
 struct Sequence {
     are_differences: bool,
@@ -71,7 +73,7 @@ impl Sequence {
         let mut all = 0;
         sequence.each_number(values, |number| all |= number);
         sequence.width = (u64::BITS - all.leading_zeros()).div_ceil(8) as usize;
-        // An odd distance meets every phase of the usual periods.
+        // An odd stride samples every phase of the usual periods.
         let sampled = (0..values.len()).step_by((values.len() / SAMPLES) | 1);
         let samples: Vec<u64> = sampled.map(|at| sequence.number(values, at)).collect();
         let bits = |plane| plane_bits(&samples, plane, values.len());
@@ -89,7 +91,7 @@ impl Sequence {
     }
 }
 
-/// About what a plane of `count` numbers takes, by its entropy in some of them.
+/// Estimates the bits that a plane of `count` numbers takes, from its entropy in `samples`.
 fn plane_bits(samples: &[u64], plane: usize, count: usize) -> f32 {
     let (mut uses, total) = ([0u16; 256], samples.len() as f32);
     let bytes = || {
@@ -153,9 +155,9 @@ impl ColumnWriter {
         self.put_sequence(values, plain);
     }
 
-    /// Makes the dictionary of a column, unless its values hardly repeat.
+    /// Builds the dictionary of a column. Gives up and returns false if its values hardly repeat.
     fn number_values(&mut self, values: &[u64]) -> bool {
-        // Clearing takes as long as the table is large.
+        // Shrink the table too, because clearing takes time in proportion to its capacity.
         self.codes.clear();
         self.codes.shrink_to(4 * values.len());
         self.distinct.clear();
@@ -232,7 +234,7 @@ impl<'a> ColumnReader<'a> {
         self.headers.is_empty() && self.planes.is_empty()
     }
 
-    /// Fills a column of zeros, and returns whether its numbers are the errors of a prediction.
+    /// Reads a column into `values`, which must be zeroed. Returns whether the numbers are the errors of a prediction.
     pub(super) fn read(&mut self, values: &mut [u64]) -> Option<bool> {
         if values.len() < MIN_VALUES {
             for value in values {

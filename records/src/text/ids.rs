@@ -1,4 +1,4 @@
-//! Finds the *ids* in texts, which are rows of hexadecimal digits and hyphens, without building the whole texts.
+//! Finds the *ids* in texts without building the whole texts. An id is a sequence of hexadecimal digits and hyphens.
 
 use std::ops::Range;
 
@@ -6,9 +6,9 @@ use super::slot::{SHORTER, Slot};
 use super::templates::Templates;
 use super::variables::Texts;
 
-/// Shorter rows are no ids.
+/// The minimum length of an id.
 pub(super) const MIN_ID_BYTES: usize = 8;
-/// The same for those without a letter, which leaves out fractions of seconds.
+/// The minimum length of an id without a letter, which excludes fractions of seconds.
 const MIN_NUMBER_BYTES: usize = 10;
 
 const IS_ID: [bool; 256] = {
@@ -29,12 +29,12 @@ pub(super) fn has_letter(id: &[u8]) -> bool {
     id.iter().any(u8::is_ascii_alphabetic)
 }
 
-/// Visits the ids of a text, with their places.
+/// Visits the ids of a text, with their offsets.
 #[inline]
 pub(super) fn each_id(text: &[u8], mut visit: impl FnMut(usize, &[u8])) {
     let mut start = 0;
     while let Some(shortest) = text.get(start..start + MIN_ID_BYTES) {
-        // From the end, most places are ruled out by one look.
+        // Searching from the end rules out most offsets with a single check.
         if let Some(other) = shortest.iter().rposition(|byte| !is_id(byte)) {
             start += other + 1;
             continue;
@@ -48,12 +48,13 @@ pub(super) fn each_id(text: &[u8], mut visit: impl FnMut(usize, &[u8])) {
     }
 }
 
-/// Slots of a template between which there are only bytes of ids, with such bytes before and after them.
+/// Consecutive slots of a template that are separated only by bytes that an id can have, together with such bytes
+/// before and after them.
 struct Stretch {
-    /// Their numbers within the template.
+    /// The numbers of the slots within the template.
     slots: Range<usize>,
     bytes: Range<usize>,
-    /// It has no id while its first variable is less than this.
+    /// The stretch contains no id if its first variable is less than this.
     least: u64,
 }
 

@@ -1,8 +1,9 @@
-//! The index keys of texts, by which any substring is found. They ignore the case of ASCII letters.
+//! The index keys of texts, by which any substring can be found. They ignore the case of ASCII letters.
 //!
-//! * A *gram* is four ASCII letters in a row, or four bytes of other characters. Grams that a variable may hold have no key.
-//! * An [id](super::ids) has a key for six of its bytes at every eleventh place, so each
-//!   16 bytes of it include one of these.
+//! * A *gram* is four consecutive ASCII letters, or four bytes of non-ASCII characters. Grams that a variable may hold
+//!   have no key.
+//! * An [id](super::ids) has a key for the six bytes at every eleventh offset, so any 16 bytes of it include one of
+//!   these pieces.
 
 use quorate_attribute::Test;
 use quorate_fault::mutant;
@@ -13,13 +14,13 @@ use crate::dictionary::Dictionary;
 use crate::keys::{HASH_BITS, Lookup};
 
 const GRAM_BYTES: usize = 4;
-/// A row group with more grams has one key in their place, which every search for a gram finds.
+/// A row group with more grams than this gets a single key instead, which every search for a gram matches.
 const MAX_GRAMS: usize = 32_768;
 const PIECE_BYTES: usize = 6;
 const PIECE_DISTANCE: usize = 11;
 /// Each substring of an id with this length includes a piece.
 const SURE_BYTES: usize = PIECE_BYTES + PIECE_DISTANCE - 1;
-/// A search looks up at most this many grams, pieces at one offset, and ids.
+/// A search looks up at most this many grams, pieces per offset, and ids, respectively.
 const MAX_LOOKED_UP: [usize; 3] = [24, 3, 4];
 
 /// What a key is made of.
@@ -27,9 +28,9 @@ const MAX_LOOKED_UP: [usize; 3] = [24, 3, 4];
 enum Kind {
     Gram = 1,
     Piece = 2,
-    /// An id is longer than this, which is less than [`SURE_BYTES`].
+    /// The table has an id that is longer than the length in the key, which is less than [`SURE_BYTES`].
     Longer = 3,
-    /// An id with a letter is.
+    /// Like `Longer`, for an id that has a letter.
     LongerWithLetter = 4,
     TooManyGrams = 5,
 }
@@ -69,8 +70,8 @@ const BYTES: [(u8, u8); 256] = {
     table
 };
 
-/// Visits each four bytes of a text or a template, and says whether they are a gram. The caller can then do without branches,
-/// which no processor would predict. The bytes of slots make grams that no search asks for.
+/// Visits each window of four bytes in a text or a template, with a flag for whether it is a gram. The flag lets the
+/// caller avoid branches, which a processor couldn't predict. The bytes of slots form grams that no search asks for.
 #[inline]
 fn each_window(text: &[u8], mut visit: impl FnMut(u32, bool)) {
     const EACH: u32 = u32::from_ne_bytes([1; GRAM_BYTES]);
@@ -86,7 +87,7 @@ fn each_window(text: &[u8], mut visit: impl FnMut(u32, bool)) {
     }
 }
 
-/// The keys of the grams of some templates. Few of them come twice.
+/// Returns the keys of the grams of some templates, with few duplicates.
 fn gram_keys(templates: &Dictionary) -> Vec<u32> {
     const RECENT_BITS: u32 = 11;
     let (mut recent, mut grams, mut count) = ([0; 1 << RECENT_BITS], Vec::new(), 0);
@@ -123,7 +124,7 @@ fn pieces(id: &[u8]) -> impl Iterator<Item = u32> {
     pieces.map(move |piece| key(Kind::Piece, number(piece)))
 }
 
-/// Appends the keys of all texts. Some come several times.
+/// Appends the keys of all texts, possibly with duplicates.
 pub(crate) fn put_keys(texts: Texts<'_>, keys: &mut Vec<u32>) {
     keys.extend(gram_keys(&texts.templates.dictionary));
     let (mut longest, mut longest_with_letter) = (0, 0);
@@ -149,7 +150,7 @@ pub(crate) fn longest_id(texts: Texts<'_>) -> usize {
     longest
 }
 
-/// What a table has of the keys of [`put_keys`] if one of its texts passes a test.
+/// Returns a condition on the keys from [`put_keys`] that every table satisfies if one of its texts passes `test`.
 pub(crate) fn lookup(test: &Test) -> Lookup {
     let (Test::Contains(part) | Test::ContainsIgnoringCase(part)) = test else {
         return Lookup::All(Vec::new());

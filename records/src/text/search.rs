@@ -8,7 +8,7 @@ use super::templates::Templates;
 use super::variables::Texts;
 use crate::error::Result;
 
-/// The pieces of a substring that are in the template of every text that has it.
+/// Returns the pieces of the substring `part` that must be in the template of every text that contains it.
 fn literal_pieces(part: &[u8]) -> Vec<&[u8]> {
     let is_separator = |byte: &u8| b"-:.,".contains(byte);
     let mut is_literal = Vec::with_capacity(part.len());
@@ -31,7 +31,7 @@ fn literal_pieces(part: &[u8]) -> Vec<&[u8]> {
     pieces.filter(|piece| !piece.is_empty()).collect()
 }
 
-/// Leaves the rows selected whose text passes a test. `texts` is called only if the templates don't decide.
+/// Deselects the rows whose text fails a test. `texts` is called only if the templates alone don't decide.
 pub(crate) fn keep_passing<'a>(
     templates: &Templates,
     texts: impl FnOnce() -> Result<Texts<'a>>,

@@ -1,12 +1,12 @@
 //! The kinds of slots, and the text that each makes of a variable. Every variable has a text, so none is malformed.
 
-/// In a template, this byte and the code of a slot stand for a variable. UTF-8 never has it.
+/// In a template, this byte followed by the code of a slot stands for a variable. The byte never occurs in UTF-8.
 pub(super) const MARKER: u8 = 0xff;
 /// The most digits of a number in one slot.
 pub(super) const MAX_DIGITS: usize = 19;
 /// The most digits of a fraction of a second.
 pub(super) const MAX_FRACTION_DIGITS: usize = 9;
-/// Times a byte, it is eight such bytes.
+/// Multiplying a byte by this repeats it in all eight bytes of a word.
 pub(super) const ONES: u64 = u64::from_ne_bytes([1; 8]);
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 
@@ -19,7 +19,8 @@ pub(super) const POWERS_OF_TEN: [u64; MAX_DIGITS + 1] = {
     powers
 };
 
-/// How many strings of digits are shorter than a length. Added to a number, it keeps its leading zeros.
+/// For each length, the number of shorter strings of digits. Adding it to a number encodes the length, and so preserves
+/// leading zeros.
 pub(super) const SHORTER: [u64; MAX_DIGITS + 1] = {
     let (mut counts, mut at) = ([0; MAX_DIGITS + 1], 2);
     while at <= MAX_DIGITS {
@@ -38,7 +39,7 @@ pub(super) enum Slot {
     Address,
     /// The first three groups of a UUID.
     UuidStart { is_upper: bool },
-    /// Its last two groups.
+    /// The last two groups of a UUID.
     UuidEnd { is_upper: bool },
     /// From 1 to 16 hexadecimal digits.
     Hex { digits: u8, is_upper: bool },
@@ -47,7 +48,8 @@ pub(super) enum Slot {
 }
 
 impl Slot {
-    /// Codes are continuation bytes of UTF-8, so a search for a text can't begin at one.
+    /// Returns the slot's code in a template. Codes are continuation bytes of UTF-8, so a match of a search can't begin
+    /// at one.
     pub(super) fn code(self) -> u8 {
         match self {
             Slot::Decimal => 0x80,
@@ -78,7 +80,7 @@ impl Slot {
         })
     }
 
-    /// The variable that a clock in UTC has at a time; 0 for other slots.
+    /// Returns the variable that a clock in UTC would have at `time_ns`, or 0 if the slot is not a clock.
     #[inline]
     pub(super) fn predicted(self, time_ns: u64) -> u64 {
         match self {
@@ -144,7 +146,7 @@ impl Slot {
     }
 }
 
-/// A number without its last digits. Dividing by a constant is many times faster than by a variable.
+/// Drops the last `digits` digits of a number. The usual cases divide by a constant, which is many times faster.
 #[inline]
 fn without_digits(number: u64, digits: usize) -> u64 {
     match digits {
@@ -166,7 +168,7 @@ fn pair(number: u64) -> [u8; 2] {
 /// Appends the last digits of a number.
 #[inline]
 fn write_digits(mut number: u64, digits: usize, out: &mut Vec<u8>) {
-    // A copy of a fixed length needs no call.
+    // A copy of a fixed length compiles without a function call.
     let end = out.len() + digits;
     out.extend_from_slice(&[0; MAX_DIGITS]);
     out.truncate(end);
@@ -179,7 +181,7 @@ fn write_digits(mut number: u64, digits: usize, out: &mut Vec<u8>) {
 #[inline]
 fn hex(variable: u64, is_upper: bool) -> [u8; 16] {
     let past_nine = u64::from(if is_upper { b'A' } else { b'a' } - b'0' - 10);
-    // Each four bits get a byte, and all eight bytes become digits at once.
+    // Spread each group of four bits into a byte, then convert all eight bytes to digits at once.
     let digits = |half: u32| {
         let spread = u64::from(half);
         let spread = (spread | spread << 16) & 0x0000_ffff_0000_ffff;

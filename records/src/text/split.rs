@@ -5,7 +5,8 @@
 
 use super::slot::{MARKER, MAX_DIGITS, MAX_FRACTION_DIGITS, ONES, POWERS_OF_TEN, SHORTER, Slot};
 
-/// A shorter word with digits and letters is more likely a number with a unit.
+/// The minimum length of a hexadecimal word. A shorter word with digits and letters is more likely a number with a
+/// unit.
 const MIN_HEX_DIGITS: usize = 4;
 /// A word with more numbers in it is most likely random, and compresses better whole.
 const MAX_NUMBERS_OF_WORD: usize = 2;
@@ -14,7 +15,7 @@ const UUID_BYTES: usize = 36;
 
 struct Splitter<'a> {
     text: &'a [u8],
-    /// The text before this is in the template or in variables.
+    /// The text before this offset is already in the template or in variables.
     done: usize,
     template: &'a mut Vec<u8>,
     variables: &'a mut Vec<u64>,
@@ -40,7 +41,8 @@ pub(crate) fn split(text: &str, template: &mut Vec<u8>, variables: &mut Vec<u64>
     splitter.template.extend_from_slice(&text[splitter.done..]);
 }
 
-/// The place of the first byte that `is_end`, or the length. `ends_in` sets the highest bit of those among eight bytes.
+/// Returns the offset of the first byte for which `is_end` is true, or the length if there is none. `ends_in` does the
+/// same test on eight bytes at once, and sets the highest bit of each byte that passes.
 #[inline]
 pub(super) fn length_until(
     bytes: &[u8],
@@ -76,7 +78,7 @@ fn decimal(digits: &[u8]) -> u64 {
         .fold(0, |number, digit| number * 10 + u64::from(digit - b'0'))
 }
 
-/// The number of at most 16 hexadecimal digits, between which there may be hyphens.
+/// Parses at most 16 hexadecimal digits, ignoring hyphens between them.
 fn hexadecimal(digits: &[u8]) -> u64 {
     let digits = digits.iter().filter(|byte| **byte != b'-');
     digits.fold(0, |number, digit| {
@@ -91,7 +93,7 @@ fn case_of(text: &[u8]) -> Option<bool> {
 }
 
 impl Splitter<'_> {
-    /// Replaces `length` bytes from `start` on, and returns their end.
+    /// Replaces `length` bytes from `start` on by a slot, and returns the offset after them.
     #[inline]
     fn put(&mut self, start: usize, length: usize, slot: Slot, variable: u64) -> usize {
         self.template.extend_from_slice(&self.text[self.done..start]);
@@ -141,7 +143,7 @@ impl Splitter<'_> {
         self.take_numbers(start, end)
     }
 
-    /// Takes the digits of a word. A clock that begins in it ends after it.
+    /// Takes the numbers in a word. A clock that begins in the word extends beyond its end.
     fn take_numbers(&mut self, mut at: usize, end: usize) -> usize {
         while at < end {
             let rest = &self.text[at..end.min(at + MAX_DIGITS)];
@@ -156,7 +158,8 @@ impl Splitter<'_> {
                 ),
             };
         }
-        // The rest of a word in which a clock has ended is no word, so it must not become hexadecimal digits.
+        // Skip the rest of the word in which a clock has ended. It is not a word of its own, so it must not be taken as
+        // hexadecimal digits.
         at + length_of(&self.text[at..], u8::is_ascii_alphanumeric)
     }
 

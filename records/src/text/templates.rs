@@ -1,4 +1,4 @@
-//! The templates of a table, with the places of their slots.
+//! The templates of a table, with the offsets of their slots.
 
 use std::ops::Range;
 
@@ -9,14 +9,14 @@ use crate::dictionary::Dictionary;
 /// The checked templates of a table.
 pub(crate) struct Templates {
     pub(crate) dictionary: Dictionary,
-    /// The slots of all templates, each with the place of its marker in its template.
+    /// The slots of all templates, each with the offset of its marker in its template.
     pub(super) slots: Vec<(u32, Slot)>,
     /// Where the slots of each template begin, and where the last ones end.
     pub(super) slot_starts: Vec<usize>,
 }
 
 impl Templates {
-    /// `None` if a template is malformed.
+    /// Validates the templates and finds their slots. Returns `None` if a template is malformed.
     pub(crate) fn new(dictionary: Dictionary) -> Option<Templates> {
         let (mut slots, mut slot_starts) = (Vec::new(), Vec::with_capacity(dictionary.distinct() + 1));
         for template in dictionary.items() {
@@ -58,7 +58,8 @@ impl Templates {
         self.write_part(code, bytes, self.slot_starts[code as usize], variables, out);
     }
 
-    /// The same for some of its bytes, with the number of their first slot, and their variables.
+    /// Like `write`, for a range of the template's bytes. `first_slot` is the number of the first slot in the range,
+    /// and `variables` has the variables of the range.
     #[inline]
     pub(super) fn write_part(
         &self,

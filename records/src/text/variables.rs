@@ -1,5 +1,5 @@
-//! The variables of a table. A part has them row by row, which is quick. A row group has them in columns, which is small:
-//! the slots that follow the same bytes in their templates share a column.
+//! The variables of a table. A part stores them row by row, which is fast. A row group stores them in columns, which is
+//! compact: slots that follow the same bytes in their templates share a column.
 
 use hashbrown::HashMap;
 use quorate_series::varint::{Reader, put_u64};
@@ -9,17 +9,18 @@ use super::slot::Slot;
 use super::templates::Templates;
 use crate::page::{Sections, whole};
 
-/// A row group ends long before this, so a damaged one can't take more memory.
+/// The maximum number of variables in a table, which bounds the memory that a damaged one can take. A row group ends
+/// long before it has this many.
 const MAX_VARIABLES: usize = 1 << 25;
 
 /// The variables of all rows.
 pub(crate) struct Variables {
     pub(crate) values: Vec<u64>,
-    /// Where those of each row begin, and where the last ones end.
+    /// Where the variables of each row begin, and where those of the last row end.
     starts: Vec<u32>,
 }
 
-/// The form that parts have.
+/// Encodes variables row by row, as parts store them.
 pub(crate) fn encode_by_row(values: &[u64]) -> Vec<u8> {
     let mut out = Vec::with_capacity(3 * values.len());
     values.iter().for_each(|value| put_u64(&mut out, *value));
@@ -28,7 +29,7 @@ pub(crate) fn encode_by_row(values: &[u64]) -> Vec<u8> {
 
 /// Which column each slot has.
 struct Layout {
-    /// For each slot of the templates.
+    /// The column of each slot of the templates.
     columns: Vec<u32>,
     /// The slot of each column, and where its variables begin among those of all columns.
     starts: Vec<(Slot, usize)>,
@@ -73,7 +74,7 @@ impl Layout {
         ranges.map(|((slot, start), end)| (*slot, *start..end))
     }
 
-    /// Visits the row, the column and the place among all columns of each variable, row by row.
+    /// Visits each variable row by row, with its row, its column and its index among the variables of all columns.
     #[inline]
     fn each(&self, templates: &Templates, mut visit: impl FnMut(usize, usize, usize)) {
         let mut next: Vec<usize> = self.starts.iter().map(|(_, start)| *start).collect();
@@ -116,7 +117,8 @@ impl Variables {
         Some(Variables { values, starts })
     }
 
-    /// The form that row groups have. The times of the rows predict their clocks.
+    /// Encodes the variables by column, as row groups store them. The times of the rows are used to predict their
+    /// clocks.
     pub(crate) fn encode_by_column(&self, templates: &Templates, times_ns: &[u64]) -> Sections {
         let layout = Layout::of(templates);
         let (mut values, mut errors) = (vec![0; layout.variables], vec![0; layout.variables]);
@@ -147,7 +149,7 @@ impl Variables {
         let are_errors = layout.ranges().map(|(_, range)| reader.read(&mut columns[range]));
         let are_errors: Vec<bool> = are_errors.collect::<Option<_>>()?;
         let mut next: Vec<usize> = layout.starts.iter().map(|(_, start)| *start).collect();
-        // For each template, the places among its variables that are errors of a prediction.
+        // For each template, the indexes of its variables that are stored as errors of a prediction.
         let (mut predicted, mut predicted_starts) = (Vec::new(), vec![0]);
         for code in 0..templates.dictionary.distinct() as u32 {
             let of_slots = layout.columns[templates.slot_numbers(code)].iter().enumerate();
@@ -185,7 +187,7 @@ pub struct Texts<'a> {
 }
 
 impl Texts<'_> {
-    /// About the memory of what was decoded for them.
+    /// Returns the approximate memory of the decoded slots and variables.
     pub(crate) fn memory_bytes(&self) -> usize {
         let lists = [
             size_of_val(&*self.variables.values),
@@ -201,7 +203,7 @@ impl Texts<'_> {
         self.templates.write(code, self.variables.of_row(row), out);
     }
 
-    /// The text of a row, in a buffer.
+    /// Writes the text of a row into `buffer`, and returns it.
     pub fn get<'a>(&self, row: usize, buffer: &'a mut Vec<u8>) -> &'a str {
         buffer.clear();
         self.write(row, buffer);

@@ -95,7 +95,7 @@ impl Cluster {
         counts
     }
 
-    /// A service on node 1 that learns of no later change, as if it were cut off from the meta group.
+    /// Starts a service on node 1 whose view is frozen, as if it were cut off from the meta group.
     fn cut_off(&self) -> (Arc<Traces>, Arc<CurrentView>) {
         let (node, view) = (self.testbed.node(1), Arc::<CurrentView>::default());
         view.set(node.host.view.known().unwrap());
@@ -230,7 +230,7 @@ async fn a_node_that_misses_added_groups_serves_only_until_they_take_writes() {
     assert_eq!(newest(&stale, "a", 100).await.len() as u64, TRACES);
     let (placement, switch_ns) = cluster.grow(4).await;
 
-    // While its lease lasts, it takes writes and misses none, whatever their times.
+    // While its lease lasts, the stale node accepts writes and its reads miss none, whatever their timestamps.
     stale
         .store("test", &caller("a"), &spans(2, "child", cluster.now_ns()))
         .await

@@ -25,7 +25,7 @@ fn query(text: &str) -> MetricsQuery {
     }
 }
 
-/// A store with an entry for each list of spans, which is flushed after those that say so.
+/// Returns a store with one entry for each list of spans. The store is flushed after each entry whose flag is set.
 fn stored(entries: &[(Vec<Span>, bool)]) -> (Arc<Store>, tempfile::TempDir) {
     let dir = tempfile::tempdir_in("/dev/shm")
         .or_else(|_| tempfile::tempdir())
@@ -57,7 +57,7 @@ fn computed(store: &Store, text: &str) -> MetricsResult {
     finish(&MetricsPlan::new(&query(text)).unwrap(), vec![partial]).unwrap()
 }
 
-/// The floats have exact sums, in whatever order they are added.
+/// Generates attributes. The floats have exact sums, in whatever order they are added.
 fn attributes() -> impl Strategy<Value = Vec<Attribute>> {
     let value = select(vec![
         Value::Int(1),
@@ -77,7 +77,7 @@ fn attributes() -> impl Strategy<Value = Vec<Attribute>> {
     })
 }
 
-/// There are so few ids that some spans are copies of others.
+/// Generates a span. There are so few ids that some spans are copies of others.
 fn span() -> impl Strategy<Value = Span> {
     let ids = (1..4u128, 1..5u64, 0..3u64);
     let own = (
