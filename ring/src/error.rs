@@ -47,7 +47,7 @@ pub enum RingError {
     ShareTooSmall {
         /// The shard with the small weight.
         shard: u32,
-        /// Its ideal share, in slots.
+        /// The shard's ideal share, in slots.
         slots: f64,
     },
 
@@ -70,9 +70,9 @@ pub enum RingError {
     /// A split needs a multiple of the number of shards.
     #[error("{from} shards can't be split into {to}: use a multiple of {from}, up to {max}", max = MAX_SHARDS)]
     NoMultiple {
-        /// The shards that there are.
+        /// The current number of shards.
         from: u32,
-        /// The shards asked for.
+        /// The requested number of shards.
         to: u32,
     },
 
@@ -137,13 +137,13 @@ pub enum RingError {
     UnevenReplicas {
         /// The shard that differs.
         shard: u32,
-        /// Its replicas.
+        /// The number of replicas of that shard.
         found: usize,
         /// Replicas of the first shard.
         expected: usize,
     },
 
-    /// The bytes are of a newer (or never released) version of the format.
+    /// The bytes have a newer (or never released) version of the format.
     #[error("{what} has format version {found}, this build reads version {supported}: upgrade this node")]
     UnsupportedVersion {
         /// What was read: `ring` or `placement`.

@@ -1,14 +1,14 @@
 //! Gives every shard its number of nodes, within the limits of nodes and zones.
 //!
-//! A shard takes a node at most once and at most `zone_limit` nodes of one zone; a node takes as many shards as
-//! its capacity says. Taking what fits can end in a corner where the last shard finds only nodes that it has
-//! already. The way out is an augmenting path, as in a maximum flow: another shard hands its node over and
-//! takes a different one. The graph is shard → (shard, zone) → node; by the max-flow theorem, if any complete
-//! assignment exists then such paths lead to one, from wherever the assignment stands.
+//! A shard takes a node at most once, and at most `zone_limit` nodes of one zone. A node takes as many shards as its
+//! capacity says. A greedy assignment can get stuck when the last shard finds only nodes that it already has. The
+//! remedy is an augmenting path, as in a maximum flow: another shard hands its node over and takes a different one. The
+//! graph is shard → (shard, zone) → node. By the max-flow theorem, if a complete assignment exists, such paths lead to
+//! one from any partial assignment.
 
 use std::collections::VecDeque;
 
-/// What shards may take.
+/// The limits of an assignment.
 pub(crate) struct Rules {
     /// Number of shards.
     pub(crate) shards: usize,
@@ -27,19 +27,19 @@ pub(crate) struct Rules {
 /// Which shard has which nodes.
 pub(crate) struct Assignment {
     rules: Rules,
-    /// By shard and node: may they be joined.
+    /// For each pair of a shard and a node, whether the node may be assigned to the shard.
     allowed: Vec<bool>,
-    /// By shard and node: are they joined.
+    /// For each pair of a shard and a node, whether the node is assigned to the shard.
     joined: Vec<bool>,
-    /// By shard and zone: nodes of that zone that the shard has.
+    /// For each pair of a shard and a zone, the number of the shard's nodes in that zone.
     in_zone: Vec<usize>,
-    /// By shard: nodes that it has.
+    /// The number of nodes of each shard.
     taken: Vec<usize>,
-    /// By node: shards that it has.
+    /// The number of shards of each node.
     load: Vec<usize>,
 }
 
-/// A place in the graph.
+/// A vertex of the flow graph.
 #[derive(Clone, Copy)]
 enum Vertex {
     Shard(usize),
@@ -48,7 +48,7 @@ enum Vertex {
 }
 
 impl Assignment {
-    /// Nothing assigned yet; `allowed` says which shard (first) may have which node (second).
+    /// Creates an empty assignment. `allowed(shard, node)` says whether the node may be assigned to the shard.
     pub(crate) fn new(rules: Rules, allowed: impl Fn(usize, usize) -> bool) -> Assignment {
         let nodes = rules.zone_of.len();
         let allowed = (0..rules.shards * nodes)
@@ -76,7 +76,8 @@ impl Assignment {
         fits
     }
 
-    /// Gives every shard what it lacks; afterwards [`Assignment::is_complete`] shows which ones got it.
+    /// Gives every shard the nodes that it lacks, as far as possible. [`Assignment::is_complete`] then shows for which
+    /// shards that succeeded.
     pub(crate) fn complete(&mut self) {
         for shard in 0..self.rules.shards {
             while !self.is_complete(shard) && self.augment(shard) {}
@@ -88,7 +89,7 @@ impl Assignment {
         self.taken[shard] == self.rules.per_shard
     }
 
-    /// Sets what the nodes may take; it must not be less than what they have.
+    /// Sets how many shards each node may take. That must not be fewer than it already has.
     pub(crate) fn set_capacity(&mut self, capacity: Vec<usize>) {
         self.rules.capacity = capacity;
     }
@@ -98,7 +99,7 @@ impl Assignment {
         (0..self.nodes()).filter(move |&node| self.joined[shard * self.nodes() + node])
     }
 
-    /// Shards of each node.
+    /// Returns the number of shards of each node.
     pub(crate) fn load(&self) -> &[usize] {
         &self.load
     }

@@ -6,14 +6,14 @@ const CRC_BYTES: usize = 4;
 
 /// One kind of durable bytes.
 pub(crate) struct Format {
-    /// Its name in errors.
+    /// The name of the format in errors.
     pub(crate) what: &'static str,
     pub(crate) magic: [u8; 4],
     pub(crate) version: u8,
 }
 
 impl Format {
-    /// Magic and version, for the body to follow.
+    /// Returns a buffer with the magic and the version, to which the caller appends the body.
     pub(crate) fn begin(&self, capacity: usize) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(capacity);
         bytes.extend_from_slice(&self.magic);
@@ -28,7 +28,7 @@ impl Format {
         bytes
     }
 
-    /// A reader of the body, once magic, version and checksum are found right.
+    /// Checks the magic, the version and the checksum, and returns a reader of the body.
     pub(crate) fn open<'a>(&self, bytes: &'a [u8]) -> Result<Reader<'a>, RingError> {
         let mut reader = Reader {
             what: self.what,
@@ -81,7 +81,7 @@ impl<'a> Reader<'a> {
         Ok(u64::from_le_bytes(self.array()?))
     }
 
-    /// A count of items that follow, at most `max`.
+    /// Reads the number of items that follow. Fails unless it is from 1 to `max`.
     pub(crate) fn count(&mut self, items: &str, max: usize) -> Result<usize, RingError> {
         let at = self.at;
         let count = self.u32()? as usize;
@@ -98,7 +98,7 @@ impl<'a> Reader<'a> {
         Ok(taken)
     }
 
-    /// Ends the reading: nothing may be left.
+    /// Fails if any bytes are left unread.
     pub(crate) fn finish(&self) -> Result<(), RingError> {
         match self.bytes.len() - self.at {
             0 => Ok(()),

@@ -87,7 +87,8 @@ fn bucket_key(tenant: &str, job: &str, instance: &str, bucket: u32) -> u64 {
     hasher.digest()
 }
 
-/// Lengths are framed as u32: label values and tenants are bounded far below that on their way in.
+/// Hashes a field with its length. The length fits into a `u32`, because ingestion limits label values and tenants to
+/// far less.
 fn update_field(hasher: &mut Xxh3, field: &str) {
     hasher.update(&(field.len() as u32).to_le_bytes());
     hasher.update(field.as_bytes());

@@ -1,8 +1,8 @@
-//! Preference orders from the `consistent_hash` crate, and all that the rest of this crate sees of it.
+//! Preference orders from the `consistent_hash` crate. No other module uses that crate.
 //!
-//! That crate is unmaintained, wants `Hash` keys, silently drops members with equal keys, and gives out
-//! references that may outlive its ring. So it is fed plain `u64` ids (distinct, checked by the callers)
-//! and hashes that were made beforehand from specified bytes, and only member indexes, copied, leave here.
+//! The crate is unmaintained, wants `Hash` keys, silently drops members with equal keys, and gives out references that
+//! may outlive its ring. So it gets only plain `u64` ids, which the callers check to be distinct, and hashes that were
+//! computed beforehand from specified bytes. Only copies of member indexes leave this module.
 
 use std::hash::{Hash, Hasher};
 
@@ -19,7 +19,7 @@ pub(crate) struct Member {
     pub(crate) units: u64,
 }
 
-/// A consistent-hash ring over members, which items order by preference.
+/// A consistent-hash ring that gives each item an order of preference over the members.
 pub(crate) struct PreferenceRing {
     ring: StaticHashRing<'static, u64, usize, SpecifiedHash>,
 }
@@ -31,7 +31,7 @@ impl PreferenceRing {
         let points = u128::from(VIRTUAL_NODES) * members.len() as u128;
         let nodes = members.iter().enumerate().map(|(index, member)| {
             let quantity = (points * u128::from(member.units) / total.max(1)).max(1);
-            // At most VIRTUAL_NODES times the number of members, which is bounded.
+            // The cast is safe: `quantity` is at most `VIRTUAL_NODES` times the number of members, which is bounded.
             Node::new(member.id).value(index).quantity(quantity as usize)
         });
         PreferenceRing {
@@ -60,7 +60,7 @@ impl RingHash for SpecifiedHash {
     }
 }
 
-/// The value of a `u64` behind a `Hash` bound.
+/// Extracts the `u64` from a value that is only known to implement `Hash`.
 fn the_u64_in<T: Hash>(value: &T) -> u64 {
     let mut identity = Identity(0);
     value.hash(&mut identity);

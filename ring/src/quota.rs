@@ -34,7 +34,7 @@ pub(crate) fn quotas(claims: &[Claim]) -> Result<Vec<usize>, RingError> {
         bounds.push(share);
     }
 
-    // Each step below moves one slot more or less than the shards would like, whichever shard it hits.
+    // Each adjustment below costs one moved slot, whichever shard it applies to.
     let mut by_fraction: Vec<usize> = (0..claims.len()).collect();
     by_fraction.order_by_key(|&i| (std::cmp::Reverse(bounds[i].remainder), i));
     let mut sum: usize = quotas.iter().sum();
@@ -67,7 +67,7 @@ struct Share {
 }
 
 impl Share {
-    /// Weights are at most 10^12 units, so the product stays below 2^57.
+    /// Computes the share of `units` among `total`. Weights are at most 10^12 units, so the product stays below 2^57.
     fn of(units: u64, total: u64) -> Share {
         let product = SLOTS as u64 * units;
         Share {

@@ -6,7 +6,7 @@
 use crate::table::{Members, empty_table};
 use crate::{MAX_SHARDS, Ring, RingError, ShardWeight};
 
-/// The one of `parents` shards that had all slots of `shard` before they were split.
+/// Returns the shard, among the `parents` original ones, that owned all slots of `shard` before the split.
 pub fn parent_of(shard: u32, parents: u32) -> u32 {
     shard.saturating_sub(1) % parents.max(1) + 1
 }

@@ -25,9 +25,9 @@ pub struct ShardWeight {
 pub struct Move {
     /// The slot.
     pub slot: u16,
-    /// Its owner in the old ring.
+    /// The slot's owner in the old ring.
     pub from: u32,
-    /// Its owner in the new ring.
+    /// The slot's owner in the new ring.
     pub to: u32,
 }
 
@@ -213,7 +213,7 @@ impl Ring {
 }
 
 impl fmt::Debug for Ring {
-    /// Without the slots: 65,536 numbers help nobody.
+    /// Leaves out the slots, because 65,536 numbers help nobody.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Ring")
             .field("epoch", &self.epoch)

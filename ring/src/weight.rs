@@ -4,9 +4,9 @@ use crate::{MAX_WEIGHT, MIN_WEIGHT, RingError};
 
 const UNITS_PER_ONE: f64 = 1_000_000.0;
 
-/// Whole millionths of `weight`. `owner` names whose it is, for the error.
+/// Converts `weight` to whole millionths. `owner` names the shard or node for the error.
 pub(crate) fn to_units(weight: f64, owner: impl FnOnce() -> String) -> Result<u64, RingError> {
-    // NaN is in no range.
+    // This also rejects NaN, which no range contains.
     if !(MIN_WEIGHT..=MAX_WEIGHT).contains(&weight) {
         return Err(RingError::WeightOutOfRange {
             owner: owner(),

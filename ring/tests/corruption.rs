@@ -1,4 +1,4 @@
-//! A reader of durable bytes answers any damage with an error: it never panics and never believes it.
+//! Decoding durable bytes returns an error for any damage. It never panics, and never accepts damaged bytes.
 
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -66,7 +66,7 @@ fn damaged(bytes: &[u8], damage: &[Damage]) -> Vec<u8> {
     bytes
 }
 
-/// Gives damaged bytes a right checksum, so that what lies behind it is tested.
+/// Gives damaged bytes a correct checksum, so that the checks after the checksum are tested.
 fn resealed(mut bytes: Vec<u8>) -> Vec<u8> {
     bytes.truncate(bytes.len().saturating_sub(4));
     let crc = crc32c::crc32c(&bytes);

@@ -1,4 +1,4 @@
-//! The bars of the placement, for many numbers of shards and nodes, weights and zones.
+//! The guarantees of the placement, for many numbers of shards and nodes, weights and zones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -112,7 +112,8 @@ fn check(
     Ok(())
 }
 
-/// Replicas that nodes hold more in `after` than in `before`: no change between such loads can move fewer.
+/// Returns how many more replicas the nodes hold in `after` than in `before`. No change between these loads can move
+/// fewer.
 fn gained(before: &Placement, after: &Placement, nodes: &[NodeSpec]) -> usize {
     let more = |n: &NodeSpec| {
         after
@@ -215,7 +216,7 @@ fn adding_and_removing_equal_nodes_moves_only_what_the_loads_require() {
 
 #[test]
 fn of_equal_nodes_those_that_hold_more_keep_it() {
-    // 18 replicas on 4 nodes: two of them hold 5. Renamed, they are the last ones.
+    // With 18 replicas on 4 nodes, two nodes hold 5. Renaming the nodes makes those two the last ones.
     let (shards, nodes) = ((1..=6).collect::<Vec<u32>>(), nodes_of(4, 1));
     let mut placement = place(&shards, &nodes, 3).unwrap();
     placement

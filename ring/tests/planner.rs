@@ -377,7 +377,8 @@ fn leaders_follow_the_load() {
     );
 }
 
-/// The first move of a plan once gained something only together with a later one, so the next plan undid it.
+/// In this cluster, a move gains something only together with a later one. If a plan began with it, the next plan would
+/// undo it.
 #[test]
 fn a_plan_that_is_only_begun_is_not_undone() {
     let weights = [

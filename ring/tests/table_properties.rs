@@ -1,4 +1,4 @@
-//! The bars of the slot table, for many numbers of shards and weights.
+//! The guarantees of the slot table, for many numbers of shards and weights.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ fn weighted() -> impl Strategy<Value = Vec<ShardWeight>> {
     })
 }
 
-/// No shard owns more than 1.05 of its ideal share; returns the slots by owner.
+/// Checks that no shard owns more than 1.05 of its ideal share, and returns the number of slots of each.
 fn check_load(ring: &Ring) -> Result<BTreeMap<u32, usize>, TestCaseError> {
     let mut owned: BTreeMap<u32, usize> = BTreeMap::new();
     prop_assert_eq!(ring.slots().len(), SLOTS);
@@ -44,7 +44,7 @@ fn check_load(ring: &Ring) -> Result<BTreeMap<u32, usize>, TestCaseError> {
     Ok(owned)
 }
 
-/// `moves` are exactly the differences, in order.
+/// Checks that `moves` are exactly the differences between the rings, in order.
 fn check_moves(before: &Ring, after: &Ring, moves: &[Move]) -> Result<(), TestCaseError> {
     let differences: Vec<Move> = (0..=u16::MAX)
         .map(|slot| Move {

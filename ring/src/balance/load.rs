@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::time::Duration;
 
-/// The weight of the average against a new measurement that follows at once.
+/// The weight of the old average against a new measurement that follows immediately.
 const AVERAGE_WEIGHT: f64 = 0.9;
-/// A measurement counts half after this time. So a slow target is tried again, and its recovery is noticed.
+/// The time after which a measurement counts half. The decay lets a slow target be tried again, so that its recovery is
+/// noticed.
 const HALF_LIFE_MS: f64 = 10_000.0;
 
 #[derive(Debug, Clone, Default)]
@@ -52,7 +53,8 @@ fn decay(since_ms: u64, now_ms: u64) -> f64 {
     (-(now_ms.saturating_sub(since_ms) as f64) / HALF_LIFE_MS).exp2()
 }
 
-/// One request in flight, which all clones stand for together. It needs no report, as a canceled caller makes none.
+/// A guard for one request in flight, shared by all its clones. Dropping the last clone ends the request, because a
+/// canceled caller reports nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct InFlight(Arc<Counted>);
 
@@ -65,7 +67,7 @@ impl Drop for Counted {
     }
 }
 
-/// The counter is no part of a pick's value.
+/// All counters compare equal, because the counter is not part of a pick's value.
 impl PartialEq for Counted {
     fn eq(&self, _: &Counted) -> bool {
         true

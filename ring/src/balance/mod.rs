@@ -23,11 +23,13 @@ use quorate_backoff::Backoff;
 
 /// A target that is this many picks behind its share has the best odds, and one that is as far ahead the worst.
 const FULL_CORRECTION_PICKS: f64 = 4.0;
-/// How much the odds of a draw differ from the weights at most.
+/// The maximum fraction by which the odds of a draw differ from the weights.
 const MAX_CORRECTION: f64 = 0.5;
-/// The most picks that a target is owed. One that was avoided for its load must not get them all when it recovers.
+/// The maximum number of picks that a target can be owed. A target that was avoided for its load must not get all picks
+/// when it recovers.
 const MAX_OWED_PICKS: f64 = 16.0;
-/// The second target of [`Strategy::LeastLoaded`] wins if the first has this many times its load. Less is noise.
+/// The second target of [`Strategy::LeastLoaded`] wins if the first has more than this many times its load. A smaller
+/// difference is noise.
 const LOAD_MARGIN: f64 = 1.5;
 
 /// The two strategies that need no random numbers. [`Strategy`] has all.
@@ -68,9 +70,9 @@ impl From<Policy> for Strategy {
 /// How long a failing target is avoided.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BackoffOptions {
-    /// After the first failure.
+    /// The pause after the first failure.
     pub initial_ms: u64,
-    /// The most, after repeated failures; each failed probe doubles the time until then.
+    /// The longest pause. Each failed probe doubles the pause until it reaches this.
     pub max_ms: u64,
     /// A probe whose outcome nobody reported is forgotten after this time.
     pub probe_timeout_ms: u64,
@@ -87,8 +89,8 @@ impl Default for BackoffOptions {
 }
 
 impl BackoffOptions {
-    /// The pause after `failures` consecutive failures (at least 1): between half and all of the
-    /// exponential time, `jitter` in `0.0..=1.0` says where.
+    /// Returns the pause after `failures` consecutive failures, which must be at least 1. It lies between half and all
+    /// of the exponential backoff, depending on `jitter` in `0.0..=1.0`.
     pub fn pause_ms(&self, failures: u32, jitter: f64) -> u64 {
         let [initial, max] = [self.initial_ms, self.max_ms].map(Duration::from_millis);
         let pause = Backoff::new(initial, max).pause(failures, jitter);
@@ -118,7 +120,7 @@ struct Entry<T> {
     failures: u32,
     failed_at_ms: u64,
     retry_at_ms: u64,
-    /// Until then a probe is under way.
+    /// The time until which a probe counts as running.
     probing_until_ms: Option<u64>,
     load: Load,
 }
@@ -199,7 +201,8 @@ impl<T: Clone + PartialEq> Balancer<T> {
             }
             self.entries.push(entry);
         }
-        // Credits of targets that left would be missing for ever and favour or starve the rest.
+        // Reset all credits. Without those of the removed targets they would never balance again, and would favour or
+        // starve the rest.
         for entry in &mut self.entries {
             entry.current = 0.0;
         }
@@ -302,7 +305,7 @@ impl<T: Clone + PartialEq> Balancer<T> {
             rest -= odds(&self.entries[**at]);
             rest < 0.0
         });
-        // Rounding may leave a rest.
+        // Rounding errors may leave a remainder, so fall back to the last target.
         drawn.or(eligible.last()).copied()
     }
 
@@ -319,10 +322,11 @@ impl<T: Clone + PartialEq> Balancer<T> {
         let (one, other) = (&self.entries[one], &self.entries[other]);
         let (one_s, other_s) = match (one.load.latency_s(now_ms), other.load.latency_s(now_ms)) {
             (Some(one_s), Some(other_s)) => (one_s, other_s),
-            // A slow target is known as slow only once another is measured, so that one gets a request first.
+            // A target can be recognized as slow only once another is measured too, so an untried target gets a request
+            // first.
             (None, Some(_)) if !one.load.was_tried() => return true,
             (Some(_), None) if !other.load.was_tried() => return false,
-            // It gets only one, because not every request ends in a measurement.
+            // An unmeasured target is preferred only once, because not every request ends in a measurement.
             _ => (1.0, 1.0),
         };
         let mean_weight = f64::midpoint(one.weight, other.weight);
@@ -330,14 +334,14 @@ impl<T: Clone + PartialEq> Balancer<T> {
         queue(one) * one_s * LOAD_MARGIN < queue(other) * other_s
     }
 
-    /// Nothing works or has weight: the one that works, else the one due soonest.
+    /// Picks a target when no working target has weight: one that works, or else the one whose retry is due soonest.
     fn last_resort(&self, allowed: &[bool]) -> Option<usize> {
         (0..self.entries.len())
             .filter(|at| allowed[*at])
             .min_by_key(|at| (self.entries[*at].failures > 0, self.entries[*at].retry_at_ms))
     }
 
-    /// The pick's target responded: it is used as before.
+    /// Reports that the pick's target responded, so that it is used normally again.
     pub fn succeeded(&mut self, pick: &Pick<T>) {
         let Some(entry) = self.entry_mut(&pick.target) else {
             return;
@@ -357,7 +361,8 @@ impl<T: Clone + PartialEq> Balancer<T> {
         }
     }
 
-    /// The pick's target failed: it is avoided for a while. `jitter` is a random number in `0.0..=1.0`.
+    /// Reports that the pick's target failed, so that it is avoided for a while. `jitter` is a random number in
+    /// `0.0..=1.0`.
     pub fn failed(&mut self, pick: &Pick<T>, now_ms: u64, jitter: f64) {
         let backoff = self.backoff;
         let Some(entry) = self.entry_mut(&pick.target) else {
@@ -373,7 +378,7 @@ impl<T: Clone + PartialEq> Balancer<T> {
         entry.probing_until_ms = None;
     }
 
-    /// The pick ended without saying anything about its target, for example because the caller gave up.
+    /// Reports that the pick ended without saying anything about its target, for example because the caller gave up.
     pub fn inconclusive(&mut self, pick: &Pick<T>) {
         if let Some(entry) = self.entry_mut(&pick.target)
             && pick.probe

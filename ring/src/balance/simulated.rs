@@ -14,8 +14,8 @@ fn balancer(strategy: Strategy, weights: &[f64], seed: u64) -> Balancer<usize> {
     balancer
 }
 
-/// Sends a request every `gap_us`. It takes half to one and a half times `mean_us(target, request)`. Returns the
-/// target and the latency of each.
+/// Sends a request every `gap_us`, and returns the target and the latency of each. A request takes 0.5 to 1.5 times
+/// `mean_us(target, request)`.
 fn run(mut balancer: Balancer<usize>, gap_us: u64, mean_us: impl Fn(usize, u64) -> u64) -> Vec<(usize, u64)> {
     let mut noise = Balancer::<usize>::with_strategy(Strategy::Random, balancer.backoff, !balancer.random);
     let mut running: BTreeMap<(u64, u64), (Pick<usize>, u64)> = BTreeMap::new();
@@ -52,7 +52,7 @@ fn equally_fast_targets_get_their_shares_within_2_percent() {
         for weights in [&[1.0, 1.0, 1.0][..], &[2.0, 1.0, 1.0], &[1.0, 2.5, 1.7, 4.0, 1.0]] {
             let weigh = |weight: &f64| if strategy == RoundRobin { 1.0 } else { *weight };
             let total: f64 = weights.iter().map(weigh).sum();
-            // One request at a time, and about twenty.
+            // The two gaps keep one request in flight at a time, and about twenty.
             for (seed, gap_us) in (0..SEEDS).zip([20_000, 500].into_iter().cycle()) {
                 let served = run(balancer(strategy, weights, seed), gap_us, |_, _| 10_000);
                 for (target, weight) in weights.iter().enumerate() {

@@ -12,13 +12,13 @@ const FORMAT: Format = Format {
 };
 
 impl Placement {
-    /// The placement as durable bytes.
+    /// Encodes the placement as durable bytes.
     ///
     /// # Errors
-    /// Refuses a placement that was not made by [`place`](crate::place) or
-    /// [`rebalance`](Placement::rebalance) and that breaks their rules: without shards or with too many, with
-    /// shard 0, with a shard that has too few or too many replicas, other shards' number of them, or one node
-    /// twice.
+    ///
+    /// Refuses a placement that breaks the rules of [`place`](crate::place) and [`rebalance`](Placement::rebalance):
+    /// one with no shards or too many, or with shard 0, or with a shard that has too few or too many replicas, a
+    /// different number of replicas than the other shards, or the same node twice.
     pub fn encode(&self) -> Result<Vec<u8>, RingError> {
         let replicas = self.check()?;
         let mut bytes = FORMAT.begin(16 + self.assignments.len() * (4 + replicas * 8));
@@ -66,7 +66,7 @@ impl Placement {
         Ok(placement)
     }
 
-    /// The number of replicas of every shard, if the placement is in order.
+    /// Validates the placement, and returns the number of replicas that every shard has.
     fn check(&self) -> Result<usize, RingError> {
         let Some((first, nodes)) = self.assignments.first_key_value() else {
             return Err(RingError::NoShards);

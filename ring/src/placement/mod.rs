@@ -14,10 +14,10 @@ pub(crate) use plan::zone_limit;
 pub struct NodeSpec {
     /// Node id, unique in the cluster.
     pub id: u64,
-    /// Share of the replicas it should hold, relative to the other nodes' weights; from
+    /// The share of the replicas that the node should hold, relative to the other nodes' weights; from
     /// [`MIN_WEIGHT`](crate::MIN_WEIGHT) to [`MAX_WEIGHT`](crate::MAX_WEIGHT).
     pub weight: f64,
-    /// What fails together with it: rack, availability zone. Nodes without a zone share the empty one.
+    /// The node's failure domain, such as a rack or an availability zone. Nodes without a zone share the empty one.
     pub zone: String,
 }
 

@@ -1,11 +1,13 @@
 //! How a placement is computed.
 //!
-//! How many replicas each node gets is decided first, one by one: the next replica goes to the node that would
-//! be the least loaded for its weight with it, among nodes that can still take one. That keeps the highest
-//! load per weight as low as the rules allow. Then replicas are dealt out, in consistent-hash order
-//! so that the partners of a node differ from shard to shard. Any such loads can be dealt out: lay the
-//! replicas of node after node, zone by zone, in a row and give them to the shards in turn; a node with no more
-//! replicas than shards never meets a shard twice, nor does a zone meet it more often than its limit.
+//! The first step decides how many replicas each node gets, one replica at a time. The next replica goes to the node
+//! that would then have the lowest load for its weight, among the nodes that can still take one. That keeps the highest
+//! load per weight as low as the rules allow. The second step assigns the replicas to shards, in consistent-hash order
+//! so that the partners of a node differ from shard to shard.
+//!
+//! Such loads can always be assigned: list the replicas node by node and zone by zone, and give them to the shards in
+//! turn. A node with no more replicas than there are shards then never gets a shard twice, and no zone gets a shard
+//! more often than its limit.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,9 +30,9 @@ pub(crate) struct Plan {
     replicas: usize,
     /// Most replicas of one shard in one zone.
     zone_limit: usize,
-    /// By shard, where it is now: nodes that still exist, preferred leader first.
+    /// For each shard, its current nodes that still exist, preferred leader first.
     current: Vec<Vec<usize>>,
-    /// By shard, its preferred leader now, if that still exists.
+    /// For each shard, its current preferred leader, if that node still exists.
     current_leader: Vec<Option<usize>>,
 }
 
@@ -83,7 +85,7 @@ impl Plan {
         })
     }
 
-    /// The placement.
+    /// Computes the placement.
     pub(crate) fn solve(&self) -> Placement {
         let assigned = self.assign_replicas();
         let leaders = self.choose_leaders(&assigned);
@@ -94,7 +96,7 @@ impl Plan {
                 .filter(|&n| n != leaders[index])
                 .map(|n| self.ids[n])
                 .collect();
-            // No node is everybody's second choice.
+            // Order the followers by a hash, so that no node is the second choice of all shards.
             followers.order_by_key(|&node| (tagged("place.follower", &[u64::from(shard), node]), node));
             let leader = self.ids[leaders[index]];
             assignments.insert(shard, std::iter::once(leader).chain(followers).collect());
@@ -142,7 +144,7 @@ impl Plan {
         assigned
     }
 
-    /// Replicas for every node to hold; see the head of this file.
+    /// Returns how many replicas each node should hold, as the module's documentation describes.
     fn target_loads(&self) -> Vec<usize> {
         let shards = self.shards.len();
         let mut held = vec![0_usize; self.ids.len()];
@@ -190,7 +192,7 @@ impl Plan {
         let mut keep = Vec::new();
         for (node, mut shards) in of_node.into_iter().enumerate() {
             while shards.len() > loads[node] {
-                // A shard that lacks little is the easiest to find another node for.
+                // Drop the shard that lacks the fewest replicas, because it is the easiest to find another node for.
                 let order = |shard: usize| (lacking[shard], self.drop_order(shard, node), shard);
                 let (at, _) = shards
                     .iter()
@@ -208,11 +210,11 @@ impl Plan {
         tagged("place.drop", &[u64::from(self.shards[shard]), self.ids[node]])
     }
 
-    /// The preferred leader of every shard.
+    /// Chooses the preferred leader of every shard.
     ///
-    /// If every replica led a `1 / replicas` part of its shard, each node would lead `load / replicas` shards.
-    /// So whole numbers next to these can be reached: first all nodes get theirs rounded down, then the
-    /// shards that are left go to nodes that may round up.
+    /// If every replica led `1 / replicas` of its shard, each node would lead `load / replicas` shards. So there is an
+    /// integer solution in which each node leads that number rounded down or up. First all nodes get the number rounded
+    /// down, and then the remaining shards go to nodes that may round up.
     fn choose_leaders(&self, assigned: &Assignment) -> Vec<usize> {
         let replicas_of: Vec<Vec<usize>> = (0..self.shards.len())
             .map(|shard| assigned.nodes_of(shard).collect())

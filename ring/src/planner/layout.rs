@@ -20,21 +20,21 @@ pub(super) struct NodeLayout {
     pub units: u64,
     pub zone: usize,
     pub health: Health,
-    /// Why its voters have to leave, if they have to.
+    /// Why the node's voters have to leave, if they have to.
     pub leaves: Option<Reason>,
     /// Free bytes after all copies. Space that a move frees doesn't count, because it is free only later.
     pub free_bytes: i128,
-    /// Whether its disk takes nothing more before any planned move.
+    /// Whether the node's disk is full before any planned move.
     pub is_full: bool,
-    /// The bytes of its shards.
+    /// The total size of the node's shards.
     pub bytes: u128,
-    /// The sizes of its shards, as they count for the balance.
+    /// The sizes of the node's shards, as they count for the balance.
     pub usage: Usage,
     pub shards: Vec<usize>,
 }
 
 impl NodeLayout {
-    /// Whether it can be given a replica now.
+    /// Whether the node can be given a replica now.
     pub(super) fn is_target(&self) -> bool {
         self.health == Health::Up && self.leaves.is_none()
     }
@@ -48,11 +48,11 @@ pub(super) struct GroupLayout<'a> {
     pub before: Vec<usize>,
     pub voters: Vec<usize>,
     pub learners: Vec<usize>,
-    /// How many voters it should have.
+    /// How many voters the group should have.
     pub wanted: usize,
     /// Most voters in one zone.
     pub zone_limit: usize,
-    /// Why its voters have to change; `None` if at most the balance of bytes changes them.
+    /// Why the group's voters have to change, or `None` if they change at most to balance bytes.
     pub reason: Option<Reason>,
 }
 
@@ -116,7 +116,7 @@ impl<'a> Layout<'a> {
         Ok(Layout { nodes, groups, index })
     }
 
-    /// `staying` has the number of nodes in each zone that are neither draining nor lost.
+    /// Adds a group to the layout. `staying` has the number of nodes in each zone that are neither draining nor lost.
     fn insert(&mut self, cluster: &Cluster, input: &'a Group, staying: &[usize]) -> Result<(), RingError> {
         let indexes = |nodes: &[u64]| -> Result<Vec<usize>, RingError> {
             let group = input.id;
@@ -133,7 +133,8 @@ impl<'a> Layout<'a> {
             GroupKind::Meta if nodes < cluster.replication_factor.min(3) => voters.len(),
             GroupKind::Meta => self.meta_voters(&voters, staying, cluster.resize_meta),
             GroupKind::Shard => cluster.replication_factor,
-            // Version 0.5.0 gave the rules group three voters whatever the factor, and an upgrade takes no copies away.
+            // A cluster from version 0.5.0 has three voters in the rules group whatever the factor, and an upgrade must
+            // not remove copies.
             GroupKind::Other => cluster.replication_factor.max(voters.len().min(nodes).min(3)),
         };
         let group = self.groups.len();
@@ -256,7 +257,7 @@ impl<'a> Layout<'a> {
         holders.all(|&node| self.nodes[node].health == Health::Up)
     }
 
-    /// The ids of those of `nodes` that aren't in `except`, ascending.
+    /// Returns the ids of the nodes in `nodes` that aren't in `except`, ascending.
     fn ids(&self, nodes: &[usize], except: &[usize]) -> Vec<u64> {
         let rest = nodes.iter().filter(|node| !except.contains(node));
         let mut ids: Vec<u64> = rest.map(|&node| self.nodes[node].id).collect();

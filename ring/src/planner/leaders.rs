@@ -19,7 +19,8 @@ struct Led {
     leader: usize,
 }
 
-/// The changes after which nodes lead by their weights, as far as the voters of the shards allow.
+/// Returns the changes of leaders that make each node's load proportional to its weight, as far as the voters of the
+/// shards allow.
 pub(super) fn even_out(layout: &Layout) -> Vec<LeaderChange> {
     let mut shards = led_shards(layout);
     let mut usage = usage(layout, &shards);

@@ -27,7 +27,8 @@ use rebalance::Scope;
 pub fn plan(cluster: &Cluster) -> Result<Plan, RingError> {
     let mut layout = Layout::new(cluster)?;
     let mut blocked = voters::restore(&mut layout);
-    // Whether a node that is down comes back decides what is balanced, so nothing is copied for balance until then.
+    // The right balance depends on whether a node that is down comes back, so nothing is copied for balance until that
+    // is known.
     let rebalances = cluster.rebalance && layout.are_all_holders_up();
     if rebalances {
         blocked.extend(voters::spread_over_zones(&mut layout));

@@ -23,50 +23,51 @@ pub struct Cluster {
 /// A member of the cluster.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Node {
-    /// Its id.
+    /// The id of the node.
     pub id: u64,
-    /// Its share of bytes and leaders, relative to the other nodes.
+    /// The node's share of bytes and leaders, relative to the other nodes.
     pub weight: f64,
-    /// What fails together with it. Nodes without a zone share the empty one.
+    /// The node's failure domain. Nodes without a zone share the empty one.
     pub zone: String,
-    /// Whether its replicas should move to other nodes.
+    /// Whether the node's replicas should move to other nodes.
     pub is_draining: bool,
-    /// Whether it responds.
+    /// Whether the node responds.
     pub health: Health,
-    /// How many more bytes its disk takes; `None` if that is unknown.
+    /// The free space on the node's disk, or `None` if that is unknown.
     pub free_bytes: Option<u64>,
 }
 
 /// Whether a node responds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Health {
-    /// It responds.
+    /// The node responds.
     Up,
-    /// It doesn't respond. It keeps its replicas, and gets no more.
+    /// The node doesn't respond. It keeps its replicas, and gets no more.
     Down,
-    /// It has been down long enough for its replicas to be rebuilt elsewhere.
+    /// The node has been down long enough for its replicas to be rebuilt elsewhere.
     Lost,
 }
 
 /// Which rules apply to a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum GroupKind {
-    /// It has an odd number of voters, at most [`MAX_META_VOTERS`], and a learner on every other node.
+    /// The meta group, which has an odd number of voters, at most [`MAX_META_VOTERS`], and a learner on every other
+    /// node.
     Meta,
-    /// It follows the replication factor, and its replicas and its leader are balanced.
+    /// A shard, which follows the replication factor. Its replicas and its leader are balanced.
     Shard,
-    /// It follows the replication factor, and is too small to count for the balance.
+    /// Any other group. It follows the replication factor, and is too small to count for the balance.
     Other,
 }
 
 /// A Raft group. Its replicas are named by their nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Group {
-    /// Its id.
+    /// The id of the group.
     pub id: u32,
-    /// Which rules apply to it.
+    /// Which rules apply to the group.
     pub kind: GroupKind,
-    /// Its voters once the move under way has ended.
+    /// The group's voters once the move under way has ended.
     pub voters: Vec<u64>,
     /// The voters and learners that the data is still being copied to.
     pub joining: Vec<u64>,
@@ -74,7 +75,7 @@ pub struct Group {
     pub is_moving: bool,
     /// The replicas that have the data and no vote.
     pub learners: Vec<u64>,
-    /// The nodes that get no new replica of it, because a copy to them has stalled.
+    /// The nodes that get no new replica of the group, because a copy to them has stalled.
     pub avoided: Vec<u64>,
     /// The preferred leader.
     pub leader: u64,
@@ -87,11 +88,12 @@ pub struct Group {
 /// What has to change.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// The changes of voters, the most urgent first. That of a group which is moving can begin only after that move.
+    /// The changes of voters, the most urgent first. If a group is already moving, its change can begin only after that
+    /// move.
     pub moves: Vec<PlannedMove>,
     /// The groups whose learners change. None of them has a move.
     pub learners: Vec<Learners>,
-    /// The changes of preferred leaders. There are none while a replica moves or has to.
+    /// The changes of preferred leaders. There are none while any replica is moving or has to move.
     pub leaders: Vec<LeaderChange>,
     /// What is needed and can't be done.
     pub blocked: Vec<Blocked>,
@@ -106,7 +108,7 @@ pub struct PlannedMove {
     pub add: Vec<u64>,
     /// The nodes whose voters leave.
     pub remove: Vec<u64>,
-    /// The most urgent of its reasons.
+    /// The most urgent of the reasons for the move.
     pub reason: Reason,
     /// The bytes to copy. A node that has a learner needs none.
     pub bytes: u64,
@@ -117,7 +119,7 @@ pub struct PlannedMove {
 pub struct Learners {
     /// The group.
     pub group: u32,
-    /// Their nodes.
+    /// The nodes that should have a learner.
     pub nodes: Vec<u64>,
 }
 
@@ -128,7 +130,7 @@ pub struct LeaderChange {
     pub group: u32,
     /// The node that is preferred now.
     pub from: u64,
-    /// The node that should be.
+    /// The node that should be preferred.
     pub to: u64,
 }
 
@@ -154,7 +156,7 @@ pub struct Blocked {
     pub node: Option<u64>,
     /// Why the change is needed.
     pub reason: Reason,
-    /// Why it can't be made.
+    /// Why the change can't be made.
     pub obstacle: Obstacle,
 }
 

@@ -13,9 +13,9 @@ const TOLERANCE_PERCENT: u128 = 5;
 /// The replicas that may move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scope {
-    /// Those that the plan creates. Giving them another node copies nothing more.
+    /// Only the replicas that the plan creates. Assigning them to another node causes no additional copying.
     PlannedReplicas,
-    /// Existing ones too.
+    /// Existing replicas too.
     AllReplicas,
 }
 
@@ -45,7 +45,8 @@ pub(super) fn even_out(layout: &mut Layout, scope: Scope) {
     }
 }
 
-/// A shard for `to`, and the node that it comes from: the fullest one that has a suitable shard.
+/// Chooses a shard to move to `to`, and the node that it comes from, which is the fullest one that has a suitable
+/// shard.
 fn best_move(layout: &Layout, mut sources: Vec<usize>, to: usize, scope: Scope) -> Option<(usize, usize)> {
     let target = layout.nodes[to].usage;
     sources.retain(|&from| {
@@ -85,7 +86,8 @@ fn may_move(layout: &Layout, shard: usize, from: usize, to: usize, scope: Scope)
         scope == Scope::AllReplicas && placed.reason.is_none() && placed.voters.len() == placed.wanted;
     // A full disk stops writes, so the balance leaves a node room to grow by a quarter.
     let needed = u128::from(placed.input.bytes) + (target.bytes + u128::from(placed.input.bytes)) / 4;
-    // A shard with a full voter needs its other voters for a majority with room, so the full one has to go first.
+    // If a shard has a voter on a full disk, only its other voters can form a majority that has room. So the full voter
+    // has to move first.
     let is_full = |node: &usize| layout.nodes[*node].is_full;
     let is_needed = !is_full(&from) && placed.voters.iter().any(is_full);
     (is_planned || (is_free && !is_needed))

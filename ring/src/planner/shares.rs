@@ -20,7 +20,7 @@ impl Usage {
         self.fill_with(0)
     }
 
-    /// The same with `more`.
+    /// Like `fill`, if the node also held `more`.
     pub(super) fn fill_with(self, more: u128) -> u128 {
         (self.held + more) * FULL / self.share.max(1)
     }
@@ -32,8 +32,9 @@ impl Usage {
 
     /// Whether both nodes are closer to their shares after `size` has moved from this one to `to`.
     ///
-    /// With half of `size` as the margin, this says that the sum of held² / share falls, so a series of such moves ends. The
-    /// margin is larger, so that a small change of sizes doesn't make the opposite move worthwhile.
+    /// With a margin of half of `size`, the test would say that the sum of held² / share falls, so any series of such
+    /// moves ends. The actual margin is larger, so that a small change of sizes doesn't make the opposite move
+    /// worthwhile.
     pub(super) fn gains_by_giving(self, to: Usage, size: u128) -> bool {
         let margin = size * 6 / 10;
         let held = self.held.saturating_sub(margin);
@@ -65,7 +66,7 @@ impl Directions {
 /// A node that gets a share.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Holder {
-    /// Its weight.
+    /// The node's weight.
     pub units: u64,
     pub zone: usize,
 }
@@ -92,7 +93,8 @@ pub(super) fn divide(holders: &[Holder], one_copy: u128, copies: usize, zone_lim
     }
 }
 
-/// `among` has the heaviest first, because what they can't take goes to those behind them.
+/// Divides `total` by weight among the holders in `among`, giving none more than `cap`. `among` must list the heaviest
+/// first, because what exceeds a holder's cap goes to those after it.
 fn divide_among(holders: &[Holder], among: &[usize], mut total: u128, cap: u128, shares: &mut [u128]) {
     let mut units: u128 = among.iter().map(|&index| u128::from(holders[index].units)).sum();
     for &index in among {

@@ -55,14 +55,14 @@ pub(super) fn spread_over_zones(layout: &mut Layout) -> Vec<Blocked> {
     blocked
 }
 
-/// Large groups are placed first, and the small ones even out what is left.
+/// Returns the groups by descending size. Large groups are placed first, and the small ones even out what is left.
 fn largest_first(layout: &Layout) -> Vec<usize> {
     let mut groups: Vec<usize> = (0..layout.groups.len()).collect();
     groups.order_by_key(|&group| Reverse(layout.groups[group].size));
     groups
 }
 
-/// All changes that `group` needs, as blocked ones.
+/// Reports all changes that `group` needs as blocked by the lack of a quorum.
 fn without_quorum(layout: &Layout, group: usize) -> Vec<Blocked> {
     let placed = &layout.groups[group];
     let voters = placed.voters.iter().map(|&node| &layout.nodes[node]);
@@ -82,7 +82,7 @@ fn excess_in_zone(layout: &Layout, group: usize, node: usize) -> usize {
     layout.in_zone_of(group, node).saturating_sub(limit)
 }
 
-/// The voter with the highest rank is the first to leave.
+/// Returns the rank of a voter for removal. The voter with the highest rank leaves first.
 fn removal_rank(layout: &Layout, group: usize, node: usize) -> impl Ord + use<> {
     let (input, voter) = (layout.groups[group].input, &layout.nodes[node]);
     (
@@ -95,7 +95,7 @@ fn removal_rank(layout: &Layout, group: usize, node: usize) -> impl Ord + use<> 
     )
 }
 
-/// Removes the voters that `group` has too many. If the rest would have no quorum, it changes nothing and returns false.
+/// Removes the surplus voters of `group`. If the rest would have no quorum, it changes nothing and returns false.
 fn shrink(layout: &mut Layout, group: usize) -> bool {
     let mut removed = Vec::new();
     while layout.groups[group].voters.len() > layout.groups[group].wanted {
