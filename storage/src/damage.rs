@@ -1,15 +1,16 @@
-//! The damage that readers have met in a replica.
+//! The damage that readers have found in a replica.
 
 use parking_lot::Mutex;
 
 use crate::error::StorageError;
 
-/// The first damage that a reader of a replica has met. Selections share it, because they outlive their call.
+/// The first damage that a reader of a replica has found. Selections share the note, because they outlive the call that
+/// created them.
 #[derive(Debug, Default)]
 pub(crate) struct DamageNote(Mutex<Option<StorageError>>);
 
 impl DamageNote {
-    /// Remembers `error` if it is damage, and the first.
+    /// Remembers `error` if it is the first one that means damage.
     pub(crate) fn note(&self, error: &StorageError) {
         if error.is_damage() {
             self.0.lock().get_or_insert_with(|| error.clone());

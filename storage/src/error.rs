@@ -26,7 +26,7 @@ pub enum StorageError {
         shard: u32,
         /// Which row or file.
         what: String,
-        /// What is wrong with it.
+        /// What is wrong with the row or file.
         detail: String,
     },
     /// A committed entry cannot be read. Applying further would diverge.
@@ -34,9 +34,9 @@ pub enum StorageError {
     Entry {
         /// The shard.
         shard: u32,
-        /// Its position in the log.
+        /// The entry's index in the log.
         index: u64,
-        /// What is wrong with it.
+        /// What is wrong with the entry.
         cause: EntryError,
     },
     /// An earlier failure left the shard's state in doubt.
@@ -70,7 +70,7 @@ pub enum StorageError {
         shard: u32,
         /// The day, or the first and the last.
         days: String,
-        /// Why not.
+        /// Why the archive can't be read.
         cause: ArchiveError,
     },
     /// A snapshot's bytes do not fit together.

@@ -38,7 +38,7 @@ pub struct Store {
     db: Arc<Db>,
     scratch_dir: PathBuf,
     archive: Arc<dyn Archive>,
-    /// Each has a lock of its own, so that several are opened at a time.
+    /// The open shards. Each has a lock of its own, so that several can be opened at a time.
     open: Mutex<HashMap<ReplicaKey, Arc<Mutex<Weak<Shard>>>>>,
 }
 
@@ -79,8 +79,8 @@ impl Store {
         }))
     }
 
-    /// Opens a replica of a shard, empty if it was never flushed. The caller then replays the log from
-    /// behind [`Shard::durable`]. A replica that is open already is returned as it is.
+    /// Opens a replica of a shard, which is empty if it was never flushed. The caller then replays the log entries
+    /// after [`Shard::durable`]. A replica that is already open is returned as it is.
     pub fn open_shard(&self, shard: u32, replica: u64) -> Result<Arc<Shard>, StorageError> {
         let key = ReplicaKey { shard, replica };
         let slot = {
@@ -104,18 +104,18 @@ impl Store {
         Ok(shard)
     }
 
-    /// Shard and replica of all that have rows, in order.
+    /// Returns the shard and replica ids of all replicas that have rows, in order.
     pub fn stored_replicas(&self) -> Result<Vec<(u32, u64)>, StorageError> {
         let keys = inspect::replica_keys(&self.db)?;
         Ok(keys.into_iter().map(|key| (key.shard, key.replica)).collect())
     }
 
-    /// Deletes all rows of a replica; durable on return. If it is open, it refuses all further work. Wait until it
-    /// [is used no more](Shard::is_used), or its readers fail.
+    /// Deletes all rows of a replica, durably. If the replica is open, it refuses all further work. Wait until it [is
+    /// no longer used](Shard::is_used), or its readers fail.
     ///
-    /// Whole files go first, a block at a time: many at once would hold up the file system. `pause` is called after
-    /// each, and may break off. Then the rest of the replica stays until the next call, without its meta row. Returns
-    /// whether everything is gone.
+    /// Whole files are deleted first, one block at a time, because many at once would stall the file system. `pause` is
+    /// called after each block, and may break. The rest of the replica then stays until the next call, without its meta
+    /// row. Returns whether everything is gone.
     pub fn drop_shard(
         &self,
         shard: u32,
@@ -127,7 +127,7 @@ impl Store {
         if let Some(open) = slot.and_then(|slot| slot.lock().upgrade()) {
             open.poison("the replica was dropped");
         }
-        // First, so that no restart looks for rows that are gone.
+        // Delete the meta row and the staging row first, so that no restart looks for rows that are gone.
         let mut batch = WriteBatch::default();
         for row in [key.prefix(), key.staging()] {
             batch.delete_cf(&cf(&self.db, shard, CF_SHARD_META)?, row);
@@ -158,7 +158,7 @@ impl Store {
             let mut rows = range_iterator(&self.db, key.shard, &rest)?;
             rows.seek(&rest.from);
             match rows.status().map_err(failed()) {
-                // The blocks behind a damaged data block of RocksDB can't be listed, so their files go together.
+                // The blocks after a damaged RocksDB data block can't be listed, so their files are deleted together.
                 Err(error) if error.is_damage() => return Ok(ControlFlow::Continue(())),
                 status => status?,
             }

@@ -1,5 +1,5 @@
-//! A selection over a window looks at the series that were active in the spans it touches, and at no
-//! others; what it answers is what it would answer if it looked at all.
+//! A selection over a window looks only at the series that were active in the spans it touches, and still returns the
+//! same as if it looked at all series.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,11 +17,11 @@ const RETENTION_MS: i64 = 12 * SPAN;
 
 #[derive(Clone, Debug)]
 enum Op {
-    /// Lets time pass, then writes a sample of each series, so long before now.
+    /// Lets time pass, then writes a sample of each series with the given age.
     Write(i64, Vec<(usize, i64)>),
     Delete(usize),
     Flush,
-    /// Begins a flush and loses the process; the flag says whether the meta row was durable.
+    /// Begins a flush and crashes. The flag says whether the meta row was durable.
     Crash(bool),
     Compact,
     Move,
@@ -220,7 +220,7 @@ proptest! {
     }
 }
 
-/// The rows are as many as the meta row says, or the shard does not open.
+/// A shard refuses to open unless it has as many activity rows as the meta row says.
 #[test]
 fn a_missing_row_refuses_to_open() {
     let mut world = World::new();

@@ -33,7 +33,7 @@ pub(crate) struct Group {
 }
 
 impl Group {
-    /// It begins at noon of the sixth day, and keeps samples for 20 days.
+    /// Creates a group whose time begins at noon of the sixth day, and that keeps samples for 20 days.
     pub(crate) fn new(replicas: usize) -> Group {
         let archive = MemoryArchive::new(1);
         let replicas = (0..replicas)
@@ -143,7 +143,7 @@ impl Group {
         self.append(entry.unwrap());
     }
 
-    /// Does all steps, and returns the number of items.
+    /// Does all steps of a backup, and returns the number of items.
     pub(crate) fn back_up(&mut self) -> usize {
         self.open();
         let items = self.prepare(0);
@@ -209,7 +209,7 @@ fn archived_days_leave_the_disk_and_read_as_before() {
     let stored = quorate_storage::inspect::replicas(&group.replicas[0].node.db).unwrap();
     assert_eq!(stored[0].archived_days(), 3);
 
-    // Neither a start, a move nor a read of local days asks the store.
+    // A restart, a move and a read of local days all make no request to the object store.
     let reads = group.archive.reads.load(Relaxed);
     group.replicas[0].crash();
     group.replicas[0].move_to_another_disk();
@@ -348,7 +348,7 @@ fn closed_days_take_only_backfill_and_an_archived_sample_never_changes() {
         }
         assert_eq!(group.read(), before);
         assert_eq!((group.back_up(), group.read()), (2, before.clone()));
-        // The series end, and come again under other ids.
+        // The series end, and are registered again under other ids.
         group.now_ms += 5 * HOUR;
         group.pass(0);
     }

@@ -79,7 +79,7 @@ fn run(ops: &[Op]) {
         match *op {
             Op::Open => group.open(),
             Op::Prepare(replica) => prepared = group.prepare(replica),
-            // It is kept, so it may come twice, or after later ones.
+            // `prepared` is kept, so it may be listed twice, or after later items.
             Op::List => group.list(&prepared),
             Op::BackUp => drop(group.back_up()),
             Op::Flush(replica) => group.replicas[replica].node.flush(),

@@ -20,7 +20,7 @@ fn borrowed(rows: &[Row]) -> impl Iterator<Item = (&[u8], &[u8])> {
 pub(crate) struct Backup {
     position: LogPosition,
     meta_row: Vec<u8>,
-    /// With their prefixes and fingerprints.
+    /// The rows of each section, with its prefix and fingerprint.
     sections: Vec<(Vec<u8>, Option<u64>, Vec<Row>)>,
 }
 
@@ -50,12 +50,12 @@ impl Backup {
         }
     }
 
-    /// Installs at most this many frames, and the seed if that is all of it.
+    /// Sends at most `max_frames` frames of the seed, and finishes the install if that is all of them.
     fn restore(&self, node: &Node, max_frames: usize) {
         self.restore_part(node, None, max_frames);
     }
 
-    /// The same with only what belongs to a child, if there is one.
+    /// Like `restore`, but restores only what belongs to `child`, if one is given.
     pub(crate) fn restore_part(&self, node: &Node, child: Option<&dyn Child>, max_frames: usize) {
         let staged = node.shard.staged_rows().unwrap().description;
         let mut seed = Seed::new(1, &self.meta_row, self.position, &staged).unwrap();

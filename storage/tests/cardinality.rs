@@ -130,7 +130,7 @@ fn churn_names_what_came_and_went() {
         "`host` has the same metrics"
     );
 
-    // What the oldest span has may be older still, but it can end there.
+    // The series of the oldest span may have begun earlier, so they don't count as begun, but they can end there.
     let all = churn(100 * SPAN_MS);
     assert_eq!(all.spans().next(), Some((start_ms, span(5, 0, 3))));
     assert_eq!(all.series, 41);

@@ -1,4 +1,5 @@
-//! What a shard doesn't call changed reads as before, whatever was written, deleted, expired or moved since.
+//! Time ranges that a shard doesn't report as changed read as before, whatever was written, deleted, expired or moved
+//! since.
 
 use std::collections::BTreeMap;
 
@@ -23,9 +24,9 @@ enum Op {
         age: i64,
         value: u8,
     },
-    /// A series, from this many minutes ago for this many minutes.
+    /// Deletes samples of a series, from this many minutes ago and for this many minutes.
     Delete(usize, i64, i64),
-    /// Minutes.
+    /// Sets the retention, in minutes.
     Retention(i64),
     Flush,
     Compact,
@@ -51,7 +52,7 @@ fn op() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// Bits by time.
+/// The value bits of samples, by time.
 type Samples = BTreeMap<i64, u64>;
 
 struct World {
@@ -184,7 +185,7 @@ fn samples_that_come_in_time_leave_the_others_unchanged() {
     assert_eq!(newest.len(), 1);
     assert!((newest[0].0..=newest[0].1).contains(&world.now_ms));
     assert_eq!(newest[0].1 - newest[0].0, CHANGE_SPAN_MS - 1);
-    // Once more, and another value in its place: nothing is stored.
+    // Neither a resend nor another value at the same time stores anything.
     let before = world.applied();
     world.write(1, world.now_ms, 1.0);
     world.write(1, world.now_ms, 2.0);

@@ -104,7 +104,7 @@ fn a_crash_at_any_step_leaves_the_old_or_the_new_blocks() {
     fill(&node, 3);
     let content = node.shard.checksum().unwrap();
     let mut left = Vec::new();
-    // While it is written, after each series.
+    // Simulate a crash after each series that the compaction writes.
     let merged = node.shard.compact(Compaction::All, &mut |_| {
         left.push(("writing", 3, disk.after_a_crash()));
         ControlFlow::Continue(())
@@ -123,7 +123,7 @@ fn a_crash_at_any_step_leaves_the_old_or_the_new_blocks() {
         assert_eq!(node.shard.checksum().unwrap(), content, "{step}");
         assert_eq!(node.shard.stats().generations, blocks, "{step}");
         assert_eq!(blocks_on_disk(&node).len() as u64, blocks, "{step}");
-        // It goes on from there.
+        // The shard keeps working after the crash.
         write(&node, (0..10).map(|t| MORNING_MS + 3 * 600_000 + t));
         node.flush();
         assert!(node.compact_and_swap());

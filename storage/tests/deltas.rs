@@ -41,7 +41,7 @@ fn read(node: &Node, matchers: &[Matcher]) -> Vec<SampleColumns> {
     selected.unwrap().into_iter().map(samples).collect()
 }
 
-/// What a replica reads that has only applied the log.
+/// Returns what a replica reads that has only applied the log and never flushed.
 fn without_disk(replica: &Replica) -> Vec<SampleColumns> {
     let disk = Disk::new();
     let node = disk.open();

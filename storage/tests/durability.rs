@@ -315,7 +315,7 @@ fn rows_of_a_flush_cut_off_by_a_crash_are_deleted() {
         fill(&node, 50, false);
         let pending = node.shard.begin_flush().unwrap().unwrap();
         assert!(!disk.is_empty(&node, quorate_storage::CF_CHUNKS));
-        // Its rows never become durable.
+        // The rows of the flush never become durable.
         drop(pending);
     }
     let node = disk.open();

@@ -203,7 +203,7 @@ fn a_sum_of_deltas_goes_on_after_its_series_has_ended() {
     add(BASE_MS + DAY, BASE_MS + DAY);
     assert_eq!(add(BASE_MS + 2 * DAY, BASE_MS), 1, "a resend adds nothing");
     add(BASE_MS + 3 * DAY, BASE_MS + 5);
-    // History that is imported meanwhile is not what the sum goes on from.
+    // The sum doesn't continue from history that is imported meanwhile.
     let now_ms = BASE_MS + 4 * DAY;
     write(&mut replica, now_ms, 1..2, BASE_MS - DAY);
     send(&mut replica, now_ms, |part| add_two(part, now_ms));

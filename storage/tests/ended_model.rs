@@ -16,7 +16,7 @@ use quorate_storage::{
 const TENANTS: [&str; 2] = ["acme", "zoo"];
 const SERIES: usize = 5;
 const MAX_SERIES: u64 = 3;
-/// Times are multiples of it, so that samples meet.
+/// All times are multiples of this step, so that samples collide.
 const STEP_MS: i64 = 3_000_000;
 
 #[derive(Clone, Debug)]
@@ -24,7 +24,7 @@ struct Write {
     tenant: usize,
     series: usize,
     steps_ago: i64,
-    /// The highest is a native histogram.
+    /// The value of the sample. The highest one stands for a native histogram.
     value: u8,
     by_id: bool,
 }
@@ -33,10 +33,10 @@ struct Write {
 enum Op {
     Write(Write),
     Wait(i64),
-    /// Of one series or all; from this many steps ago, this many steps long.
+    /// Deletes samples of one series of a tenant or of all, from this many steps ago and for this many steps.
     Delete(usize, Option<usize>, i64, i64),
     Retention(i64),
-    /// Of the first tenant.
+    /// Sets or removes the first tenant's own retention.
     OwnRetention(Option<i64>),
     /// Begins a flush, or commits the one that was begun.
     FlushStep,
@@ -74,7 +74,7 @@ fn op() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// A retention, and until when it takes nothing because it was shortened.
+/// A retention, and the time until which it removes nothing because it was shortened.
 #[derive(Clone, Copy)]
 struct Retention {
     ms: i64,

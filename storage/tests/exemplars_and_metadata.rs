@@ -222,7 +222,7 @@ fn exemplars_go_with_retention_and_none_is_taken_beyond_the_bounds_of_time() {
         1
     );
     check(&node);
-    // The first exemplar of each series leaves, the second one is in time still.
+    // The first exemplar of each series expires, and the second one is still within the retention.
     let now_ms = BASE_MS + retention + 1;
     let mut part = PartBuilder::new("acme", 1);
     part.known(1, now_ms, 1.0);
@@ -238,7 +238,7 @@ fn exemplars_go_with_retention_and_none_is_taken_beyond_the_bounds_of_time() {
         .flat_map(|series| &series.exemplars)
         .map(|e| e.timestamp_ms);
     assert_eq!(times.collect::<Vec<_>>(), [BASE_MS + 1, BASE_MS + 1]);
-    // Series that are retired take theirs along.
+    // The exemplars of retired series go with them.
     let much_later = now_ms + 2 * retention;
     apply(&node, &encode_write_entry(much_later, &[]));
     assert_eq!(node.shard.stats().series, 0);
@@ -274,7 +274,7 @@ fn ops() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// A replica that goes through everything, beside one that only applies the log.
+/// A replica that flushes, restarts and installs, and one that only applies the log.
 struct Pair {
     disks: Vec<Disk>,
     node: Option<Node>,

@@ -7,7 +7,7 @@ use quorate_storage::{
     SelectLimits, check_part, encode_deletion_entry, encode_write_entry, inspect,
 };
 
-/// What a scrape gives at a step: counts grow, and once there is a new bucket.
+/// Returns the histogram of a scrape at a step. The counts grow, and a new bucket appears once.
 fn histogram(step: i64) -> Histogram {
     let mut buckets = vec![step as f64, (step * 3) as f64];
     if step > 90 {
@@ -253,7 +253,7 @@ fn a_snapshot_carries_histograms() {
     receiver.install(&mut node.shard.snapshot().unwrap());
     assert_eq!(read(&receiver, 0, i64::MIN, i64::MAX), expected(0..120));
     assert_eq!(receiver.shard.checksum().unwrap(), node.shard.checksum().unwrap());
-    // What is known of the series there decides as on the sender.
+    // The receiver recognizes a duplicate, as the sender would.
     let outcome = write(&receiver, 0, |part, ordinal| {
         part.histogram(ordinal, time(60), &histogram(60))
     });

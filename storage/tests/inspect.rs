@@ -103,7 +103,7 @@ fn any_missing_row_is_found() {
     assert_eq!(verify(&node).problems_total, 0);
 }
 
-/// Sound rows, but another block's.
+/// The rows of timestamps are intact, but belong to another block.
 #[test]
 fn timestamps_in_the_wrong_place_are_found() {
     let disk = Disk::new();

@@ -150,7 +150,7 @@ fn a_piece_that_the_staging_row_does_not_describe_is_deleted_at_a_restart() {
     let described = copy.node.shard.staged_rows().unwrap().description;
     send(&source.node, &copy.node, 4);
     {
-        // A crash between the ingestion of pieces and the write of the row leaves this.
+        // A crash between the ingestion of pieces and the write of the staging row leaves this state.
         let family = copy.node.db.cf_handle(CF_SHARD_META).unwrap();
         let mut rows = copy.node.db.raw_iterator_cf(&family);
         rows.seek_to_first();
@@ -168,7 +168,7 @@ fn a_piece_that_the_staging_row_does_not_describe_is_deleted_at_a_restart() {
 #[test]
 fn another_leader_skips_the_blocks_that_it_has_too() {
     let (source, mut other, mut copy) = (three_days(1.5), Replica::new(), Replica::new());
-    // It has flushed each entry by itself, so its blocks have other numbers.
+    // The other source flushes each entry by itself, so its blocks have other numbers.
     for entry in source.log.clone() {
         other.append(entry);
         other.node.flush();

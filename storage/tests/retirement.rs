@@ -1,5 +1,5 @@
-//! Series without a sample within retention go: from memory, from the index, from the disk, from what a
-//! tenant's quota counts, on every replica alike.
+//! Series without a sample within the retention are removed from memory, the index, the disk and the tenant's quota, on
+//! every replica alike.
 
 use crate::support::{BASE_MS, Disk, Node, labels};
 use quorate_series::{MatchOp, Matcher};
@@ -38,7 +38,7 @@ impl World {
         self.node.catch_up(&self.log)
     }
 
-    /// A sample of each series, a thousand spans' milliseconds apart.
+    /// Writes a sample of each series at `now_ms`.
     fn write(&mut self, now_ms: i64, series: std::ops::Range<usize>) -> ApplyOutcome {
         let mut part = PartBuilder::new(TENANT, 1);
         for series in series {
@@ -160,7 +160,7 @@ fn a_quota_counts_the_series_that_are_left() {
     assert_eq!(world.node.shard.tenant_series(TENANT), (3, Some(3)));
 }
 
-/// Who reads by an older meta row finds the labels that it promises.
+/// A reader of an older meta row still finds the labels of that row's series.
 #[test]
 fn labels_stay_for_a_snapshot_that_was_begun() {
     let disk = Disk::new();
@@ -180,7 +180,7 @@ fn labels_stay_for_a_snapshot_that_was_begun() {
     world.write(BASE_MS + 4 * SPAN + 1, 50..51);
     world.node.flush();
     assert_eq!(world.label_rows(), 10);
-    // The receiver goes on to the same state.
+    // The receiver catches up to the same state.
     receiver.catch_up(&world.log);
     assert_eq!(
         receiver.shard.checksum().unwrap(),
@@ -188,7 +188,8 @@ fn labels_stay_for_a_snapshot_that_was_begun() {
     );
 }
 
-/// A crash between the flush and the deletion of label rows: they are skipped, and go with a later flush.
+/// After a crash between the flush and the deletion of label rows, those rows are skipped, and a later flush deletes
+/// them.
 #[test]
 fn rows_that_a_crash_left_are_skipped_and_deleted() {
     let disk = Disk::new();

@@ -1,4 +1,4 @@
-//! Days that are over are rewritten without deleted and expired samples, and no more often than that takes.
+//! Days that are over are rewritten without deleted and expired samples, and no more often than necessary.
 
 use std::ops::{ControlFlow, Range};
 
@@ -58,7 +58,7 @@ fn merge(replica: &Replica, day: i64) -> Option<CompactedBlock> {
         .unwrap()
 }
 
-/// Flushes, and goes over the days that wait. Those that were rewritten, counted from the first.
+/// Flushes, and compacts the days that wait. Returns the days that were rewritten, counted from the first day.
 fn round(replica: &Replica, urgency: Urgency) -> Vec<i64> {
     let node = &replica.node;
     node.flush();
@@ -93,7 +93,7 @@ fn a_deletion_between_two_samples_rewrites_nothing() {
     let mut replica = four_days();
     delete(&mut replica, 0, START_MS + 1, START_MS + HOUR_MS - 1);
     assert_eq!(round(&replica, Urgency::Background), [0; 0]);
-    // What was found of the day says nothing about a later deletion.
+    // That the day was found clean says nothing about a later deletion.
     delete(&mut replica, 0, START_MS + 1, START_MS + HOUR_MS);
     assert_eq!(round(&replica, Urgency::Background), [0]);
 }
@@ -105,7 +105,7 @@ fn a_merge_takes_effect_only_when_its_deletions_are_durable() {
     let merged = merge(&replica, FIRST_DAY).unwrap();
     assert!(merged.needs_flush());
     assert!(replica.node.shard.begin_swap(merged).unwrap().is_none());
-    // Deletions that keep coming don't hold it up, and they hold for its result.
+    // Deletions that keep arriving don't block the compaction, and they apply to its result.
     let merged = merge(&replica, FIRST_DAY).unwrap();
     replica.node.flush();
     delete(&mut replica, 0, START_MS + HOUR_MS, START_MS + HOUR_MS);

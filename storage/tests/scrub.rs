@@ -34,7 +34,7 @@ fn write(replica: &mut Replica, now_ms: i64, series: std::ops::Range<usize>, sam
     replica.node.flush();
 }
 
-/// Has series that have ended, and two blocks of one day that a compaction would merge.
+/// Returns a replica with ended series, and with two blocks of one day that a compaction would merge.
 fn filled(samples: i64) -> Replica {
     let mut replica = Replica::new();
     let limits = Limits {
@@ -199,7 +199,7 @@ fn a_replica_whose_first_blocks_are_rotten_is_listed_and_erased_and_keeps_no_oth
         std::fs::write(file, bytes).unwrap();
     }
     assert!(scrub(&node.shard).unwrap_err().is_damage());
-    // Its keys come just before the damage.
+    // The keys of this replica come just before the damage.
     node.store.open_shard(1, 4).unwrap();
     assert_eq!(node.store.stored_replicas().unwrap(), [(1, 5)]);
     assert!(

@@ -58,7 +58,7 @@ enum Op {
     Compact,
 }
 
-/// The number of a series says what it is.
+/// Adds a sample of a series. The number of the series decides its kind.
 fn add_series(part: &mut PartBuilder, series: usize, timestamp_ms: i64) {
     let (own, value) = (labels(series), (timestamp_ms % 1_000 + series as i64) as f64);
     let ordinal = part.series(own.as_bytes());
@@ -136,7 +136,7 @@ impl Op {
 /// What a shard answers, by tenant, kind of question, and series or family.
 type Answers = BTreeMap<(&'static str, &'static str, String), String>;
 
-/// Also asserts that all of it belongs to this part.
+/// Collects a shard's answers, and asserts that all of them belong to this part.
 fn answers(shard: &Shard, of: Part) -> Answers {
     let mut all = Answers::new();
     for tenant in TENANTS {
@@ -191,7 +191,7 @@ fn compact_unasked(replica: &Replica) {
     }
 }
 
-/// A shard that goes on as it is, and the children that were restored from it.
+/// A shard that keeps running unsplit, and the children that were restored from it.
 struct Family {
     now_ms: i64,
     parent: Replica,
@@ -237,7 +237,7 @@ impl Family {
         }
     }
 
-    /// The first attempt of a replica ends after this many frames.
+    /// Restores a child. Its first attempt ends after `frames` frames.
     fn restore(&self, backup: &Backup, part: Part, frames: usize) -> Replica {
         let mut child = Replica::new();
         backup.restore_part(&child.node, Some(&part), frames);
@@ -322,7 +322,7 @@ fn hidden_series_go_with_theirs_so_a_resent_delta_is_not_added_again() {
     family.split(3);
     family.send(&write);
     family.assert_same_answers();
-    // Sums go on from where they were, also after their series have ended.
+    // Sums continue from where they were, even after their series have ended.
     family.run([write.clone(), Op::WaitHours(24), Op::Flush]);
     family.split(2);
     family.run([write]);
@@ -383,7 +383,8 @@ fn children_share_archived_days_and_the_deletions_that_mask_them() {
     assert_eq!(together(&children), expected);
 }
 
-/// Which samples of the past are taken depends on when series have ended, and so on the other series of the shard.
+/// Generates an operation. Backfill is optional, because which past samples are accepted depends on when series have
+/// ended, and so on the other series of the shard.
 fn op(with_backfill: bool) -> impl Strategy<Value = Op> {
     let hours = prop_oneof![3 => Just(0), 1 => 0..if with_backfill { 50i64 } else { 1 }];
     let write = (0..2usize, 0..20usize, 1..20usize, hours);

@@ -1,4 +1,5 @@
-//! Start timestamps: with the samples that have them, wherever those lie, and out of everybody else's sight.
+//! Start timestamps are returned with the samples that have them, wherever those are stored, and are hidden from all
+//! other reads.
 
 use crate::support::{BASE_MS, Disk, Node, labels};
 use quorate_series::{MatchOp, Matcher, Needs, SampleColumns};
@@ -12,7 +13,8 @@ fn apply(node: &Node, entry: &[u8]) {
     node.shard.apply(LogPosition { term: 1, index }, entry).unwrap();
 }
 
-/// Samples a second apart of a series with starts and of one without. The counter begins anew before the second one.
+/// Writes samples a second apart to a series with starts and to one without. The counter restarts before the second
+/// sample.
 fn write(node: &Node, samples: std::ops::Range<i64>) {
     let mut part = PartBuilder::new("acme", 1);
     let with = part.series(labels(0).as_bytes());

@@ -17,9 +17,9 @@ const RETENTION_MS: i64 = 40 * 60 * MINUTE_MS;
 
 #[derive(Clone, Debug)]
 enum Op {
-    /// Lets time pass, then writes a sample of a series to each tenant, so long before now.
+    /// Lets time pass, then writes a sample of a series to each tenant, with the given age.
     Write(i64, usize, i64),
-    /// Minutes, by tenant.
+    /// Sets the tenants' own retentions, in minutes.
     Retentions(BTreeMap<usize, i64>),
     Flush,
     Compact,
@@ -206,7 +206,7 @@ fn merges_drop_what_a_tenant_does_not_keep() {
     world.step(&Op::Write(6 * 60, 0, 0));
     world.step(&Op::Flush);
     let stats = world.replica.node.shard.stats();
-    // Of the short tenant one series is left, which came again.
+    // The tenant with the short retention has one series left, which was registered again.
     assert_eq!(
         (stats.series, stats.retired_series, stats.flushed_samples),
         (9, 4, 15)

@@ -1,4 +1,4 @@
-//! A wrong clock removes nothing, and writes go on once it is corrected (CLK-2, STO-6).
+//! A wrong clock removes nothing, and writes continue once it is corrected (CLK-2, STO-6).
 
 use std::collections::BTreeMap;
 
@@ -138,8 +138,8 @@ fn nothing_is_lost_to_a_clock_that_was_years_ahead() {
     }
 }
 
-/// After a restart the removal time lags, so samples are hidden that have not been removed. A fault test once took them for
-/// deleted. A shortening before the raise makes no difference, nor does a removal time that has gone back since.
+/// After a restart the removal time lags, so some samples are hidden but not removed, and a longer retention shows them
+/// again. Shortening the retention first makes no difference, nor does a removal time that has gone back since.
 #[test]
 fn a_longer_retention_shows_only_what_the_removal_time_has_not_reached() {
     for retentions in [&[60 * DAY][..], &[10 * DAY, 60 * DAY]] {

@@ -9,7 +9,7 @@ use crate::exemplars::ExemplarVerdict;
 pub struct ExemplarAndMetadataCounts {
     /// Exemplars that were kept.
     pub exemplars: u64,
-    /// Exemplars that were the last one of their series already.
+    /// Exemplars that were equal to the last one of their series.
     pub duplicate_exemplars: u64,
     /// Exemplars that come before the last one of their series.
     pub out_of_order_exemplars: u64,
@@ -17,9 +17,9 @@ pub struct ExemplarAndMetadataCounts {
     pub out_of_bounds_exemplars: u64,
     /// Exemplars of series that could not be registered.
     pub orphaned_exemplars: u64,
-    /// Exemplars that came while none are kept.
+    /// Exemplars that arrived while exemplar storage was disabled.
     pub disabled_exemplars: u64,
-    /// Descriptions of metric families that were kept, those that were known already included.
+    /// Descriptions of metric families that were kept, including those that were already known.
     pub metadata: u64,
     /// Descriptions of metric families for which there was no room.
     pub dropped_metadata: u64,

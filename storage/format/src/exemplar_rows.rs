@@ -40,7 +40,7 @@ pub fn encode(metadata: &MetadataTable, exemplars: &Exemplars) -> Vec<Vec<u8>> {
 }
 
 impl ExemplarsAndMetadata {
-    /// Puts together what [`encode`] gave, row by row in `bytes`; the error describes the corruption.
+    /// Decodes `bytes`, the concatenated contents of the rows from [`encode`]. The error describes the corruption.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, &'static str> {
         if bytes.is_empty() {
             return Ok(Self::default());
@@ -134,7 +134,7 @@ mod tests {
         let mut back = ExemplarsAndMetadata::from_bytes(&joined(&rows)).unwrap();
         assert_eq!(back.rows(), rows);
         let mut full = full;
-        // What was kept decides as before.
+        // The decoded state makes the same decisions as the original.
         let newest = full.exemplars.of_tenant("a").last().unwrap().clone();
         for stored in [&mut full, &mut back] {
             let again = stored.exemplars.push("a", newest.clone(), 50);

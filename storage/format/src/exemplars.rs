@@ -14,21 +14,21 @@ use quorate_series::{
 /// The most canonical bytes of an exemplar's labels. Prometheus takes 128 characters of names and values.
 pub const MAX_EXEMPLAR_LABELS_BYTES: usize = 1024;
 
-/// An observation, as it travels and is kept.
+/// An exemplar, in the form in which it is sent and stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredExemplar {
-    /// The id of its series; in a part, as in `Columns::refs`.
+    /// The id of the exemplar's series. In a part, it is encoded as in `Columns::refs`.
     pub series: u64,
     /// Unix milliseconds.
     pub timestamp_ms: i64,
     /// The bits of the value.
     pub bits: u64,
-    /// Canonical.
+    /// The exemplar's labels, as canonical bytes.
     pub labels: Box<[u8]>,
 }
 
 impl StoredExemplar {
-    /// Appends its bytes.
+    /// Appends the encoded exemplar.
     pub fn encode(&self, out: &mut Vec<u8>) {
         put_u64(out, self.series);
         put_i64(out, self.timestamp_ms);
@@ -50,8 +50,8 @@ impl StoredExemplar {
         Some(exemplar)
     }
 
-    /// The order in which a series' exemplars must arrive. One that doesn't is late or a resend. As in Prometheus, it
-    /// is only compared with the last one.
+    /// Compares this exemplar with the last one of its series, in the order in which they must arrive. One that isn't
+    /// greater is late or a resend. As in Prometheus, no earlier exemplar is compared.
     fn order(&self, last: &Self) -> Ordering {
         let value = |exemplar: &Self| f64::from_bits(exemplar.bits);
         let times = self.timestamp_ms.cmp(&last.timestamp_ms);
@@ -63,15 +63,15 @@ impl StoredExemplar {
 /// The result for one exemplar.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExemplarVerdict {
-    /// It was kept.
+    /// The exemplar was kept.
     Stored,
-    /// It is the last of its series already.
+    /// The exemplar equals the last one of its series.
     Duplicate,
-    /// It comes before the last one of its series.
+    /// The exemplar sorts before the last one of its series.
     OutOfOrder,
     /// Before the retention, or too far ahead.
     OutOfBounds,
-    /// Its series could not be registered.
+    /// The exemplar's series could not be registered.
     NoSeries,
     /// Exemplar storage is disabled.
     Disabled,
@@ -81,9 +81,9 @@ pub enum ExemplarVerdict {
 #[derive(Clone, Debug, Default)]
 struct Ring {
     exemplars: VecDeque<StoredExemplar>,
-    /// Exemplars pushed out of the ring so far.
+    /// The number of exemplars that were evicted from the ring so far.
     gone: u64,
-    /// The last exemplar of each series that has one in the ring, counted from the first that ever was.
+    /// For each series in the ring, the sequence number of its last exemplar. The numbers count evicted exemplars too.
     last: HashMap<u64, u64>,
 }
 
@@ -150,7 +150,7 @@ impl Exemplars {
         self.tenants.values_mut().for_each(|ring| ring.trim(max));
     }
 
-    /// Those of a tenant, oldest first.
+    /// Returns the exemplars of a tenant, oldest first.
     pub fn of_tenant(&self, tenant: &str) -> impl Iterator<Item = &StoredExemplar> {
         self.tenants
             .get(tenant)
@@ -158,20 +158,20 @@ impl Exemplars {
             .flat_map(|ring| &ring.exemplars)
     }
 
-    /// Everything, in order of tenant and log.
+    /// Returns all exemplars, by tenant and in the order of the log.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &StoredExemplar)> {
         self.tenants
             .iter()
             .flat_map(|(tenant, ring)| ring.exemplars.iter().map(|exemplar| (&**tenant, exemplar)))
     }
 
-    /// The series that have any.
+    /// Returns the series that have exemplars.
     pub fn series(&self) -> roaring::RoaringBitmap {
         // Ids fit in 32 bits, see `SERIES_MAX`.
         self.iter().map(|(_, exemplar)| exemplar.series as u32).collect()
     }
 
-    /// How many there are, of all tenants.
+    /// Returns the number of exemplars of all tenants.
     pub fn count(&self) -> u64 {
         self.tenants
             .values()
@@ -179,7 +179,7 @@ impl Exemplars {
             .sum()
     }
 
-    /// Removes the exemplars of series in a window.
+    /// Removes the tenant's exemplars for which `meant` returns true.
     pub fn remove(&mut self, tenant: &str, meant: impl Fn(&StoredExemplar) -> bool) {
         let Some(ring) = self.tenants.get_mut(tenant) else {
             return;
@@ -193,7 +193,7 @@ impl Exemplars {
         }
     }
 
-    /// Appends everything.
+    /// Appends the encoded exemplars of all tenants.
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         put_u64(out, self.tenants.len() as u64);
         for (tenant, ring) in &self.tenants {

@@ -1,5 +1,5 @@
-//! What encoded rows, chunks and entries share: sets of ids, and at their end the CRC-32C of all bytes before it,
-//! little-endian.
+//! What the encodings of rows, chunks and entries share: sets of ids, and a trailing little-endian CRC-32C of all
+//! preceding bytes.
 
 use quorate_series::varint::{Reader, put_bytes};
 use roaring::RoaringBitmap;
@@ -28,7 +28,7 @@ pub fn seal(out: &mut Vec<u8>) {
     out.extend_from_slice(&crc.to_le_bytes());
 }
 
-/// What was sealed.
+/// Verifies the checksum, and returns the bytes before it.
 pub fn unseal(bytes: &[u8]) -> Result<&[u8], Damage> {
     let (body, crc) = bytes.split_last_chunk::<4>().ok_or(Damage::Short)?;
     if crc32c::crc32c(body) == u32::from_le_bytes(*crc) {

@@ -17,15 +17,15 @@ use quorate_packing::ints::{self, IntsEncoder};
 use quorate_packing::values::{ValuesDecoder, ValuesEncoder};
 
 const CODEC: u8 = 1;
-/// The most cells that the histograms of a column have together, so that reading one takes a bounded time.
+/// The maximum number of cells of all histograms in a column, which bounds the time to read one.
 pub(crate) const COLUMN_CELLS: usize = 128 * 1024;
-/// The most cells of one histogram: its buckets, spans and custom bounds.
+/// The maximum number of cells of one histogram, which are its buckets, spans and custom bounds.
 pub const MAX_HISTOGRAM_CELLS: usize = 16 * 1024;
-/// Cells that every histogram has: count and zero count, sum, and what it takes besides.
+/// The cells that every histogram is charged for its count, zero count, sum and other overhead.
 const FIXED_CELLS: usize = 16;
 const _: () = assert!(FIXED_CELLS + MAX_HISTOGRAM_CELLS <= COLUMN_CELLS);
 
-/// How large a histogram is in a column.
+/// Returns the size of a histogram in cells.
 #[inline]
 pub fn cells(histogram: &Histogram) -> usize {
     FIXED_CELLS
@@ -103,7 +103,7 @@ impl HistogramsEncoder {
     }
 }
 
-/// The layouts, each once in the order of their first use, and the place among them of each histogram's.
+/// Returns the distinct layouts in the order of their first use, and for each histogram the index of its layout.
 fn layouts_of(histograms: &[Arc<Histogram>]) -> (Vec<&Histogram>, Vec<i64>) {
     let mut layouts: Vec<&Histogram> = Vec::new();
     let mut places = Vec::with_capacity(histograms.len());
@@ -184,7 +184,7 @@ impl HistogramsDecoder {
                     .filter(|place| *place < layouts.len())?;
             }
         }
-        // Before counts are allocated: the bytes may ask for any number of them.
+        // Check the size before the counts are allocated, because corrupt bytes may ask for any number of them.
         let total = places.iter().map(|place| cells(&layouts[*place]));
         if total.fold(0usize, usize::saturating_add) > COLUMN_CELLS {
             return None;
@@ -248,7 +248,7 @@ impl HistogramsDecoder {
     }
 }
 
-/// A histogram with the layout and without counts.
+/// Reads a layout, as a histogram whose counts are all zero.
 fn read_layout(reader: &mut Reader<'_>) -> Option<Histogram> {
     let mut layout = Histogram {
         schema: i32::try_from(reader.varint_i64()?).ok()?,
@@ -263,7 +263,7 @@ fn read_layout(reader: &mut Reader<'_>) -> Option<Histogram> {
 }
 
 fn read_side(reader: &mut Reader<'_>) -> Option<(Vec<Span>, Vec<f64>)> {
-    // A span takes two bytes at least, a column of a bucket's counts too.
+    // A span takes at least two bytes, and so does the column of a bucket's counts.
     let spans = reader.varint_usize().filter(|n| *n <= reader.remaining() / 2)?;
     let spans = (0..spans)
         .map(|_| {
@@ -299,7 +299,7 @@ mod tests {
         Ok(out)
     }
 
-    /// A few layouts, each with several counts: what a series looks like.
+    /// Generates columns like those of a real series: a few layouts, each with several sets of counts.
     fn columns() -> impl Strategy<Value = Vec<Arc<Histogram>>> {
         let samples = vec((any::<prop::sample::Index>(), 0u32..100, any::<u64>()), 1..60);
         (vec(histograms(), 1..4), samples).prop_map(|(layouts, samples)| {
@@ -317,7 +317,8 @@ mod tests {
         })
     }
 
-    /// What a scraped histogram does: counts grow, once a bucket is new, then the series ends.
+    /// Returns a column like that of a scraped histogram: the counts grow, a new bucket appears once, and then the
+    /// series ends.
     fn scraped(samples: u32) -> Vec<Arc<Histogram>> {
         let mut column: Vec<Arc<Histogram>> = (0..samples)
             .map(|at| {

@@ -1,16 +1,15 @@
-//! Metric metadata: the type, help and unit of each metric family.
-//!
-//! Of a family that is described twice, the later description in log order counts.
+//! Metric metadata: the type, help and unit of each metric family. If a family is described twice, the later
+//! description in the log wins.
 
 use std::collections::BTreeMap;
 
 use quorate_series::varint::{Reader, put_bytes, put_u64};
 use quorate_series::{Metadata, MetricType};
 
-/// The most bytes of a family's name, help and unit together.
+/// The maximum size of a family's name, help and unit together.
 pub const MAX_METADATA_BYTES: usize = 4096;
 
-/// The metadata of one family, as it travels.
+/// The metadata of one family, in the form in which it is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MetadataRow<'a> {
     /// The name of the metric family.
@@ -61,7 +60,7 @@ impl MetadataTable {
         }
         let room = known < max;
         if room {
-            // A tenant without families leaves no trace, as it would not outlive a restart.
+            // Add the tenant only now, because a tenant without families would not survive a restart.
             let families = self.tenants.entry(tenant.into()).or_default();
             families.insert(row.family.into(), metadata(row));
         }
@@ -92,7 +91,7 @@ impl MetadataTable {
         self.tenants.values().map(|families| families.len() as u64).sum()
     }
 
-    /// Appends everything.
+    /// Appends the encoded metadata of all tenants.
     pub fn encode(&self, out: &mut Vec<u8>) {
         put_u64(out, self.tenants.len() as u64);
         for (tenant, families) in &self.tenants {

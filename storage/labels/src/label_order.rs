@@ -10,16 +10,17 @@ use crate::pairs::{NameId, PairId, Pairs};
 
 /// A series to be put in order.
 struct Row {
-    /// The places of its first two pairs, which mostly decide.
+    /// The ranks of the series' first two pairs, which usually decide the order.
     head: u64,
-    /// Where the places of all its pairs begin.
+    /// The index at which the ranks of all the series' pairs begin.
     first: usize,
-    /// Where they end.
+    /// The index at which those ranks end.
     end: usize,
     id: u32,
 }
 
-/// The ids in the order of their labels. Texts are compared once for each two pairs, not for each two series.
+/// Returns the ids in the order of their labels. Strings are compared only to sort the distinct pairs, not for each two
+/// series.
 pub fn in_order<'p>(pairs: &Pairs, ids: &RoaringBitmap, pairs_of: impl Fn(u32) -> PairIter<'p>) -> Vec<u32> {
     if ids.len() < 2 {
         return ids.iter().collect();
@@ -49,7 +50,7 @@ pub fn in_order<'p>(pairs: &Pairs, ids: &RoaringBitmap, pairs_of: impl Fn(u32) -
     rows.into_iter().map(|row| row.id).collect()
 }
 
-/// Replaces pairs by their places, from 1, among all of them in order.
+/// Replaces each pair by its rank among the distinct pairs in sorted order. Ranks begin at 1.
 fn number_by_order(pairs: &Pairs, numbers: &mut [PairId]) {
     let mut places: HashMap<PairId, u32> = HashMap::new();
     for pair in numbers.iter() {
@@ -69,13 +70,14 @@ fn number_by_order(pairs: &Pairs, numbers: &mut [PairId]) {
 pub struct Reduced {
     names: SmallVec<[NameId; 4]>,
     numbers: HashMap<SmallVec<[PairId; 4]>, usize>,
-    /// By number. The last that was asked for is tried first: the next series mostly is of the same target.
+    /// The distinct reduced label sets, by number. The one at `last` is tried first, because the next series usually
+    /// belongs to the same target.
     left: Vec<(SmallVec<[PairId; 4]>, Labels)>,
     last: usize,
 }
 
 impl Reduced {
-    /// Leaves the labels with these names.
+    /// Creates a reducer that keeps the labels with these names.
     pub fn new(pairs: &Pairs, names: &[String]) -> Reduced {
         Reduced {
             names: names.iter().filter_map(|name| pairs.find_name(name)).collect(),
@@ -85,7 +87,8 @@ impl Reduced {
         }
     }
 
-    /// What is left of the labels of a series with these pairs, and a number for that. They are given out in order.
+    /// Returns the number and the reduced labels of a series with these pairs. Numbers are assigned in the order of
+    /// first use.
     #[inline]
     pub fn labels(&mut self, pairs: &Pairs, of: PairIter<'_>) -> (usize, &Labels) {
         if !self.names.is_empty() || self.left.is_empty() {

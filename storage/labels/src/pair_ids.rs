@@ -6,7 +6,7 @@ use smallvec::SmallVec;
 /// Up to this many ids are a plain list, which takes less than a bitmap.
 const LIST_MAX: usize = 24;
 
-/// The set of ids in any order. Adding them to it one by one would move its content again and again.
+/// Builds a bitmap from ids in any order. Inserting them one by one would move the bitmap's content again and again.
 fn set_of(mut ids: Vec<u32>) -> RoaringBitmap {
     let bytes = ids.iter().max().map_or(0, |max| *max as usize / 8 + 1);
     if bytes > 16 * ids.len() {
@@ -23,7 +23,7 @@ fn set_of(mut ids: Vec<u32>) -> RoaringBitmap {
 pub(crate) enum Postings {
     /// An id, or 0 for none: ids begin at 1.
     One(u32),
-    /// Ascending.
+    /// A few ids, ascending.
     List(Box<SmallVec<[u32; 6]>>),
     Many(Box<Many>),
 }
@@ -31,7 +31,8 @@ pub(crate) enum Postings {
 #[derive(Debug)]
 pub(crate) struct Many {
     set: RoaringBitmap,
-    /// Ascending, and above those of the set. Adding them to it one by one would be a third of what a new series costs.
+    /// The newest ids, ascending and above those in `set`. They are buffered because adding them to the set one by one
+    /// would be a third of the cost of a new series.
     newest: SmallVec<[u32; LIST_MAX]>,
 }
 
@@ -81,7 +82,7 @@ impl Postings {
         self.set().map_or(0, RoaringBitmap::len) + self.list().len() as u64
     }
 
-    /// Whether `wanted` accepts one of its ids that is in `within`.
+    /// Whether `wanted` accepts any of these ids that is in `within`.
     pub(crate) fn any_within(&self, within: &RoaringBitmap, wanted: impl Fn(u32) -> bool) -> bool {
         // The newest ids are the likeliest.
         self.list().iter().any(|id| within.contains(*id) && wanted(*id))
@@ -90,8 +91,8 @@ impl Postings {
                 .is_some_and(|set| (set & within).iter().rev().any(wanted))
     }
 
-    /// The ids that any of these has, of those in `within` if it is given. All are joined at once: one after the other,
-    /// each would copy what there is so far.
+    /// Returns the union of `all`, restricted to `within` if that is given. The sets are joined in one step, because
+    /// joining them one by one would copy the partial result each time.
     pub(crate) fn union(all: &[&Self], within: Option<&RoaringBitmap>) -> RoaringBitmap {
         let sets = all.iter().filter_map(|postings| postings.set());
         let ids = || all.iter().map(|postings| postings.len()).sum::<u64>();

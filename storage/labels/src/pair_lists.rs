@@ -4,7 +4,7 @@ use quorate_series::varint::{Reader, put_u64};
 
 use crate::pairs::PairId;
 
-/// Series in one segment. Small enough that its bytes always fit 32-bit places.
+/// The number of series in one segment. It is small enough that offsets into a segment's bytes always fit into 32 bits.
 const SEGMENT_SERIES: usize = 4096;
 
 /// The pairs of [`SEGMENT_SERIES`] series.
@@ -19,7 +19,7 @@ struct Segment {
 #[derive(Debug, Default)]
 pub struct PairLists {
     segments: Vec<Segment>,
-    /// Places given out.
+    /// The number of slots that are used or skipped.
     len: usize,
 }
 
@@ -47,21 +47,21 @@ impl PairLists {
             segment.bytes.truncate(start);
             return false;
         };
-        // Places that were left out are empty.
+        // Skipped slots get empty lists.
         segment.ends.resize(at, start as u32);
         segment.ends.push(end);
         self.len += 1;
         true
     }
 
-    /// Leaves out places up to `slot`. A segment whose places are all left out takes no memory.
+    /// Skips the slots before `slot`. A segment whose slots are all skipped takes no memory.
     pub fn skip_to(&mut self, slot: usize) {
         self.len = self.len.max(slot);
         let segments = self.segments.len().max(self.len / SEGMENT_SERIES);
         self.segments.resize_with(segments, Segment::default);
     }
 
-    /// The pairs of a series by its place.
+    /// Returns the pairs of the series in a slot.
     #[inline]
     pub fn get(&self, slot: usize) -> PairIter<'_> {
         let bytes = self.segments.get(slot / SEGMENT_SERIES).and_then(|segment| {

@@ -14,14 +14,15 @@ pub(crate) type PairId = u32;
 /// The number of a label name; in order of first use.
 pub(crate) type NameId = u32;
 
-/// Pairs in one block. A pair has at most 1 MiB, so places within a block always fit 32 bits.
+/// The number of pairs in one block. A pair has at most 1 MiB, so offsets within a block always fit into 32 bits.
 const BLOCK_PAIRS: usize = 1024;
 /// Blocks of a sorted list split at this many entries.
 const BLOCK_MAX: usize = 512;
 
 #[derive(Debug)]
 struct Pair {
-    /// Where its bytes end, from where those of its block begin; they begin where the pair before ends.
+    /// The offset at which the pair's bytes end, relative to the start of its block. They begin where the previous pair
+    /// ends.
     end: u32,
     hash: u32,
     name: NameId,
@@ -80,7 +81,7 @@ impl Pairs {
         value.unwrap_or_default()
     }
 
-    /// How two pairs follow one another in label sets: by name, then by value.
+    /// Compares two pairs in the order of label sets: by name, then by value.
     pub fn compare(&self, a: PairId, b: PairId) -> Ordering {
         let (name, other) = (self.name_of(a), self.name_of(b));
         if name == other {
@@ -146,8 +147,8 @@ impl Pairs {
         self.by_hash.find(spread(hash), same).copied()
     }
 
-    /// The number of a pair given by its canonical bytes and its name, which the caller has checked.
-    /// `None` when there are too many pairs.
+    /// Returns the number of a pair, and adds the pair if it is new. The caller must have checked its canonical `bytes`
+    /// and its `name`. Returns `None` if there are too many pairs.
     #[inline]
     pub fn intern(&mut self, bytes: &[u8], name: &[u8]) -> Option<PairId> {
         let hash = hash(bytes);
@@ -201,10 +202,11 @@ impl Pairs {
     }
 }
 
-/// Numbers in an order given from outside, in blocks, so that an insertion moves few of them.
+/// A sorted list of pair numbers, in an order that the caller defines. It is split into blocks, so that an insertion
+/// moves few entries.
 #[derive(Debug, Default)]
 struct Sorted {
-    /// None is empty.
+    /// The blocks, none of which is empty.
     blocks: Vec<Vec<PairId>>,
     len: usize,
 }
@@ -227,7 +229,7 @@ impl Sorted {
             return;
         }
         if place == block.len() {
-            // Values often come in ascending order: full blocks stay full.
+            // Values often arrive in ascending order, so start a new block and leave the full one full.
             self.blocks.insert(at + 1, vec![pair]);
             return;
         }
@@ -252,7 +254,7 @@ fn hash(bytes: &[u8]) -> u32 {
     xxh3_64(bytes) as u32
 }
 
-/// A hash table wants its bits spread over the whole word.
+/// Spreads a 32-bit hash over all 64 bits, as the hash table needs.
 #[inline]
 fn spread(hash: u32) -> u64 {
     u64::from(hash).wrapping_mul(0x9e37_79b9_7f4a_7c15)

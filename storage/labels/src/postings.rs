@@ -17,7 +17,7 @@ const SEEK_COST: usize = 8;
 /// Reading the postings of a value costs as much as reading the labels of this many series.
 const SERIES_PER_VALUE: u64 = 8;
 
-/// All but the highest id, as a range that ends one too early would give.
+/// Removes the highest id, which simulates a range that ends one too early.
 fn without_highest(mut ids: RoaringBitmap) -> RoaringBitmap {
     let highest = ids.max();
     highest.map(|id| ids.remove(id));
@@ -31,7 +31,7 @@ pub struct TenantIndex {
     /// Series that were retired since the index was built.
     dead: u64,
     pairs: Pairs,
-    /// By pair.
+    /// The postings of each pair, indexed by its number.
     postings: Vec<Postings>,
     /// The pairs of the series that was registered last: the next one shares most of them.
     last: Vec<PairId>,
@@ -82,15 +82,15 @@ impl TenantIndex {
         &self.all
     }
 
-    /// Leaves series out from now on. Pairs and postings still know of them, until the index is built anew:
-    /// look at those within [`Self::all`], or fewer.
+    /// Excludes series from now on. The pairs and postings still contain them until the index is rebuilt, so readers
+    /// must restrict their results to [`Self::all`] or a subset of it.
     pub fn retire(&mut self, ids: &RoaringBitmap) {
         let before = self.all.len();
         self.all -= ids;
         self.dead += before - self.all.len();
     }
 
-    /// `Some` unless `ids` are all series that pairs and postings know of.
+    /// Returns `ids`, or `None` if they are all the series in the pairs and postings, so that no restriction is needed.
     pub fn unless_all<'i>(&self, ids: &'i RoaringBitmap) -> Option<&'i RoaringBitmap> {
         (self.dead > 0 || ids.len() != self.all.len()).then_some(ids)
     }
@@ -122,7 +122,8 @@ impl TenantIndex {
             .map(|(_, name)| name)
     }
 
-    /// The values of a label, in any order, on those series of `within` that `wanted` accepts. It is asked about few.
+    /// Returns the values of a label, in any order, on those series of `within` that `wanted` accepts. `wanted` is
+    /// called for only a few series.
     pub fn values<'p>(
         &self,
         name: &str,
@@ -230,12 +231,13 @@ impl TenantIndex {
         set.iter().filter(|id| matcher.matches(value(*id))).collect()
     }
 
-    /// Whether a matcher asks for what no series has: most shards hold nothing of a given host.
+    /// Whether some matcher matches no series at all. That is common, since most shards hold nothing of a given host.
     pub fn rules_out(&self, matchers: &[Matcher]) -> bool {
         matchers.iter().any(|matcher| self.cost(matcher) == 0)
     }
 
-    /// Rough order of evaluation: the fewest ids first, then lists, then scans, then exclusions. 0 if nothing passes.
+    /// Returns a rough cost by which matchers are ordered: those with the fewest ids first, then lists, then scans,
+    /// then exclusions. The cost is 0 if no series passes.
     fn cost(&self, matcher: &Matcher) -> u64 {
         const SCAN: u64 = 1 << 40;
         const EXCLUDE: u64 = 1 << 41;
@@ -329,7 +331,7 @@ impl TenantIndex {
         self.visit_with_prefix(name, matcher.positive_prefix(), matcher, &mut visit);
     }
 
-    /// Calls `visit` for each of some values that there is.
+    /// Calls `visit` with the postings of each of `values` that the label has.
     fn visit_values<'a>(&'a self, name: &str, values: Values<'_>, mut visit: impl FnMut(&'a Postings)) {
         let Some(id) = self.pairs.find_name(name) else {
             return;
@@ -381,7 +383,7 @@ impl TenantIndex {
         Labels::from_pieces(pairs.map(|pair| self.pairs.bytes(pair)))
     }
 
-    /// Whether pairs are these canonical bytes.
+    /// Whether the concatenated bytes of `pairs` equal the canonical bytes in `labels`.
     #[inline]
     pub fn same(&self, pairs: PairIter<'_>, labels: &[u8]) -> bool {
         let mut rest = labels;

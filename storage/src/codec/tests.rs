@@ -25,7 +25,7 @@ fn size(values: &[f64]) -> usize {
     bytes.len()
 }
 
-/// Values as they are measured, and every oddity of the format.
+/// Generates a column of realistic measurements and of every special case of the format.
 fn column() -> impl Strategy<Value = Vec<u64>> {
     let odd = prop_oneof![
         Just(STALE_NAN_BITS),
@@ -98,7 +98,7 @@ fn short_decimals_take_few_bits() {
     assert!(size(&cents) <= 1024 + 20);
 }
 
-/// A counter that adds cents as floats drifts away from cents.
+/// A counter that adds cents as floats drifts away from exact cents, and must still compress well.
 #[test]
 fn sums_of_decimals_take_little_more_than_decimals() {
     let mut sum = 17.31;
@@ -123,7 +123,7 @@ proptest! {
         prop_assert_eq!(decode(&encode(&bits), bits.len()).unwrap(), bits);
     }
 
-    /// What this codec and the codec of open chunks give back is the same.
+    /// Checks that this codec and the codec of open chunks decode to the same values.
     #[test]
     fn agrees_with_the_codec_of_open_chunks(bits in column()) {
         let samples: Vec<(i64, u64)> = (0i64..).zip(bits.iter().copied()).collect();

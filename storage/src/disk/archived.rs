@@ -1,7 +1,7 @@
-//! Which days of a shard are in the archive. All of it follows from the log, so it is the same on all replicas.
+//! Which days of a shard are in the archive. All of this state follows from the log, so it is the same on all replicas.
 //!
-//! A day is *closed* before it is archived: it takes only backfill from then on. A listing replaces all that the shard had
-//! of a day, so it is void if backfill has come for that day since it was prepared.
+//! A day is *closed* before it is archived, and accepts only backfill from then on. A listing replaces all that the
+//! shard had of a day, so it is invalid if the day has received backfill since the listing was prepared.
 
 use std::collections::BTreeMap;
 
@@ -19,10 +19,11 @@ pub(crate) struct Archived {
     pub(crate) closed_ms: i64,
     /// The index of the last opening entry.
     pub(crate) opened: u64,
-    /// By day, the last entry since then that has brought backfill for a closed day.
+    /// For each closed day, the last entry since `opened` that wrote backfill to it.
     pub(crate) backfilled: BTreeMap<i64, u64>,
     pub(crate) days: BTreeMap<i64, ArchivedDay>,
-    /// What is deleted of them. The bounds are indexes of the log, and the number of a day is its `as_of`.
+    /// The deletions in the archived days. Their bounds are log indexes, and a day's `as_of` serves as its block
+    /// number.
     pub(crate) tombstones: Tombstones,
 }
 
@@ -48,7 +49,7 @@ pub(crate) fn window_of(day: i64) -> (i64, i64) {
     (start_ms, start_ms.saturating_add(BUCKET_MS - 1))
 }
 
-/// A block without rows, by which tombstones are asked about a window.
+/// Returns a block without rows that spans a window, for checking tombstones against that window.
 pub(crate) fn spanning(number: u64, (min_ms, max_ms): (i64, i64)) -> Block {
     Block {
         min_ms,
@@ -57,7 +58,7 @@ pub(crate) fn spanning(number: u64, (min_ms, max_ms): (i64, i64)) -> Block {
     }
 }
 
-/// An archived day as readers of blocks take it.
+/// Describes an archived day as a `Block`, for code that reads blocks.
 pub(crate) fn block_of(day: &ArchivedDay) -> Block {
     Block {
         samples: day.samples,
@@ -66,7 +67,8 @@ pub(crate) fn block_of(day: &ArchivedDay) -> Block {
     }
 }
 
-/// A day stays open for this long after its end, whatever an entry asks for.
+/// Returns the latest time up to which days may be closed. A day stays open for one more day after its end, whatever an
+/// entry asks for.
 fn latest_closed_ms(now_ms: i64) -> i64 {
     window_of(day_of(now_ms).saturating_sub(1)).0
 }
@@ -102,7 +104,7 @@ impl Archived {
         self.void_listings(index);
     }
 
-    /// Opens the days again that a wrong clock has closed, or current samples would be refused.
+    /// Reopens the days that a wrong clock has closed. Otherwise current samples would be refused.
     pub(crate) fn set_back(&mut self, index: u64, now_ms: i64) {
         if self.closed_ms > latest_closed_ms(now_ms) {
             self.closed_ms = latest_closed_ms(now_ms);
@@ -141,7 +143,8 @@ impl Archived {
         });
     }
 
-    /// Lists a day unless the listing is void, and says whether it did. `index` is that of its entry.
+    /// Lists a day unless the listing is invalid, and returns whether it did. `index` is the index of the listing's
+    /// entry.
     pub(crate) fn list(&mut self, index: u64, listing: &Listing) -> bool {
         let is_unchanged = self
             .backfilled

@@ -1,6 +1,6 @@
 //! The description of a block, as the meta row lists it.
 
-/// Blocks never reach across a multiple of it, so that retention drops whole blocks.
+/// The length of a bucket. No block crosses a multiple of this time, so that retention drops whole blocks.
 pub(crate) const BUCKET_MS: i64 = 24 * 3600 * 1000;
 
 /// The compaction level of a block.
@@ -26,18 +26,18 @@ pub(crate) struct Block {
     /// Earliest and latest sample.
     pub(crate) min_ms: i64,
     pub(crate) max_ms: i64,
-    /// Row groups.
+    /// The number of row groups.
     pub(crate) row_groups: u64,
-    /// Row groups of native histograms.
+    /// The number of row groups of native histograms.
     pub(crate) histogram_row_groups: u64,
-    /// Rows of timestamps.
+    /// The number of rows of timestamps.
     pub(crate) time_rows: u64,
     pub(crate) columns: u64,
-    /// Floats and histograms together.
+    /// The number of samples, floats and histograms together.
     pub(crate) samples: u64,
-    /// Those that are native histograms.
+    /// The number of samples that are native histograms.
     pub(crate) histograms: u64,
-    /// Columns and rows of timestamps, before RocksDB's compression.
+    /// The size of the columns and the rows of timestamps, before RocksDB's compression.
     pub(crate) bytes: u64,
 }
 

@@ -142,7 +142,7 @@ pub(crate) fn state_range(key: ReplicaKey, epoch: u64, block: u64) -> RowRange {
     }
 }
 
-/// Metadata and exemplars.
+/// Returns the range of the rows that hold metadata and exemplars.
 pub(crate) fn exemplar_range(key: ReplicaKey, epoch: u64, block: u64) -> RowRange {
     RowRange {
         cf: rows::CF_SERIES,

@@ -1,4 +1,4 @@
-//! Looks up single samples in flushed blocks, for entries that bring what may be stored already.
+//! Looks up single samples in flushed blocks, for entries whose samples may already be stored.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -15,11 +15,12 @@ use crate::disk::rows::{Db, ReplicaKey, RowGroupKind, SeriesKey};
 use crate::disk::tombstones::Mask;
 use crate::error::StorageError;
 
-/// Bytes of rows that are kept beside decoded columns.
+/// The maximum size of the rows that are cached besides decoded columns.
 const ROWS_BYTES_MAX: usize = 4 << 20;
-/// What a kept column weighs beside its values, so that empty ones are bounded too.
+/// The weight of a cached column besides its values, so that the number of empty ones is bounded too.
 const COLUMN_WEIGHT: usize = 16;
-/// How far a series' next column is looked for, step by step: a search passes all columns within its time.
+/// The increasing distances within which a series' next column is searched. Short ones come first, because a search
+/// visits all columns in its time range.
 const LOOK_AHEAD_MS: [u64; 3] = [60_000, 3_600_000, u64::MAX];
 
 /// The data that lookups search.
@@ -32,8 +33,8 @@ pub(crate) struct LookupSource<'a> {
     pub(crate) ended: Option<SeriesKey>,
 }
 
-/// Keeps decoded columns between lookups, so that resending a large batch decodes each once. It also keeps where a
-/// series has nothing, so that a backfill asks a block once for each series, not once for each sample.
+/// Caches decoded columns between lookups, so that resending a large batch decodes each column once. It also caches
+/// where a series has no samples, so that a backfill searches a block once per series, not once per sample.
 #[derive(Debug, Default)]
 pub(crate) struct LookupCache {
     reader: Option<RowGroupReader>,
@@ -73,7 +74,7 @@ impl LookupCache {
 trait Decode {
     type Value: Clone;
     const KIND: RowGroupKind;
-    /// What kept columns may weigh in all.
+    /// The maximum total weight of the cached columns.
     const WEIGHT_MAX: usize;
 
     fn decode_column(&mut self, bytes: &[u8], samples: usize) -> Result<Vec<Self::Value>, String>;
@@ -81,7 +82,7 @@ trait Decode {
     fn weight(value: &Self::Value) -> usize;
 }
 
-/// Floats weigh one each.
+/// Each float has a weight of 1.
 impl Decode for ValuesDecoder {
     type Value = f64;
     const KIND: RowGroupKind = RowGroupKind::Values;
@@ -99,7 +100,7 @@ impl Decode for ValuesDecoder {
     }
 }
 
-/// Histograms weigh their cells; no column has as many as may be kept.
+/// The weight of a histogram is its number of cells. No single column reaches `WEIGHT_MAX`.
 impl Decode for HistogramsDecoder {
     type Value = Arc<Histogram>;
     const KIND: RowGroupKind = RowGroupKind::Histograms;
@@ -117,7 +118,7 @@ impl Decode for HistogramsDecoder {
     }
 }
 
-/// The columns of one kind that were met last, by block and series: of each series the last one.
+/// A cache of the columns of one kind, with the most recently used column for each block and series.
 #[derive(Debug)]
 struct Columns<D: Decode> {
     decoder: D,
@@ -181,7 +182,7 @@ impl<D: Decode> Columns<D> {
         Ok(None)
     }
 
-    /// The first column that doesn't end before the timestamp, or an empty one.
+    /// Loads the first column that doesn't end before the timestamp, or returns an empty one if there is none.
     fn load(
         &mut self,
         reader: &mut RowGroupReader,

@@ -1,7 +1,7 @@
-//! The meta row of a replica: what is durable, and which rows belong to it.
+//! The meta row of a replica, which says what is durable and which rows belong to that state.
 //!
-//! `"QSM" version fields crc32c`. It becomes durable in one write, so it is the switch by which a flush
-//! or an installed snapshot takes effect.
+//! `"QSM" version fields crc32c`. The row becomes durable in one write, which is the moment at which a flush or an
+//! installed snapshot takes effect.
 
 use std::sync::Arc;
 
@@ -20,13 +20,13 @@ use crate::limits::quota::Quotas;
 use crate::limits::retention::Retentions;
 
 const MAGIC: [u8; 3] = *b"QSM";
-/// The versions: before format level 6, and with what that, level 7 and the archive add at the end.
+/// The version before format level 6. The following versions append what level 6, level 7 and the archive need.
 const VERSION: u8 = 9;
 const VERSION_WITH_ENDED: u8 = 10;
 const VERSION_WITH_REMOVAL: u8 = 11;
 const VERSION_WITH_ARCHIVE: u8 = 12;
 
-/// A place in a shard's log.
+/// A position in a shard's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogPosition {
     /// The term of the leader that proposed the entry.
@@ -44,7 +44,7 @@ pub(crate) struct ShardMeta {
     pub(crate) next_id: u64,
     /// Prefix of the label and state rows; changes when a snapshot is installed.
     pub(crate) epoch: u64,
-    /// The block whose state and activity rows count.
+    /// The number of the block whose state and activity rows are current.
     pub(crate) state_block: u64,
     /// How many series are registered and not retired: those that activity rows name.
     pub(crate) series: u64,
@@ -56,7 +56,7 @@ pub(crate) struct ShardMeta {
     pub(crate) next_block: u64,
     /// Live blocks in ascending order.
     pub(crate) blocks: Vec<Block>,
-    /// What is deleted of them.
+    /// The deletions that hide samples in `blocks`.
     pub(crate) tombstones: Tombstones,
     /// See `State::vacant`.
     pub(crate) vacant: RoaringBitmap,

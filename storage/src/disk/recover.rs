@@ -1,4 +1,4 @@
-//! The rows of a replica as a start finds them: reading those that its meta row lists, and deleting the others.
+//! Recovery of a replica's rows at startup: reading those that its meta row lists, and deleting the others.
 
 use std::ops::ControlFlow;
 
@@ -31,7 +31,7 @@ pub(crate) fn load_activity(db: &Db, key: ReplicaKey, meta: &ShardMeta) -> Resul
     Ok(activity)
 }
 
-/// Metadata and exemplars.
+/// Loads the rows of metadata and exemplars.
 pub(crate) fn load_exemplars_and_metadata(
     db: &Db,
     key: ReplicaKey,
@@ -71,7 +71,7 @@ pub(crate) fn scan(
     })
 }
 
-/// The same until it breaks off.
+/// Like `scan`, but stops when `visit` breaks.
 pub(crate) fn scan_while(
     db: &Db,
     shard: u32,
@@ -101,9 +101,11 @@ pub(crate) fn files_of(db: &Db, range: &RowRange) -> Result<Vec<LiveFile>, rocks
     Ok(files)
 }
 
-/// The status of a search in a range, without damage that lies outside of it. RocksDB reads the first block of the next
-/// file to find a range empty, so a damaged replica would keep its neighbor from being opened. Rows of samples and
-/// series are ingested, so a range without a file has none.
+/// Returns the status of a search in a range, ignoring damage that lies outside of the range.
+///
+/// RocksDB reads the first block of the next file to find out that a range is empty, so a damaged replica would
+/// otherwise keep its neighbor from being opened. Rows of samples and series are ingested as files, so a range without
+/// a file has no rows.
 pub(crate) fn within(
     db: &Db,
     range: &RowRange,
@@ -144,7 +146,8 @@ pub(crate) fn delete_unlisted(
         if gap.cf == CF_CHUNKS {
             delete_range(db, key.shard, &gap)?;
         } else {
-            // The first state row that is kept has the key where the gap ends.
+            // `delete_range` can't be used here, because the first state row that is kept has the key at which the gap
+            // ends.
             delete_rows(db, key.shard, &gap)?;
         }
     }
@@ -180,7 +183,7 @@ pub(crate) fn unlisted(
     Ok(found)
 }
 
-/// Ranges of the replica in one family that hold rows and are none of the `kept` ones, which ascend.
+/// Returns the replica's ranges in one column family that hold rows and lie outside of `kept`, which must be ascending.
 fn gaps(
     db: &Db,
     key: ReplicaKey,
@@ -217,11 +220,11 @@ fn gaps(
     Ok(found)
 }
 
-/// Deletes rows that no meta row lists. Reopening would delete them again. No row has
-/// the key where the range ends.
+/// Deletes rows that no meta row lists, and that reopening would delete again. No row may have the key at which the
+/// range ends.
 ///
-/// Rows of a block fill whole files, which go at once; a deletion row, which costs space and time until
-/// RocksDB compacts it away, is written for what is left only.
+/// The rows of a block fill whole files, which are deleted at once. A range deletion, which costs space and time until
+/// RocksDB compacts it away, is written only if rows remain.
 pub(crate) fn delete_range(db: &Db, shard: u32, range: &RowRange) -> Result<(), StorageError> {
     let cf = cf(db, shard, range.cf)?;
     let failed = || StorageError::rocks(shard, "deleting rows");
@@ -237,7 +240,7 @@ pub(crate) fn delete_range(db: &Db, shard: u32, range: &RowRange) -> Result<(), 
     }
 }
 
-/// The same by a deletion row alone: here a row may have the key where the range ends.
+/// Like `delete_range`, but writes only a range deletion, so a row may have the key at which the range ends.
 fn delete_rows(db: &Db, shard: u32, range: &RowRange) -> Result<(), StorageError> {
     let cf = cf(db, shard, range.cf)?;
     db.delete_range_cf_opt(&cf, &range.from, &range.to, &synced())

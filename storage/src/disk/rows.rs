@@ -84,7 +84,7 @@ pub(crate) enum RowGroupKind {
 }
 
 impl RowGroupKind {
-    /// In the order of their rows.
+    /// All kinds, in the order of their rows.
     pub(crate) const ALL: [Self; 2] = [Self::Histograms, Self::Values];
 
     fn byte(self) -> u8 {
@@ -148,7 +148,7 @@ impl ReplicaKey {
         key
     }
 
-    /// The keys of an epoch begin like those of a block.
+    /// Returns the key prefix of an epoch, which has the same form as that of a block.
     fn epoch(self, epoch: u64) -> Vec<u8> {
         self.block(epoch)
     }
@@ -254,7 +254,7 @@ pub(crate) fn successor(mut prefix: Vec<u8>) -> Vec<u8> {
             return prefix;
         }
     }
-    // Unreachable for our keys: a shard number of all ones is not given out.
+    // Unreachable for our keys, because no shard has a number of all ones.
     vec![u8::MAX; 48]
 }
 

@@ -1,4 +1,4 @@
-//! Writing rows as SST files and handing them to RocksDB, past its log and memtables.
+//! Writes rows as SST files and ingests them into RocksDB, bypassing its log and memtables.
 
 use std::ffi::{c_uchar, c_void};
 use std::fs::File;
@@ -20,7 +20,7 @@ const FILE_BYTES_MAX: usize = 256 << 20;
 pub(crate) struct Destination<'a> {
     pub(crate) db: &'a Arc<Db>,
     pub(crate) key: ReplicaKey,
-    /// Where files lie until they are ingested.
+    /// The directory that holds files until they are ingested.
     pub(crate) scratch_dir: &'a Path,
 }
 
@@ -43,7 +43,7 @@ struct Current {
 }
 
 impl SstFile {
-    /// `name` is unique among the files of the replica and family.
+    /// Creates an empty file. `name` must be unique among the files of the replica and column family.
     pub(crate) fn new(to: Destination<'_>, cf: &'static str, name: &str) -> Self {
         Self {
             db: to.db.clone(),
@@ -92,7 +92,7 @@ impl SstFile {
             .writer
             .put(key, value)
             .map_err(StorageError::rocks(self.shard, "writing an SST file"))?;
-        // The writer has no sync of its own before the end, but any descriptor of its file serves.
+        // The writer can't sync before it finishes, but syncing any descriptor of its file has the same effect.
         let sync = || File::open(&current.path)?.sync_data();
         let paced = current.pacer.wrote(key.len() + value.len(), sync);
         paced.map_err(StorageError::io(self.shard, "syncing an SST file"))
@@ -103,8 +103,8 @@ impl SstFile {
         Self::ingest_all(std::slice::from_mut(self))
     }
 
-    /// Ingests the rows of several files of one family, whose ranges don't overlap, in one step:
-    /// RocksDB holds writers up for each.
+    /// Ingests the rows of several files of one column family, whose ranges must not overlap. It does so in one step,
+    /// because RocksDB blocks writers during each ingestion.
     pub(crate) fn ingest_all(files: &mut [Self]) -> Result<(), StorageError> {
         let mut finished = Vec::new();
         for file in files.iter_mut() {
@@ -135,14 +135,15 @@ impl Drop for Current {
     }
 }
 
-/// The writer borrows its options for as long as it lives.
+/// Returns the options for SST writers. They are static, because a writer borrows them for as long as it lives.
 fn options() -> &'static Options {
     static OPTIONS: OnceLock<Options> = OnceLock::new();
     OPTIONS.get_or_init(|| table_options(None))
 }
 
-/// RocksDB reads the first and the last block of each file that it ingests. By default they stay in the block cache,
-/// which then grows with every flush, by 37 MiB in the year of `make bench-year`.
+/// Returns options for an ingestion that doesn't fill the block cache. RocksDB reads the first and the last block of
+/// each file that it ingests. By default they stay in the cache, which then grows with every flush, by 37 MiB in the
+/// year of `make bench-year`.
 #[expect(unsafe_code, reason = "the rocksdb crate has no method for this option")]
 fn ingest_options() -> IngestExternalFileOptions {
     unsafe extern "C" {

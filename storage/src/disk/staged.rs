@@ -23,7 +23,7 @@ pub(crate) const RESERVED_NUMBERS: u64 = 1 << 24;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Digest {
     pub(crate) rows: u64,
-    /// The length of their keys within the block, and of their values.
+    /// The total length of the rows' keys within the block and of their values.
     pub(crate) bytes: u64,
     hash: u128,
 }
@@ -86,7 +86,7 @@ pub(crate) struct Staged {
     pub(crate) first: u64,
     /// The log index of the snapshot that was received last.
     pub(crate) index: u64,
-    /// By the offset of their numbers from `first`.
+    /// The staged blocks, by the offset of their numbers from `first`.
     pub(crate) blocks: BTreeMap<u64, StagedBlock>,
 }
 
@@ -145,7 +145,7 @@ impl Staged {
         Ok(staged)
     }
 
-    /// Durable on return.
+    /// Writes the staging row, which is durable on return.
     pub(crate) fn store(&self, db: &Db, key: ReplicaKey) -> Result<(), StorageError> {
         let family = cf(db, key.shard, CF_SHARD_META)?;
         db.put_cf_opt(&family, key.staging(), self.encode(), &synced())
@@ -166,7 +166,8 @@ impl Staged {
         }
     }
 
-    /// The rows that it describes, ascending. A crash can leave more rows of a block.
+    /// Returns the ranges of the rows that the staging row describes, ascending. After a crash, a block may have more
+    /// rows than these.
     pub(crate) fn ranges(&self, key: ReplicaKey) -> impl Iterator<Item = RowRange> {
         self.blocks.iter().map(move |(offset, staged)| {
             let from = key.block(self.first + offset);

@@ -37,7 +37,7 @@ pub(crate) struct Tombstone {
 }
 
 impl Tombstone {
-    /// A tombstone for all series below `next_id`. It is known by the id 0, which no series has.
+    /// Returns a tombstone for all series below `next_id`. It can be recognized by the id 0, which no series has.
     pub(crate) fn of_all_series(next_id: u64, (start_ms, end_ms): (i64, i64), before: u64) -> Self {
         let mut series = RoaringBitmap::new();
         // Ids fit in 32 bits, see `SERIES_MAX`.
@@ -65,7 +65,7 @@ impl Tombstone {
 struct Node {
     /// For a tree, the smallest tombstone that covers all its leaves.
     covers: Tombstone,
-    /// 0 for a leaf.
+    /// The height of the tree, which is 0 for a leaf.
     height: u8,
     leaves: usize,
     bytes: u64,
@@ -83,7 +83,7 @@ impl Node {
         }
     }
 
-    /// `None` without children.
+    /// Returns a node above `children`, or `None` if there are none.
     fn above(children: Vec<Arc<Node>>, height: u8) -> Option<Arc<Self>> {
         let covered = || children.iter().map(|child| &child.covers);
         let covers = Tombstone {
@@ -101,7 +101,7 @@ impl Node {
         }))
     }
 
-    /// The tree of the leaves that `keep`, which has to hold for a tree if it holds for any of its leaves.
+    /// Returns the tree of the leaves that `keep` accepts. `keep` must accept a tree if it accepts any of its leaves.
     fn filtered(self: &Arc<Self>, keep: &impl Fn(&Tombstone) -> bool) -> Option<Arc<Self>> {
         if !keep(&self.covers) {
             return None;
@@ -115,7 +115,7 @@ impl Node {
     }
 }
 
-/// Visits the leaves that are `wanted`, oldest first. That has to hold for a tree if it holds for any of its leaves.
+/// Visits the leaves that `wanted` accepts, oldest first. `wanted` must accept a tree if it accepts any of its leaves.
 fn visit<'a>(
     nodes: &'a [Arc<Node>],
     wanted: &impl Fn(&Tombstone) -> bool,
@@ -132,7 +132,7 @@ fn visit<'a>(
 /// All tombstones of a shard.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tombstones {
-    /// Oldest and highest first, with fewer than [`FANOUT`] of each height.
+    /// The trees, oldest and highest first, with fewer than [`FANOUT`] of each height.
     trees: Vec<Arc<Node>>,
     /// By a block's number, the bound up to which tombstones were found to hide nothing of it. This is not
     /// stored: after a restart the block is read again.
@@ -148,7 +148,7 @@ impl PartialEq for Tombstones {
 /// What is hidden of one series.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Mask {
-    /// Ascending and disjoint.
+    /// The hidden windows, ascending and disjoint.
     windows: SmallVec<[Window; 1]>,
 }
 
@@ -160,7 +160,7 @@ struct Window {
 }
 
 impl Mask {
-    /// Where windows overlap, the highest bound counts.
+    /// Builds a mask from windows that may overlap. Where they do, the highest bound wins.
     fn of(mut windows: SmallVec<[Window; 1]>) -> Self {
         if windows.len() < 2 {
             return Self { windows };
@@ -196,7 +196,7 @@ impl Mask {
         self.hides_within(block, timestamp_ms, timestamp_ms)
     }
 
-    /// Whether a sample at any time of an inclusive window would be.
+    /// Whether the mask hides any time of an inclusive window in this block.
     #[inline]
     fn hides_within(&self, block: u64, start_ms: i64, end_ms: i64) -> bool {
         let first = self.windows.partition_point(|w| w.end_ms < start_ms);
@@ -217,7 +217,7 @@ impl Tombstones {
         self.within(series, i64::MIN, i64::MAX)
     }
 
-    /// The same for a reader that asks about the times of an inclusive window only.
+    /// Like `over`, for a reader that asks only about the times in an inclusive window.
     pub(crate) fn within(&self, series: u64, start_ms: i64, end_ms: i64) -> Mask {
         let Ok(id) = u32::try_from(series) else {
             return Mask::default();
@@ -237,7 +237,7 @@ impl Tombstones {
         list
     }
 
-    /// Adds a tombstone; a recent one with the same window and bound takes its series in.
+    /// Adds a tombstone. If a recent one has the same window and bound, their series are merged instead.
     pub(crate) fn add(&mut self, mut tombstone: Tombstone) {
         let same = |node: &&mut Arc<Node>| node.height == 0 && node.covers.window() == tombstone.window();
         match self.trees.iter_mut().find(same) {
@@ -267,12 +267,13 @@ impl Tombstones {
         Arc::make_mut(&mut self.unaffected).insert(block, bound);
     }
 
-    /// Copies those notes from a later version of the tombstones.
+    /// Copies what `note_unaffected` has recorded in a later version of the tombstones.
     pub(crate) fn note_unaffected_of(&mut self, later: &Self) {
         self.unaffected = later.unaffected.clone();
     }
 
-    /// Only tombstones with higher bounds than this may hide samples of a block.
+    /// Returns the bound up to which tombstones hide nothing of a block. Only those with higher bounds may hide samples
+    /// of it.
     fn unaffected_up_to(&self, block: &Block) -> u64 {
         let noted = self.unaffected.get(&block.number);
         noted.copied().unwrap_or(block.number)
@@ -285,7 +286,8 @@ impl Tombstones {
         blocks.iter().map(affects).collect()
     }
 
-    /// Leaves out the blocks that a [tombstone of all series](Tombstone::of_all_series) hides, which spans whole days.
+    /// Removes the blocks that a [tombstone of all series](Tombstone::of_all_series) hides. Such a tombstone spans
+    /// whole days.
     pub(crate) fn drop_hidden(&self, blocks: &mut Vec<Block>) {
         let of_all = self.over(0);
         blocks.retain(|g| !of_all.hides(g.number, g.min_ms));
@@ -326,7 +328,7 @@ impl Tombstones {
         self.unaffected = Arc::new(noted.filter(|_| !self.trees.is_empty()).collect());
     }
 
-    /// Changes the bounds to other numbers of the same blocks: those of `new`, which are all below `end`.
+    /// Adjusts the bounds after the blocks `old` were renumbered as `new`, whose numbers are all below `end`.
     pub(crate) fn renumber(&mut self, old: &[Block], new: &[Block], end: u64) {
         for tombstone in std::mem::take(self).list() {
             let older = old.partition_point(|g| g.number < tombstone.before);
@@ -337,12 +339,12 @@ impl Tombstones {
         }
     }
 
-    /// How many there are.
+    /// Returns the number of tombstones.
     pub(crate) fn len(&self) -> usize {
         self.trees.iter().map(|tree| tree.leaves).sum()
     }
 
-    /// About how much memory they take. Encoded, they take less.
+    /// Returns the approximate memory of the tombstones. Encoded, they take less.
     pub(crate) fn bytes(&self) -> u64 {
         self.trees.iter().map(|tree| tree.bytes).sum()
     }

@@ -1,21 +1,22 @@
-//! Memory for open chunks: chains of blocks out of pages, instead of a heap allocation for each series.
+//! Memory for open chunks: chains of blocks that are allocated from pages, instead of a heap allocation for each
+//! series.
 //!
-//! A chunk grows by another block and never moves. All series grow at about the same pace, so nobody would use the
-//! memory that a move leaves behind. A block says where the block before it ends;
-//! then come words of 64 bits.
+//! A chunk grows by another block and never moves. All series grow at about the same pace, so the memory that a move
+//! would free would never be reused. A block begins with a link to the end of the previous block, followed by 64-bit
+//! words.
 
-/// Words in the first blocks of a chain. All further ones are like the last.
+/// The number of words in each of the first blocks of a chain. All further blocks have the last size.
 const BLOCK_WORDS: [u8; 8] = [2, 3, 3, 4, 8, 12, 16, 32];
-/// Places count cells of four bytes. A link takes one, a word two.
+/// The unit of addresses in the arena. A link takes one cell, and a word two.
 type Cell = [u8; 4];
 const PAGE_CELLS: u32 = 1 << 14;
-/// Leaves room for more than the longest chunk.
+/// The number of cells at which the arena counts as full. It leaves room for more than the longest chunk.
 const FULL_CELLS: u32 = u32::MAX - 4 * PAGE_CELLS;
 
 /// The end of a chain of blocks.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Chain {
-    /// The place after the last word.
+    /// The address after the last word.
     end: u32,
     /// Words that the last block still has room for.
     room: u8,
@@ -35,7 +36,7 @@ impl Chain {
     }
 }
 
-/// Which of [`BLOCK_WORDS`] the block of this number in its chain has.
+/// Returns the index in [`BLOCK_WORDS`] of the size of a chain's block with this number.
 fn class_of(number: u8) -> usize {
     usize::from(number).min(BLOCK_WORDS.len() - 1)
 }
@@ -48,9 +49,9 @@ fn cells_of(words: u8) -> u32 {
 #[derive(Debug, Default)]
 pub(crate) struct Arena {
     pages: Vec<Box<[Cell]>>,
-    /// The first place that was never handed out.
+    /// The first address that was never allocated.
     top: u32,
-    /// By class.
+    /// The addresses of the free blocks of each size class.
     free: [Vec<u32>; BLOCK_WORDS.len()],
 }
 
@@ -104,7 +105,7 @@ impl Arena {
         self.pages[page][at..at + count].as_flattened_mut()
     }
 
-    /// Shortens a chain by its last block. Returns that block's place and words.
+    /// Removes the last block from `chain`, and returns that block's address and words.
     #[inline]
     fn step_back(&self, chain: &mut Chain) -> Option<(u32, &[u8])> {
         let blocks = chain.blocks.checked_sub(1)?;
@@ -149,7 +150,7 @@ impl Arena {
         }
     }
 
-    /// Prefetches whole chains. They are walked side by side, so that it waits for many links at once.
+    /// Prefetches whole chains. They are walked in lockstep, so that the cache misses of many links overlap.
     pub(crate) fn prefetch_whole(&self, chains: &mut [Chain]) {
         for _ in 0..chains.iter().map(|chain| chain.blocks).max().unwrap_or(0) {
             for (_, words) in chains.iter_mut().filter_map(|chain| self.step_back(chain)) {

@@ -54,9 +54,10 @@ pub(crate) struct Chunk {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OpenChunk {
     pub(super) chain: Chain,
-    /// The last bits, from the highest on, until they fill a word. So most samples don't touch the chain.
+    /// The newest bits, filled from the highest bit on, until they make a whole word. So most samples don't touch the
+    /// chain.
     word: u64,
-    /// How many bits that is; less than 64.
+    /// The number of bits in `word`, which is less than 64.
     word_bits: u8,
     /// The last distance between timestamps, milliseconds.
     delta: u32,
@@ -68,7 +69,7 @@ pub(crate) struct OpenChunk {
 /// A sample: Unix milliseconds and value bits.
 pub(crate) type Sample = (i64, u64);
 
-/// Bits, and how many of the lowest count. The others are zero.
+/// A code, and its length in bits. The code is in the lowest bits, and the others are zero.
 type Code = (u64, u32);
 
 impl OpenChunk {
@@ -172,7 +173,8 @@ impl OpenChunk {
         }
     }
 
-    /// The code of a new distance between timestamps, at most 32 bits. What a longer one has before them is written.
+    /// Returns the code of a new distance between timestamps, in at most 32 bits. If the code is longer, its leading
+    /// bits are written to the chunk here.
     #[inline]
     fn time_code(&mut self, arena: &mut Arena, delta: u32) -> Code {
         let coded = zigzag(i64::from(delta) - i64::from(self.delta));
@@ -189,7 +191,8 @@ impl OpenChunk {
         }
     }
 
-    /// The codes of a value's window and of its bits, by its XOR with the one before, which is not zero.
+    /// Returns the codes of a value's window and of its bits, given its XOR with the previous value, which must not be
+    /// zero.
     #[inline(always)]
     fn value_code(&mut self, xor: u64) -> (Code, Code) {
         let own = (xor.leading_zeros(), xor.trailing_zeros());
@@ -222,7 +225,8 @@ impl OpenChunk {
         }
     }
 
-    /// Seals the samples, of which there is at least one, and forgets them. `last_ms` is the timestamp appended last.
+    /// Seals the samples into a `Chunk`, and empties this one. There must be at least one sample. `last_ms` is the last
+    /// timestamp that was appended.
     pub(crate) fn seal(&mut self, arena: &mut Arena, last_ms: i64) -> Chunk {
         if self.chain.is_empty() {
             self.encode_run(arena, last_ms);
@@ -247,14 +251,14 @@ impl OpenChunk {
         }
     }
 
-    /// The first timestamp and the bits of a chunk that is no run.
+    /// Returns the first timestamp and the bits of a chunk that is not a run.
     fn bytes(&self, arena: &Arena) -> Vec<u8> {
         let mut bytes = arena.read(self.chain, self.word);
         bytes.truncate(bytes.len() - usize::from(64 - self.word_bits) / 8);
         bytes
     }
 
-    /// The samples as they are now, for a reader. There is at least one, and the last is at `last_ms`.
+    /// Copies the current samples for a reader. There must be at least one, and the last is at `last_ms`.
     pub(crate) fn copy(&self, arena: &Arena, last_ms: i64) -> OpenCopy {
         if self.chain.is_empty() {
             return OpenCopy::Run {
@@ -283,7 +287,7 @@ impl OpenChunk {
     }
 }
 
-/// One code after the other; together they have at most 64 bits.
+/// Concatenates two codes, which together must have at most 64 bits.
 #[inline(always)]
 fn join(first: Code, second: Code) -> Code {
     (first.0.wrapping_shl(second.1) | second.0, first.1 + second.1)
@@ -321,7 +325,7 @@ impl OpenCopy {
         }
     }
 
-    /// [`decode`] of these samples.
+    /// Like [`decode`], for the samples of this copy.
     #[inline]
     pub(crate) fn decode(&self, mut visit: impl FnMut(i64, u64) -> bool) -> Result<(), ChunkError> {
         match self {
@@ -338,7 +342,8 @@ impl OpenCopy {
     }
 }
 
-/// Of the codes of timestamps that begin with one, two and three ones: the bits in front, and those of the change.
+/// For the timestamp codes that begin with one, two and three ones: the length of the prefix, and the length of the
+/// change, in bits.
 const TIME_CODES: [(u32, u32); 3] = [(2, 8), (3, 14), (4, 20)];
 
 /// Encodes samples in ascending time order into as few chunks as needed.
@@ -346,7 +351,7 @@ pub(crate) fn encode_all(samples: &[Sample]) -> Vec<Chunk> {
     encode_in(samples, &mut Arena::default())
 }
 
-/// [`encode_all`] with the help of an existing arena.
+/// Like [`encode_all`], but uses an existing arena.
 pub(crate) fn encode_in(samples: &[Sample], arena: &mut Arena) -> Vec<Chunk> {
     let mut chunks = Vec::with_capacity(samples.len().div_ceil(SAMPLES_MAX));
     let mut open = OpenChunk::EMPTY;
@@ -406,7 +411,7 @@ fn decode_xor(
     let mut left = count.saturating_sub(1);
     while left > 0 {
         let word = bits.peek();
-        // Each two zeros are a sample at the same distance with the same value.
+        // Each pair of zero bits is a sample with the same distance and the same value as the previous one.
         if word >> 62 == 0 {
             let repeats = left.min((word | 0xff).leading_zeros() as usize / 2);
             bits.skip(2 * repeats as u32)?;
@@ -435,7 +440,8 @@ fn decode_xor(
             return None;
         }
         timestamp = next;
-        // Behind the longest time that came out of the word, there are enough bits for all but a value's own.
+        // After the longest timestamp code that was taken from `word`, enough bits remain for the value's prefix and
+        // window, though not for the value itself.
         let word = if used == 0 { bits.peek() } else { word << used };
         if word >> 63 == 0 {
             bits.skip(used + 1)?;
@@ -458,7 +464,7 @@ fn decode_xor(
 
 struct BitReader<'a> {
     bytes: &'a [u8],
-    /// In bits; never beyond the end.
+    /// The position in bits, which is never beyond the end.
     at: usize,
 }
 
@@ -474,7 +480,7 @@ impl BitReader<'_> {
         word << (self.at % 8)
     }
 
-    /// Goes on after `count` bits.
+    /// Advances by `count` bits. Returns `None` if that would pass the end.
     #[inline]
     fn skip(&mut self, count: u32) -> Option<()> {
         let end = self.at.wrapping_add(count as usize);
@@ -497,7 +503,7 @@ impl BitReader<'_> {
     }
 }
 
-/// Fewer than eight bytes, filled up with zeros.
+/// Converts fewer than eight bytes to a word, padded with zeros.
 #[cold]
 fn last_word(rest: &[u8]) -> u64 {
     let places = rest.iter().zip((0..8).rev());

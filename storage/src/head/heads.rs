@@ -1,5 +1,5 @@
-//! The data that apply and select look up by a series' id, in pages. A page whose series are all retired takes no
-//! memory.
+//! The per-series data that writes and selections look up by id, stored in pages. A page whose series are all retired
+//! takes no memory.
 
 use crate::head::Head;
 
@@ -19,13 +19,13 @@ struct Page {
 #[derive(Debug, Default)]
 pub(crate) struct Heads {
     pages: Vec<Page>,
-    /// Slots given out.
+    /// The number of slots that are used or skipped.
     len: usize,
     live: u64,
 }
 
 impl Heads {
-    /// Slots given out, those of retired series included.
+    /// Returns the number of slots that are used or skipped, including those of retired series.
     pub(crate) fn len(&self) -> usize {
         self.len
     }
@@ -46,7 +46,7 @@ impl Heads {
             });
         }
         let page = &mut self.pages[number];
-        // Slots that were skipped, and those of a page that was given up.
+        // Fill the slots that were skipped, and those of a page that was freed.
         page.heads.resize_with(self.len % PAGE_SERIES, Head::retired);
         page.oldest_ms.resize(self.len % PAGE_SERIES, i64::MAX);
         page.heads.push(head);
@@ -56,7 +56,7 @@ impl Heads {
         self.len += 1;
     }
 
-    /// Leaves out slots up to one, as if their series had been retired.
+    /// Skips the slots before `slot`, as if their series had been retired.
     pub(crate) fn skip_to(&mut self, slot: usize) {
         self.len = self.len.max(slot);
         // The page of the next slot is made when a series needs it.
@@ -77,20 +77,20 @@ impl Heads {
         page.heads.get_mut(slot % PAGE_SERIES)
     }
 
-    /// The bound of a slot's timestamps.
+    /// Returns the lower bound of a slot's timestamps.
     #[inline]
     pub(crate) fn oldest_ms(&self, slot: usize) -> Option<i64> {
         let page = self.pages.get(slot / PAGE_SERIES)?;
         page.oldest_ms.get(slot % PAGE_SERIES).copied()
     }
 
-    /// The same, to be changed.
+    /// Like `oldest_ms`, but returns a mutable reference.
     pub(crate) fn oldest_ms_mut(&mut self, slot: usize) -> Option<&mut i64> {
         let page = self.pages.get_mut(slot / PAGE_SERIES)?;
         page.oldest_ms.get_mut(slot % PAGE_SERIES)
     }
 
-    /// Forgets a series, whose head is empty.
+    /// Retires a series, whose head must be empty.
     pub(crate) fn retire(&mut self, slot: usize) {
         let Some(page) = self.pages.get_mut(slot / PAGE_SERIES) else {
             return;
@@ -118,7 +118,7 @@ impl Heads {
             .filter(|(_, head)| !head.is_retired())
     }
 
-    /// The same, to be changed.
+    /// Like `iter`, but returns mutable heads.
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (usize, &mut Head)> {
         let pages = self.pages.iter_mut().enumerate();
         pages

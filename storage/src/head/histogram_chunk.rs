@@ -1,7 +1,7 @@
-//! Sealed chunks of native histograms: what memory holds of them besides the last few.
+//! Sealed chunks of native histograms, which hold all unflushed histograms of a series but the last few.
 //!
-//! `codec varint(count) times histograms crc32c`, with a column of integers (`codec::ints`) and a column of
-//! histograms (`codec::histograms`).
+//! `codec varint(count) times histograms crc32c`, with a column of integers (`codec::ints`) and a column of histograms
+//! (`codec::histograms`).
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::codec::ints::{self, IntsEncoder};
 use crate::frame::{Damage, seal, unseal};
 use crate::head::chunk::{Chunk, ChunkError};
 
-/// Chunks of floats have codec 1.
+/// The codec byte of a chunk of histograms. Chunks of floats have codec 1.
 const CODEC_HISTOGRAMS: u8 = 2;
 /// The most histograms in a chunk.
 pub(crate) const SAMPLES_MAX: usize = 120;
@@ -23,7 +23,8 @@ pub(crate) const SAMPLES_MAX: usize = 120;
 /// A native histogram and its time, Unix milliseconds.
 pub(crate) type HistogramSample = (i64, Arc<Histogram>);
 
-/// The histograms of a window of time, in no particular order, and of those at hand the last one before it.
+/// The histograms in a window of time, in no particular order. `lead` is the latest histogram before the window among
+/// those that were read.
 #[derive(Debug, Default)]
 pub(crate) struct HistogramWindow {
     pub(crate) lead: Option<HistogramSample>,

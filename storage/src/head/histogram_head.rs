@@ -14,19 +14,19 @@ use crate::head::histogram_chunk::{self, HistogramSample, HistogramWindow};
 
 /// The number of histograms that are kept encoded one by one before they become a chunk.
 const OPEN_MAX: usize = 60;
-/// What an encoded histogram takes besides its bytes.
+/// The memory of an encoded histogram besides its bytes.
 const OVERHEAD: usize = 48;
 
 /// A native histogram as [`Histogram::encode`] writes it, and its time.
 pub(crate) type EncodedSample = (i64, Arc<[u8]>);
 
-/// Histograms of a head, in the order of their kinds: sealed, open, late.
+/// The histograms of a head: sealed chunks, then open histograms, then late ones.
 #[derive(Debug, Default)]
 pub(crate) struct HistogramHead {
     sealed: Vec<Chunk>,
-    /// In order of time, after all that is sealed.
+    /// The histograms after all sealed ones, in order of time.
     open: Vec<EncodedSample>,
-    /// Those that came out of order.
+    /// The histograms that arrived out of order.
     late: BTreeMap<i64, Arc<[u8]>>,
 }
 
@@ -68,7 +68,7 @@ impl HistogramHead {
         let first = self.open.partition_point(|(t, _)| *t < start_ms);
         let end = self.open.partition_point(|(t, _)| *t <= end_ms);
         if first < end {
-            // With the one before, see `HistogramWindow`.
+            // Include the last histogram before the window; see `HistogramWindow`.
             out.encoded
                 .extend_from_slice(&self.open[first.saturating_sub(1)..end]);
         }
@@ -78,7 +78,7 @@ impl HistogramHead {
         }
     }
 
-    /// All of it in chunks that are disjoint and in time order.
+    /// Converts all histograms to chunks that are disjoint and in time order.
     pub(crate) fn into_chunks(self) -> Result<Vec<Chunk>, ChunkError> {
         let mut chunks = self.sealed;
         chunks.extend(histogram_chunk::encode_all(&decode_all(self.open)?));
@@ -97,7 +97,7 @@ impl HistogramHead {
         self.sealed.splice(0..0, chunks.iter().cloned());
     }
 
-    /// Chunks held, and bytes.
+    /// Returns the number of chunks, and their memory in bytes.
     pub(crate) fn size(&self) -> (u64, u64) {
         let sealed: usize = self
             .sealed
@@ -145,7 +145,7 @@ impl HistogramCopy {
     }
 }
 
-/// A histogram as it is compared and kept.
+/// Encodes a histogram in the form in which it is compared and kept.
 pub(crate) fn encoded(histogram: &Histogram) -> Arc<[u8]> {
     let mut out = Vec::new();
     histogram.encode(&mut out);

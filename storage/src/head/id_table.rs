@@ -1,7 +1,7 @@
 //! Finds the id of a series by the hash of its labels.
 //!
-//! Not a general hash table, because most look-ups miss the caches: here one cache line answers, and it can be fetched
-//! ahead. Ids are never taken out; the table is made anew instead.
+//! This is not a general hash table, because most lookups miss the CPU caches: here a lookup reads one cache line,
+//! which can be prefetched. Ids are never removed. The table is rebuilt instead.
 
 use crate::head::arena::prefetch;
 
@@ -18,7 +18,8 @@ struct Bucket {
     len: u8,
 }
 
-/// An id is in the bucket that its hash names or, if that was full, in the next one that had room.
+/// A hash table of ids. An id is in the bucket that its hash selects or, if that was full, in the next one that had
+/// room.
 #[derive(Debug, Default)]
 pub(super) struct IdTable {
     buckets: Vec<Bucket>,
@@ -39,7 +40,7 @@ impl IdTable {
         }
     }
 
-    /// The id with this hash that `same` accepts. It is asked about a few others too.
+    /// Returns the id with this hash that `same` accepts. `same` may also be called for a few ids with other hashes.
     #[inline]
     pub(super) fn find(&self, hash: u32, mut same: impl FnMut(u32) -> bool) -> Option<u32> {
         let mut at = self.home(hash);
@@ -96,7 +97,7 @@ mod tests {
     proptest! {
         #[test]
         fn finds_what_it_was_given(
-            // Equal hashes fill the last bucket, and go on in the first.
+            // Equal hashes fill the last bucket, and overflow into the first.
             hashes in proptest::collection::vec(prop_oneof![any::<u32>(), Just(u32::MAX), Just(0)], 0..150),
         ) {
             let mut table = IdTable::default();

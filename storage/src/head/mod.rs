@@ -16,11 +16,11 @@ use crate::head::arena::Arena;
 use crate::head::chunk::{Chunk, ChunkError, OpenChunk, OpenCopy, SAMPLES_MAX, Sample};
 use crate::head::histogram_head::{HistogramCopy, HistogramHead};
 
-/// What apply touches for each sample. Kept apart from labels and small, because nearly every sample
-/// touches another one; adjacent ids share cache lines.
+/// The state of a series that each applied sample touches. It is small and kept apart from the labels, because nearly
+/// every sample touches a different head. Adjacent ids share cache lines.
 #[derive(Debug)]
 pub(crate) struct Head {
-    /// `i64::MIN` while the series has no sample.
+    /// The time of the newest sample, or `i64::MIN` while the series has none.
     pub(crate) newest_ms: i64,
     /// The bits of the newest float; meaningless when the newest sample is a histogram.
     pub(crate) newest_bits: u64,
@@ -39,17 +39,17 @@ struct Rest {
     sealed: Vec<Chunk>,
     /// Samples that came out of order.
     late: BTreeMap<i64, u64>,
-    /// `None` in a series of floats.
+    /// The unflushed histograms, or `None` in a series of floats.
     histograms: Option<Box<HistogramHead>>,
 }
 
 /// The tenant of heads whose series are retired.
 const NO_TENANT: u32 = u32::MAX;
-/// Set in the tenant of heads whose series have ended, so that no write finds them.
+/// A flag in the `tenant` of a head whose series has ended, so that no write finds it.
 pub(crate) const ENDED: u32 = 1 << 31;
 
 impl Head {
-    /// What stays in the place of a retired series.
+    /// Returns the placeholder for a retired series.
     pub(crate) fn retired() -> Self {
         Self::new(NO_TENANT, 0)
     }
@@ -197,7 +197,7 @@ impl Head {
     fn take_floats(&mut self, rest: Rest, arena: &mut Arena) -> Result<Vec<Chunk>, ChunkError> {
         let mut chunks = rest.sealed;
         if !self.open.is_empty() {
-            // Mostly the only one; `push` alone would make room for four.
+            // This is usually the only chunk, and `push` alone would allocate room for four.
             chunks.reserve_exact(1);
             chunks.push(self.open.seal(arena, self.newest_ms));
         }
@@ -229,7 +229,8 @@ impl Head {
         self.histograms_mut().put_back(chunks);
     }
 
-    /// Chunks held, and bytes of the sealed ones and of late samples; the arena counts its own.
+    /// Returns the number of chunks, and the bytes of the sealed chunks and the late samples. The arena counts the
+    /// bytes of the open chunk.
     pub(crate) fn size(&self) -> (u64, u64) {
         let open = u64::from(!self.open.is_empty());
         let Some(rest) = &self.rest else { return (open, 0) };
@@ -297,8 +298,8 @@ pub(crate) struct HeadCopy {
 }
 
 impl HeadCopy {
-    /// Calls `visit` with every float as timestamp and value bits: those that came in order, then the others. What
-    /// follows in a chunk is left out when it returns `false`.
+    /// Calls `visit` with the timestamp and value bits of every float: first those that arrived in order, then the late
+    /// ones. If `visit` returns false, the rest of the current chunk is skipped.
     pub(crate) fn floats(&self, mut visit: impl FnMut(i64, u64) -> bool) -> Result<(), ChunkError> {
         for chunk in &self.chunks {
             chunk::decode(&chunk.bytes, &mut visit)?;

@@ -14,13 +14,14 @@ use crate::head::{ENDED, Head, HeadChunks, HeadCopy};
 use crate::index::pair_lists::{PairIter, PairLists};
 use crate::index::postings::TenantIndex;
 
-/// Postings hold 32-bit ids. A shard stops registering here whatever its limits say.
+/// The maximum number of series that a shard ever registers, whatever its limits say, because postings hold 32-bit ids.
 pub(crate) const SERIES_MAX: u64 = u32::MAX as u64 - 1;
 
-/// The index is built anew when at least this many series, and a quarter as many as there are, were retired since.
+/// The index is rebuilt once at least this many series, and at least a quarter of the number of live ones, were retired
+/// since the last rebuild.
 const REBUILD_MIN: u64 = 1024;
 
-/// How many series ahead their place in the hash table is fetched into the cache.
+/// How many series ahead the bucket in the hash table is prefetched.
 const LOOK_AHEAD: usize = 4;
 
 /// Chunks of series, ascending by id; those of a series are disjoint and in time order.
@@ -54,7 +55,7 @@ pub(crate) struct SeriesTable {
     arena: Arena,
     pairs: PairLists,
     by_hash: IdTable,
-    /// Retired series that index, pairs and `by_hash` still know of.
+    /// The number of retired series that are still in the index, the pairs and `by_hash`.
     dead: u64,
     /// Series that take no more samples, and wait for a flush to move them to disk.
     ended: RoaringBitmap,
@@ -74,7 +75,7 @@ pub(crate) struct TableBytes {
     pub(crate) postings: u64,
     /// Open and sealed chunks.
     pub(crate) chunks: u64,
-    /// How many chunks that is.
+    /// The number of open and sealed chunks.
     pub(crate) chunk_count: u64,
 }
 
@@ -89,7 +90,7 @@ impl SeriesTable {
         self.len() - self.ended.len()
     }
 
-    /// Those series, each with the time of its newest sample.
+    /// Returns the series that have not ended, each with the time of its newest sample.
     pub(crate) fn newest_of_open(&self) -> impl Iterator<Item = (u32, i64)> {
         let open = self.heads.iter().filter(|(_, head)| head.tenant & ENDED == 0);
         open.map(|(slot, head)| (slot as u32 + 1, head.newest_ms))
@@ -134,7 +135,7 @@ impl SeriesTable {
         self.tenants.iter().map(|tenant| &*tenant.name)
     }
 
-    /// Where the samples of heads lie.
+    /// Returns the arena that holds the samples of the heads.
     pub(crate) fn arena(&self) -> &Arena {
         &self.arena
     }
@@ -153,7 +154,7 @@ impl SeriesTable {
         oldest_ms <= end_ms && newest_ms >= start_ms
     }
 
-    /// Those of `ids` that may have samples in the window.
+    /// Returns the series in `ids` that may have samples in the window.
     pub(crate) fn living_in(&self, ids: RoaringBitmap, window_ms: (i64, i64)) -> RoaringBitmap {
         let mut outside = RoaringBitmap::new();
         ids.iter().for_each(|id| {
@@ -169,7 +170,7 @@ impl SeriesTable {
         self.heads.len() as u64 + 1
     }
 
-    /// Leaves out ids up to one, as if their series had been retired.
+    /// Skips the ids before `id`, as if their series had been retired.
     pub(crate) fn skip_to(&mut self, id: u64) {
         let slot = slot(id).unwrap_or_default();
         self.heads.skip_to(slot);
@@ -208,10 +209,10 @@ impl SeriesTable {
         Some((head, &mut self.arena))
     }
 
-    /// The same, if the series is the tenant's and has not ended.
+    /// Like `head_mut`, but only if the series belongs to `tenant` and has not ended.
     #[inline]
     pub(crate) fn head_of(&mut self, tenant: Option<u32>, id: u64) -> Option<(&mut Head, &mut Arena)> {
-        // No tenant's number is that of retired series.
+        // This also excludes retired series, whose `tenant` is no real tenant's number.
         let head = self
             .heads
             .get_mut(slot(id)?)
@@ -240,7 +241,7 @@ impl SeriesTable {
         self.heads.get(slot(id)?).filter(|head| !head.is_retired())
     }
 
-    /// The labels of a series, put together anew.
+    /// Builds the labels of a series from its pairs.
     pub(crate) fn labels(&self, id: u64) -> Option<Labels> {
         let index = self.index(self.tenant_of(id)?)?;
         Some(index.labels(self.pairs_of(id)))
@@ -267,7 +268,7 @@ impl SeriesTable {
         })
     }
 
-    /// Takes up a state that [`Self::state_of`] gave; `false` when the series is not registered.
+    /// Restores a state from [`Self::state_of`]. Returns `false` if the series is not registered.
     #[must_use]
     pub(crate) fn restore(&mut self, id: u64, state: SeriesState) -> bool {
         let Some((head, _)) = self.head_mut(id) else {
@@ -320,14 +321,14 @@ impl SeriesTable {
         }
     }
 
-    /// Returns chunks that [`Self::take_head`] gave.
+    /// Puts back chunks from [`Self::take_head`].
     pub(crate) fn put_back(&mut self, id: u64, chunks: &[Chunk]) {
         if let Some((head, _)) = self.head_mut(id) {
             head.put_back(chunks);
         }
     }
 
-    /// Returns chunks of histograms that [`Self::take_head`] gave.
+    /// Puts back chunks of histograms from [`Self::take_head`].
     pub(crate) fn put_back_histograms(&mut self, id: u64, chunks: &[Chunk]) {
         if let Some((head, _)) = self.head_mut(id) {
             head.put_back_histograms(chunks);
@@ -361,7 +362,8 @@ impl SeriesTable {
         self.by_hash.find(hash, same).map(u64::from)
     }
 
-    /// The hash finds candidates; the full bytes decide. Retired series are of no tenant.
+    /// Whether series `id` has this tenant, hash and labels. The hash only finds candidates, so the full bytes are
+    /// compared. Retired series belong to no tenant.
     #[inline]
     fn is_series(&self, id: u32, (tenant, hash): (u32, u32), labels: &[u8]) -> bool {
         let slot = id as usize - 1;
@@ -370,9 +372,9 @@ impl SeriesTable {
         self.heads.get(slot).is_some_and(of_tenant) && self.index(tenant & !ENDED).is_some_and(same)
     }
 
-    /// The ids of series by their canonical label bytes. Those that have none yet are given one. `admit` is asked about
-    /// each, with its place and the id that it has or would get; where it refuses, there is `None`. An error when bytes
-    /// are not canonical.
+    /// Returns the ids of series by their canonical label bytes, and registers those that are new. `admit` is called
+    /// for each series with its index in `series` and the id that it has or would get. If `admit` refuses, the result
+    /// for that series is `None`. Fails if some bytes are not canonical.
     pub(crate) fn find_or_register(
         &mut self,
         tenant: &str,
@@ -423,13 +425,13 @@ impl SeriesTable {
         Some(u64::from(id))
     }
 
-    /// Makes `by_hash` anew, of the series that are not retired.
+    /// Rebuilds `by_hash` from the series that are not retired.
     fn rehash(&mut self) {
         let series = self.heads.iter().map(|(slot, head)| (head.hash, slot as u32 + 1));
         self.by_hash.replace(self.heads.live() as usize, series);
     }
 
-    /// Forgets series, whose heads are empty.
+    /// Retires series, whose heads must be empty.
     pub(crate) fn retire(&mut self, ids: &RoaringBitmap) {
         for id in ids {
             let slot = id as usize - 1;
@@ -450,8 +452,8 @@ impl SeriesTable {
         }
     }
 
-    /// Builds index and pairs anew, without what only retired series had. The numbers of pairs change,
-    /// which nobody sees.
+    /// Rebuilds the index and the pairs, without what only retired series had. The numbers of pairs change, but they
+    /// are not visible outside.
     fn rebuild(&mut self) {
         let mut pairs = PairLists::default();
         let mut tenants: Vec<TenantIndex> = Vec::new();

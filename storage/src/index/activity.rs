@@ -39,16 +39,16 @@ pub(crate) fn span_of(ms: i64) -> i64 {
 /// The series of one span.
 #[derive(Clone, Debug, Default)]
 struct Span {
-    /// Shared with flushes that are writing them.
+    /// The ids of the series, shared with flushes that are writing them.
     ids: Arc<RoaringBitmap>,
-    /// Whether ids were added since it was packed.
+    /// Whether the ids have changed since the span was last packed.
     grew: bool,
 }
 
 /// What has happened since series last ended (`end.rs`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SinceEnding {
-    /// The id of the first series that was registered since.
+    /// The id of the first series that was registered since series last ended.
     pub(crate) first_id: u64,
     /// The spans before the current ones in which series became active.
     pub(crate) written: BTreeSet<i64>,
@@ -82,7 +82,7 @@ impl Activity {
         }
     }
 
-    /// The same for several series, at the log's time.
+    /// Like `mark`, for several series at the log's time.
     pub(crate) fn mark_all(&mut self, ids: &RoaringBitmap, now_ms: i64) {
         if ids.is_empty() {
             return;
@@ -95,7 +95,7 @@ impl Activity {
         }
     }
 
-    /// Counts active series as of the log's time. Returns whether the current spans are others than before.
+    /// Updates the active series for the log time `now_ms`. Returns whether the current spans have changed.
     pub(crate) fn count_active_at(&mut self, now_ms: i64) -> bool {
         let first = span_of(now_ms) - 1;
         if self.first_current.replace(first) == Some(first) {
@@ -205,8 +205,8 @@ impl Activity {
         self.spans.iter().map(|(number, span)| (*number, &*span.ids))
     }
 
-    /// Packs what has grown: series that are registered together have ids in a row. The span of `now_ms` and
-    /// later ones, which go on growing, are left alone.
+    /// Compresses the sets that have changed, which pays because series that are registered together have consecutive
+    /// ids. The span of `now_ms` and later ones are still growing, and are left alone.
     pub(crate) fn pack(&mut self, now_ms: i64) {
         for (_, span) in self.spans.range_mut(..span_of(now_ms)) {
             if std::mem::take(&mut span.grew) {
@@ -240,8 +240,8 @@ impl Activity {
         })
     }
 
-    /// Takes up the row of a span; spans come in ascending order. Every id is below `next_id`. The error describes the
-    /// corruption.
+    /// Restores a span from its row. Spans must be restored in ascending order, and every id must be below `next_id`.
+    /// The error describes the corruption.
     pub(crate) fn restore(&mut self, span: i64, row: &[u8], next_id: u64) -> Result<(), &'static str> {
         let ids = decode(row)?;
         if ids.max().is_some_and(|max| u64::from(max) >= next_id) || ids.contains(0) {
@@ -333,7 +333,7 @@ mod tests {
             let gone = activity.drop_before(watermark).map(|gone| gone.iter().collect::<BTreeSet<_>>());
             prop_assert_eq!(gone, (plain.len() < before).then(|| &all - &live));
             prop_assert_eq!(&activity.live().iter().collect::<BTreeSet<_>>(), &live);
-            // Some lose what lies before a later watermark.
+            // Some series lose their spans before a later watermark.
             let some: RoaringBitmap = (0..400).step_by(3).collect();
             let gone = activity.drop_of(&(&some & activity.live()), watermark + 3 * SPAN);
             for (span, ids) in &mut plain {

@@ -1,4 +1,5 @@
-//! The archived days of a selection. The store is asked when samples are first read, and then for all series together.
+//! The archived days of a selection. The object store is asked only when samples are first read, and then for all
+//! series together.
 
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
@@ -14,7 +15,7 @@ use crate::disk::rows::{ReplicaKey, RowGroupKey, RowGroupKind, SeriesKey};
 use crate::entry::ArchivedDay;
 use crate::error::StorageError;
 
-/// What finding a series' rows needs.
+/// What is needed to find the rows of a series in the archive.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Wanted {
     pub(super) key: SeriesKey,
@@ -23,7 +24,8 @@ pub(super) struct Wanted {
 }
 
 impl Wanted {
-    /// The positions of the ascending days in which it lives. `times` gives the first and the last time of one.
+    /// Returns the indexes of the `days`, which are ascending, that overlap the life of the series. `times` returns the
+    /// first and the last time of a day.
     fn days_among<T>(&self, days: &[T], times: impl Fn(&T) -> (i64, i64)) -> Range<usize> {
         let first = days.partition_point(|day| times(day).1 < self.life_ms.0);
         first..first + days[first..].partition_point(|day| times(day).0 <= self.life_ms.1)
@@ -41,7 +43,7 @@ impl Wanted {
 #[derive(Debug)]
 struct Opened {
     days: Vec<ArchivedRows>,
-    /// Whether the cache has taken the frames of all series.
+    /// Whether the frames of all series fit into the cache.
     is_prefetched: bool,
 }
 
@@ -51,14 +53,14 @@ pub(super) struct ArchivedView {
     key: ReplicaKey,
     state: Arc<Archived>,
     window_ms: (i64, i64),
-    /// Those in the window, ascending; at least one.
+    /// The archived days in the window, ascending. There is at least one.
     days: Vec<ArchivedDay>,
     selected: Mutex<Vec<Wanted>>,
     opened: OnceLock<Result<Opened, StorageError>>,
 }
 
 impl ArchivedView {
-    /// `None` if no archived day lies in the window.
+    /// Creates a view, or returns `None` if no archived day lies in the window.
     pub(super) fn new(
         archive: &Arc<dyn Archive>,
         key: ReplicaKey,
@@ -134,7 +136,7 @@ impl ArchivedView {
         Ok(Opened { days, is_prefetched })
     }
 
-    /// Requests what these series, which are in the order of their keys, have in these days.
+    /// Prefetches the frames that `series`, which must be in the order of their keys, have in `days`.
     fn prefetch(&self, days: &[ArchivedRows], series: &[Wanted]) -> Result<bool, StorageError> {
         let (Some(first), Some(last)) = (days.first(), days.last()) else {
             return Ok(true);
@@ -180,7 +182,8 @@ impl ArchivedView {
     }
 }
 
-/// Keeps the first of the ordered samples with one timestamp. Apply doesn't read the archive, so backfill may repeat it.
+/// Keeps only the first sample with each timestamp in the sorted `samples`. Writes don't check the archive, so backfill
+/// may repeat an archived sample.
 pub(super) fn drop_repeats(samples: &mut SampleColumns) {
     if samples.timestamps.windows(2).all(|two| two[0] < two[1]) {
         return;

@@ -1,5 +1,5 @@
-//! Selections that reach back to ended series. Labels that ended and came again have several ids, whose samples are
-//! read as one series.
+//! Selections that reach back to ended series. A label set that ended and was registered again has several ids, whose
+//! samples are read as one series.
 
 use std::sync::Arc;
 
@@ -99,14 +99,14 @@ impl<'l> Joined<'l> {
 pub(super) struct Begun<'a> {
     series: Joined<'a>,
     matchers: Vec<Matcher>,
-    /// The same of the hidden series with start timestamps.
+    /// The series and matchers for the hidden series that hold start timestamps.
     starts: Option<(Joined<'a>, Vec<Matcher>)>,
     deleted: Arc<RoaringBitmap>,
     view: Arc<View>,
 }
 
 impl Shard {
-    /// The part of a selection that needs the lock. `ids` are those that it has found in memory.
+    /// Does the part of a selection that needs the lock. `ids` are the series that the selection has found in memory.
     pub(super) fn begin_joined<'a>(
         state: &State,
         (tenant, matchers): (&str, &[Matcher]),

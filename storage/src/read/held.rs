@@ -28,12 +28,12 @@ const READER_BYTES_MAX: usize = 16 << 20;
 /// What a selection copies of a series. Small, because instant queries select very many.
 #[derive(Clone, Debug)]
 pub(super) enum Held {
-    /// The only sample that is looked at, and how many series it stands for.
+    /// The newest sample, which is all that the query needs, and how many series it stands for.
     Newest(Sample, u32),
     Window(Box<SeriesWindow>),
     /// The series, and the one that holds the start timestamps of its samples.
     WithStarts(Box<[Held; 2]>),
-    /// The parts of a series that ended and came again.
+    /// The parts of a series that ended and was registered again.
     #[expect(clippy::box_collection, reason = "a vector would make every `Held` larger")]
     Joined(Box<Vec<Held>>),
 }
@@ -42,11 +42,11 @@ pub(super) enum Held {
 #[derive(Clone, Debug)]
 pub(super) struct SeriesWindow {
     id: u64,
-    /// `None` if nothing of it was flushed or archived.
+    /// The sort key of the series, or `None` if nothing of it was flushed or archived.
     key: Option<SeriesKey>,
-    /// No sample is older than the first or newer than the second.
+    /// The bounds of the series' timestamps: no sample is older than the first or newer than the second.
     life_ms: (i64, i64),
-    /// Whether it may have native histograms.
+    /// Whether the series may have native histograms.
     with_histograms: bool,
     head: HeadCopy,
     view: Arc<View>,
@@ -59,8 +59,8 @@ pub(super) struct View {
     key: ReplicaKey,
     /// Pins the rows that samples are read from.
     pub(super) flushed: Arc<Flushed>,
-    /// Those that overlap the window, in order of time: by number, a merged one comes after later flushes, and the
-    /// samples of every series would have to be sorted.
+    /// The blocks that overlap the window, in order of time. In order of their numbers, a merged block would come after
+    /// later flushes, and the samples of every series would have to be sorted.
     blocks: Vec<Block>,
     tombstones: Arc<Tombstones>,
     archived: Option<ArchivedView>,
@@ -101,7 +101,7 @@ impl View {
         (self.start_ms, self.end_ms)
     }
 
-    /// Calls `read` with a reader of this thread's own for as long as that takes.
+    /// Calls `read` with a reader from the pool, which this thread has to itself until the call returns.
     fn with_reader<T>(
         &self,
         read: impl FnOnce(&mut RowGroupReader) -> Result<T, StorageError>,
@@ -164,7 +164,7 @@ impl Held {
         }
     }
 
-    /// Its id, if the selection reaches into the archive.
+    /// Returns the id of the series, if the selection reaches into the archive.
     fn id_beside_archive(&self) -> Option<u64> {
         match self {
             Held::Window(window) => window.view.archived.as_ref().map(|_| window.id),
@@ -172,7 +172,7 @@ impl Held {
         }
     }
 
-    /// Appends the samples to `out`. It is empty, unless this is a part of a series.
+    /// Appends the samples to `out`, which is empty unless this is one part of a joined series.
     pub(super) fn samples(&self, out: &mut SampleColumns) -> Result<(), StorageError> {
         match self {
             Held::Newest((t, bits), _) => out.push(*t, f64::from_bits(*bits)),
@@ -186,7 +186,8 @@ impl Held {
             Held::Joined(parts) => {
                 // Parts mostly follow each other in time, and then nothing is left to sort.
                 let mut parts: SmallVec<[&Held; 8]> = parts.iter().collect();
-                // Beside the archive they may have the same timestamps, and the series that came first counts.
+                // If the selection reaches into the archive, parts may have equal timestamps, and the series that was
+                // registered first wins.
                 parts.sort_by_key(|part| (part.id_beside_archive(), part.oldest_ms()));
                 parts.iter().try_for_each(|part| part.samples(out))?;
                 out.put_in_order();
@@ -309,7 +310,8 @@ impl SeriesWindow {
     }
 }
 
-/// The newest sample of a series, if it is in the window. A head knows it, unless it is a histogram or was deleted.
+/// Returns the newest sample of a series if it is in the window. The head knows that sample, unless it is a histogram
+/// or was deleted.
 #[inline(always)]
 pub(super) fn newest(state: &State, view: &View, id: u32) -> Option<Sample> {
     let is_in = |set: &RoaringBitmap| !set.is_empty() && set.contains(id);
@@ -321,7 +323,8 @@ pub(super) fn newest(state: &State, view: &View, id: u32) -> Option<Sample> {
 
 /// Copies what the query needs of a series.
 pub(super) fn hold(state: &State, view: &Arc<View>, id: u32, newest_only: bool) -> Held {
-    // Backfill may repeat an archived sample, which then counts in its place.
+    // The head is not enough with archived days: backfill may repeat an archived sample, and then the archived one
+    // wins.
     if newest_only
         && view.archived.is_none()
         && let Some(sample) = newest(state, view, id)
@@ -343,7 +346,8 @@ pub(super) fn hold(state: &State, view: &Arc<View>, id: u32, newest_only: bool) 
     })
 }
 
-/// The archive may have samples of a series that this replica has never flushed.
+/// Computes the sort key of a series that this replica has never flushed, because the archive may still have samples of
+/// it.
 fn unflushed_key(state: &State, view: &View, id: u64) -> Option<SeriesKey> {
     view.archived.as_ref()?;
     let tenant = state.table.tenant_name(state.table.tenant_of(id)?);

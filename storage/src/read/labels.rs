@@ -13,8 +13,8 @@ use crate::read::starts;
 use crate::shard::Shard;
 
 impl Shard {
-    /// The label sets that pass any of the matcher sets and may have samples in the inclusive window,
-    /// sorted. No matcher set selects every series of the tenant.
+    /// Returns the sorted label sets that pass any of the matcher sets and may have samples in the inclusive window. If
+    /// `matcher_sets` is empty, every series of the tenant passes.
     pub fn series(
         &self,
         tenant: &str,
@@ -36,7 +36,7 @@ impl Shard {
         Ok(labels)
     }
 
-    /// The label names of those series, sorted.
+    /// Returns the sorted label names of the series that `series` would return.
     pub fn label_names(
         &self,
         tenant: &str,
@@ -58,7 +58,7 @@ impl Shard {
         Ok(names.into_iter().collect())
     }
 
-    /// The values of a label on those series, sorted.
+    /// Returns the sorted values of a label on the series that `series` would return.
     pub fn label_values(
         &self,
         tenant: &str,
@@ -81,8 +81,8 @@ impl Shard {
         Ok(values)
     }
 
-    /// What `in_memory` makes of the series that were active in the window's spans, under the lock, and what `on_disk`
-    /// adds for each index block.
+    /// Builds a list in two steps. Under the lock, `in_memory` makes it from the matching series that were active in
+    /// the window's spans. Then `on_disk` adds to it for each index block.
     fn list<T: Default>(
         &self,
         (tenant, matcher_sets, (start_ms, end_ms)): (&str, &[Vec<Matcher>], (i64, i64)),
@@ -124,7 +124,7 @@ fn labels_of(table: &SeriesTable, ids: &RoaringBitmap) -> Vec<Labels> {
     ids.iter().filter_map(|id| table.labels(u64::from(id))).collect()
 }
 
-/// Each once.
+/// Collects the texts without duplicates.
 fn distinct<'t>(texts: impl Iterator<Item = &'t str>) -> BTreeSet<String> {
     BTreeSet::from_iter(texts)
         .into_iter()

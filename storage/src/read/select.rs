@@ -13,17 +13,17 @@ use crate::read::held::{Held, View, hold, newest};
 use crate::read::starts::{self, hidden_start_labels};
 use crate::shard::{Shard, State};
 
-/// Series whose open chunks are fetched into the cache together.
+/// The number of series whose open chunks are prefetched together.
 const PREFETCH_SERIES: usize = 32;
 
 /// Bounds of one selection.
 #[derive(Clone, Copy, Debug)]
 pub struct SelectLimits {
-    /// The most series that may match.
+    /// The maximum number of series that may match.
     pub max_series: u64,
-    /// The most bytes of unflushed chunks copied.
+    /// The maximum size of the unflushed chunks that are copied.
     pub max_head_bytes: u64,
-    /// Whether the rows of its samples may take room in the block cache.
+    /// Whether the rows that the selection reads may go into the block cache.
     pub fills_block_cache: bool,
 }
 
@@ -69,7 +69,7 @@ impl SelectedSeries {
         self.held.samples(out)
     }
 
-    /// How many series it stands for; more than one only under [`Needs::count_only`].
+    /// Returns how many series this one stands for, which is more than one only under [`Needs::count_only`].
     pub fn stands_for(&self) -> u32 {
         match self.held {
             Held::Newest(_, series) => series,
@@ -113,7 +113,7 @@ impl Shard {
             .is_some();
         let wants_starts = !needs.without_starts && needs.labels.is_none();
         let any_starts = wants_starts && state.table.index_of(tenant).is_some_and(starts::any);
-        // Start timestamps may have ended before their series.
+        // The hidden series with the start timestamps may have ended before their series.
         let starts_ended = any_starts && state.table.ended_ms() >= Some(start_ms);
         if on_disk || starts_ended || !ids.is_disjoint(state.table.ended()) {
             let view = View::new(self, &state, window_ms, limits.fills_block_cache);
@@ -173,7 +173,8 @@ impl Shard {
         state.table.living_in(ids, window_ms)
     }
 
-    /// The same with those that were active in the window's spans, but only before or after it.
+    /// Like `resolve`, but also returns series that were active in the window's spans and have samples only before or
+    /// after the window.
     pub(super) fn resolve_by_spans(
         state: &State,
         tenant: &str,
@@ -191,8 +192,8 @@ impl Shard {
     }
 }
 
-/// Gives `counted`, which is empty, one series for all that `reduced` leaves with the same labels. Returns the series
-/// whose samples have to be looked at instead.
+/// Fills `counted`, which must be empty, with one series for each group of series that `reduced` gives the same labels.
+/// Returns the series that can't be counted this way, whose samples have to be read instead.
 fn count(
     state: &State,
     view: &View,

@@ -17,7 +17,7 @@ use crate::index::postings::TenantIndex;
 /// Name and value of the label that a hidden series has beyond those of its series.
 pub const START_TIMESTAMP_LABEL: (&str, &str) = ("__start_timestamp__", "ms");
 
-/// The same of the hidden series that holds the deltas of a series as they were sent.
+/// The name and value of the extra label of the hidden series that holds a series' deltas as they were sent.
 pub const DELTA_LABEL: (&str, &str) = ("__delta__", "raw");
 
 /// The labels of the series that holds the start timestamps of the series with these labels.
@@ -44,7 +44,8 @@ fn with_label(bytes: &[u8], (name, value): (&str, &str)) -> Labels {
     Labels::from_pieces([&bytes[..before], &own, &bytes[before..]].into_iter())
 }
 
-/// The canonical label bytes that decide in which shard a series belongs: a hidden series lies beside its series.
+/// Returns the canonical label bytes that decide which shard a series belongs to. A hidden series goes to the same
+/// shard as its series.
 pub fn labels_for_placement(canonical: &[u8]) -> Cow<'_, [u8]> {
     let is_own = |name: &[u8]| name == START_TIMESTAMP_LABEL.0.as_bytes() || name == DELTA_LABEL.0.as_bytes();
     if !canonical_pairs(canonical).any(|pair| is_own(pair.name)) {
@@ -60,7 +61,7 @@ pub(crate) fn any(index: &TenantIndex) -> bool {
     index.has_pair(name, value)
 }
 
-/// Leaves hidden series out of what `matchers` have selected, unless one of them asks for them.
+/// Removes hidden series from the `ids` that `matchers` have selected, unless a matcher names their label.
 pub(crate) fn leave_out(index: &TenantIndex, matchers: &[Matcher], ids: &mut RoaringBitmap) {
     for (name, value) in [START_TIMESTAMP_LABEL, DELTA_LABEL] {
         if matchers.iter().all(|matcher| matcher.name() != name) {
@@ -69,7 +70,7 @@ pub(crate) fn leave_out(index: &TenantIndex, matchers: &[Matcher], ids: &mut Roa
     }
 }
 
-/// The matchers with those that leave hidden series out in the same way.
+/// Returns `matchers` plus further matchers that exclude hidden series, as `leave_out` does.
 pub(crate) fn without_hidden_series(matchers: &[Matcher]) -> Vec<Matcher> {
     let names = [START_TIMESTAMP_LABEL.0, DELTA_LABEL.0].into_iter();
     let names = names.filter(|name| matchers.iter().all(|matcher| matcher.name() != *name));

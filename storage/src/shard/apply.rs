@@ -31,17 +31,17 @@ pub(crate) use ended::PredecessorCache;
 use plain::{append_plain, bits_of, is_newly_active};
 use register::Registration;
 
-/// About what one head sample takes in memory.
+/// The approximate memory of one sample in a head.
 const SAMPLE_BYTES: u64 = 4;
-/// About what a late sample takes in its tree.
+/// The approximate memory of a late sample in its tree.
 const LATE_BYTES: u64 = 32;
-/// About what a histogram takes besides its encoded bytes.
+/// The approximate memory of a histogram besides its encoded bytes.
 const HISTOGRAM_BYTES: u64 = 64;
 
 /// What an entry did, part by part.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ApplyOutcome {
-    /// In the order of the entry's parts; empty for entries without parts.
+    /// The outcome of each part, in the order of the entry's parts. Empty for entries without parts.
     pub parts: Vec<PartOutcome>,
 }
 
@@ -120,7 +120,7 @@ impl Shard {
         };
         state.changes.begin(position.index);
         if matches!(entry.command, Command::Time(_)) {
-            // The first of these entries must not move the watermark by its own time.
+            // The first time entry must not move the watermark by its own timestamp.
             state.clock.allow_removal(i64::MIN);
         }
         if state.clock.is_set_back_by(now_ms) {
@@ -183,7 +183,7 @@ impl Shard {
         Ok(outcomes)
     }
 
-    /// Decides the samples of a part whose series are registered.
+    /// Stores or rejects the samples of a part whose series are registered.
     fn apply_part(
         &self,
         state: &mut State,
@@ -266,7 +266,7 @@ impl Shard {
             let registry = (&mut state.table, &mut state.activity, &mut state.changes);
             run.rules.note(verdict, &seen, registry, &mut outcome);
         }
-        // Floats first: of a series that has both in one part they count as sent before.
+        // Floats come first: if a series has both floats and histograms in one part, the floats count as sent earlier.
         let floats = outcome.stored + outcome.duplicates;
         let registry = (&mut state.table, &mut state.activity, &mut state.changes);
         run.histograms(registration, tenant, registry, &mut outcome)?;
@@ -291,7 +291,8 @@ impl Shard {
 struct Rules {
     /// Earlier samples are refused.
     watermark_ms: i64,
-    /// Whether that is because their days are closed for the archive, and not because they have expired.
+    /// Whether earlier samples are refused because their days are closed for the archive, and not because they have
+    /// expired.
     is_closed: bool,
     ahead_ms: i64,
     ooo_window_ms: u64,
@@ -326,7 +327,7 @@ impl Rules {
         timestamp_ms > newest_ms && timestamp_ms >= self.watermark_ms && timestamp_ms <= self.ahead_ms
     }
 
-    /// Counts a sample that was decided.
+    /// Records the verdict on a sample in `outcome`, and updates the series' bookkeeping if it was stored.
     fn note(
         &self,
         verdict: Verdict,
@@ -390,7 +391,7 @@ impl Rules {
     }
 }
 
-/// A sample that was decided, and the newest time of its series since.
+/// A sample that has a verdict, and the newest time of its series afterwards.
 struct Seen {
     id: u64,
     timestamp_ms: i64,
@@ -403,7 +404,7 @@ enum Verdict {
     Rejected(RejectReason),
 }
 
-/// What deciding the samples of one part needs.
+/// The state that is needed to store or reject the samples of one part.
 struct PartRun<'a> {
     rules: Rules,
     frozen: Option<&'a Frozen>,
@@ -418,8 +419,8 @@ struct PartRun<'a> {
     histogram_bytes: u64,
 }
 
-/// Whether a series takes a sample of this time by its id. If not, the sender is asked for the labels: the series is not
-/// the tenant's, has ended, or has to get room under the limits first.
+/// Whether a series accepts a sample with this time by its id. If not, the sender is asked for the labels. That happens
+/// if the series is not the tenant's, has ended, or first has to be admitted under the limits.
 fn takes_by_id(
     (table, activity): (&mut SeriesTable, &Activity),
     (tenant, id): (Option<u32>, u64),
@@ -461,7 +462,7 @@ impl PartRun<'_> {
         Ok(false)
     }
 
-    /// Decides the native histograms of a part.
+    /// Stores or rejects the native histograms of a part.
     fn histograms(
         &mut self,
         registration: &Registration<'_>,
@@ -492,7 +493,7 @@ impl PartRun<'_> {
         Ok(())
     }
 
-    /// Decides a native histogram, and stores it if it is to be.
+    /// Returns the verdict on a native histogram, and stores it if it is accepted.
     fn histogram(
         &mut self,
         (head, arena): (&mut Head, &mut Arena),
@@ -514,7 +515,8 @@ impl PartRun<'_> {
         Ok(verdict)
     }
 
-    /// Decides a sample that [`Rules::in_order`] does not take.
+    /// Returns the verdict on a sample that [`Rules::in_order`] does not accept, and stores it if it is accepted as a
+    /// late one.
     fn decide(
         &mut self,
         (head, arena): (&mut Head, &Arena),
@@ -546,8 +548,8 @@ impl PartRun<'_> {
         !doubtful(self.vacant) && !doubtful(self.with_histograms)
     }
 
-    /// A sample at the newest time of a series whose sample there may have been deleted, or where one of
-    /// both is a histogram.
+    /// Handles a sample at the newest time of its series when the head's bits can't decide: the stored sample may have
+    /// been deleted, or one of the two may be a histogram.
     fn decide_newest(
         &mut self,
         (head, arena): (&mut Head, &Arena),
@@ -592,7 +594,7 @@ impl PartRun<'_> {
         Ok(Verdict::Stored)
     }
 
-    /// Whether what is stored at a timestamp, if anything, is the value.
+    /// Returns whether the sample that is stored at a timestamp equals `value`, or `None` if there is none.
     fn lookup(
         &mut self,
         (head, arena): (&Head, &Arena),

@@ -1,9 +1,9 @@
 //! When each time range last changed, for the query cache and the fit cache.
 //!
-//! This is kept in memory only. A stretch that isn't remembered counts as changed by the latest entry that may have
-//! done so: after a start, by the entry at which the state was loaded. An answer that was right at an entry is
-//! right at a later one if nothing it was computed from has changed in between. It doesn't matter which replicas
-//! were asked, as all apply the same log.
+//! This is kept in memory only. A range that isn't remembered counts as changed by the latest entry that may have
+//! changed it. After a start, that is the entry at which the state was loaded. A result that was right at one entry is
+//! still right at a later one if none of its inputs has changed in between. It doesn't matter which replicas were
+//! asked, as all apply the same log.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,14 +11,14 @@ use crate::error::StorageError;
 use crate::shard::Shard;
 
 const SPAN_BITS: u32 = 16;
-/// The length of the stretches that are tracked: about a minute, so that what agents send now and then leaves all but
-/// the newest samples untouched. A power of two, so that apply finds them by a shift.
+/// The length of the time spans that are tracked. It is about a minute, so that the periodic writes of agents leave all
+/// but the newest samples untouched. It is a power of two, so that a shift finds the span.
 pub const CHANGE_SPAN_MS: i64 = 1 << SPAN_BITS;
-/// The most stretches that are remembered: three days of samples that come in time, in some 100 KB.
+/// The maximum number of spans that are remembered, which covers three days of punctual samples in about 100 KB.
 const SPANS_MAX: usize = 4_096;
-/// The most tenants whose deletions and backfills are tracked separately.
+/// The maximum number of tenants whose deletions and backfills are tracked separately.
 const TENANTS_MAX: usize = 1_024;
-/// No span lies between these.
+/// An empty range of spans.
 const NONE: (i64, i64) = (i64::MAX, i64::MIN);
 
 /// The last changes of samples. Deletions and backfills, which reach far back, don't count for other tenants.
@@ -33,14 +33,14 @@ pub(crate) struct Changes {
     entry: u64,
     /// Whether the part that is being applied is a backfill.
     is_backfill: bool,
-    /// The first and the last of some spans in a row that the entry has changed.
+    /// The first and the last of a range of consecutive spans that the entry has already changed.
     current: (i64, i64),
 }
 
 /// The last entries that changed one tenant's past.
 #[derive(Debug, Default)]
 struct OfTenant {
-    /// Any sample may have changed.
+    /// The last entry that may have changed any sample of the tenant.
     all: u64,
     backfill: u64,
 }
@@ -102,7 +102,7 @@ impl Changes {
         }
     }
 
-    /// A sample of this time was stored. Nearly always its span is noted already.
+    /// Records that a sample with this time was stored. Its span is nearly always recorded already.
     #[inline]
     pub(crate) fn mark(&mut self, timestamp_ms: i64) {
         let span = timestamp_ms >> SPAN_BITS;
@@ -125,17 +125,18 @@ impl Changes {
         }
     }
 
-    /// Any sample of a tenant may have changed.
+    /// Records that any sample of a tenant may have changed.
     pub(crate) fn mark_all(&mut self, tenant: &str) {
         self.of(tenant).all = self.entry;
     }
 
-    /// Any sample of any tenant may have changed.
+    /// Records that any sample of any tenant may have changed.
     pub(crate) fn mark_everything(&mut self) {
         self.written.others = self.entry;
     }
 
-    /// Without room for a tenant, the one that changed longest ago is forgotten, and its change counts for all.
+    /// Returns the state of a tenant. If there is no room for a new one, the tenant that changed longest ago is
+    /// forgotten, and its change then counts for all tenants.
     fn of(&mut self, tenant: &str) -> &mut OfTenant {
         if self.tenants.len() >= TENANTS_MAX && !self.tenants.contains_key(tenant) {
             let last = |own: &OfTenant| own.all.max(own.backfill);
@@ -146,7 +147,8 @@ impl Changes {
         self.tenants.entry(tenant.to_owned()).or_default()
     }
 
-    /// The stretches of an inclusive window that may have changed after an entry: ascending, inclusive, apart.
+    /// Returns the ranges within an inclusive window that may have changed after `entry`. They are ascending, inclusive
+    /// and not adjacent.
     fn since(&self, tenant: &str, entry: u64, (start_ms, end_ms): (i64, i64)) -> Vec<(i64, i64)> {
         if start_ms > end_ms {
             return Vec::new();
@@ -175,20 +177,21 @@ impl Changes {
     }
 }
 
-/// What has become of a tenant's samples since an entry.
+/// How a tenant's samples have changed since an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Changed {
     /// The index of the last entry applied.
     pub applied: u64,
-    /// Samples before it are gone, Unix milliseconds.
+    /// The time before which samples are gone, in Unix milliseconds.
     pub cut_ms: i64,
-    /// Where samples may have come or been deleted: inclusive stretches in Unix milliseconds, ascending and apart.
+    /// The ranges in which samples may have been written or deleted, in Unix milliseconds. They are ascending,
+    /// inclusive and not adjacent.
     pub stretches: Vec<(i64, i64)>,
 }
 
 impl Shard {
-    /// What has changed in an inclusive window of Unix milliseconds after the entry with this index. Means nothing if
-    /// that isn't applied yet.
+    /// Returns what has changed in an inclusive window of Unix milliseconds after the entry with this index. The result
+    /// is meaningless if that entry isn't applied yet.
     pub fn changed_since(
         &self,
         tenant: &str,

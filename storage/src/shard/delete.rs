@@ -1,4 +1,4 @@
-//! Applying a deletion: out of memory at once, hidden by a tombstone where it is flushed.
+//! Applies a deletion. Samples in memory are removed at once, and flushed ones are hidden by a tombstone.
 
 use std::sync::Arc;
 
@@ -15,7 +15,8 @@ use crate::head::series::{SeriesChunks, SeriesState};
 use crate::shard::apply::PredecessorCache;
 use crate::shard::{Frozen, Shard, State};
 
-/// Bounds of the timestamps of the series of a deletion. Its tombstone is no wider, so that other days need not be read.
+/// The bounds of the timestamps of a deletion's series. The tombstone is limited to them, so that other days need not
+/// be read.
 struct Lives(i64, i64);
 
 impl Lives {
@@ -54,8 +55,8 @@ impl Shard {
         }
         let mut lives = Lives(i64::MAX, i64::MIN);
         let in_window = matching_in_window(state, &mut series, start_ms, end_ms);
-        // A series may forget its bounds here, and then no later deletion finds its expired samples. They would come
-        // back with a longer retention.
+        // Delete the expired samples too. A series may forget its bounds here, so no later deletion would find them,
+        // and they would come back with a longer retention.
         let is_expired = start_ms <= watermark_ms && !mutant!("deletion_spares_expired_samples");
         let start_ms = if is_expired { i64::MIN } else { start_ms };
         for id in in_window {
@@ -69,7 +70,7 @@ impl Shard {
             return Ok(());
         }
         self.remove_from_frozen(state, &series, (start_ms, end_ms))?;
-        // What a flush has frozen gets a block older than the bound.
+        // Samples that a flush has frozen go into a block whose number is below this bound.
         let tombstone = Tombstone {
             series,
             start_ms: start_ms.max(lives.0),
@@ -179,7 +180,7 @@ impl Shard {
                 newest_ms: i64::MIN,
                 newest_bits: 0,
             };
-            // It is registered: it was found by its labels.
+            // This can't fail, because the series was found by its labels.
             let _ = state.table.restore(id, nothing);
             state.vacant.remove(short);
         } else if start_ms <= known.newest_ms {
@@ -208,7 +209,7 @@ fn matching(state: &State, deletion: &Deletion) -> RoaringBitmap {
     all
 }
 
-/// Leaves only series that may have samples in the window, and lists them.
+/// Reduces `series` to those that may have samples in the window, and returns them as a list.
 fn matching_in_window(state: &State, series: &mut RoaringBitmap, start_ms: i64, end_ms: i64) -> Vec<u64> {
     *series = state.table.living_in(std::mem::take(series), (start_ms, end_ms));
     series.iter().map(u64::from).collect()
@@ -245,10 +246,10 @@ fn without_frozen(
     })
 }
 
-/// Leaves the samples of a window out of chunks of one kind; says how many those were.
+/// A function that removes the samples of a window from chunks of one kind, and also returns how many it removed.
 type Without = fn(&[Chunk], i64, i64) -> Result<(Vec<Chunk>, u64), ChunkError>;
 
-/// The chunks of histograms without those of the window, and how many those were.
+/// Returns the chunks of histograms without the samples in the window, and the number of removed samples.
 fn without_histograms(chunks: &[Chunk], start_ms: i64, end_ms: i64) -> Result<(Vec<Chunk>, u64), ChunkError> {
     let (mut kept, mut removed) = (Vec::with_capacity(chunks.len()), 0);
     for chunk in chunks {
@@ -265,7 +266,7 @@ fn without_histograms(chunks: &[Chunk], start_ms: i64, end_ms: i64) -> Result<(V
     Ok((kept, removed))
 }
 
-/// The chunks without the samples of the window, and how many those were.
+/// Returns the chunks without the samples in the window, and the number of removed samples.
 fn without(chunks: &[Chunk], start_ms: i64, end_ms: i64) -> Result<(Vec<Chunk>, u64), ChunkError> {
     let (mut kept, mut removed) = (Vec::with_capacity(chunks.len()), 0);
     let mut samples = Vec::new();

@@ -1,8 +1,8 @@
-//! Ending series: one that is not active and that nobody writes to takes no more samples, and the next flush moves it
-//! to an index block. So memory follows the series that are written, not all that the retention holds.
+//! Ends series. A series that is not active and that nobody writes to accepts no more samples, and the next flush moves
+//! it to an index block. So memory grows with the series that are being written, not with all that the retention holds.
 //!
 //! Which series end, and when, follows from the log alone. A write that names the id of an ended series is answered
-//! like one with an unknown id, and labels that come again get a new id. Readers join the parts by their labels.
+//! like one with an unknown id, and labels that are sent again get a new id. Readers join the parts by their labels.
 
 use roaring::RoaringBitmap;
 
@@ -10,9 +10,9 @@ use crate::error::StorageError;
 use crate::index::activity::span_of;
 use crate::shard::{Shard, State};
 
-/// Series end after this many registrations, and at least a quarter of the number of series, because a backfill can
-/// arrive much faster than the log's time passes. Series registered since the last round mostly stay, so with a half
-/// the number of series would never fall.
+/// Series are also ended after this many registrations, if these are at least a quarter of the number of series,
+/// because a backfill can arrive much faster than the log's time passes. Series that were registered since the last
+/// round mostly stay, so with a half instead of a quarter the number of series would never fall.
 const REGISTERED_MIN: u64 = 16_384;
 
 impl Shard {
@@ -37,12 +37,12 @@ impl Shard {
             return Ok(());
         }
         let written = state.activity.take_written(state.table.next_id());
-        // Exemplars name their series by id, and there are few.
+        // Series with exemplars stay, because exemplars refer to their series by id, and there are few of them.
         let mut stay = state.exemplars.series();
         stay |= state.activity.active();
         let (mut ended, mut empty) = (RoaringBitmap::new(), RoaringBitmap::new());
         for (id, newest_ms) in state.table.newest_of_open().filter(|(id, _)| !stay.contains(*id)) {
-            // A sender that catches up, or an import, writes just behind the newest samples of its series.
+            // A sender that catches up, or an import, writes just after the newest samples of its series.
             let span = span_of(newest_ms);
             let goes_on = written.contains(&span) || written.contains(&(span + 1));
             if newest_ms == i64::MIN {

@@ -1,9 +1,11 @@
-//! Flush in two steps. `begin_flush` seals the head at the applied index and ingests its rows; nothing
-//! refers to them yet. The returned meta row makes them count, in the same synced write as the log's
-//! next batch. `commit_flush` then shows them to readers and drops the sealed head.
+//! Flushes in two steps.
 //!
-//! Crash before the meta row: the rows are not listed, reopening deletes them, the log replays.
-//! Crash after it: reopening finds them listed.
+//! `begin_flush` seals the head at the applied index and ingests its rows, to which nothing refers yet. The returned
+//! meta row makes them take effect, in the same synced write as the log's next batch. `commit_flush` then shows them to
+//! readers and drops the sealed head.
+//!
+//! After a crash before the meta row is durable, the rows are not listed: reopening deletes them, and the log is
+//! replayed. After a later crash, reopening finds them listed.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -34,11 +36,11 @@ use crate::shard::{Frozen, Gate, LogPosition, Shard, State};
 /// A row to write together with the log's next synced batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RiderRow {
-    /// Its column family.
+    /// The column family of the row.
     pub cf: &'static str,
-    /// Its key.
+    /// The key of the row.
     pub key: Vec<u8>,
-    /// Its value; `None` deletes it.
+    /// The value of the row, or `None` to delete it.
     pub value: Option<Vec<u8>>,
 }
 
@@ -52,11 +54,11 @@ pub struct PendingFlush {
     pub position: LogPosition,
     meta: ShardMeta,
     metrics: Arc<Metrics>,
-    /// Series retired since the flush before.
+    /// The series that were retired since the previous flush.
     retired: RoaringBitmap,
-    /// Ended series that it has moved to index blocks.
+    /// The ended series that the flush has moved to index blocks.
     moved: RoaringBitmap,
-    /// Deleted series that are in none of its index blocks.
+    /// The deleted series that are in none of the flush's index blocks.
     left_out: RoaringBitmap,
     /// What a flush took out of the head. This reference keeps the commit from freeing it while the state is locked.
     frozen: Option<Arc<Frozen>>,
@@ -65,7 +67,8 @@ pub struct PendingFlush {
 }
 
 impl PendingFlush {
-    /// A meta row that lists a compacted block in place of others. The gate is closed for it.
+    /// Returns the pending write of a meta row that lists a compacted block in place of others. The caller has already
+    /// closed the gate.
     pub(crate) fn of_swap(shard: &Arc<Shard>, meta: ShardMeta, metrics: Arc<Metrics>) -> Self {
         Self::new(shard, meta, metrics, None)
     }
@@ -117,8 +120,8 @@ struct Sealed {
     buckets: Option<Buckets>,
 }
 
-/// The buckets that sealed samples lie in. Each has the number of its block set aside while the
-/// head is sealed: a deletion that comes later hides it.
+/// The buckets that the sealed samples lie in. The number of each bucket's block is reserved while the head is sealed,
+/// so that any later deletion applies to that block.
 #[derive(Clone, Copy)]
 struct Buckets {
     first: i64,
@@ -152,12 +155,13 @@ impl Buckets {
 fn in_order<'a>(series: &'a [(u64, Vec<Chunk>)], metrics: &Metrics) -> Vec<(u32, &'a (u64, Vec<Chunk>))> {
     let metric = |id: u64| metrics.get(id).unwrap_or_default();
     let mut order: Vec<_> = series.iter().map(|one| (metric(one.0), one)).collect();
-    // Ids ascend already.
+    // The ids already ascend, and the sort is stable.
     order.sort_by_key(|(metric, _)| *metric);
     order
 }
 
-/// Prefetches the chunks of the next series, a pointer at a time: in memory they lie by target.
+/// Prefetches the chunks of the next series, one level of pointers at a time. In memory, the chunks are laid out by
+/// target and not in this order.
 fn prefetch_next(order: &[(u32, &(u64, Vec<Chunk>))]) {
     let chunks = |ahead: usize| order.get(ahead).map(|(_, (_, chunks))| chunks);
     chunks(3).into_iter().for_each(prefetch);
@@ -208,8 +212,8 @@ impl Shard {
         Ok(Some(pending))
     }
 
-    /// Moves all head samples into `frozen` and copies what the flush writes. Applying goes on in empty
-    /// heads as soon as this returns.
+    /// Moves all head samples into `frozen` and copies what the flush writes. Entries can be applied to the empty heads
+    /// as soon as this returns.
     fn seal_head(&self) -> Result<Option<Sealed>, StorageError> {
         let mut state = self.state.write();
         let is_index_due = !state.deleted.is_empty() || !state.table.ended().is_empty();
@@ -223,11 +227,13 @@ impl Shard {
         let buckets = Buckets::of(&frozen, number);
         state.next_block = buckets.map_or(number + 1, |buckets| buckets.next_number());
         let watermark_ms = state.clock.watermark_ms;
-        // Blocks that lie before the retention watermark as a whole are left out, and so deleted, like those of archived days.
+        // Leave out, and so delete, the blocks that lie entirely before the retention watermark, and those of archived
+        // days.
         let kept = state.flushed.blocks().iter().filter(|g| g.max_ms >= watermark_ms);
         let mut blocks: Vec<Block> = kept.copied().collect();
         state.tombstones.drop_hidden(&mut blocks);
-        // Apply and readers use the blocks that were left out until the commit, so the state keeps their tombstones.
+        // Until the commit, writes and readers still use the blocks that were left out, so the state keeps their
+        // tombstones.
         let mut tombstones = Tombstones::clone(&state.tombstones);
         tombstones.prune(&blocks);
         if mutant!("tombstone_dropped_before_its_block") {
@@ -338,7 +344,7 @@ impl Shard {
         }
         let blocks = written.iter().map(|written| written.block);
         sealed.meta.blocks.extend(blocks);
-        // Labels and states in files of their own, so that those of all flushes have disjoint ranges.
+        // Labels and states go into separate files, so that the files of all flushes have disjoint key ranges.
         let mut labels = SstFile::new(self.destination(), CF_SERIES, &format!("{number}-labels"));
         for (id, tenant, series) in &sealed.new_series {
             labels.put(
@@ -477,7 +483,8 @@ impl Shard {
         result
     }
 
-    /// Takes out of memory what a flush has made durable. Readers still have the durable state from before.
+    /// Removes from memory what a flush has made durable. At this point, `state.flushed` is still the previous durable
+    /// state.
     fn forget_flushed(&self, state: &mut State, pending: &PendingFlush) {
         state.frozen = None;
         state.retired -= &pending.retired;
@@ -485,7 +492,7 @@ impl Shard {
         if !pending.left_out.is_empty() {
             *Arc::make_mut(&mut state.deleted) -= &pending.left_out;
         }
-        // Series that were registered since the flush before have got no label rows.
+        // Moved series that were registered since the previous flush have no label rows.
         let first_new = state.flushed.meta.as_ref().map_or(1, |meta| meta.next_id);
         let mut with_rows = pending.moved.clone();
         with_rows.remove_range(first_new as u32..);

@@ -1,7 +1,8 @@
-//! The part of a flush that moves ended series to index blocks, and rewrites them. In this file, a block is an index block.
+//! The part of a flush that moves ended series to index blocks, and rewrites those. In this file, a block is an index
+//! block.
 //!
-//! A new block takes in the tenant's blocks that are at most twice as large, up to the size of a full block. So there
-//! are few small blocks, and a series is rewritten a few times only. Blocks with deleted series are rewritten without
+//! A new block absorbs the tenant's blocks that are at most twice as large, up to the size of a full block. So there
+//! are few small blocks, and a series is rewritten only a few times. Blocks with deleted series are rewritten without
 //! them. A block whose series have all expired is dropped.
 
 use std::collections::BTreeMap;
@@ -24,9 +25,9 @@ const BLOCK_SERIES_MAX: u64 = 1 << 17;
 const BLOCK_LABEL_BYTES_MAX: u64 = 32 << 20;
 /// One flush moves about this many full index blocks out of memory, and rewrites about as many. The rest waits.
 const BLOCKS_PER_FLUSH: u64 = 2;
-/// This many ended series in memory justify an early flush.
+/// The number of ended series in memory that justifies an early flush.
 const ENDED_MAX: u64 = 1 << 16;
-/// Files that are ingested in one step.
+/// The maximum number of files that are ingested in one step.
 const FILES_MAX: usize = 16;
 
 /// Series that are to be in a block.
@@ -65,7 +66,8 @@ impl Moved {
     pub(super) fn of(state: &State) -> Self {
         let (mut moved, mut bytes) = (Self::default(), 0);
         let table = &state.table;
-        // Exemplars name their series by id. Such a series ends only when the log's time is set back.
+        // Series with exemplars stay in memory, because exemplars refer to them by id. Such a series ends only when the
+        // log's time is set back.
         let movable = table.ended() - state.exemplars.series();
         for id in movable
             .iter()
@@ -96,8 +98,8 @@ impl Moved {
 }
 
 impl Shard {
-    /// Whether labels of deleted series wait for a flush to take them off the disk. [`Self::begin_flush`] then begins
-    /// one though nothing new was applied.
+    /// Whether labels of deleted series wait for a flush to remove them from the disk. If so, [`Self::begin_flush`]
+    /// begins one even if nothing new was applied.
     pub fn index_rewrite_due(&self) -> bool {
         !self.state.read().deleted.is_empty()
     }
@@ -138,12 +140,12 @@ impl Shard {
 
 struct IndexFlush<'a> {
     shard: &'a Shard,
-    /// With the blocks from before.
+    /// The new meta row, which still lists the old blocks.
     meta: &'a ShardMeta,
     index_blocks: IndexBlocks,
     /// Deleted series in blocks that stay.
     deleted: RoaringBitmap,
-    /// Series of the blocks that were rewritten for their deleted ones.
+    /// The number of series in the blocks that were rewritten because they had deleted series.
     rewritten: u64,
     batch: Batch,
     files: Vec<SstFile>,
@@ -179,7 +181,7 @@ impl<'a> IndexFlush<'a> {
                 self.list(tenant, reader.block);
             }
         }
-        // A block then covers a short time.
+        // Sort by time, so that each block covers a short time range.
         moved.order_by_key(|(series, _)| series.newest_ms);
         for (series, labels) in moved {
             self.push(tenant, series, labels)?;

@@ -55,7 +55,7 @@ use crate::shard::retire::StaleLabels;
 pub struct DurableState {
     /// The last entry contained; the log replays from the next one.
     pub position: Option<LogPosition>,
-    /// The membership in force there, as the log gave it.
+    /// The membership at that entry, as the log gave it.
     pub membership: Option<Bytes>,
 }
 
@@ -70,7 +70,7 @@ pub struct ShardStats {
     pub ended_series: u64,
     /// Ended series in index blocks.
     pub indexed_series: u64,
-    /// Index blocks.
+    /// The number of index blocks.
     pub index_blocks: u64,
     /// Series that were retired since the shard was opened.
     pub retired_series: u64,
@@ -80,7 +80,7 @@ pub struct ShardStats {
     pub head_bytes: u64,
     /// The first index that the log has to keep for this shard; `None` when everything is flushed.
     pub oldest_unflushed_index: Option<u64>,
-    /// Live blocks.
+    /// The number of live blocks.
     pub generations: u64,
     /// Days in the archive.
     pub archived_days: u64,
@@ -88,7 +88,7 @@ pub struct ShardStats {
     pub flushed_chunks: u64,
     /// Samples in live blocks.
     pub flushed_samples: u64,
-    /// Those of them that are native histograms.
+    /// The samples in live blocks that are native histograms.
     pub flushed_histograms: u64,
     /// Bytes of columns in live blocks, before RocksDB's compression.
     pub flushed_bytes: u64,
@@ -102,16 +102,16 @@ pub struct ShardStats {
     pub tombstones: u64,
     /// The highest "now" applied, Unix milliseconds.
     pub now_ms: i64,
-    /// Samples before it are gone, Unix milliseconds.
+    /// The time before which samples are gone, in Unix milliseconds.
     pub watermark_ms: i64,
 }
 
 /// Head samples that a flush is writing. Readers use them until the flush is visible.
 #[derive(Debug)]
 pub(crate) struct Frozen {
-    /// Ascending by id; chunks of a series are disjoint and in time order.
+    /// The chunks of floats, by ascending series id. The chunks of a series are disjoint and in time order.
     pub(crate) series: Vec<(u64, Vec<Chunk>)>,
-    /// The same of native histograms; of series without them there is nothing.
+    /// Like `series`, for native histograms. Series without histograms have no entry.
     pub(crate) histograms: Vec<(u64, Vec<Chunk>)>,
     pub(crate) samples: u64,
     pub(crate) bytes: u64,
@@ -148,12 +148,12 @@ pub(crate) struct State {
     pub(crate) counts: ExemplarAndMetadataCounts,
     pub(crate) frozen: Option<Arc<Frozen>>,
     pub(crate) flushed: Arc<Flushed>,
-    /// Samples in open, sealed and late parts of heads; frozen ones are counted there.
+    /// The samples in the open, sealed and late parts of heads. Frozen samples are counted in `frozen` instead.
     pub(crate) head_samples: u64,
     pub(crate) head_bytes: u64,
     pub(crate) next_block: u64,
     pub(crate) next_epoch: u64,
-    /// Reused by apply.
+    /// A buffer that is reused for each part that is applied.
     pub(crate) columns: Columns,
     pub(crate) lookups: LookupCache,
     pub(crate) predecessors: PredecessorCache,
@@ -176,12 +176,12 @@ pub(crate) struct State {
 }
 
 impl State {
-    /// A tenant's samples before this time are not read.
+    /// Returns the time before which a tenant's samples are not read.
     pub(crate) fn watermark_ms(&self, tenant: &str) -> i64 {
         self.retentions.visible_ms(tenant, &self.clock)
     }
 
-    /// A tenant's samples before this time are refused.
+    /// Returns the time before which a tenant's samples are refused.
     pub(crate) fn accepted_ms(&self, tenant: &str) -> i64 {
         self.retentions.accepted_ms(tenant, &self.clock)
     }
@@ -205,7 +205,7 @@ impl State {
         index.all().len()
     }
 
-    /// No ended series of a tenant has a later sample.
+    /// Returns an upper bound on the timestamps of a tenant's ended series.
     pub(crate) fn ended_ms(&self, tenant: &str) -> i64 {
         let index_blocks = self
             .flushed
@@ -289,7 +289,7 @@ impl Shard {
         }
     }
 
-    /// Where its new rows go.
+    /// Returns the destination for the shard's new rows.
     pub(crate) fn destination(&self) -> Destination<'_> {
         Destination {
             db: &self.db,
@@ -332,12 +332,12 @@ impl Shard {
         self.state.read().membership.clone()
     }
 
-    /// The limits that an entry set; `None` while [`Limits::default`] counts.
+    /// Returns the limits that an entry has set, or `None` while [`Limits::default`] applies.
     pub fn limits(&self) -> Option<Limits> {
         self.state.read().clock.limits
     }
 
-    /// Whether these are the retentions that tenants have of their own by the shard's log.
+    /// Whether the shard's log has set exactly these retentions for individual tenants.
     pub fn has_retentions(&self, retentions: &TenantRetentions) -> bool {
         self.state
             .read()
@@ -395,7 +395,7 @@ impl Shard {
         self.state.read().table.find(tenant, labels)
     }
 
-    /// For `/metrics`, and to decide when to flush.
+    /// Returns the shard's statistics, for `/metrics` and to decide when to flush.
     pub fn stats(&self) -> ShardStats {
         let state = self.state.read();
         let blocks = state.flushed.blocks();
@@ -428,12 +428,13 @@ impl Shard {
         }
     }
 
-    /// Whether anybody besides the caller, who holds it once, has the shard open or reads rows of it.
+    /// Whether anybody besides the caller has the shard open or reads rows of it. The caller must hold exactly one
+    /// reference.
     pub fn is_used(self: &Arc<Self>) -> bool {
         if Arc::strong_count(self) > 1 {
             return true;
         }
-        // A selection or a snapshot pins rows without the shard.
+        // A selection or a snapshot pins rows without holding the shard.
         let state = self.state.read();
         let retired = self.retired.lock();
         let mut ranges = state.flushed.ranges().chain(retired.iter());

@@ -1,4 +1,4 @@
-//! Opening a replica: its meta row says what counts, everything else of it is deleted.
+//! Opens a replica. Its meta row says which rows are valid, and all its other rows are deleted.
 
 use std::sync::Arc;
 
@@ -96,7 +96,7 @@ pub(crate) fn load(db: &Db, key: ReplicaKey, meta: ShardMeta) -> Result<State, S
     let loaded = load_labels(db, key, &meta, &live)?;
     let mut table = loaded.table;
     load_states(db, key, &meta, &live, &mut table)?;
-    // Once more, now that their newest samples are known.
+    // End these series again, now that their newest samples are known.
     table.end(&meta.ended.waiting);
     activity.deactivate(table.ended());
     let stored = load_exemplars_and_metadata(db, key, &meta)?;
@@ -129,7 +129,7 @@ pub(crate) fn load(db: &Db, key: ReplicaKey, meta: ShardMeta) -> Result<State, S
     })
 }
 
-/// What label rows say.
+/// What is loaded from the label rows.
 #[derive(Default)]
 struct Loaded {
     table: SeriesTable,

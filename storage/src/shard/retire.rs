@@ -1,11 +1,12 @@
-//! Retiring series: one in memory that has no sample left within retention is forgotten. From format level 6 on, so is
-//! one that is deleted whole.
+//! Retires series: a series in memory that has no sample left within the retention is forgotten. From format level 6
+//! on, so is one that is deleted completely.
 //!
-//! Which series go, and when, follows from the log alone: retention drops whole spans of activity (`activity.rs`), and
-//! a series goes with the last span that knows of it. Its id is never used again; a write that names it is answered
-//! like one with an unknown id, and labels that come again get a new one. On disk a series is there as long as an
-//! activity row names it. Its label row is deleted after the next flush, once nobody reads by an older one; its columns
-//! go with their block, or at a compaction.
+//! Which series are retired, and when, follows from the log alone: retention drops whole spans of activity
+//! (`activity.rs`), and a series is retired with the last span that contains it. Its id is never used again. A write
+//! that names the id is answered like one with an unknown id, and labels that are sent again get a new id.
+//!
+//! On disk, a series exists as long as an activity row names it. Its label row is deleted after the next flush, once no
+//! reader uses an older flush. Its columns are removed with their block, or by a compaction.
 
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ use crate::error::StorageError;
 use crate::index::activity::{ACTIVITY_SPAN_MS, span_of};
 use crate::shard::{Shard, State};
 
-/// This many label rows in a row are deleted as a range. Many short ranges would slow every read down.
+/// This many consecutive label rows, or more, are deleted as a range. Many short ranges would slow every read down.
 const RANGE_MIN: u32 = 1024;
 
 /// Label rows of retired series, waiting for their last reader.
@@ -29,7 +30,8 @@ pub(crate) struct StaleLabels {
     pub(crate) ids: RoaringBitmap,
 }
 
-/// The same for tenants that keep samples for a shorter time than others.
+/// Applies the watermarks of tenants with a shorter retention to the spans of activity. Returns the series that are
+/// left in no span.
 fn drop_of_tenants(state: &mut State) -> RoaringBitmap {
     let (mut gone, mut due_ms) = (RoaringBitmap::new(), i64::MAX);
     for (tenant, watermark_ms) in state.retentions.watermarks(&state.clock) {
@@ -59,8 +61,8 @@ impl State {
 }
 
 impl Shard {
-    /// Brings what is kept to the log's time: drops spans and the series that were active in no later one, and ends
-    /// series.
+    /// Catches up with the log's time: drops expired spans, retires the series that were active in no later span, and
+    /// ends series.
     pub(crate) fn apply_watermark(&self, state: &mut State) -> Result<(), StorageError> {
         let mut gone = state
             .activity
@@ -107,7 +109,8 @@ impl Shard {
         stale.ids |= ids;
     }
 
-    /// Deletes those rows. After a crash, rows that are left are skipped and deleted again.
+    /// Deletes the label rows that `forget_labels` has recorded. Rows that a crash leaves behind are skipped when the
+    /// shard is opened, and deleted again.
     pub(crate) fn delete_stale_labels(&self) -> Result<(), StorageError> {
         let stale = {
             let mut stale = self.stale_labels.lock();

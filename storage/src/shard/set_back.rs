@@ -1,7 +1,7 @@
-//! Setting the log's time back, after the leaders' clocks were (STO-6). From format level 7 on.
+//! Sets the log's time back after the leaders' clocks were set back (STO-6). Needs format level 7.
 //!
 //! No sample is deleted, because nobody knows which of the two times is right. Series with samples in what is now the
-//! future end, so their labels get a new id that takes current samples.
+//! future are ended, so that their labels get a new id that accepts current samples.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ impl Shard {
         if mutant!("future_series_stay_open") {
             return Ok(());
         }
-        // Those of later spans would count as active until that time comes.
+        // Series in later spans would count as active until that time comes.
         let next_span_ms = span_of(now_ms).saturating_add(1).saturating_mul(ACTIVITY_SPAN_MS);
         let later = state.activity.within(next_span_ms, i64::MAX).into_owned();
         let with_exemplars = state.exemplars.series();

@@ -53,7 +53,8 @@ impl Shard {
             let tenants: BTreeSet<String> = state.table.tenants().chain(on_disk).map(str::to_owned).collect();
             for tenant in tenants {
                 let old_ms = retentions.watermark_ms(&tenant, &clock);
-                // Readers see for themselves that a watermark has moved forward.
+                // Only a watermark that moves back is recorded as a change, because readers notice on their own when it
+                // moves forward.
                 if state.watermark_ms(&tenant) < retentions.visible_ms(&tenant, &clock) {
                     state.changes.mark_all(&tenant);
                 }

@@ -37,7 +37,7 @@ const FRAME_BYTES_MAX: usize = 64 << 20;
 /// Length, kind and checksum around a payload.
 const FRAME_OVERHEAD: usize = 9;
 
-/// Takes a snapshot in. Without [`Self::finish`] the shard stays as it is.
+/// Receives a snapshot. The shard doesn't change unless [`Self::finish`] is called.
 pub struct SnapshotInstall {
     shard: Arc<Shard>,
     /// Bytes of a frame that is not complete yet.
@@ -53,18 +53,18 @@ struct Incoming {
     /// The sender's meta row with our numbers.
     meta: ShardMeta,
     source: ShardMeta,
-    /// The sender's block numbers to ours.
+    /// Maps the sender's block numbers to ours.
     numbers: HashMap<u64, u64>,
     series: SstFile,
     /// The index block whose rows came last.
     index_block: Option<u64>,
     chunks: SstFile,
-    /// `None` for a snapshot of version 1.
+    /// The staged blocks, or `None` for a snapshot of version 1.
     staging: Option<Staging>,
 }
 
 impl Shard {
-    /// Begins to receive a snapshot. Applying, reading and flushing go on meanwhile.
+    /// Begins to receive a snapshot. Applying, reading and flushing continue meanwhile.
     pub fn begin_install(self: &Arc<Self>) -> Result<SnapshotInstall, StorageError> {
         self.check_poison()?;
         Ok(SnapshotInstall {
@@ -77,7 +77,8 @@ impl Shard {
         })
     }
 
-    /// The bytes that it has of the snapshot that it is receiving, with those that were skipped; 0 if there is none.
+    /// Returns how many bytes the shard has of the snapshot that it is receiving, including skipped ones, or 0 if it
+    /// receives none.
     pub fn received_bytes(&self) -> u64 {
         self.received_bytes.load(Relaxed)
     }
@@ -93,7 +94,7 @@ impl Shard {
 }
 
 impl SnapshotInstall {
-    /// Takes the next bytes, cut anywhere.
+    /// Takes the next bytes of the snapshot, which may be split at any offset.
     pub fn write(&mut self, chunk: &[u8]) -> Result<(), StorageError> {
         self.buffer.extend_from_slice(chunk);
         let buffer = std::mem::take(&mut self.buffer);
@@ -234,8 +235,8 @@ impl SnapshotInstall {
         Err(self.damaged("it skips rows of a block that is not listed"))
     }
 
-    /// Switches to the received state; durable on return. The shard then stands at `position`, which
-    /// has to be the snapshot's, and everything it had before is gone.
+    /// Switches to the received state, which is durable on return. The shard is then at `position`, which has to be the
+    /// snapshot's, and everything it had before is gone.
     pub fn finish(mut self, position: LogPosition, membership: Option<Bytes>) -> Result<(), StorageError> {
         let shard = self.shard.clone();
         shard.check_poison()?;
@@ -334,7 +335,8 @@ impl Incoming {
         }
     }
 
-    /// Each index block gets a file of its own, as from a flush, so that it can be deleted whole.
+    /// Writes a row of an index block. As in a flush, each index block gets a file of its own, so that it can be
+    /// deleted whole.
     fn index_row(
         &mut self,
         shard: &Shard,
@@ -412,7 +414,7 @@ fn switch(shard: &Shard, incoming: &mut Incoming) -> Result<(), StorageError> {
     let mut batch = WriteBatch::default();
     batch.put_cf(&handle, shard.key.prefix(), meta.encode());
     if incoming.staging.is_some() {
-        // In the same write, because whoever found this row later would delete blocks that are live.
+        // Delete the staging row in the same write, because whoever found it later would delete blocks that are live.
         batch.delete_cf(&handle, shard.key.staging());
     }
     let written = shard

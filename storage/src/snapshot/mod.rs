@@ -52,7 +52,7 @@ pub(crate) const PREFIX_BYTES: usize = 12;
 pub struct ShardSnapshot {
     /// The last entry contained.
     pub position: LogPosition,
-    /// The membership in force there.
+    /// The membership at that entry.
     pub membership: Option<Bytes>,
     db: Arc<Db>,
     key: ReplicaKey,
@@ -64,7 +64,8 @@ pub struct ShardSnapshot {
     rows: u64,
     /// For version 2: the offsets of the blocks' numbers on the receiver.
     offsets: Option<Vec<u64>>,
-    /// What the receiver has staged, by the number of the block here that may begin with the same rows.
+    /// The digests of what the receiver has staged, keyed by the number of the local block that may begin with the same
+    /// rows.
     staged: HashMap<u64, Digest>,
     skipped_bytes: u64,
 }
@@ -72,12 +73,12 @@ pub struct ShardSnapshot {
 /// What comes next.
 enum NextFrame {
     Meta,
-    /// A range, and the key in it to go on from.
+    /// The rows of a range, from the key `from` on.
     Rows {
         range: usize,
         from: Vec<u8>,
     },
-    /// The same while rows are only read, to compare them with staged ones.
+    /// Like `Rows`, while the rows are only read in order to compare them with staged ones.
     Comparing {
         range: usize,
         from: Vec<u8>,
@@ -88,7 +89,7 @@ enum NextFrame {
 }
 
 impl Shard {
-    /// Takes a snapshot of what is durable. Flush before if nothing is.
+    /// Takes a snapshot of the durable state. Fails if nothing is durable yet, so flush first in that case.
     pub fn snapshot(&self) -> Result<ShardSnapshot, StorageError> {
         self.check_poison()?;
         let pin = self.state.read().flushed.clone();
@@ -136,7 +137,7 @@ impl Shard {
 }
 
 impl ShardSnapshot {
-    /// About how much disk space its rows take.
+    /// Returns the approximate disk space of the snapshot's rows.
     pub fn disk_bytes(&self) -> Result<u64, StorageError> {
         let ranges = self.ranges.iter();
         ranges
@@ -144,9 +145,11 @@ impl ShardSnapshot {
             .sum()
     }
 
-    /// Makes the receiver keep what arrives, and skips what it has kept before. `description` is from its
-    /// [`Shard::staged_rows`]. Returns `false` and changes nothing once a chunk was read, and below format level 6, where
-    /// the receiver must store nothing that older versions don't know.
+    /// Makes the receiver keep what arrives, and skips what it has kept before. `description` comes from the receiver's
+    /// [`Shard::staged_rows`].
+    ///
+    /// Returns `false` and changes nothing if a chunk was already read, or below format level 6, where the receiver
+    /// must store nothing that older versions don't know.
     pub fn resume(&mut self, description: &[u8]) -> bool {
         if !self.meta.clock.limits().active_series || !matches!(self.at, NextFrame::Meta) {
             return false;
@@ -229,20 +232,21 @@ impl ShardSnapshot {
         }
     }
 
-    /// The block that a range holds, if the receiver has staged rows that may be its first.
+    /// Returns the block that a range holds and the receiver's digest, if the receiver has staged rows that may be that
+    /// block's first rows.
     fn staged_of(&self, range: usize) -> Option<(u64, Digest)> {
         let rows = self.ranges.get(range).filter(|rows| rows.cf != CF_SERIES)?;
         let block = block_of(&rows.from)?;
         Some((block, *self.staged.get(&block)?))
     }
 
-    /// Goes on from `next` in a range, or with the next range.
+    /// Returns the state that continues at the key `next` in a range, or else with the next range.
     fn after(&self, range: usize, next: Option<Vec<u8>>) -> NextFrame {
         next.map_or_else(|| self.begin(range + 1), |from| NextFrame::Rows { range, from })
     }
 
-    /// Reads more rows of a block. Returns the frame that skips them if they are all that is staged and equal to it,
-    /// and else nothing. Sets the next place.
+    /// Reads more rows of a block to compare them with the staged ones, and advances `self.at`. Once all staged rows
+    /// are compared and equal, it returns the frame that skips them. Otherwise it returns an empty chunk.
     fn compare(&mut self, range: usize, from: &[u8], mut read: Digest) -> Result<Bytes, StorageError> {
         let (block, staged) = self.staged_of(range).unwrap_or_default();
         let enough_bytes = read.bytes + COMPARED_BYTES;
@@ -270,7 +274,8 @@ impl ShardSnapshot {
         Ok(frame(KIND_SKIPPED, &payload))
     }
 
-    /// Rows of one range from a key on; `None` when there are no more. Sets the next place.
+    /// Returns a frame with the rows of one range from the key `from` on, or `None` if there are no more. Advances
+    /// `self.at`.
     fn rows_frame(&mut self, range: usize, from: &[u8]) -> Result<Option<Bytes>, StorageError> {
         let family = if self.ranges[range].cf == CF_SERIES {
             FAMILY_SERIES

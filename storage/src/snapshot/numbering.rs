@@ -14,7 +14,8 @@ const SPACING: u64 = 16;
 struct Candidate {
     index: u64,
     offset: u64,
-    /// The most bytes that can be reused up to and including this one, and the candidate before it in that case.
+    /// The most bytes that can be reused up to and including this candidate. `previous` is the candidate before it in
+    /// that solution.
     bytes: u64,
     previous: Option<usize>,
 }
@@ -37,7 +38,8 @@ pub(super) fn offsets(fingerprints: &[u64], staged: &Staged) -> Vec<u64> {
     (0..fingerprints.len() as u64).map(offset_of).collect()
 }
 
-/// The offsets by index of the heaviest sequence of candidates that has room for the other blocks between them.
+/// Finds the sequence of candidates with the most bytes that leaves room for the other blocks between them. Returns
+/// their offsets by the index of the block.
 fn kept_in_place(fingerprints: &[u64], staged: &Staged) -> HashMap<u64, u64> {
     let all = staged.blocks.iter();
     let by_fingerprint: HashMap<_, _> = all
@@ -72,7 +74,8 @@ mod tests {
     use super::*;
     use crate::disk::staged::StagedBlock;
 
-    /// Blocks by offset and fingerprint. Each has as many bytes as its fingerprint says.
+    /// Returns staged blocks from pairs of an offset and a fingerprint. The fingerprint is also the block's size in
+    /// bytes.
     fn staged(blocks: impl IntoIterator<Item = (u64, u64)>) -> Staged {
         let mut staged = Staged::default();
         for (offset, fingerprint) in blocks {

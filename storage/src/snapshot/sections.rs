@@ -19,10 +19,10 @@ const LABEL_RUN_IDS: u64 = 8_192;
 /// A block, an index block, or all rows of one other kind.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Section {
-    /// The column family, and what the keys of all its rows begin with after shard and replica.
+    /// The column family, followed by the prefix that the keys of all the section's rows have after shard and replica.
     pub prefix: Vec<u8>,
-    /// For rows that never change: they are the same in every snapshot of this replica that has this prefix and
-    /// fingerprint.
+    /// Set for rows that never change. They are the same in every snapshot of this replica that has a section with this
+    /// prefix and fingerprint.
     pub fingerprint: Option<u64>,
     /// The size of a block's rows; 0 for the other sections, which are small.
     pub bytes: u64,
@@ -32,7 +32,7 @@ pub struct Section {
 /// The flushed and the archived samples of a snapshot. Deleted ones count until they are compacted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SampleSummary {
-    /// How many there are.
+    /// The number of samples.
     pub samples: u64,
     /// The time from which they were visible when the snapshot was taken, Unix milliseconds; `None` without samples.
     pub oldest_ms: Option<i64>,
@@ -48,12 +48,12 @@ impl ShardSnapshot {
         self.meta.encode()
     }
 
-    /// The items of its archived days. They are no sections, and a backup has to keep them too.
+    /// Returns the items of the snapshot's archived days. They are not sections, but a backup has to keep them too.
     pub fn archived_items(&self) -> Vec<ItemRef> {
         self.meta.archived.days.values().map(|day| day.item).collect()
     }
 
-    /// Counts its samples, without reading them.
+    /// Counts the snapshot's samples, without reading them.
     pub fn summary(&self) -> SampleSummary {
         let archived = self.meta.archived.days.values().map(archived::block_of);
         let blocks = archived.chain(self.meta.blocks.iter().copied());
@@ -110,8 +110,9 @@ impl ShardSnapshot {
         }
     }
 
-    /// Offers `take` the rows of a section from the key `from` on, which is empty at first. Keys are without the prefix.
-    /// Returns the key to go on from if `take` has refused a row, or if a backup should begin a new object there.
+    /// Offers `take` the rows of a section from the key `from` on, which is empty at first. Keys don't include the
+    /// prefix. Returns the key to continue from if `take` has refused a row, or if a backup should begin a new object
+    /// there.
     pub fn read_section(
         &self,
         section: &Section,

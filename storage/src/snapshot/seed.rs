@@ -26,18 +26,19 @@ pub struct Seed {
 /// Which rows of a section a seed needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Needed {
-    /// All of them.
+    /// All rows.
     All,
-    /// Those after the first `rows`, which an earlier attempt has staged.
+    /// The rows after the first `rows`, which an earlier attempt has staged.
     After {
         /// How many rows are staged.
         rows: u64,
-        /// The frame that stands for them.
+        /// The frame that replaces the staged rows.
         frame: Bytes,
     },
-    /// None, because a [split](Seed::finish_split) has made other rows of them. These are their frames.
+    /// No rows, because a [split](Seed::finish_split) has replaced them. The variant holds the frames of the
+    /// replacement.
     Replaced(Bytes),
-    /// None, because the section is [left out](Seed::keep_only).
+    /// No rows, because the section is [left out](Seed::keep_only).
     Nothing,
 }
 
@@ -65,8 +66,8 @@ impl Seed {
         })
     }
 
-    /// Until then, samples that pass their retention are only hidden. Without this, the first entry after the restore of an
-    /// old backup would drop them for good.
+    /// Until `until_ms`, samples that pass their retention are only hidden. Without this hold, the first entry after
+    /// the restore of an old backup would drop them for good.
     pub fn hold_retention(&mut self, until_ms: i64) {
         let ShardMeta {
             clock, retentions, ..
@@ -81,7 +82,7 @@ impl Seed {
         blocks.retain(|block| block.min_ms <= end_ms && block.max_ms >= start_ms);
     }
 
-    /// Begins to make it the seed of a child, which takes a part of the shard's series.
+    /// Begins to turn this seed into that of a child, which takes a part of the shard's series.
     pub fn begin_split<'a>(&self, child: &'a dyn Child) -> Split<'a> {
         Split::new(self.shard, self.meta.clone(), child)
     }

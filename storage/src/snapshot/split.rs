@@ -1,8 +1,9 @@
-//! Makes the [seed](super::seed) of a shard that of one of its *children*, which takes a part of its series (BAK-7).
+//! Turns the [seed](super::seed) of a shard into that of one of its *children*, which takes a part of its series
+//! (BAK-7).
 //!
-//! The series of the other children leave the rows that a replica loads into memory. In index blocks they are marked as
-//! deleted, and a tombstone hides their samples, so flushes and compactions remove the rest. Ids stay, and so the rows of
-//! samples and archived days are valid as they are. The result follows from the backup and the child alone.
+//! The series of the other children are removed from the rows that a replica loads into memory. In index blocks they
+//! are marked as deleted, and a tombstone hides their samples, so flushes and compactions remove the rest. Ids don't
+//! change, so the rows of samples and archived days stay valid. The result depends only on the backup and the child.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,10 +31,10 @@ const MALFORMED_KEY: &str = "its key is malformed";
 
 /// Says what belongs to one child of a shard. Exactly one child must take each series and each family.
 pub trait Child {
-    /// Whether it takes a series. It isn't asked about hidden series, which go with theirs.
+    /// Whether the child takes a series. This isn't called for hidden series, which go with their visible series.
     fn has_series(&self, tenant: &str, labels: &Labels) -> bool;
 
-    /// Whether it takes the metadata of a metric family.
+    /// Whether the child takes the metadata of a metric family.
     fn has_family(&self, tenant: &str, family: &str) -> bool;
 }
 
@@ -196,7 +197,8 @@ impl<'a> Split<'a> {
     }
 }
 
-/// No reader finds these series any more. The tombstone is what makes compaction rewrite every block without them.
+/// Adds a tombstone for `series`. No reader finds these series any more, but the tombstone makes compaction rewrite
+/// every block without them.
 fn hide(meta: &mut ShardMeta, mut series: RoaringBitmap) {
     let start_ms = meta.blocks.iter().map(|block| block.min_ms).min();
     let end_ms = meta.blocks.iter().map(|block| block.max_ms).max();
@@ -221,7 +223,7 @@ fn numbered(rows: impl IntoIterator<Item = Vec<u8>>) -> Rows {
 /// Where the rows of a child differ from those of its parent.
 #[derive(Default)]
 pub(super) struct ChildRows {
-    /// By their kind.
+    /// The rows that replace sections, by the kind of the rows.
     replacements: BTreeMap<u8, Rows>,
     /// The series whose label rows are left out.
     without_labels: RoaringBitmap,

@@ -1,7 +1,8 @@
-//! Keeps the blocks of a snapshot as they arrive, so that another attempt can go on where this one stops.
+//! Keeps the blocks of a snapshot as they arrive, so that another attempt can resume where this one stops.
 //!
 //! Rows are ingested in pieces, and after each piece the staging row describes them. They are deleted when another
-//! snapshot doesn't list them, when the replica has got as far without them, and with the replica.
+//! snapshot doesn't list them, when the replica has reached the same index without them, or when the replica is
+//! deleted.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
@@ -20,20 +21,20 @@ use crate::shard::Shard;
 
 /// The largest piece, which is the most that an interruption loses. Each piece is a file of the database.
 const PIECE_BYTES_MAX: u64 = 64 << 20;
-/// A small snapshot has about this many pieces, so that it loses as small a share.
+/// A small snapshot has about this many pieces, so that an interruption loses only a small share of it too.
 const PIECES_MIN: u64 = 32;
 
 /// What a replica has kept of snapshots that were interrupted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StagedRows {
-    /// About how much disk space they take. The next snapshot reuses or frees it.
+    /// The approximate disk space of the rows. The next snapshot reuses or frees it.
     pub disk_bytes: u64,
     /// For [`ShardSnapshot::resume`](crate::ShardSnapshot::resume) on the sender.
     pub description: Vec<u8>,
 }
 
 impl Shard {
-    /// What it has kept of snapshots that were interrupted.
+    /// Returns what the shard has kept of snapshots that were interrupted.
     pub fn staged_rows(&self) -> Result<StagedRows, StorageError> {
         let Some(staged) = Staged::load(&self.db, self.key)? else {
             return Ok(StagedRows::default());
@@ -67,7 +68,7 @@ impl Shard {
 /// The staged blocks, for one attempt to receive a snapshot. A shard has one at a time.
 pub(super) struct Staging {
     shard: Arc<Shard>,
-    /// Includes the rows of the current piece.
+    /// What is staged, including the rows of the current piece.
     staged: Staged,
     /// The fingerprints of the snapshot's blocks, by offset.
     fingerprints: HashMap<u64, u64>,
@@ -79,7 +80,7 @@ pub(super) struct Staging {
 }
 
 impl Staging {
-    /// Begins an attempt, in which the blocks of `source` get these offsets. Deletes what is staged of others.
+    /// Begins an attempt in which the blocks of `source` get these offsets. Deletes the staged rows of other blocks.
     pub(super) fn begin(
         shard: &Arc<Shard>,
         source: &ShardMeta,
@@ -131,7 +132,7 @@ impl Staging {
         self.staged.first
     }
 
-    /// Takes the staged rows of a block for its first rows, which the sender has skipped. They are read once more,
+    /// Reuses the staged rows of a block as its first rows, which the sender has skipped. They are read once more,
     /// because they may have been damaged or lost since they were stored.
     pub(super) fn reuse(
         &mut self,
@@ -178,7 +179,7 @@ impl Staging {
         let offset = number - self.staged.first;
         if self.current != Some(offset) {
             self.turn_to(offset, file)?;
-            // The sender skips nothing of it, so it has other rows than any that are staged.
+            // The sender skips nothing of this block, so any rows that are staged for it are different ones.
             self.discard(&[offset])?;
         }
         let staged = self.staged.blocks.entry(offset).or_insert_with(|| StagedBlock {
@@ -200,7 +201,7 @@ impl Staging {
         }
     }
 
-    /// A block begins a new file, so that it can be deleted whole.
+    /// Moves on to the block at `offset`. Each block begins a new file, so that it can be deleted whole.
     fn turn_to(&mut self, offset: u64, file: &mut SstFile) -> Result<(), StorageError> {
         if self.current.replace(offset) >= Some(offset) {
             return Err(StorageError::snapshot(

@@ -30,7 +30,7 @@ pub struct LogicalChecksum {
     /// xxh3 over tenants, labels, timestamps, value bits and encoded histograms in canonical order, and over
     /// metadata and exemplars.
     pub checksum: u64,
-    /// Series with samples. Labels that ended and came again count once for each time.
+    /// The number of series with samples. A label set that ended and was registered again counts once for each id.
     pub series: u64,
     /// Samples.
     pub samples: u64,
@@ -172,7 +172,8 @@ impl Pass<'_> {
 
 struct Digest {
     hasher: Xxh3,
-    /// From format level 6 on, each series is digested by itself and added: replicas find ended series in any order.
+    /// From format level 6 on, the sum of the hashes of the individual series. A sum is needed because replicas find
+    /// ended series in any order.
     sum: Option<u64>,
     series: u64,
     samples: u64,

@@ -13,7 +13,7 @@ use crate::disk::rows::{KIND_TIMES, RowGroupKind};
 use crate::error::StorageError;
 use crate::shard::Shard;
 
-/// Numbers, and how often each occurred.
+/// A distribution of numbers: how often each occurred.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sizes(BTreeMap<u64, u64>);
 
@@ -22,7 +22,7 @@ impl Sizes {
         *self.0.entry(size).or_default() += 1;
     }
 
-    /// How many there are.
+    /// Returns how many numbers were added.
     pub fn count(&self) -> u64 {
         self.0.values().sum()
     }
@@ -39,14 +39,14 @@ impl Sizes {
     }
 }
 
-/// What is encoded in one way.
+/// The statistics of the columns that use one codec.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CodecStats {
-    /// Columns.
+    /// The number of columns.
     pub chunks: u64,
-    /// Samples in them.
+    /// The number of samples in those columns.
     pub samples: u64,
-    /// What they take before RocksDB's compression.
+    /// The size of the columns before RocksDB's compression.
     pub bytes: u64,
 }
 
@@ -92,7 +92,8 @@ impl ChunkStats {
         Ok(())
     }
 
-    /// Returns by place how many timestamps a column has.
+    /// Adds a block's rows of timestamps to the statistics. Returns the number of timestamps in each column, indexed by
+    /// the column's address.
     fn add_timestamps(&mut self, shard: &Shard, block: &Block) -> Result<Vec<usize>, StorageError> {
         let mut range = chunk_range(shard.key, block.number);
         range.from.push(KIND_TIMES);
@@ -145,7 +146,7 @@ impl ChunkStats {
         })
     }
 
-    /// What each codec was used for, most bytes first, and the timestamps, which chunks share.
+    /// Returns the statistics of each codec, and of the timestamps that chunks share, with the most bytes first.
     pub fn by_codec(&self) -> Vec<(String, CodecStats)> {
         let values = self.by_codec.iter();
         let mut all: Vec<(String, CodecStats)> = values

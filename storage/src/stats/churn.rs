@@ -13,12 +13,12 @@ use crate::index::activity::{ACTIVITY_SPAN_MS, span_of};
 use crate::shard::{Shard, State};
 use crate::stats::cardinality::{METRIC, count_values, top};
 
-/// What came and went in a span of [`ACTIVITY_SPAN_MS`].
+/// The series that began and ended in one span of [`ACTIVITY_SPAN_MS`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SpanChurn {
     /// Series that were active in the span.
     pub active: u64,
-    /// Those of them that were in no span before.
+    /// The active series that were in no earlier span.
     pub began: u64,
     /// Series whose newest sample lies in the span, if that is long ago.
     pub ended: u64,
@@ -27,7 +27,7 @@ pub struct SpanChurn {
 /// The series of a shard that a tenant had in the window.
 #[derive(Default)]
 struct Split {
-    /// Those that began or ended.
+    /// The series that began or ended within the window.
     churned: RoaringBitmap,
     lasting: RoaringBitmap,
 }
@@ -36,23 +36,23 @@ struct Split {
 #[derive(Clone, Copy, Debug, Default)]
 struct Pair {
     churned: u64,
-    /// Whether a series that neither began nor ended has it too.
+    /// Whether a series that neither began nor ended has the pair too.
     lasting: bool,
 }
 
 /// The series of one tenant that began or ended within a window of time, over shards.
 #[derive(Clone, Debug, Default)]
 pub struct Churn {
-    /// How many there are.
+    /// The number of series that began or ended.
     pub series: u64,
     spans: BTreeMap<i64, SpanChurn>,
-    /// By name and value.
+    /// The series of each label pair, by name and value.
     labels: BTreeMap<String, HashMap<String, Pair>>,
 }
 
 impl Churn {
-    /// Looks at the spans that the last `window_ms` of each shard's log time touch. A series has ended when it got no
-    /// sample in the last `ended_ms`. What a shard knows of its oldest span may have begun before.
+    /// Computes the churn in the spans that overlap the last `window_ms` of each shard's log time. A series counts as
+    /// ended if it got no sample in the last `ended_ms`. The series in a shard's oldest span may have begun earlier.
     pub fn of(
         shards: &[Arc<Shard>],
         tenant: &str,
@@ -184,7 +184,7 @@ impl Churn {
         )
     }
 
-    /// The pairs (`name=value`) with the most such series, most first.
+    /// Returns the pairs (`name=value`) with the most series that began or ended, most first.
     pub fn series_by_pair(&self, limit: usize) -> Vec<(String, u64)> {
         let pairs = self.labels.iter().flat_map(|(name, values)| {
             let name = name.as_str();
@@ -195,7 +195,8 @@ impl Churn {
         top(limit, pairs, |(name, value)| format!("{name}={value}"))
     }
 
-    /// The labels with the most values that only such series have, most first: what makes series new.
+    /// Returns the labels with the most values that only series that began or ended have, most first. These labels are
+    /// what makes series new.
     pub fn values_by_label(&self, limit: usize) -> Vec<(String, u64)> {
         let labels = self.labels.iter().map(|(name, values)| {
             let own = values.values().filter(|pair| !pair.lasting).count();

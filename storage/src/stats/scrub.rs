@@ -29,13 +29,13 @@ pub struct Scrub {
 
 #[derive(Debug)]
 struct ScrubRange {
-    /// What messages call it.
+    /// The name of the range in messages.
     name: String,
     range: RowRange,
-    /// The key to go on from.
+    /// The key to continue from.
     next: Vec<u8>,
     rows: u64,
-    /// How many rows it has, if the meta row says so.
+    /// The number of rows in the range, if the meta row says so.
     expected_rows: Option<u64>,
 }
 
@@ -56,14 +56,15 @@ impl ScrubRange {
 }
 
 impl Scrub {
-    /// The bytes of rows that it has read so far.
+    /// Returns the bytes of rows that the scrub has read so far.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
 }
 
 impl Shard {
-    /// The first damage that a reader has met since the replica was opened, or since a scrub last found it intact.
+    /// Returns the first damage that a reader has found since the replica was opened, or since a scrub last found it
+    /// intact.
     pub fn damage(&self) -> Option<StorageError> {
         self.damage.get()
     }
@@ -108,8 +109,8 @@ impl Shard {
         Scrub { parts, bytes: 0 }
     }
 
-    /// Reads about a megabyte more, and returns how many bytes that were. It blocks on the disk. `None` means that the
-    /// scrub has ended, and that the replica is intact. Damage is returned and [noted](Self::damage).
+    /// Verifies about one more megabyte, and returns the number of bytes read. It blocks on the disk. `None` means that
+    /// the scrub has ended and the replica is intact. Damage is returned and [noted](Self::damage).
     pub fn scrub_step(&self, scrub: &mut Scrub) -> Result<Option<u64>, StorageError> {
         self.check_poison()?;
         let noted = |error: &StorageError| self.note_damage(error);
@@ -146,7 +147,7 @@ impl Shard {
         Ok(paths)
     }
 
-    /// Returns the bytes that it has read, and whether the part has ended.
+    /// Reads the next rows of `part`. Returns the bytes read, and whether the part has ended.
     fn read_part(&self, part: &mut ScrubRange) -> Result<(u64, bool), StorageError> {
         let shard = self.key.shard;
         let rest = RowRange {
@@ -180,7 +181,8 @@ impl Shard {
 
     fn check_meta_row(&self) -> Result<(), StorageError> {
         let shard = self.key.shard;
-        // This is looked at first, because the row is written before the state that it describes is shown.
+        // Check this before reading the row, because the row is written before the state that it describes becomes
+        // visible.
         let is_expected = self.durable().position.is_some();
         let mut options = ReadOptions::default();
         options.fill_cache(false);

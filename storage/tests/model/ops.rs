@@ -14,7 +14,7 @@ pub struct Write {
     pub now_ms: i64,
     /// Series, timestamp, value.
     pub samples: Vec<(usize, i64, Value)>,
-    /// Series that have an id travel by it.
+    /// Whether series that have an id are sent by that id.
     pub by_id: bool,
 }
 
@@ -64,7 +64,7 @@ pub enum Op {
     Swap,
     /// Loses what is in memory; the flag says whether a pending flush's rows had become durable.
     Crash(bool),
-    /// Goes on in an empty store that takes a snapshot in.
+    /// Continues in an empty store that installs a snapshot.
     Move,
 }
 

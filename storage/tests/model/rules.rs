@@ -11,16 +11,16 @@ use super::value::{Value, same};
 #[derive(Default)]
 pub struct Model {
     pub series: BTreeMap<(usize, usize), BTreeMap<i64, Value>>,
-    /// Survives the retention watermark, as the order rule needs it.
+    /// The newest time of each series. It survives the retention watermark, because the rule on order needs it.
     newest: BTreeMap<(usize, usize), i64>,
-    /// No sample was ever older, since the series was deleted as a whole.
+    /// The oldest time that each series has had since it was last deleted completely.
     oldest: BTreeMap<(usize, usize), i64>,
     pub now_ms: i64,
     pub watermark_ms: i64,
     pub limits: Limits,
-    /// By tenant; all are of the epoch in force.
+    /// The quotas of the current epoch, by tenant.
     pub quotas: BTreeMap<usize, u64>,
-    /// Of the series that are not retired.
+    /// The ids of the series that are not retired.
     pub ids: BTreeMap<(usize, usize), u64>,
     /// The last id of each retired series.
     pub retired: BTreeMap<(usize, usize), u64>,
@@ -96,7 +96,7 @@ impl Model {
                 self.spans.insert(key, [Self::span_of(self.now_ms)].into());
             }
         }
-        // Of a part, floats count as sent before histograms.
+        // Within a part, floats count as sent before histograms.
         let is_float = |sample: &&(usize, i64, Value)| matches!(sample.2, Value::Float(_));
         let floats = sent.iter().filter(is_float);
         let histograms = sent.iter().filter(|sample| !is_float(sample));
@@ -116,7 +116,7 @@ impl Model {
         write.by_id && !self.ids.contains_key(&key) && self.retired.contains_key(&key)
     }
 
-    /// Whether the sample was new.
+    /// Applies a sample, and returns whether it was new.
     fn sample(&mut self, key: (usize, usize), t: i64, value: Value) -> Result<bool, RejectReason> {
         if !self.ids.contains_key(&key) {
             let full = self.ids.len() as u64 >= self.limits.max_series_per_shard;

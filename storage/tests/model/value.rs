@@ -1,15 +1,15 @@
-//! What a sample says, and how it is read back.
+//! The value of a sample, and how it is read back.
 
 use quorate_series::{CounterResetHint, Histogram, histogram::Span};
 
-/// What a sample says: the bits of a float, or those that a histogram is made of.
+/// The value of a sample: the bits of a float, or the bits from which a histogram is made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Value {
     Float(u64),
     Histogram(u64),
 }
 
-/// Different bits, different histograms; a few layouts, and stale markers.
+/// Makes a histogram from `bits`. There are a few layouts, and some bits give stale markers.
 pub fn histogram(bits: u64) -> Histogram {
     if bits.is_multiple_of(7) {
         return Histogram::stale();

@@ -40,7 +40,7 @@ pub struct World {
     pub log: Vec<(Logged, ApplyOutcome)>,
     writes: Vec<Write>,
     pub model: Model,
-    /// How much time was let pass.
+    /// How much simulated time has passed.
     paused_ms: i64,
 }
 
@@ -127,7 +127,7 @@ impl World {
         self.replay();
     }
 
-    /// Applies the log from behind the durable position; every decision is the same as before.
+    /// Applies the log after the durable position, and checks that every decision is the same as before.
     fn replay(&self) {
         let from = self
             .node
@@ -249,7 +249,7 @@ impl World {
         }
     }
 
-    /// Who looks at the newest samples alone gets the same ones, and with few labels no other ones.
+    /// Checks that a selection of only the newest samples gets the same ones, also with only a few labels.
     fn check_newest(
         &self,
         tenant: &str,

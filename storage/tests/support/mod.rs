@@ -98,8 +98,8 @@ pub struct Node {
 }
 
 impl Node {
-    /// Applies the entries of a log, which begins with index 1, that the shard does not contain yet; what came
-    /// of the last one.
+    /// Applies the entries of `log`, which begins with index 1, that the shard does not contain yet. Returns the
+    /// outcome of the last one.
     pub fn catch_up(&self, log: &[Bytes]) -> ApplyOutcome {
         let contained = self.shard.applied().map_or(0, |applied| applied.index);
         let mut last = ApplyOutcome::default();
@@ -211,7 +211,7 @@ impl Replica {
         self.node.catch_up(&self.log);
     }
 
-    /// Goes on on an empty disk that takes a snapshot in, once there is something to take.
+    /// Moves to an empty disk by installing a snapshot, if anything is durable yet.
     pub fn move_to_another_disk(&mut self) {
         // A flush that is dropped poisons its shard, which then gives no snapshot.
         self.node.commit_pending();

@@ -12,24 +12,24 @@ use super::{
 /// The samples of one day in the archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ArchivedDay {
-    /// Its rows, which are those of one block.
+    /// The item with the day's rows, which are those of one block.
     pub item: ItemRef,
     /// The earliest sample, Unix milliseconds.
     pub min_ms: i64,
-    /// The latest one.
+    /// The latest sample, Unix milliseconds.
     pub max_ms: i64,
-    /// Floats and native histograms together.
+    /// The number of samples, floats and native histograms together.
     pub samples: u64,
-    /// Its row groups of native histograms.
+    /// The number of row groups of native histograms.
     pub histogram_row_groups: u64,
-    /// The last entry of the log whose effect it has. Later deletions hide samples of it.
+    /// The last log entry whose effect the item has. Later deletions can hide samples in it.
     pub as_of: u64,
-    /// A hash of the tenants whose retention had passed it when it was written; 0 if there were none.
+    /// A hash of the tenants for which the day had expired when the item was written, or 0 if there were none.
     pub expired_tenants: u64,
 }
 
 impl ArchivedDay {
-    /// Appends its bytes.
+    /// Appends the encoded day.
     pub fn encode(&self, out: &mut Vec<u8>) {
         self.item.encode(out);
         put_i64(out, self.min_ms);
@@ -64,16 +64,16 @@ impl ArchivedDay {
 pub struct Listing {
     /// The day, counted from the Unix epoch.
     pub day: i64,
-    /// The last entry of the log whose effect it has.
+    /// The last log entry whose effect the listing has.
     pub as_of: u64,
-    /// The item that the day had at that entry.
+    /// The item that the day had at the entry `as_of`.
     pub replaces: Option<ItemRef>,
-    /// `None` if no sample is left of it.
+    /// The day's new content, or `None` if no sample is left.
     pub content: Option<ArchivedDay>,
 }
 
 impl Listing {
-    /// Appends its bytes.
+    /// Appends the encoded listing.
     pub fn encode(&self, out: &mut Vec<u8>) {
         put_i64(out, self.day);
         put_u64(out, self.as_of);
@@ -103,8 +103,8 @@ impl Listing {
     }
 }
 
-/// An entry that closes the days which have ended by `before_ms`, and voids all listings that were prepared before it.
-/// `now_ms` is the leader's clock. Both are Unix milliseconds.
+/// Encodes an entry that closes the days that have ended by `before_ms`, and invalidates all listings that were
+/// prepared before it. `now_ms` is the leader's clock. Both are Unix milliseconds.
 pub fn encode_opening_entry(now_ms: i64, before_ms: i64) -> Bytes {
     let mut out = header(KIND_ARCHIVE_OPENING, now_ms, 32);
     put_i64(&mut out, before_ms);
@@ -119,8 +119,8 @@ pub fn encode_listing_entry(now_ms: i64, listings: &[Listing]) -> Bytes {
     seal(out)
 }
 
-/// An entry that gives up the archived days with these items. `now_ms` is the leader's clock, Unix milliseconds.
-/// `forgets_newest` needs format level 8.
+/// Encodes an entry that discards the archived days with these items. `now_ms` is the leader's clock, Unix
+/// milliseconds. `forgets_newest` needs format level 8.
 pub fn encode_discarding_entry(now_ms: i64, items: &[ItemRef], forgets_newest: bool) -> Bytes {
     let kind = if forgets_newest {
         KIND_ARCHIVE_FORGETTING
@@ -133,7 +133,7 @@ pub fn encode_discarding_entry(now_ms: i64, items: &[ItemRef], forgets_newest: b
     seal(out)
 }
 
-/// Reads a count and this many values.
+/// Reads a count, followed by that many values.
 pub(super) fn list<T>(reader: &mut Reader<'_>, one: fn(&mut Reader<'_>) -> Option<T>) -> Option<Vec<T>> {
     let count = reader.varint_usize().filter(|n| *n <= reader.remaining())?;
     (0..count).map(|_| one(reader)).collect()

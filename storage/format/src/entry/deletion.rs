@@ -8,7 +8,7 @@ use quorate_series::{
 
 use super::{EntryError, KIND_DELETION, MAX_TENANT_BYTES, header, malformed, seal};
 
-/// The most matchers of one deletion, all sets together.
+/// The maximum number of matchers in one deletion, over all sets.
 pub const MAX_DELETION_MATCHERS: usize = 1_000;
 
 /// Samples to be deleted: those that the shard holds when it applies the command.

@@ -1,8 +1,12 @@
-//! The deltas of a part, at its end: amounts that apply adds to the newest value of a series.
+//! The deltas at the end of a part: amounts that the shard adds to the newest value of a series.
 //!
-//! Their number, and for each: series and hidden series as `id or ordinal << 1 | ordinal`, the signed difference of its
-//! timestamp from that of the one before, and a native histogram with its length, or 0 and the 8 bytes of a float. In the
-//! next version, the length of each delta's interval follows them all.
+//! The section has the number of deltas, and for each delta:
+//!
+//! * its series and its hidden series, each as `id or ordinal << 1 | ordinal`;
+//! * the signed difference between its timestamp and the previous delta's;
+//! * a native histogram with its length, or 0 and the 8 bytes of a float.
+//!
+//! In the next version of the format, the lengths of the deltas' intervals follow after all deltas.
 
 use quorate_series::Histogram;
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
@@ -12,9 +16,9 @@ use super::{EntryError, ORDINAL_BIT, histograms, malformed};
 /// The series that holds the sum of deltas, and its hidden series, which holds them one by one.
 #[derive(Clone, Copy, Debug)]
 pub enum DeltaSeries {
-    /// By the ids that the shard gave them.
+    /// The two series, by the ids that the shard gave them.
     Known([u64; 2]),
-    /// By their ordinals in the part.
+    /// The two series, by their ordinals in the part.
     New([u32; 2]),
 }
 
@@ -84,7 +88,7 @@ impl DeltaRows {
         self.count += 1;
     }
 
-    /// The same rows by time; `None` if they are in that order already.
+    /// Returns the rows sorted by time, or `None` if they already are.
     pub(super) fn sorted(&self) -> Option<DeltaRows> {
         let count = self.is_unsorted.then_some(self.count)?;
         let (mut reader, mut intervals) = (Reader::new(&self.bytes), Reader::new(&self.intervals));
@@ -115,13 +119,14 @@ impl DeltaRows {
 /// A delta of a part. Series are as in `Columns::refs`.
 #[derive(Clone, Copy, Debug)]
 pub struct DeltaRow<'a> {
-    /// The sum, as in [`super::Columns::refs`].
+    /// The series of the sum, encoded as in [`super::Columns::refs`].
     pub series: u64,
-    /// The hidden series of its deltas, likewise.
+    /// The hidden series that holds the single deltas, encoded like `series`.
     pub hidden_series: u64,
     /// Unix milliseconds.
     pub timestamp_ms: i64,
-    /// How long before its timestamp the delta began to count. With 0, a new sum begins without a zero.
+    /// How long before its timestamp the delta's interval began. If this is 0, a new sum doesn't begin with a zero
+    /// sample.
     pub interval_ms: u32,
     /// What is added.
     pub value: Value<'a>,
@@ -132,7 +137,7 @@ pub struct DeltaRow<'a> {
 pub enum Value<'a> {
     /// The bits of a float.
     Float(u64),
-    /// As [`Histogram::encode`] writes it.
+    /// A histogram, as [`Histogram::encode`] writes it.
     Histogram(&'a [u8]),
 }
 

@@ -28,7 +28,7 @@ impl ExemplarAndMetadataRows {
         self.exemplars.len() + self.metadata.len()
     }
 
-    /// Its series has the ordinal bit set if it is an ordinal.
+    /// Adds an exemplar. Its `series` has `ORDINAL_BIT` set if it is an ordinal.
     pub(super) fn exemplar(&mut self, mut exemplar: StoredExemplar) {
         let ordinal = exemplar.series & ORDINAL_BIT != 0;
         exemplar.series = (exemplar.series & !ORDINAL_BIT) << 1 | u64::from(ordinal);

@@ -1,9 +1,9 @@
 //! The native histograms of a part, after its floats.
 //!
-//! Number of groups, which may be 0, groups. A group holds histograms of one series: `length << 1 | ordinal`, the signed
-//! distance of the series from where the last group of the same sort left off, and for each histogram the
-//! signed difference of its timestamp from that of the one before in the part, and its bytes
-//! (`histogram::bytes`), with their length.
+//! The section has the number of groups, which may be 0, and then the groups. A group holds histograms of one series.
+//! It begins with `length << 1 | ordinal` and the signed distance of the series from where the previous group of the
+//! same kind, id or ordinal, left off. Each histogram then has the signed difference between its timestamp and the
+//! previous one in the part, and its bytes (`histogram::bytes`) with their length.
 
 use quorate_fault::mutant;
 use quorate_series::{
@@ -20,7 +20,8 @@ pub(super) struct HistogramRows {
     total: u64,
     groups: u64,
     closed: Vec<u8>,
-    /// The series of the open group, with the ordinal bit, its length and its histograms.
+    /// The series of the open group, including the ordinal bit. `length` and `open` are the group's length and its
+    /// encoded histograms.
     series: u64,
     length: u64,
     open: Vec<u8>,
@@ -38,7 +39,7 @@ impl HistogramRows {
         self.closed.len() + self.open.len()
     }
 
-    /// `series` has the ordinal bit set if it is an ordinal.
+    /// Adds a histogram. `series` has `ORDINAL_BIT` set if it is an ordinal.
     pub(super) fn push(&mut self, series: u64, timestamp_ms: i64, histogram: &Histogram) {
         if series != self.series {
             self.close();
@@ -87,11 +88,11 @@ impl HistogramRows {
 /// A native histogram of a part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HistogramRow<'a> {
-    /// As in `Columns::refs`.
+    /// The series, encoded as in `Columns::refs`.
     pub series: u64,
     /// Unix milliseconds.
     pub timestamp_ms: i64,
-    /// What [`Histogram::encode`] gives, and nothing else.
+    /// The histogram, exactly as [`Histogram::encode`] writes it.
     pub encoded: &'a [u8],
 }
 

@@ -174,7 +174,7 @@ fn seal(mut out: Vec<u8>) -> Bytes {
 pub struct Entry<'a> {
     /// The leader's time, Unix milliseconds.
     pub now_ms: i64,
-    /// What it does.
+    /// What the entry does.
     pub command: Command<'a>,
 }
 
@@ -189,17 +189,17 @@ pub enum Command<'a> {
     Delete(Deletion),
     /// Sets the quota of a tenant.
     Quota(&'a str, Quota),
-    /// The tenant and the epoch.
+    /// Makes the shard return the quota that a tenant doesn't use in an epoch.
     QuotaReturn(&'a str, u64),
     /// Sets the retentions of all tenants.
     Retentions(TenantRetentions),
-    /// The removal time.
+    /// Lets the shard remove what has expired by this removal time.
     Time(i64),
     /// Closes the days that have ended by this time, for the archive.
     OpenArchive(i64),
     /// Replaces days by items of the archive.
     ListArchived(Vec<Listing>),
-    /// Gives up the archived days with these items.
+    /// Discards the archived days with these items.
     DiscardArchived {
         /// The items.
         items: Vec<ItemRef>,

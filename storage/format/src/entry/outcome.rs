@@ -1,4 +1,4 @@
-//! What apply decided about a part: the reply that travels back to the receiving node.
+//! The result of applying a part, which is the reply to the node that received the write.
 
 use quorate_series::varint::{Reader, put_bytes, put_u64};
 
@@ -7,7 +7,7 @@ use super::{EntryError, malformed};
 /// Stands in [`PartOutcome::new_ids`] for a series that was not registered.
 pub const UNREGISTERED: u64 = u64::MAX;
 
-/// The versions: without and with a number of histograms, which is left out if there are none.
+/// The version for an outcome without histograms. The next version adds the number of histograms.
 const VERSION: u8 = 1;
 const VERSION_WITH_HISTOGRAMS: u8 = 2;
 const FIRST_BYTES_MAX: usize = 2048;
@@ -57,11 +57,11 @@ impl RejectReason {
 /// Samples refused for one reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rejection {
-    /// Why.
+    /// Why the samples were refused.
     pub reason: RejectReason,
     /// How many samples.
     pub samples: u64,
-    /// The first of them: series, timestamp and the bound it broke.
+    /// A description of the first refused sample: its series, its timestamp and the bound it broke.
     pub first: String,
 }
 
@@ -72,7 +72,7 @@ pub struct PartOutcome {
     pub stored: u64,
     /// Samples that were there already with the same bits.
     pub duplicates: u64,
-    /// How many of both are native histograms.
+    /// How many of the stored and duplicate samples are native histograms.
     pub histograms: u64,
     /// Refused samples by reason, in order of [`RejectReason`].
     pub rejections: Vec<Rejection>,
@@ -84,7 +84,7 @@ pub struct PartOutcome {
 }
 
 impl PartOutcome {
-    /// Counts one refused sample; `first` is called for the first of its reason only.
+    /// Counts one refused sample. `first` describes it, and is called only for the first sample with this reason.
     pub fn reject(&mut self, reason: RejectReason, first: impl FnOnce() -> String) {
         match self.rejections.binary_search_by_key(&reason, |r| r.reason) {
             Ok(at) => self.rejections[at].samples += 1,
@@ -176,7 +176,7 @@ impl PartOutcome {
     }
 }
 
-/// A count of items that take at least a byte each.
+/// Reads a count of items that take at least a byte each, and rejects one that exceeds the remaining bytes.
 fn bounded_count(reader: &mut Reader<'_>) -> Option<usize> {
     let count = reader.varint_usize()?;
     (count <= reader.remaining()).then_some(count)

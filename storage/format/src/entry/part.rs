@@ -1,12 +1,12 @@
 //! A part: samples of one tenant for one shard, in columns.
 //!
-//! `version tenant epoch | series: labels | timestamps: zigzag deltas | runs | samples values`.
-//! A run covers samples whose series and timestamp references each stay the same or grow by one, so a
-//! scrape of adjacent ids at one timestamp is a single run.
+//! `version tenant epoch | series: labels | timestamps: zigzag deltas | runs | samples values`. A run covers samples
+//! whose series and timestamp references each stay the same or grow by one, so a scrape of adjacent ids at one
+//! timestamp is a single run.
 //!
-//! A part with native histograms has another version, and them at its end; see `entry::histograms`. One with exemplars
-//! or metadata has another one again, and them after its histograms; see `entry::exemplars_and_metadata`. Deltas come last; see
-//! `entry::deltas`. The highest bit of the version's byte marks a backfill.
+//! Higher versions append further sections, in this order: native histograms (`entry::histograms`), exemplars and
+//! metadata (`entry::exemplars_and_metadata`), and deltas (`entry::deltas`). The highest bit of the version's byte
+//! marks a backfill.
 
 use bytes::Bytes;
 use hashbrown::HashMap;
@@ -45,7 +45,7 @@ struct Run {
     time_step: u64,
 }
 
-/// The lowest version that can hold this many.
+/// Returns the lowest version that can hold a part with this content.
 fn version_of(histograms: u64, exemplars_and_metadata: u64, deltas: u64, has_intervals: bool) -> u8 {
     match (exemplars_and_metadata, histograms) {
         _ if has_intervals => VERSION_WITH_INTERVALS,
@@ -168,8 +168,8 @@ impl PartBuilder {
         self.delta_over(series, timestamp_ms, 0, delta);
     }
 
-    /// Adds a delta that began to count `interval_ms` before its timestamp. If its sum is new, it gets a zero there. Only
-    /// from format level 7 on, unless the interval is 0.
+    /// Adds a delta whose interval began `interval_ms` before its timestamp. If its sum is a new series, that gets a
+    /// zero at the start of the interval. Needs format level 7, unless the interval is 0.
     pub fn delta_over(&mut self, series: DeltaSeries, timestamp_ms: i64, interval_ms: u32, delta: Delta<'_>) {
         self.deltas.push(series, timestamp_ms, interval_ms, delta);
     }
@@ -325,7 +325,7 @@ pub struct PartInfo {
     pub tenant: String,
     /// The ring epoch under which the part's series were placed.
     pub ring_epoch: u64,
-    /// How many samples it holds.
+    /// The number of samples in the part.
     pub samples: u64,
     /// How many series come with labels.
     pub new_series: u64,
@@ -359,7 +359,7 @@ pub struct Columns {
 }
 
 impl Columns {
-    /// Names the series that came with labels by `ids`, those that they were given.
+    /// Replaces the ordinals of series that came with labels by the `ids` that they were given.
     pub fn name_by_ids(&mut self, ids: &[u64]) {
         if ids.is_empty() {
             return;
@@ -401,9 +401,9 @@ pub struct PartView<'a> {
     /// The tenant.
     pub tenant: &'a str,
     pub(crate) ring_epoch: u64,
-    /// Whether samples may be any time older than the newest of their series.
+    /// Whether samples may be older than the newest of their series by any amount.
     pub backfill: bool,
-    /// Labels by ordinal; not empty, but whether they are canonical is left to be checked.
+    /// The labels of each series, by ordinal. They are not empty, but the caller has to check that they are canonical.
     pub series: Vec<&'a [u8]>,
     /// Native histograms, in order.
     pub histograms: Vec<HistogramRow<'a>>,
@@ -539,7 +539,7 @@ fn decode_runs(reader: &mut Reader<'_>, series: u64, columns: &mut Columns) -> R
             .filter(|times| time_step * (len - 1) < times.len() as u64)
             .ok_or_else(|| malformed("part", "a run names a timestamp that is not there"))?;
         let tag = if ordinal { ORDINAL_BIT } else { 0 };
-        // With high churn, most runs are like this.
+        // With high churn, most runs have a single sample.
         if len == 1 {
             columns.refs.push(first | tag);
             columns.timestamps.push(times[0]);
@@ -561,7 +561,7 @@ fn decode_runs(reader: &mut Reader<'_>, series: u64, columns: &mut Columns) -> R
     Ok(())
 }
 
-/// Returns where the values end.
+/// Decodes the values into `columns`, and returns the offset at which they end.
 fn decode_values(reader: &mut Reader<'_>, bytes: &[u8], columns: &mut Columns) -> Result<usize, EntryError> {
     let count = reader
         .varint_usize()

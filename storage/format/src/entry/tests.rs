@@ -311,7 +311,7 @@ fn a_scrape_is_one_run() {
 fn series_with_timestamps_of_their_own_are_one_run() {
     let mut part = PartBuilder::new("t", 1);
     for id in 1..=1000 {
-        // Each comes twice.
+        // Each timestamp occurs twice.
         part.known(id, (id as i64 * 7) % 500, 1.0);
     }
     assert!(part.finish().len() < 3030);

@@ -52,7 +52,8 @@ fn put_decimal(out: &mut Vec<u8>, mantissa: i64, exponent: usize) {
 
 /// The shortest decimal form that gives back exactly these bits.
 fn decimal(value: f64) -> Option<(i64, usize)> {
-    // For a decimal with any exponent, this is an integer up to two roundings. Most other floats are ruled out here.
+    // If the value is a decimal with any exponent, `scaled` is an integer up to two rounding errors. That rules out
+    // most other floats.
     let scaled = value * POWERS[EXPONENT_MAX];
     if !value.is_finite() || (scaled - scaled.round_ties_even()).abs() > scaled.abs() * (2.0 * f64::EPSILON) {
         return None;

@@ -7,23 +7,24 @@ use crate::limits::Limits;
 
 /// For how long a shorter retention only hides samples, so that a mistake can be corrected. From format level 6 on.
 pub const RETENTION_GRACE_MS: i64 = 3_600_000;
-/// If the log's time is further ahead of the removal time, it may be wrong.
+/// If the log's time is further ahead of the removal time than this, the log's time may be wrong.
 const MAX_NORMAL_DELAY_MS: i64 = 3_600_000;
-/// The longest hold of a watermark, which is that after a restore.
+/// The longest time for which a watermark is held, which is the hold after a restore.
 const MAX_HOLD_MS: i64 = 24 * 3_600_000;
 
-/// What apply needs besides series: replicated clocks and limits.
+/// The replicated clocks and limits, which applying an entry needs besides the series.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Clock {
     /// The highest "now" of all entries since the last [`Self::set_back`], Unix milliseconds.
     pub now_ms: i64,
     /// The time by which samples are removed, at most `now_ms`. `None` until an entry of format level 7 sets it.
     pub removal_ms: Option<i64>,
-    /// Samples before it are gone. Only [`Self::set_limits`] and [`Self::set_back`] move it back.
+    /// The retention watermark: samples before this time are gone. Only [`Self::set_limits`] and [`Self::set_back`]
+    /// move it back.
     pub watermark_ms: i64,
-    /// The watermark does not advance until [`Self::expiry_ms`] is there, because the retention was shortened.
+    /// The watermark does not advance until [`Self::expiry_ms`] reaches this time, because the retention was shortened.
     pub held_until_ms: i64,
-    /// `None` until an entry set them.
+    /// The shard's limits, or `None` until an entry sets them.
     pub limits: Option<Limits>,
 }
 
@@ -51,7 +52,8 @@ impl Clock {
             .unwrap_or(self.now_ms)
     }
 
-    /// The time by which samples are refused as too old. While the log's time may be wrong, senders may be right.
+    /// Returns the time against which samples are refused as too old. While the log's time may be wrong, that is the
+    /// removal time, because the senders' clocks may be right.
     #[inline]
     pub(crate) fn admission_ms(&self) -> i64 {
         if self.now_ms.saturating_sub(self.expiry_ms()) > MAX_NORMAL_DELAY_MS {
@@ -75,7 +77,8 @@ impl Clock {
             && !mutant!("log_time_stays_ahead")
     }
 
-    /// Goes back to an earlier time. If the watermark goes back too, the caller deletes what lies before the old one.
+    /// Sets the clock back to an earlier time. If the watermark goes back too, the caller has to delete what lies
+    /// before the old watermark.
     pub fn set_back(&mut self, now_ms: i64) {
         self.removal_ms = Some(self.expiry_ms().min(now_ms));
         self.now_ms = now_ms;
@@ -86,12 +89,12 @@ impl Clock {
         self.watermark_ms = self.watermark_ms.min(watermark_ms);
     }
 
-    /// A hold that ends later was set by a wrong clock.
+    /// Returns the latest plausible end of a hold. A hold that ends later was set by a wrong clock.
     pub(crate) fn latest_hold_ms(&self) -> i64 {
         self.now_ms.saturating_add(MAX_HOLD_MS)
     }
 
-    /// Takes up new limits. If the watermark goes back, the caller deletes what lies before the old one.
+    /// Applies new limits. If the watermark goes back, the caller has to delete what lies before the old watermark.
     pub fn set_limits(&mut self, limits: Limits) {
         if limits.active_series {
             if self
@@ -116,13 +119,13 @@ impl Clock {
         self.expiry_ms().saturating_add(RETENTION_GRACE_MS)
     }
 
-    /// Samples before this time are not read, though they may still be stored.
+    /// Returns the time before which samples are not read, though they may still be stored.
     pub fn visible_ms(&self) -> i64 {
         self.watermark_ms
             .max(self.now_ms.saturating_sub_unsigned(self.limits().retention_ms))
     }
 
-    /// Takes an entry's time; both clocks only move forward.
+    /// Advances the log's time to that of an entry, and the watermark with it. Neither goes back.
     pub fn advance(&mut self, now_ms: i64) {
         self.now_ms = self.now_ms.max(now_ms);
         if self.expiry_ms() < self.held_until_ms {

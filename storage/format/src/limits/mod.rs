@@ -1,4 +1,4 @@
-//! The limits that decide what apply stores. They travel in the log, so every replica uses the same.
+//! The limits that decide what a shard stores. They are set by log entries, so every replica uses the same ones.
 
 pub mod clock;
 pub mod quota;
@@ -9,7 +9,7 @@ use quorate_series::varint::{Reader, put_u64};
 /// The longest tenant name, in bytes.
 pub const MAX_TENANT_BYTES: usize = 128;
 
-/// Limits of a shard. Before the log holds an entry that sets them, [`Limits::default`] counts.
+/// The limits of a shard. [`Limits::default`] applies until a log entry sets them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// How far behind a series' own newest sample a sample may be, in milliseconds.
@@ -18,14 +18,14 @@ pub struct Limits {
     pub retention_ms: u64,
     /// How far ahead of the log's time a sample may be, in milliseconds.
     pub max_ahead_ms: u64,
-    /// The most series a shard registers. Series that exist keep taking samples.
+    /// The maximum number of series that a shard registers. Existing series keep accepting samples.
     pub max_series_per_shard: u64,
-    /// The most exemplars that a shard keeps of a tenant. Newer ones replace the oldest.
+    /// The maximum number of exemplars that a shard keeps for a tenant. Newer ones replace the oldest.
     pub max_exemplars_per_shard: u64,
-    /// The most metric families of a tenant whose metadata a shard keeps. Later families are dropped.
+    /// The maximum number of a tenant's metric families whose metadata a shard keeps. Later families are dropped.
     pub max_metadata_per_shard: u64,
-    /// 0: tenants may have any number of series. Otherwise a tenant may have as many as its quota of this epoch says,
-    /// and none without one.
+    /// The epoch of the quotas. With 0, tenants may have any number of series. Otherwise a tenant may have as many as
+    /// its quota of this epoch says, and none without a quota.
     pub quota_epoch: u64,
     /// Whether the shard follows format level 6: limits count active series, series end, the retention watermark can go
     /// back, and a shorter retention can be undone for a while. Once set, it stays set.

@@ -13,9 +13,10 @@ use quorate_series::varint::{Reader, put_bytes, put_u64};
 /// What a shard was granted of a tenant's limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Quota {
-    /// The setting of limits that it belongs to; see [`super::Limits::quota_epoch`].
+    /// The epoch of the limits that the quota belongs to; see [`super::Limits::quota_epoch`].
     pub epoch: u64,
-    /// All series that were granted in the epoch, including those that were there when it began. `u64::MAX`: any number.
+    /// The total number of series that were granted in the epoch, including those that existed when it began.
+    /// `u64::MAX` means no limit.
     pub series: u64,
 }
 
@@ -26,10 +27,10 @@ pub struct HeldQuota {
     pub epoch: u64,
     /// See [`Quota::series`].
     pub granted: u64,
-    /// All series that the shard has returned of them.
+    /// The total number of granted series that the shard has returned.
     pub returned: u64,
-    /// The quota only counts the series that were there when the epoch began. They may be more than the limit, so no
-    /// new series takes the place of one that goes.
+    /// Whether the quota only covers the series that existed when the epoch began. These may exceed the limit, so no
+    /// new series may replace one that ends.
     pub is_inherited: bool,
 }
 
@@ -61,7 +62,7 @@ impl HeldQuota {
         }
     }
 
-    /// Whether it holds state that the meta group could not restore.
+    /// Whether this quota has state that the meta group could not restore.
     fn is_irreplaceable(&self) -> bool {
         self.returned > 0 || self.is_inherited
     }
@@ -111,8 +112,8 @@ impl Quotas {
         }
     }
 
-    /// Returns what the tenant's `active` series leave of its quota, if `of_epoch` is the current one. A tenant without
-    /// a quota inherits one of these series.
+    /// Gives back the part of a tenant's quota that its `active` series don't use, if `of_epoch` is the current
+    /// `epoch`. A tenant without a quota gets an inherited one for its active series.
     pub fn give_back(&mut self, tenant: &str, of_epoch: u64, epoch: u64, active: u64) {
         let inherited = HeldQuota {
             is_inherited: true,
@@ -125,7 +126,8 @@ impl Quotas {
         }
     }
 
-    /// The tenant's quota in the epoch of `first`, which it gets if it has none. `None` if it can't have one.
+    /// Returns the tenant's quota in the epoch of `first`, and inserts `first` if the tenant has no quota. Returns
+    /// `None` if that epoch is 0, or the tenant's quota belongs to another epoch.
     fn held_or(&mut self, tenant: &str, first: HeldQuota) -> Option<&mut HeldQuota> {
         if first.epoch == 0 {
             return None;
@@ -134,14 +136,16 @@ impl Quotas {
         (held.epoch == first.epoch).then_some(held)
     }
 
-    /// Forgets quotas of other epochs. A leader that is behind may take the shard to an earlier epoch for a moment, and
-    /// what was returned in the later one has to outlast that.
+    /// Enters an epoch, and forgets the quotas of other epochs, except irreplaceable ones of later epochs. A leader
+    /// that is behind may take the shard to an earlier epoch for a moment, and what was returned in the later epoch has
+    /// to survive that.
     pub fn enter(&mut self, epoch: u64) {
         self.by_tenant
             .retain(|_, held| held.epoch == epoch || (held.epoch > epoch && held.is_irreplaceable()));
     }
 
-    /// `with_returns` is [`super::Limits::active_series`]: no quota is returned before, and earlier releases read no more.
+    /// Appends the encoded quotas. `with_returns` is [`super::Limits::active_series`]: no quota is returned before that
+    /// is set, and earlier releases can't read the additional fields.
     pub fn encode(&self, with_returns: bool, out: &mut Vec<u8>) {
         put_u64(out, self.by_tenant.len() as u64);
         for (tenant, held) in &self.by_tenant {
@@ -184,7 +188,7 @@ mod tests {
         assert_eq!(quotas.max_series("t", 1), 0, "nothing is shared out yet");
         quotas.set("t", quota(2, 10), 1, 0);
         assert_eq!(quotas.max_series("t", 1), 0, "of an epoch that is not in force");
-        // The first of an epoch fixes what there is, so that it can be counted.
+        // The first grant of an epoch covers at least the existing series, so that they can be counted.
         quotas.set("t", quota(1, 0), 1, 7);
         assert_eq!(quotas.max_series("t", 1), 7);
         quotas.set("t", quota(1, 9), 1, 7);

@@ -1,7 +1,7 @@
-//! Retention of single tenants, shorter than that of all.
+//! The retentions of individual tenants, which are shorter than the common one.
 //!
-//! What a tenant's samples are masked at follows from the log's time and from entries that set retentions,
-//! so replicas agree on it. Rows that it hides go when they are merged.
+//! The time before which a tenant's samples are hidden follows from the log's time and from the entries that set
+//! retentions, so all replicas agree on it. Hidden rows are removed when they are merged.
 
 use std::collections::BTreeMap;
 
@@ -14,13 +14,14 @@ use crate::limits::clock::Clock;
 /// common retention.
 pub type TenantRetentions = BTreeMap<String, u64>;
 
-/// A tenant's own retention. Before format level 6, `None` if it was removed: samples that it hid stay hidden.
+/// A tenant's own retention. Before format level 6, a removed retention stays with `retention_ms` set to `None`, so
+/// that the samples it hid stay hidden.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Own {
     retention_ms: Option<u64>,
-    /// The watermark when this was set.
+    /// The tenant's watermark when the retention was set.
     floor_ms: i64,
-    /// The watermark does not advance until then, because the retention was shortened.
+    /// The watermark does not advance until this time, because the retention was shortened.
     held_until_ms: i64,
 }
 
@@ -43,7 +44,7 @@ impl Own {
         self.floor_ms.max(watermark_ms.unwrap_or(i64::MIN))
     }
 
-    /// What it becomes with another retention, from format level 6 on.
+    /// Returns the state after a change to `retention_ms`, by the rules of format level 6.
     fn changed_to(self, retention_ms: u64, clock: &Clock) -> Self {
         let is_shorter = self.retention_ms.is_none_or(|old| retention_ms < old);
         Self {
@@ -60,14 +61,15 @@ impl Own {
     }
 }
 
-/// Where the samples of tenants begin.
+/// The retentions of all tenants that have their own, which say where their samples begin.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Retentions {
     by_tenant: BTreeMap<String, Own>,
 }
 
 impl Retentions {
-    /// Samples of a tenant before it are gone. Only a longer retention moves it back, from format level 6 on.
+    /// Returns the time before which a tenant's samples are gone. Only a longer retention moves it back, from format
+    /// level 6 on.
     pub fn watermark_ms(&self, tenant: &str, clock: &Clock) -> i64 {
         let own = self.by_tenant.get(tenant);
         clock
@@ -75,7 +77,7 @@ impl Retentions {
             .max(own.map_or(i64::MIN, |own| own.watermark_ms(clock.expiry_ms())))
     }
 
-    /// A tenant's samples before this time are not read, though they may still be stored.
+    /// Returns the time before which a tenant's samples are not read, though they may still be stored.
     pub fn visible_ms(&self, tenant: &str, clock: &Clock) -> i64 {
         let own = self.by_tenant.get(tenant);
         clock
@@ -83,13 +85,13 @@ impl Retentions {
             .max(own.map_or(i64::MIN, |own| own.visible_ms(clock.now_ms)))
     }
 
-    /// A tenant's samples before this time are refused.
+    /// Returns the time before which a tenant's samples are refused.
     pub fn accepted_ms(&self, tenant: &str, clock: &Clock) -> i64 {
         let now_ms = clock.admission_ms();
         self.visible_ms(tenant, &Clock { now_ms, ..*clock })
     }
 
-    /// Follows [`Clock::set_back`].
+    /// Adjusts the tenants' watermarks and holds after [`Clock::set_back`].
     pub fn set_back(&mut self, clock: &Clock) {
         for own in self.by_tenant.values_mut() {
             own.held_until_ms = own.held_until_ms.min(clock.latest_hold_ms());
@@ -125,7 +127,7 @@ impl Retentions {
         reached_ms.unwrap_or(i64::MAX).max(own.held_until_ms)
     }
 
-    /// Takes up what an entry sets, for all tenants at once.
+    /// Replaces the retentions of all tenants by those that an entry sets.
     pub fn replace(&mut self, wanted: TenantRetentions, clock: &Clock) {
         if clock.limits().active_series {
             let changed = wanted.into_iter().map(|(tenant, ms)| {
@@ -157,7 +159,7 @@ impl Retentions {
         }
     }
 
-    /// What was set last.
+    /// Returns the retentions that the last entry has set.
     pub fn wanted(&self) -> impl Iterator<Item = (&str, u64)> {
         let own = self.by_tenant.iter();
         own.filter_map(|(tenant, own)| Some((tenant.as_str(), own.retention_ms?)))
@@ -267,7 +269,8 @@ mod tests {
         assert_eq!(watermark(&all, "c", clock(100, 20)), 20);
         assert_eq!(all.reaches("a", 95 * HOUR_MS), 105 * HOUR_MS);
         assert_eq!(all.latest_watermark_ms(&clock(101, 21)), 91 * HOUR_MS);
-        // Longer again, then none of its own: what is gone stays gone until that of all passes it.
+        // The retention gets longer and is then removed. What is gone stays gone, and the tenant's watermark stays
+        // until the common one passes it.
         all.replace(hours(&[("a", 50)]), &clock(101, 21));
         assert_eq!(watermark(&all, "a", clock(110, 30)), 91);
         assert_eq!(all.wanted().collect::<Vec<_>>(), [("a", 50 * HOUR_MS as u64)]);

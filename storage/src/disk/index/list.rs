@@ -1,4 +1,4 @@
-//! What the meta row says of ended series.
+//! What the meta row records about ended series.
 
 use std::collections::BTreeMap;
 
@@ -13,10 +13,10 @@ use crate::index::activity::SinceEnding;
 pub(crate) struct IndexBlock {
     pub(crate) number: u64,
     pub(crate) series: u32,
-    /// The canonical labels of all its series together.
+    /// The total size of the canonical labels of the block's series.
     pub(crate) label_bytes: u64,
     pub(crate) rows: u64,
-    /// The earliest and the latest sample of its series.
+    /// The earliest and the latest sample of the block's series.
     pub(crate) min_ms: i64,
     pub(crate) max_ms: i64,
     /// The lowest and the highest id.
@@ -25,7 +25,7 @@ pub(crate) struct IndexBlock {
 }
 
 impl IndexBlock {
-    /// Whether one of `ids` may be in it.
+    /// Whether the block may hold one of `ids`.
     pub(crate) fn may_hold(&self, ids: &RoaringBitmap) -> bool {
         ids.range_cardinality(self.min_id..=self.max_id) > 0
     }
@@ -59,7 +59,7 @@ impl IndexBlock {
 pub(crate) struct IndexBlocks {
     /// The number that the next block gets.
     pub(crate) next_number: u64,
-    /// No tenant is listed without a block.
+    /// The blocks of each tenant. A tenant without blocks has no entry.
     pub(crate) by_tenant: BTreeMap<String, Vec<IndexBlock>>,
 }
 

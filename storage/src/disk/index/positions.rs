@@ -15,7 +15,8 @@ fn words(range: Range<u32>) -> impl Iterator<Item = (usize, u64)> {
 }
 
 impl Positions {
-    /// The empty set, for a block of this many series. Ranges that are given to it end at or before that number.
+    /// Returns the empty set for a block of `series` series. All ranges that are passed to the set must end at or
+    /// before that number.
     pub(super) fn none(series: u32) -> Self {
         Self(vec![0; series.div_ceil(64) as usize])
     }

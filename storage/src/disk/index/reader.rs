@@ -22,13 +22,14 @@ use crate::disk::rows::{CF_SERIES, Db, ReplicaKey, successor};
 use crate::error::StorageError;
 
 pub(crate) const ALL_TIME: (i64, i64) = (i64::MIN, i64::MAX);
-/// A matcher that lists more values is tested against all values of its label: each look-up reads a row.
+/// A matcher that lists more values than this is tested against all values of its label instead, because each lookup
+/// reads a row.
 const LOOKUPS_MAX: usize = 16;
 /// Reading the labels of a series, or a row of series, costs as much as scanning the postings of this many series.
 const POSTINGS_PER_SERIES: u64 = 64;
 const POSTINGS_PER_ROW: u64 = 1_024;
 
-/// The index blocks that a meta row lists. Whoever has it keeps their rows from being deleted.
+/// The index blocks that a meta row lists. Whoever holds that meta row keeps the blocks' rows from being deleted.
 #[derive(Clone, Copy)]
 pub(crate) struct DiskIndex<'a> {
     db: &'a Db,
@@ -56,7 +57,7 @@ impl<'a> DiskIndex<'a> {
         }
     }
 
-    /// The same for a pass over many series, whose rows would push those of queries out of the block cache.
+    /// Makes reads bypass the block cache, for a pass over many series whose rows would evict those of queries.
     pub(crate) fn uncached(self) -> Self {
         Self {
             fill_cache: false,
@@ -90,7 +91,7 @@ impl<'a> DiskIndex<'a> {
 #[derive(Clone, Copy)]
 pub(crate) struct Selection<'a> {
     pub(crate) matchers: &'a [Matcher],
-    /// They may have samples in this inclusive window.
+    /// Only series that may have samples in this inclusive window are selected.
     pub(crate) window_ms: (i64, i64),
     pub(crate) deleted: &'a RoaringBitmap,
 }
@@ -222,7 +223,8 @@ impl<'a> IndexBlockReader<'a> {
         })
     }
 
-    /// Calls `visit` with each series that has these labels. Labels that ended several times are in a block as often.
+    /// Calls `visit` with each series that has these labels. If series with the same labels ended several times, the
+    /// block has each of them.
     pub(crate) fn find(
         &self,
         labels: &Labels,
@@ -246,12 +248,12 @@ impl<'a> IndexBlockReader<'a> {
         Ok(())
     }
 
-    /// The ids of all its series.
+    /// Returns the ids of all series in the block.
     pub(crate) fn ids(&self) -> Result<RoaringBitmap, StorageError> {
         rows::decode_ids(&self.get(&[KIND_IDS])?).map_err(|detail| self.damaged(detail))
     }
 
-    /// Checks that it has all its rows, and their checksums.
+    /// Checks that the block has all its rows, and that their checksums are correct.
     pub(crate) fn check_rows(&self) -> Result<(), StorageError> {
         let DiskIndex { db, key, epoch, .. } = self.index;
         let mut found = 0;
@@ -287,7 +289,7 @@ impl<'a> IndexBlockReader<'a> {
                 positions.insert(self.row_range(number));
             }
         }
-        // Listed values cost least, and most often leave nothing.
+        // Start with matchers that list their values. They cost least, and most often leave no series.
         let mut matchers: Vec<&Matcher> = selection.matchers.iter().collect();
         matchers.order_by_key(|matcher| (matcher.matches_empty(), matcher.values().is_none()));
         for matcher in matchers {
@@ -317,8 +319,8 @@ impl<'a> IndexBlockReader<'a> {
         Ok(positions)
     }
 
-    /// Leaves the series that pass a matcher. One that takes the empty text also takes series without the label, so
-    /// those that fail are removed.
+    /// Removes the series that fail a matcher from `positions`. A matcher that accepts the empty string also accepts
+    /// series without the label, so for it the failing values are looked up instead of the passing ones.
     fn narrow(&self, positions: &mut Positions, matcher: &Matcher) -> Result<(), StorageError> {
         let removes = matcher.matches_empty();
         let mut passing = Positions::none(self.block.series);
@@ -363,7 +365,8 @@ impl<'a> IndexBlockReader<'a> {
         Ok(())
     }
 
-    /// Calls `visit` with each value of a label that has a prefix, in order, and its postings, until it breaks off.
+    /// Calls `visit` in order with each value of a label that starts with `prefix`, and with its postings, until
+    /// `visit` breaks.
     fn values(
         &self,
         name: &str,

@@ -32,10 +32,10 @@ pub(super) const MALFORMED: &str = "its fields are malformed";
 pub(crate) struct EndedSeries {
     pub(crate) id: u32,
     pub(crate) metric: u32,
-    /// No sample is older than the first or newer than the second.
+    /// The bounds of the series' timestamps: no sample is older than `oldest_ms` or newer than `newest_ms`.
     pub(crate) oldest_ms: i64,
     pub(crate) newest_ms: i64,
-    /// Whether it may have native histograms.
+    /// Whether the series may have native histograms.
     pub(crate) with_histograms: bool,
 }
 
@@ -64,7 +64,7 @@ impl EndedSeries {
         }
     }
 
-    /// Whether it may have samples in an inclusive window.
+    /// Whether the series may have samples in an inclusive window.
     pub(crate) fn overlaps(&self, (start_ms, end_ms): (i64, i64)) -> bool {
         self.oldest_ms <= end_ms && self.newest_ms >= start_ms
     }
@@ -92,8 +92,8 @@ pub(super) fn numbered(kind: u8, number: u32) -> [u8; 5] {
     [kind, a, b, c, d]
 }
 
-/// The key, within its block, of the postings row of a label that begins with a value. The separator byte occurs in no
-/// text.
+/// Returns the key, within its block, of the postings row for label `name` whose first value is `value`. The separator
+/// byte never occurs in UTF-8.
 pub(super) fn postings_key(name: &[u8], value: &[u8]) -> Vec<u8> {
     [&[KIND_POSTINGS], name, &[0xff], value].concat()
 }
@@ -188,7 +188,7 @@ pub(super) fn put_postings(out: &mut Vec<u8>, positions: &[u32]) {
     }
 }
 
-/// Whether `wanted` accepts a run of postings, in a block of this many series. It isn't asked about later runs.
+/// Whether `wanted` accepts any run of the postings, in a block of `series` series. Stops at the first accepted run.
 #[inline]
 pub(super) fn any_run(
     postings: &[u8],
@@ -212,7 +212,7 @@ pub(super) fn any_run(
     Ok(false)
 }
 
-/// Encodes a series row. `lists` has the labels of each series, as places in `pairs`.
+/// Encodes a series row. `lists` has the labels of each series, as indexes into `pairs`.
 pub(super) fn series_row<'s>(
     series: impl ExactSizeIterator<Item = &'s EndedSeries>,
     pairs: &[&[u8]],
@@ -237,7 +237,7 @@ pub(super) fn series_row<'s>(
     })
 }
 
-/// The labels of the series in a series row. They are split up when the first are asked for: many readers need none.
+/// The labels of the series in a series row. They are parsed on first use, because many readers need none.
 pub(super) struct RowLabels<'r> {
     rest: Reader<'r>,
     pairs: Vec<&'r [u8]>,

@@ -1,4 +1,4 @@
-//! Index blocks in a real database, against testing every series.
+//! Tests of index blocks in a real database, compared with testing every series one by one.
 
 use std::collections::BTreeSet;
 

@@ -13,10 +13,10 @@ use super::rows::{
 };
 use crate::error::StorageError;
 
-/// A postings row is closed before it has more bytes. A single value with its series may be larger.
+/// A postings row is closed before it exceeds this size. A single value with its series may be larger.
 const POSTINGS_ROW_BYTES: usize = 8 * 1024;
 
-/// Takes a row by its key within the block.
+/// A callback that takes a row and its key within the block.
 type Put<'p> = dyn FnMut(&[u8], &[u8]) -> Result<(), StorageError> + 'p;
 
 /// Gives `put` the rows of a block with these series, in the order of their keys. There is at least one series.
@@ -90,7 +90,7 @@ fn write_hashes(series: &[(EndedSeries, Labels)], put: &mut Put<'_>) -> Result<(
 struct Pair<'l> {
     label: LabelPair<'l>,
     positions: Vec<u32>,
-    /// Its place among the pairs of the series row that had it last.
+    /// The pair's index among the pairs of the last series row that had it.
     in_row: u32,
 }
 

@@ -14,7 +14,8 @@ use crate::error::StorageError;
 
 /// A scan requests this many frames together.
 const SCAN_FRAMES: usize = 128;
-/// Which rows of timestamps a series needs shows only in its row groups. Up to this many frames, all are requested at once.
+/// Up to this many frames with rows of timestamps are all requested at once, because only a series' row groups show
+/// which of them it needs.
 const MAX_TIMES_FRAMES: usize = 32;
 
 /// An archived day whose directory is read.
@@ -27,7 +28,7 @@ pub(crate) struct ArchivedRows {
     directory: Arc<Directory>,
 }
 
-/// What messages call a day.
+/// Returns the name of a day in messages.
 pub(crate) fn name_of_day(time_ms: i64) -> String {
     let time = show_time_ms(time_ms);
     time.split('T').next().unwrap_or_default().to_owned()
@@ -67,7 +68,7 @@ impl ArchivedRows {
         Ok(days.iter().zip(directories).map(rows).collect())
     }
 
-    /// Distinguishes it from local blocks and other days in a reader's cache.
+    /// Returns a key that distinguishes this day from local blocks and other days in a reader's cache.
     pub(super) fn cache_key(&self) -> u64 {
         day_of(self.block.min_ms) as u64 | 1 << 63
     }
@@ -76,7 +77,8 @@ impl ArchivedRows {
         unreadable(self.shard, (self.block.min_ms, self.block.max_ms), error)
     }
 
-    /// The same error, but one about malformed rows doesn't pass for damage of this replica.
+    /// Turns damage into an error of the archive, so that malformed archived rows don't count as damage to this
+    /// replica.
     pub(crate) fn blame(&self, error: StorageError) -> StorageError {
         if error.is_damage() {
             self.failed(ArchiveError::Lost(error.to_string()))
@@ -116,7 +118,8 @@ impl ArchivedRows {
     }
 }
 
-/// A place among the rows of a day. It reads a frame only for a value, since the directory has the frame's first key.
+/// A cursor over the rows of a day. It reads a frame only when a value is needed, since the directory has each frame's
+/// first key.
 pub(super) struct ArchivedCursor<'a> {
     rows: &'a ArchivedRows,
     is_scan: bool,

@@ -15,9 +15,9 @@ pub(super) struct TimesCache {
     key: ReplicaKey,
     budget: usize,
     kept: usize,
-    /// By block and row.
+    /// The cached rows, by block and row number.
     rows: HashMap<(u64, u64), Arc<TimesRow>>,
-    /// By block and place.
+    /// The decoded columns, by block and `place`.
     columns: HashMap<(u64, u64), Arc<[i64]>>,
 }
 

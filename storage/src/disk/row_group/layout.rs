@@ -43,7 +43,7 @@ impl RowGroupBuilder {
         length
     }
 
-    /// The row group's bytes; the builder is empty again.
+    /// Returns the row group's bytes, and empties the builder.
     pub(super) fn finish(&mut self) -> Vec<u8> {
         let directory = self.series.len() + self.times.len() + self.lengths.len();
         let mut out = Vec::with_capacity(directory + self.data.len() + 8);
@@ -69,7 +69,7 @@ impl RowGroupBuilder {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Column {
     pub(crate) series: u64,
-    /// The place of its timestamps, see `TimesBuilder::place`.
+    /// The address of the column's timestamps; see `TimesBuilder::place`.
     pub(crate) times: u64,
     from: u32,
     to: u32,
@@ -80,7 +80,7 @@ pub(crate) struct Column {
 pub(crate) struct RowGroup {
     bytes: Vec<u8>,
     columns: Vec<Column>,
-    /// Where the stretches of columns end within which ids ascend. Those of one metric do.
+    /// The end of each stretch of columns in which the series ids ascend, as they do within one metric.
     ends: Vec<usize>,
 }
 
@@ -97,7 +97,7 @@ impl RowGroup {
         Ok(Self { bytes, columns, ends })
     }
 
-    /// In order of metric, series and time; at least one.
+    /// Returns the columns, of which there is at least one, ordered by metric, series and time.
     pub(crate) fn columns(&self) -> &[Column] {
         &self.columns
     }

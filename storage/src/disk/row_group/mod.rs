@@ -26,14 +26,15 @@ pub(crate) use source::Source;
 pub(crate) use times::{ROW_COLUMNS, TimesRow};
 pub(crate) use writer::{BlockWriter, WrittenBlock};
 
-/// The most columns of one row group.
+/// The maximum number of columns in one row group.
 const ROW_GROUP_COLUMNS: usize = 256;
 /// A row group or a row of timestamps is closed when it has this many bytes.
 const ROW_BYTES: usize = 32 * 1024;
-/// The most samples of one column.
+/// The maximum number of samples in one column.
 const COLUMN_SAMPLES: usize = 2048;
 
-/// Orders series on disk: a hash of tenant and metric name. A collision only interleaves the series of two metrics.
+/// Returns the number by which series are ordered on disk, a hash of the tenant and the metric name. A collision only
+/// interleaves the series of two metrics.
 pub(crate) fn metric_number(tenant: &str, labels: &Labels) -> u32 {
     let mut hasher = Xxh3::new();
     hasher.update(tenant.as_bytes());

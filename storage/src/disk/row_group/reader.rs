@@ -32,17 +32,17 @@ pub(crate) struct Window<'a> {
 pub(crate) struct RowGroupReader {
     key: ReplicaKey,
     fill_cache: bool,
-    /// Bytes that may be kept.
+    /// The maximum size of the cached row groups, in bytes.
     budget: usize,
     kept: usize,
-    /// By block and kind.
+    /// The cached row groups, by block and kind.
     row_groups: HashMap<(u64, RowGroupKind), BTreeMap<RowGroupKey, Arc<RowGroup>>>,
     times: TimesCache,
     decoder: ValuesDecoder,
 }
 
 impl RowGroupReader {
-    /// `fill_cache` says whether rows go to the block cache of the database.
+    /// Creates a reader. `fill_cache` says whether rows go into the block cache of the database.
     pub(crate) fn new(key: ReplicaKey, budget: usize, fill_cache: bool) -> Self {
         Self {
             key,
@@ -146,7 +146,7 @@ impl RowGroupReader {
             first_ms: start_ms,
         };
         let of = (source.cache_key(block.number), kind);
-        // If the series ends in a row group that is at hand and begins before the window, no other row group has more.
+        // If the series ends in a cached row group that begins before the window, no other row group has more of it.
         if let Some((_, row_group)) = self
             .row_groups
             .get(&of)

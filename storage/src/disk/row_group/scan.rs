@@ -28,7 +28,7 @@ pub(crate) struct RowGroupScan<'db> {
 }
 
 impl<'db> RowGroupScan<'db> {
-    /// Timestamps are kept in about `budget` bytes.
+    /// Starts a scan, which caches timestamps in about `budget` bytes.
     pub(crate) fn new(
         source: Source<'db>,
         key: ReplicaKey,
@@ -65,8 +65,8 @@ impl<'db> RowGroupScan<'db> {
         self.row_group.as_ref()?.columns().get(self.next).copied()
     }
 
-    /// Appends the histograms of the next column, which is one of such, and moves on; returns how many
-    /// bytes it takes.
+    /// Appends the samples of the next column, which must hold histograms, and advances. Returns the column's size in
+    /// bytes.
     pub(crate) fn take_histograms(&mut self, out: &mut Vec<HistogramSample>) -> Result<u64, StorageError> {
         let (Some(row_group), Some(column)) = (self.row_group.clone(), self.peek()) else {
             return Ok(0);
@@ -97,7 +97,8 @@ impl<'db> RowGroupScan<'db> {
         Ok(data.len() as u64)
     }
 
-    /// The timestamps of the next column, and how many bytes its values take. Moves on without decoding those.
+    /// Returns the timestamps of the next column and the size of its values in bytes, and advances without decoding the
+    /// values.
     pub(crate) fn take_times(&mut self) -> Result<(Arc<[i64]>, u64), StorageError> {
         let (Some(row_group), Some(column)) = (self.row_group.clone(), self.peek()) else {
             return Ok((Arc::default(), 0));

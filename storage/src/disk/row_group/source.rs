@@ -15,7 +15,7 @@ pub(crate) enum Source<'a> {
 }
 
 impl<'a> Source<'a> {
-    /// What a reader's caches know a block by.
+    /// Returns the key of a block in a reader's caches.
     pub(super) fn cache_key(self, block: u64) -> u64 {
         match self {
             Self::Local(_) => block,
@@ -110,7 +110,7 @@ enum Rows<'a> {
     Archived(ArchivedCursor<'a>),
 }
 
-/// A place among the row groups of one kind of a block.
+/// A cursor over a block's row groups of one kind.
 pub(super) struct Cursor<'a> {
     shard: u32,
     prefix: Vec<u8>,
@@ -118,7 +118,7 @@ pub(super) struct Cursor<'a> {
 }
 
 impl Cursor<'_> {
-    /// `None` after the last.
+    /// Returns the key of the current row group, or `None` after the last one.
     pub(super) fn key(&self) -> Option<&[u8]> {
         let key = match &self.rows {
             Rows::Local(rows) => rows.key(),

@@ -12,9 +12,11 @@ use crate::codec::ints::{self, IntsEncoder};
 use crate::frame::{open_row, seal};
 
 const VERSION: u8 = 1;
-/// Columns of one row; the place of a column is its row's number times this plus its place there.
+/// The maximum number of columns in one row. A column's address, called its `place`, is its row's number times this,
+/// plus its index in the row.
 pub(crate) const ROW_COLUMNS: u64 = 256;
-/// Bytes of columns that are remembered to find equal ones. Beyond it, columns are stored again.
+/// The maximum size of the columns that are remembered in order to find equal ones. Beyond it, equal columns are stored
+/// again.
 const KNOWN_BYTES: usize = 64 << 20;
 /// About what remembering a column takes besides its bytes.
 const KNOWN_ENTRY_BYTES: usize = 80;
@@ -28,13 +30,13 @@ pub(super) struct FinishedRow {
 
 type PlacedColumn = (u64, Box<[u8]>);
 
-/// Assigns places to timestamp columns. Equal columns share a place.
+/// Assigns addresses to timestamp columns. Equal columns share an address.
 #[derive(Default)]
 pub(super) struct TimesBuilder {
-    /// By length and hash. Encoded, so that a day of many thousand targets has room.
+    /// The remembered columns, by length and hash. They are kept encoded, so that a day of many thousand targets fits.
     known: HashMap<(usize, u64), PlacedColumn>,
     known_bytes: usize,
-    /// The place given last, and to what: adjacent series mostly share it.
+    /// The last address that was returned, and its timestamps. Adjacent series usually share them.
     last: (u64, Vec<i64>),
     row: u64,
     columns: u64,
@@ -44,14 +46,14 @@ pub(super) struct TimesBuilder {
 }
 
 impl TimesBuilder {
-    /// The place of a column, which is not empty, and a row that became full by it.
+    /// Returns the address of a column, which must not be empty, and the row that this column has filled, if any.
     pub(super) fn place(&mut self, timestamps: &[i64]) -> (u64, Option<FinishedRow>) {
         if self.last.1 == timestamps {
             return (self.last.0, None);
         }
         let key = (timestamps.len(), hash(timestamps));
         self.last.1.clear();
-        // Another column with the same hash takes the place of the one remembered.
+        // A different column with the same hash replaces the remembered one.
         if let Some((place, known)) = self.known.get(&key)
             && ints::decode_all(known, timestamps.len(), &mut self.last.1).is_ok()
             && self.last.1 == timestamps
@@ -79,7 +81,7 @@ impl TimesBuilder {
         (place, if full { self.finish() } else { None })
     }
 
-    /// The row that is not full yet.
+    /// Finishes and returns the current row, unless it is empty.
     pub(super) fn finish(&mut self) -> Option<FinishedRow> {
         if self.columns == 0 {
             return None;
@@ -111,7 +113,7 @@ fn hash(timestamps: &[i64]) -> u64 {
     hash
 }
 
-/// The row of a column's place.
+/// Returns the number of the row that holds the column at address `place`.
 pub(super) fn row_of(place: u64) -> u64 {
     place / ROW_COLUMNS
 }
@@ -142,7 +144,8 @@ impl TimesRow {
         self.bytes.len() + self.ends.len() * 8 + 100
     }
 
-    /// How many timestamps the column at a place has, and what they are read from; the error describes the corruption.
+    /// Returns the number of timestamps in the column at address `place`, and a reader of them. The error describes the
+    /// corruption.
     fn open(&self, place: u64) -> Result<(usize, Reader<'_>), &'static str> {
         let at = (place % ROW_COLUMNS) as usize;
         let to = *self.ends.get(at).ok_or("it lacks a column")?;
@@ -157,12 +160,12 @@ impl TimesRow {
         Ok((count.ok_or(MALFORMED_COLUMN)?, reader))
     }
 
-    /// How many timestamps the column at a place has.
+    /// Returns the number of timestamps in the column at address `place`.
     pub(crate) fn column_len(&self, place: u64) -> Result<usize, &'static str> {
         self.open(place).map(|(count, _)| count)
     }
 
-    /// The timestamps of the column at a place, strictly ascending; the error describes the corruption.
+    /// Returns the timestamps of the column at address `place`, strictly ascending. The error describes the corruption.
     pub(crate) fn column(&self, place: u64) -> Result<Vec<i64>, &'static str> {
         let (count, mut reader) = self.open(place)?;
         let mut timestamps = Vec::new();

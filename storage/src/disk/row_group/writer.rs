@@ -1,5 +1,5 @@
-//! Writing a block: series in order of metric and id go to row groups, floats to one kind and histograms
-//! to another, their timestamps to rows that all share.
+//! Writes a block. Series are added in order of metric and id. Floats and histograms go to separate kinds of row
+//! groups, and their timestamps to rows that both share.
 
 use std::sync::Arc;
 
@@ -19,8 +19,8 @@ use crate::error::StorageError;
 /// Rows of timestamps wait in memory up to this size, so that they come last in the file of the row groups.
 /// Beyond it they get a file of their own.
 const WAITING_BYTES: usize = 4 << 20;
-/// Columns end at multiples of one of these, so that those of series that began at different times
-/// still share their timestamps.
+/// Columns end at multiples of one of these times, so that series that began at different times still share their
+/// columns of timestamps.
 const WINDOWS_MS: [i64; 14] = [
     BUCKET_MS,
     BUCKET_MS / 2,
@@ -88,7 +88,7 @@ pub(crate) struct BlockWriter {
     key: ReplicaKey,
     values: RowGroups,
     histograms: RowGroups,
-    /// Rows of timestamps beyond [`WAITING_BYTES`].
+    /// The file for the rows of timestamps, once they exceed [`WAITING_BYTES`].
     times_file: SstFile,
     waiting: Vec<FinishedRow>,
     waiting_bytes: usize,
@@ -114,7 +114,7 @@ impl BlockWriter {
         }
     }
 
-    /// Adds a series, which comes after all before it in the order of metric and id, with its floats in order of time.
+    /// Adds a series with its floats, in order of time. Series must be added in order of metric and id.
     pub(crate) fn series(
         &mut self,
         metric: u32,
@@ -143,7 +143,7 @@ impl BlockWriter {
         Ok(())
     }
 
-    /// Adds the native histograms of a series, which comes after all others that had some.
+    /// Adds the native histograms of a series, which must sort after all series whose histograms were added before.
     pub(crate) fn histogram_series(
         &mut self,
         metric: u32,
@@ -173,7 +173,7 @@ impl BlockWriter {
         Ok(())
     }
 
-    /// Counts a column that begins now; returns the place of its timestamps.
+    /// Accounts for a new column, and returns the address of its timestamps.
     fn begin(
         &mut self,
         kind: RowGroupKind,
@@ -249,7 +249,7 @@ impl BlockWriter {
             return Ok(None);
         }
         if self.times_file.is_empty() {
-            // The last file of row groups takes them; rows of timestamps sort after all row groups.
+            // Append the rows of timestamps to the last file of row groups, since they sort after all row groups.
             std::mem::swap(&mut self.times_file, &mut self.values.file);
             self.spill()?;
         } else {

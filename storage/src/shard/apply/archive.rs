@@ -1,4 +1,4 @@
-//! Applying the entries that move days to the archive. Nothing here reads the store.
+//! Applies the entries that move days to the archive. Nothing here reads the object store.
 
 use std::sync::Arc;
 
@@ -12,21 +12,23 @@ use crate::entry::{Listing, PartView};
 use crate::error::StorageError;
 use crate::shard::{Shard, State};
 
-/// Whether a part may bring samples for closed days. A delta may not, because its resend would be added again.
+/// Whether a part may write samples to closed days. A part with deltas may not, because a resent delta would be added
+/// again.
 pub(super) fn passes_closed_days(part: &PartView<'_>) -> bool {
     part.backfill && part.deltas.is_empty()
 }
 
 impl State {
     pub(super) fn open_archive(&mut self, before_ms: i64) {
-        // The version of the meta row that lists archived days has a removal time.
+        // A meta row that lists archived days must have a removal time, so ignore the entry without one.
         if self.clock.removal_ms.is_some() {
             let (index, now_ms) = (self.next_index(), self.clock.expiry_ms());
             Arc::make_mut(&mut self.archived).open(index, before_ms, now_ms);
         }
     }
 
-    /// Makes apply look up the newest sample of each series that has it in one of these items, because it is about to be gone.
+    /// Marks as vacant the series whose newest sample is in one of these items, which are about to be discarded. Later
+    /// writes then look that sample up instead of trusting the head.
     pub(super) fn forget_newest_in(&mut self, items: &[ItemRef]) {
         let is_gone = |time_ms: i64| {
             let day = self.archived.days.get(&day_of(time_ms));
@@ -72,8 +74,8 @@ impl State {
 }
 
 impl Shard {
-    /// Lists days, and deletes their local samples at this entry. So what apply finds later doesn't depend on when a
-    /// replica drops its blocks.
+    /// Lists days, and deletes their local samples as of this entry. So what later entries find doesn't depend on when
+    /// a replica drops its blocks.
     pub(super) fn apply_listings(&self, state: &mut State, listings: &[Listing]) -> Result<(), StorageError> {
         let index = state.next_index();
         let durable_index = state.durable_position().map_or(0, |position| position.index);

@@ -22,7 +22,7 @@ use crate::index::activity::{Activity, span_of};
 use crate::shard::changes::Changes;
 
 impl PartRun<'_> {
-    /// Decides the deltas of a part. Returns how many sums it stored, which `outcome` doesn't count.
+    /// Applies the deltas of a part. Returns how many sums it stored, which `outcome` doesn't count.
     pub(super) fn deltas(
         &mut self,
         registration: &Registration<'_>,
@@ -36,7 +36,8 @@ impl PartRun<'_> {
                 let id = registration.id_of(reference, outcome)?;
                 takes_by_id((table, activity), (tenant, id), row.timestamp_ms, outcome).then_some(id)
             };
-            // Both or nothing: a delta that only the hidden series took would never be added.
+            // Both series must be known, because a delta that only the hidden series stored would never be added to the
+            // sum.
             let Some(series) = known(row.series) else { continue };
             let Some(hidden_series) = known(row.hidden_series) else {
                 continue;
@@ -66,7 +67,7 @@ impl PartRun<'_> {
                     .note(verdict, &seen, (table, activity, changes), &mut sums);
             }
             if let Some(head) = table.head_of(tenant, series) {
-                // The delta was in time, so its sum is, even if it lies a little later.
+                // The delta was not too far ahead, so accept its sum too, even if that lies a little later.
                 let ahead_ms = std::mem::replace(&mut self.rules.ahead_ms, i64::MAX);
                 let (verdict, seen) = self.add(head, series, row, newest)?;
                 self.rules.ahead_ms = ahead_ms;
@@ -77,8 +78,8 @@ impl PartRun<'_> {
         Ok(sums.stored)
     }
 
-    /// The newest time of a series, and its sample there if a delta like this one can be added to it. A series goes on
-    /// where one with its labels ended, if that is later.
+    /// Returns the newest time of a series, and its sample there if a delta like `row` can be added to it. If an ended
+    /// series with the same labels has a later sample, the sum continues from that one.
     fn newest_sum(
         &mut self,
         table: &SeriesTable,
@@ -89,7 +90,7 @@ impl PartRun<'_> {
             return Ok((i64::MIN, None));
         };
         let newest_ms = head.newest_ms;
-        // A current sum is later than those of its predecessors that count.
+        // A current sum is later than the sums of all predecessors that matter, so they need no lookup.
         let is_current = span_of(newest_ms) >= span_of(self.rules.now_ms) - 1;
         if newest_ms < self.rules.ended_ms
             && !is_current
@@ -110,8 +111,8 @@ impl PartRun<'_> {
         Ok((newest_ms, stored))
     }
 
-    /// The zero with which a new sum begins, so that `increase` sees its first delta: its time, and its bytes if it is a
-    /// histogram. It is later than all samples of the series, so no out-of-order window applies.
+    /// Returns the zero with which a new sum begins, so that `increase` sees its first delta: the time, and the encoded
+    /// bytes if it is a histogram. The zero is later than all samples of the series, so no out-of-order window applies.
     fn zero_before(
         &self,
         row: &DeltaRow<'_>,
@@ -138,8 +139,8 @@ impl PartRun<'_> {
         Some((zero_ms, Some(encoded(&zero))))
     }
 
-    /// Appends the series' newest value plus the delta. Where there is none to add to, the sum begins anew, which
-    /// queries take for the reset of a counter.
+    /// Appends the series' newest value plus the delta. If there is no value to add to, the sum starts over, which
+    /// queries treat as a counter reset.
     fn add(
         &mut self,
         (head, arena): (&mut Head, &mut Arena),
@@ -164,7 +165,7 @@ impl PartRun<'_> {
         }
     }
 
-    /// Decides a sample of either kind, and stores it if it is to be.
+    /// Returns the verdict on a float or a histogram, and stores it if it is accepted.
     fn sample(
         &mut self,
         (head, arena): (&mut Head, &mut Arena),
@@ -203,7 +204,7 @@ impl PartRun<'_> {
 fn sum_of(before: &[u8], delta: &[u8]) -> Result<Option<Histogram>, ChunkError> {
     let decode = |bytes| Histogram::decode(bytes).map_err(|_| ChunkError::Malformed);
     let (mut sum, delta) = (decode(before)?, decode(delta)?);
-    // With other bounds, only the common ones would be left, and for ever.
+    // Adding histograms with different custom bounds would keep only the common bounds, permanently.
     let is_added = sum.sum.is_finite() && sum.custom_values == delta.custom_values && sum.add(&delta).is_ok();
     sum.counter_reset_hint = CounterResetHint::Unknown;
     Ok((is_added && fits(&sum) && sum.validate().is_ok()).then_some(sum))

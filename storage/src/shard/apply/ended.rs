@@ -1,6 +1,7 @@
-//! Samples at times at which an ended series with the same labels may have one. A resend stays harmless, and a stored
-//! sample never changes, though the labels have a new id. A current sample is later than all ended series, so it comes
-//! here only after the log's time was set back.
+//! Handles samples at times at which an ended series with the same labels may have one. A resend stays harmless, and a
+//! stored sample never changes, even though the labels have a new id.
+//!
+//! A current sample is later than all ended series, so it takes this path only after the log's time was set back.
 
 use std::sync::Arc;
 
@@ -18,25 +19,26 @@ use crate::error::StorageError;
 use crate::head::Head;
 use crate::head::series::SeriesTable;
 
-/// Series whose predecessors are remembered.
+/// The maximum number of series whose predecessors are cached.
 const CACHED_MAX: usize = 1 << 16;
 
-/// A sum of deltas begins anew after a longer pause: each index block of this time is asked about each new sum.
+/// The longest pause after which a sum of deltas continues. It is limited because each new sum searches every index
+/// block within this time.
 pub(super) const PAUSE_MAX_MS: i64 = 32 * 24 * 3600 * 1000;
 
 /// The ended series that have the labels of a series.
 type Predecessors = SmallVec<[EndedSeries; 1]>;
 
-/// What is known of the predecessors of series. A series gets no further ones.
+/// A cache of the predecessors of series. It stays valid because a series never gets further predecessors.
 #[derive(Debug, Default)]
 pub(crate) struct PredecessorCache {
-    /// By id, the bucket of time that was asked about last and the predecessors in it.
+    /// For each series id, the last bucket of time that was looked up, and the predecessors in it.
     by_id: HashMap<u64, (i64, Predecessors)>,
     current: Unshared,
 }
 
-/// The series whose predecessors have no sample in a bucket of the log's time after `after_ms`. While ended series have
-/// samples in the future, all series are asked about, and these may be far more than [`CACHED_MAX`].
+/// The series whose predecessors have no sample after `after_ms` in one bucket of the log's time. While ended series
+/// have samples in the future, every series is looked up, and there may be far more of them than [`CACHED_MAX`].
 #[derive(Debug, Default)]
 struct Unshared {
     bucket: i64,
@@ -72,7 +74,8 @@ pub(super) enum Stored {
 }
 
 impl PartRun<'_> {
-    /// If a predecessor of a series has a sample at this time: whether it is the same.
+    /// Returns whether a predecessor's sample at this time equals `value`, or `None` if no predecessor of the series
+    /// has a sample there.
     #[inline]
     pub(super) fn compare_with_ended(
         &mut self,
@@ -125,7 +128,8 @@ impl PartRun<'_> {
         Ok(None)
     }
 
-    /// For a delta of some time: the newest time of the predecessors of its series, and the sample there unless it is deleted.
+    /// Returns the newest time of a series' predecessors that a delta at `timestamp_ms` can continue from, and the
+    /// sample there unless it is deleted.
     pub(super) fn newest_of_ended(
         &mut self,
         table: &SeriesTable,

@@ -6,8 +6,9 @@ use crate::entry::{PartOutcome, PartView, SeriesRef, UNREGISTERED};
 use crate::exemplars::{ExemplarVerdict, StoredExemplar};
 use crate::shard::State;
 
-/// Applies exemplars and metadata of a part whose series are registered. Those that are not kept are only counted:
-/// exemplars are an addition to samples, and metadata comes again. `time` holds the timestamps that may be stored.
+/// Applies the exemplars and metadata of a part whose series are registered. `time` is the range of timestamps that may
+/// be stored. Those that are not kept are only counted, not rejected: exemplars are an addition to samples, and
+/// metadata is sent again.
 pub(super) fn apply(
     state: &mut State,
     part: &PartView<'_>,

@@ -8,11 +8,11 @@ use crate::head::series::SeriesTable;
 use crate::index::activity::in_two_spans;
 use crate::shard::changes::Changes;
 
-/// How many samples ahead the end of a chunk is fetched into the cache. Its head, which says where that is, is fetched
-/// twice as far ahead.
+/// How many samples ahead the end of a chunk is prefetched. The head, which says where that end is, is prefetched twice
+/// as far ahead.
 const LOOK_AHEAD: usize = 12;
 
-/// Stores the samples from `from` on, up to the first that needs more. Returns how many it stored.
+/// Stores the samples from index `from` on, up to the first that needs the slow path. Returns how many it stored.
 #[inline(never)]
 pub(super) fn append_plain(
     table: &mut SeriesTable,
@@ -22,10 +22,10 @@ pub(super) fn append_plain(
     columns: &Columns,
     from: usize,
 ) -> usize {
-    // A reference that is no id finds no head.
+    // A reference that is an ordinal and not an id finds no head.
     let ids = &columns.refs[..];
     let (timestamps, values) = (&columns.timestamps[..ids.len()], &columns.values[..ids.len()]);
-    // A sample at a time of ended series has to be compared with theirs.
+    // A sample at a time that ended series may have must be compared with theirs, so leave it to the slow path.
     let rules = Rules {
         watermark_ms: rules.watermark_ms.max(rules.ended_ms.saturating_add(1)),
         ..rules
@@ -60,13 +60,13 @@ pub(super) fn append_plain(
     at - from
 }
 
-/// A series has been active in the span of its newest sample.
+/// Whether a sample makes its series active in a new span. A series is already active in the span of its newest sample.
 #[inline]
 pub(super) fn is_newly_active(timestamp_ms: i64, newest_ms: i64) -> bool {
     newest_ms == i64::MIN || in_two_spans(timestamp_ms, newest_ms)
 }
 
-/// What is stored of a value.
+/// Returns the bits that are stored for a value.
 #[inline]
 pub(super) fn bits_of(value: f64) -> u64 {
     if mutant!("canonical_nan") {
@@ -76,7 +76,7 @@ pub(super) fn bits_of(value: f64) -> u64 {
     }
 }
 
-/// One NaN for all, and no negative zero.
+/// Maps all NaNs to one, and negative zero to zero.
 fn canonical_bits(value: f64) -> u64 {
     if value.is_nan() {
         return f64::NAN.to_bits();

@@ -1,4 +1,4 @@
-//! Giving the series that come with labels their ids, within the limits.
+//! Assigns ids to the series that come with labels, within the limits.
 
 use quorate_fault::mutant;
 use quorate_series::{LabelError, Labels};
@@ -19,8 +19,8 @@ pub(super) struct Registration<'a> {
 }
 
 impl<'a> Registration<'a> {
-    /// Gives every series of the part its id: the one it has, or the next. Checks the labels of those that
-    /// have none; the others' equal ones that were checked.
+    /// Gives every series of the part an id: its existing one, or the next. Only the labels of new series are
+    /// validated, because the others equal labels that were validated before.
     pub(super) fn of(
         state: &mut State,
         part: &'a PartView<'a>,
@@ -57,7 +57,7 @@ impl<'a> Registration<'a> {
         })
     }
 
-    /// The id of the series that a sample is of. One of a series that was not registered is refused.
+    /// Returns the id of a sample's series. If the series was not registered, it rejects the sample and returns `None`.
     #[inline]
     pub(super) fn id_of(&self, reference: u64, outcome: &mut PartOutcome) -> Option<u64> {
         match SeriesRef::of(reference) {
@@ -95,7 +95,7 @@ impl<'a> Registration<'a> {
     }
 }
 
-/// Before format level 6, each new series takes room.
+/// Registers series by the rule before format level 6, under which each new series counts toward the limits.
 fn register_any(state: &mut State, part: &PartView<'_>, room: u64) -> Result<SeriesIds, LabelError> {
     let first_new = state.table.next_id();
     let admit = |_, id: u64| id < first_new.saturating_add(room);
@@ -105,7 +105,8 @@ fn register_any(state: &mut State, part: &PartView<'_>, room: u64) -> Result<Ser
     Ok(ids)
 }
 
-/// A series takes room when it becomes active, whether it is new or not. One with old samples only takes none.
+/// Registers series by the rule of format level 6. A series counts toward the limits when it becomes active, whether it
+/// is new or not. One with only old samples doesn't count.
 fn register_active(state: &mut State, part: &PartView<'_>, mut room: u64) -> Result<SeriesIds, LabelError> {
     let times = newest_times(part, &state.columns, state.accepted_ms(part.tenant));
     let (table, activity): (&mut SeriesTable, &mut Activity) = (&mut state.table, &mut state.activity);
@@ -128,7 +129,7 @@ fn register_active(state: &mut State, part: &PartView<'_>, mut room: u64) -> Res
         is_admitted
     };
     let ids = table.find_or_register(part.tenant, &part.series, admit)?;
-    // The last that was admitted may not have fitted into the index.
+    // The last series that was admitted may not have fitted into the index.
     activated.remove(table.next_id() as u32);
     activity.mark_all(&activated, state.clock.now_ms);
     for (id, ms) in ids.iter().zip(times) {

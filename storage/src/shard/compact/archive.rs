@@ -1,7 +1,7 @@
-//! Preparing days for the archive, from the durable state.
+//! Prepares days for the archive, from the durable state.
 //!
-//! A day is always compacted first, with what the archive has of it. The compaction of one block without hidden samples
-//! gives the same rows again, so the store has their objects from a backup.
+//! A day is always compacted first, together with what the archive already has of it. Compacting a single block without
+//! hidden samples gives the same rows again, so the object store already has their objects from a backup.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -28,9 +28,10 @@ use crate::entry::{
 use crate::error::StorageError;
 use crate::shard::Shard;
 
-/// It is added to the cursor of a day without local blocks. A deletion may concern years, and must not keep the disk full.
+/// An offset that is added to the cursor of a day without local blocks, so that such days come last. A deletion may
+/// require rewriting years, and must not keep the disk full meanwhile.
 const REWRITES_LAST: i64 = 1 << 48;
-/// A draft is made before its item has a name.
+/// The placeholder for the item of a draft, which is made before its item has a name.
 const UNNAMED: ItemRef = ItemRef {
     group: 0,
     name: [0; 16],
@@ -41,22 +42,23 @@ const UNNAMED: ItemRef = ItemRef {
 struct Archiver(Arc<Shard>);
 
 impl Shard {
-    /// How its old days move to the archive.
+    /// Returns the interface through which backups move the shard's old days to the archive.
     pub fn archivable(self: &Arc<Self>) -> Arc<dyn Archivable> {
         Arc::new(Archiver(self.clone()))
     }
 
-    /// Reads of later times never wait for the store. `None` without archived days.
+    /// Returns the end of the last archived day, or `None` without archived days. Reads of later times never wait for
+    /// the object store.
     pub fn archived_until_ms(&self) -> Option<i64> {
         self.state.read().archived.until_ms()
     }
 
-    /// About how much memory the deletions take that wait for a backup to rewrite archived days.
+    /// Returns the approximate memory of the deletions that wait for a backup to rewrite archived days.
     pub fn archived_tombstone_bytes(&self) -> u64 {
         self.state.read().archived.tombstones.bytes()
     }
 
-    /// The durable state with its own tombstones, and its index.
+    /// Like `begin_compaction`, but with only the tombstones of the durable state.
     fn begin_archiving(&self) -> Option<Begun> {
         let mut begun = self.begin_compaction()?;
         begun.meta.tombstones = begun.flushed.meta.as_ref()?.tombstones.clone();
@@ -116,7 +118,7 @@ impl Archiver {
         let (shard, meta) = (&self.0, &begun.meta);
         let (blocks, old) = (blocks_of(meta, day), meta.archived.days.get(&day));
         let rows = ArchivedRows::open(&shard.archive, shard.key.shard, old.copied().as_slice())?;
-        // Dropping it deletes the merged rows.
+        // Dropping `merged` deletes the merged rows.
         let merged = shard.replacement(begun, blocks);
         let mut inputs = begun.inputs(shard, &merged.inputs);
         inputs.archived = rows.first();
@@ -294,7 +296,8 @@ impl Archivable for Archiver {
         // The blocks of listed days go with the next flush.
         let mut blocks = flushed.blocks().to_vec();
         tombstones.drop_hidden(&mut blocks);
-        // Backfill is old when it arrives, and is not late before a backup has had a chance to move it.
+        // Backfill is already old when it arrives, so it doesn't count as overdue until a backup has had a chance to
+        // move it.
         let is_late = |day: &i64| !archived.backfilled.contains_key(day);
         let days = flushed
             .meta

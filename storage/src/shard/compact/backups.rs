@@ -5,12 +5,13 @@ use std::sync::Arc;
 use super::plan;
 use crate::shard::Shard;
 
-/// While it exists, the flushes that no backup has are due for compaction, however few they are.
+/// A guard that announces a backup. While it exists, the flushes that no backup has are due for compaction, however few
+/// they are.
 #[derive(Debug)]
 pub struct UpcomingBackup(Arc<Shard>);
 
 impl UpcomingBackup {
-    /// Whether those flushes are compacted.
+    /// Whether the flushes that no backup has are compacted.
     pub fn is_compacted(&self) -> bool {
         let backups = *self.0.backups.lock();
         let state = self.0.state.read();

@@ -12,8 +12,8 @@ use crate::disk::rows::RowGroupKind;
 use crate::error::StorageError;
 use crate::head::histogram_head::encoded;
 
-/// A hash of all that may have changed the day since the last opening entry. `retired` are its series whose tenant
-/// the replica has forgotten, so that it counts their expired samples too.
+/// Returns a hash of everything that may have changed the day since the last opening entry. `retired` are the day's
+/// series whose tenant the replica has forgotten, which means that it counts their expired samples too.
 fn basis(inputs: &Inputs<'_>, day: i64, retired: &RoaringBitmap) -> u64 {
     let (meta, window_ms) = (inputs.meta, window_of(day));
     let archived = &meta.archived;
@@ -40,8 +40,9 @@ fn basis(inputs: &Inputs<'_>, day: i64, retired: &RoaringBitmap) -> u64 {
     xxh3_64(facts.map(u64::to_le_bytes).as_flattened())
 }
 
-/// Adds up a hash of each sample, so the blocks may be cut anywhere. Tenants whose watermark is in the day are left out,
-/// because it moves all the time. `None` if it was stopped.
+/// Computes the digest of a day, or returns `None` if it was stopped. It sums a hash of each sample, so the result
+/// doesn't depend on how the samples are split into blocks. Tenants whose watermark lies within the day are left out,
+/// because the watermark moves all the time.
 pub(super) fn of_day(
     inputs: &Inputs<'_>,
     day: i64,

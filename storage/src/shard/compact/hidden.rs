@@ -1,8 +1,8 @@
-//! Rewriting blocks without what deletions and the retentions of tenants hide.
+//! Rewrites blocks without what deletions and the retentions of tenants hide.
 //!
-//! Tombstones and watermarks say which blocks may hold such samples. The timestamps of each are read up to the first
-//! hidden one, and only then is it rewritten. What was read in vain is remembered in memory, so a restart costs
-//! reading at most.
+//! Tombstones and watermarks say which blocks may hold such samples. The timestamps of each such block are read up to
+//! the first hidden one, and the block is rewritten only if there is one. Blocks that turn out to be clean are
+//! remembered in memory only, so a restart costs at most another read.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -26,9 +26,10 @@ use crate::shard::Shard;
 /// How soon expired samples of tenants have to leave the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {
-    /// When the tenant's watermark has passed their whole day. A watermark moves all the time, and so a day is rewritten once for it.
+    /// Once the tenant's watermark has passed their whole day. The watermark moves all the time, and this way it causes
+    /// only one rewrite of each day.
     Background,
-    /// All that have expired.
+    /// At once, for all samples that have expired.
     Now,
 }
 
@@ -37,20 +38,21 @@ pub enum Urgency {
 pub struct Rewrites {
     /// The days, counted from the Unix epoch and ascending, that may hold deleted or expired samples.
     pub days: Vec<i64>,
-    /// The bytes of those of their blocks that may.
+    /// The size of the blocks of those days that may hold such samples.
     pub bytes: u64,
 }
 
-/// Whose expired samples a block is known to be without.
+/// The tenants whose expired samples a block is known not to contain.
 #[derive(Clone, Copy, Debug)]
 struct Expiry {
     /// See [`Watermarks::passed`].
     tenants: u64,
-    /// It has to be read again after a flush with a higher number, which will know more series to be retired.
+    /// The block has to be read again after a flush with a higher number than this, which will know of more retired
+    /// series.
     until_flush: u64,
 }
 
-/// By the number of the block.
+/// The `Expiry` of each block, by its number.
 #[derive(Debug, Default)]
 pub(crate) struct Expiries(HashMap<u64, Expiry>);
 
@@ -80,13 +82,13 @@ impl Watermarks {
             .partition_point(|(watermark_ms, _)| *watermark_ms >= end_ms)
     }
 
-    /// A hash of the tenants of these watermarks, if there are any.
+    /// Returns a hash of the tenants whose watermarks have passed the whole day of a block, if there are any.
     pub(super) fn passed(&self, block: &Block) -> Option<u64> {
         let last = self.count_passed(block).checked_sub(1)?;
         Some(self.0[last].1)
     }
 
-    /// Whether a watermark lies in the day of a block, behind its first sample.
+    /// Whether a watermark lies within the day of a block, after the block's first sample.
     fn is_inside(&self, block: &Block) -> bool {
         let next = self.0.get(self.count_passed(block));
         next.is_some_and(|(watermark_ms, _)| *watermark_ms > block.min_ms)
@@ -94,8 +96,8 @@ impl Watermarks {
 }
 
 impl Shard {
-    /// What waits to be rewritten by [`Compaction::Hidden`](super::Compaction::Hidden). Of retentions, it knows what the last
-    /// flush knew.
+    /// Returns what waits to be rewritten by [`Compaction::Hidden`](super::Compaction::Hidden). It uses the retentions
+    /// as of the last flush.
     pub fn rewrites(&self, urgency: Urgency) -> Rewrites {
         let (flushed, tombstones) = {
             let state = self.state.read();
@@ -200,7 +202,7 @@ impl Shard {
         if let Some(level) = inputs.iter().map(|g| g.level).max() {
             return self.write_compacted(begun, Plan { inputs, level }, pace);
         }
-        // Tombstones go by a meta row, so that a restart does not find them again.
+        // Drop tombstones by writing a new meta row, so that a restart does not find them again.
         let mut left = Tombstones::clone(&self.state.read().tombstones);
         let before = left.len();
         left.prune(&meta.blocks);

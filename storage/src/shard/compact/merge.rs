@@ -19,7 +19,7 @@ use crate::error::StorageError;
 use crate::head::histogram_chunk::HistogramSample;
 use crate::shard::Shard;
 
-/// Bytes of timestamps that all inputs keep together.
+/// The maximum size of the timestamps that all inputs cache together.
 pub(super) const TIMES_BYTES_MAX: usize = 64 << 20;
 
 /// What a compaction reads and how it is slowed down.
@@ -28,13 +28,13 @@ pub(super) struct Inputs<'a> {
     pub(super) flushed: &'a Flushed,
     pub(super) meta: &'a ShardMeta,
     pub(super) shorter: &'a [(RoaringBitmap, i64)],
-    /// What the archive has of the same day. Its samples are the oldest.
+    /// What the archive has of the same day. It counts as the oldest input.
     pub(super) archived: Option<&'a ArchivedRows>,
     pub(super) blocks: &'a [Block],
 }
 
 impl<'a> Inputs<'a> {
-    /// Samples of a series before it are gone.
+    /// Returns the time before which the samples of a series are gone.
     pub(super) fn watermark_ms(&self, series: u64) -> i64 {
         let own = self.shorter.iter();
         let own = own.filter(|(ids, _)| u32::try_from(series).is_ok_and(|id| ids.contains(id)));
@@ -92,8 +92,8 @@ impl Masks {
     }
 }
 
-/// Writes the samples of all inputs into one block. `None` when `pace`, which receives how many bytes
-/// were read, breaks off; `Some(None)` when nothing is left of them.
+/// Writes the samples of all inputs into one block. `pace` receives how many bytes were read. Returns `None` if `pace`
+/// breaks, and `Some(None)` if no sample is left.
 pub(super) fn merge(
     inputs: &Inputs<'_>,
     mut writer: BlockWriter,
@@ -159,7 +159,7 @@ fn merge_histograms(
                 |(t, _): &HistogramSample| *t >= watermark_ms && (lost || !mask.hides(block.number, *t));
             merged.extend(one.drain(..).filter(kept));
         }
-        // As for floats: of two with one timestamp the one that was flushed first stays.
+        // As with floats, of two samples with the same timestamp the one that was flushed first is kept.
         merged.sort_by_key(|(t, _)| *t);
         merged.dedup_by_key(|(t, _)| *t);
         let (timestamps, histograms): (Vec<i64>, Vec<Arc<Histogram>>) = merged.drain(..).unzip();
@@ -217,7 +217,7 @@ struct Merged {
 }
 
 impl Merged {
-    /// Takes a series out of all inputs, older blocks first; returns how many bytes that were.
+    /// Reads a series from all inputs, older blocks first, and returns the number of bytes read.
     fn take(
         &mut self,
         inputs: &Inputs<'_>,
@@ -244,8 +244,8 @@ impl Merged {
         Ok(bytes)
     }
 
-    /// Puts the samples in order of time. Apply stores one sample for a timestamp; should there be two
-    /// all the same, the one that was flushed first stays.
+    /// Sorts the samples by time. A shard stores only one sample per timestamp. If there are two anyway, the one that
+    /// was flushed first is kept.
     fn put_in_order(&mut self) {
         let timestamps = &self.columns.timestamps;
         if timestamps.windows(2).any(|two| two[0] >= two[1]) {

@@ -50,7 +50,7 @@ pub use plan::Compaction;
 pub struct CompactedBlock {
     shard: Arc<Shard>,
     number: u64,
-    /// `None` when nothing was left of the inputs.
+    /// The new block, or `None` if nothing was left of the inputs.
     block: Option<Block>,
     inputs: Vec<Block>,
     epoch: u64,
@@ -60,7 +60,8 @@ pub struct CompactedBlock {
 }
 
 impl CompactedBlock {
-    /// Whether it lacks samples whose deletion is not durable yet. Then the shard has to be flushed before the swap.
+    /// Whether the block lacks samples whose deletion is not durable yet. If so, the shard has to be flushed before the
+    /// swap.
     pub fn needs_flush(&self) -> bool {
         let state = self.shard.state.read();
         state
@@ -70,17 +71,18 @@ impl CompactedBlock {
             .is_some_and(|meta| self.is_ahead_of(meta))
     }
 
-    /// A flush contains the tombstones with bounds up to its own number.
+    /// Whether the block reflects tombstones that `meta` lacks. A flush contains the tombstones with bounds up to its
+    /// own number.
     fn is_ahead_of(&self, meta: &ShardMeta) -> bool {
         self.bound > meta.state_block && !mutant!("merged_before_deletion_durable")
     }
 
-    /// How many blocks it replaces. With none, its swap only drops tombstones that hide nothing.
+    /// Returns how many blocks this one replaces. If none, the swap only drops tombstones that hide nothing.
     pub fn inputs(&self) -> usize {
         self.inputs.len()
     }
 
-    /// How many samples it holds.
+    /// Returns the number of samples in the block.
     pub fn samples(&self) -> u64 {
         self.block.map_or(0, |block| block.samples)
     }
@@ -89,29 +91,29 @@ impl CompactedBlock {
 impl Drop for CompactedBlock {
     fn drop(&mut self) {
         if !self.listed {
-            // Left over otherwise until the shard is opened the next time.
+            // Otherwise the rows would stay until the shard is next opened.
             let range = chunk_range(self.shard.key, self.number);
             let _ = delete_range(&self.shard.db, self.shard.key.shard, &range);
         }
     }
 }
 
-/// What is decided under the lock.
+/// The state that a compaction captures under the lock when it begins.
 #[derive(Clone)]
 struct Begun {
     number: u64,
     now_ms: i64,
     flushed: Arc<Flushed>,
-    /// The durable one, but with all tombstones.
+    /// The durable meta row, but with all current tombstones.
     meta: ShardMeta,
-    /// The series that were retired and that `flushed` still has. Nothing says whose they were.
+    /// The series that were retired and that `flushed` still has. Their tenants are no longer known.
     retired: RoaringBitmap,
-    /// Series whose tenants keep samples for a shorter time than others, and from when on.
+    /// For each tenant with a shorter retention than the others, its series and its watermark.
     shorter: Vec<(RoaringBitmap, i64)>,
 }
 
 impl Begun {
-    /// The same for reading these blocks, whose series may have ended.
+    /// Returns a copy that also knows the ended series that may have samples in `blocks`.
     fn with_ended(&self, shard: &Shard, blocks: &[Block]) -> Result<Self, StorageError> {
         let mut all = self.clone();
         all.flushed = Arc::new(shard.with_ended(&self.flushed, blocks, &mut all.shorter)?);
@@ -144,9 +146,10 @@ impl Shard {
         .is_some()
     }
 
-    /// Compacts the blocks of one bucket. It returns when that is done, and changes nothing that
-    /// anyone sees. `pace` receives how many bytes were read since it was last called, may wait, and may
-    /// break off. `None` when it did or when there is nothing to compact.
+    /// Compacts the blocks of one bucket, and blocks until that is done. Nothing visible changes yet.
+    ///
+    /// `pace` receives how many bytes were read since its last call, and may wait or break. Returns `None` if `pace`
+    /// breaks, or if there is nothing to compact.
     pub fn compact(
         self: &Arc<Self>,
         compaction: Compaction,
@@ -222,7 +225,8 @@ impl Shard {
     fn begin_compaction(&self) -> Option<Begun> {
         let mut state = self.state.write();
         let mut meta = state.flushed.meta.clone()?;
-        // The higher number would undo a deletion that the compaction does not know of.
+        // Take all current tombstones, because the new block's higher number would undo any deletion that the
+        // compaction doesn't know of.
         meta.tombstones = Tombstones::clone(&state.tombstones);
         let number = state.next_block;
         state.next_block += 1;
@@ -243,9 +247,9 @@ impl Shard {
         })
     }
 
-    /// Proposes a meta row with a compacted block in place of its inputs, to be committed like a
-    /// flush. `None` if a snapshot or the retention has taken the inputs away, or if a flush is under way or
-    /// [needed](CompactedBlock::needs_flush). The compacted block is then given up.
+    /// Proposes a meta row with a compacted block in place of its inputs, to be committed like a flush. Returns `None`
+    /// and discards the compacted block if a snapshot or the retention has removed the inputs, or if a flush is under
+    /// way or [needed](CompactedBlock::needs_flush).
     pub fn begin_swap(
         self: &Arc<Self>,
         mut compacted: CompactedBlock,

@@ -14,11 +14,12 @@ const FLUSHES: usize = 8;
 const MERGED: usize = 12;
 /// A bucket is over this long after its end: out-of-order samples come late.
 const CLOSED_AFTER_MS: i64 = 2 * 3600 * 1000;
-/// The most small blocks, with late samples, beside the large block of a bucket.
+/// The maximum number of small blocks with late samples that a bucket keeps beside its large block.
 const LATE: usize = 4;
-/// Small ones are compacted with a large one when they have this part of its bytes together.
+/// Small blocks are compacted with a large one once their total size, times this number, reaches its size.
 const WORTHWHILE: u64 = 4;
-/// The most blocks of a growing bucket that stay as they are because backups have them: one for each hour, and a few.
+/// The maximum number of blocks in a growing bucket that are left alone because backups have them: one for each hour,
+/// and a few more.
 const BACKED_UP: usize = 30;
 
 /// What the plan needs to know of the backups of a replica.
@@ -41,7 +42,7 @@ impl Backups {
 pub enum Compaction {
     /// The blocks whose compaction pays off in the long run.
     Due,
-    /// Every bucket into one block, and then every day without what is hidden.
+    /// Every bucket into one block, and then every day that has hidden samples.
     All,
     /// Those blocks of a day that hold deleted or expired samples. The day is one that
     /// [`Shard::rewrites`](crate::Shard::rewrites) names.
@@ -90,7 +91,7 @@ pub(super) fn plan(blocks: &[Block], now_ms: i64, compaction: Compaction, backup
             Compaction::All => whole(blocks),
             Compaction::Due if closed => whole(blocks).filter(|plan| pays(&plan.inputs)),
             Compaction::Due => part(blocks, backups),
-            // Which blocks these are is known only when they are read.
+            // Which blocks hold hidden samples is known only when they are read.
             Compaction::Hidden(_) => None,
         }
     })

@@ -1,7 +1,7 @@
-//! Giving back the disk space of rows that are deleted.
+//! Frees the disk space of deleted rows.
 //!
-//! Most rows go with whole files. Labels of retired series share their files with others, and so does whatever RocksDB
-//! has compacted together. RocksDB would come to those only after much more is written.
+//! Most rows are removed as whole files. The labels of retired series share their files with other rows, and so does
+//! whatever RocksDB has compacted together. On its own, RocksDB would compact those files only after many more writes.
 
 use std::sync::Arc;
 

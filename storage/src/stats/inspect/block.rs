@@ -14,7 +14,7 @@ use crate::disk::rows::{
 use crate::error::StorageError;
 use crate::index::metrics::Metrics;
 
-/// What is known of the shard besides.
+/// What is known about the shard besides the block's rows.
 pub(super) struct Known<'a> {
     pub(super) db: &'a Db,
     pub(super) key: ReplicaKey,
@@ -31,7 +31,7 @@ struct Pass<'a> {
     decoder: ValuesDecoder,
     histograms: HistogramsDecoder,
     found: Block,
-    /// The last column: where it is sorted, and its latest sample.
+    /// The sort key and the latest sample of the previous column.
     last: Option<(RowGroupKey, i64)>,
 }
 
@@ -168,7 +168,7 @@ impl Pass<'_> {
                 if column.series >= meta.next_id || !may_be_retired {
                     problems.add(format!("{what}: no such series is registered"));
                 }
-                // It is retired.
+                // The series is retired.
                 continue;
             };
             let own = RowGroupKey {

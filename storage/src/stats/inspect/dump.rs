@@ -20,11 +20,11 @@ const READER_BYTES_MAX: usize = 32 << 20;
 pub struct DumpedSeries<'a> {
     /// The tenant.
     pub tenant: &'a str,
-    /// Its id in the shard.
+    /// The id of the series in the shard.
     pub id: u64,
-    /// Its labels.
+    /// The labels of the series.
     pub labels: &'a Labels,
-    /// What is flushed, neither deleted nor before the retention watermark, in order of time.
+    /// The flushed samples that are neither deleted nor before the retention watermark, in order of time.
     pub samples: &'a SampleColumns,
 }
 

@@ -5,15 +5,15 @@ use crate::entry::{self, Command, EntryError, check_part};
 /// An entry in a few numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EntrySummary {
-    /// The number of its kind: 1 is a write.
+    /// The number of the entry's kind. A write is 1.
     pub kind: u8,
     /// The leader's time, Unix milliseconds.
     pub now_ms: i64,
     /// Parts of a write.
     pub parts: u64,
-    /// Samples in them.
+    /// The number of samples in the parts.
     pub samples: u64,
-    /// Series in them that come with labels.
+    /// The number of series in the parts that come with labels.
     pub new_series: u64,
 }
 

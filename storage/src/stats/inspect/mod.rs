@@ -35,9 +35,10 @@ pub struct StoredReplica {
 /// What is known of a block from the meta row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StoredBlock {
-    /// Its number.
+    /// The number of the block.
     pub number: u64,
-    /// 0 flushed, 1 merged, 2 merged with all of its bucket.
+    /// The compaction level: 0 for a flush, 1 for merged flushes, and 2 for a block that was merged with all of its
+    /// bucket.
     pub level: u8,
     /// Earliest sample, Unix milliseconds.
     pub min_ms: i64,
@@ -72,7 +73,7 @@ impl StoredReplica {
             .map_or(0, |meta| meta.series + meta.ended.index_blocks.series())
     }
 
-    /// Samples before it are gone, Unix milliseconds.
+    /// Returns the time before which samples are gone, in Unix milliseconds.
     pub fn watermark_ms(&self) -> Option<i64> {
         self.meta.as_ref().map(|meta| meta.clock.watermark_ms)
     }
@@ -109,7 +110,7 @@ pub fn replicas(db: &Db) -> Result<Vec<StoredReplica>, StorageError> {
     found.into_iter().map(|key| stored(db, key)).collect()
 }
 
-/// The same without a look at what they hold.
+/// Like `replicas`, but returns only the keys and doesn't read the meta rows.
 pub(crate) fn replica_keys(db: &Db) -> Result<Vec<ReplicaKey>, StorageError> {
     let mut found = Vec::new();
     for family in [CF_SHARD_META, CF_CHUNKS, CF_SERIES] {
@@ -132,7 +133,8 @@ pub(crate) fn replica_keys(db: &Db) -> Result<Vec<ReplicaKey>, StorageError> {
         }
         let failed = || StorageError::rocks(0, "listing replicas");
         match rows.status().map_err(failed()) {
-            // A damaged replica has to be listed to be erased. The first keys of the files name those behind the damage.
+            // A damaged replica has to be listed, or it couldn't be erased. The first keys of the files reveal the
+            // replicas that come after the damage.
             Err(error) if error.is_damage() && family != CF_SHARD_META => {
                 let files = db.live_files().map_err(failed())?.into_iter();
                 let files = files.filter(|file| file.column_family_name == family);

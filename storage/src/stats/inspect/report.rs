@@ -1,6 +1,6 @@
 //! The result of verifying a replica.
 
-/// Problems listed at most; more are counted.
+/// The maximum number of problems that are listed. Further ones are only counted.
 const PROBLEMS_MAX: usize = 100;
 
 /// What a check of a replica found.
@@ -12,9 +12,9 @@ pub struct ReplicaReport {
     pub generations: u64,
     /// Samples that a reader would see.
     pub samples: u64,
-    /// What is wrong, each with its place; the first hundred.
+    /// The first hundred problems, each with its location.
     pub problems: Vec<String>,
-    /// How many there are in all.
+    /// The total number of problems.
     pub problems_total: u64,
     /// Families with rows that a crash left over; opening deletes them. Not a problem.
     pub leftovers: Vec<&'static str>,

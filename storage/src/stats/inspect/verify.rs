@@ -174,7 +174,7 @@ fn check_states(
     Ok(live.iter().map(u64::from).zip(states).collect())
 }
 
-/// The active series of each span.
+/// Checks the activity rows, and returns the active series of each span.
 fn check_activity(
     db: &Db,
     replica: &StoredReplica,
@@ -208,8 +208,8 @@ fn check_activity(
     Ok(active)
 }
 
-/// Samples are within the bounds that the state of their series gives and in spans that know of it, and none
-/// is stored twice.
+/// Checks that samples are within the bounds in their series' state, that they lie in spans in which the series is
+/// active, and that none is stored twice.
 fn check_samples(
     db: &Db,
     replica: &StoredReplica,
