@@ -32,7 +32,7 @@ pub struct Signal {
     /// The order of the runs in a block. The records within a run are ordered by their start, and then by their
     /// arrival.
     pub order: Order,
-    /// The number and place of each field besides [those of every signal](crate::field).
+    /// The number and the `Place` of each field besides [those of every signal](crate::field).
     pub fields: &'static [(u8, Place)],
     /// Reads and indexes the items of the signal's properties.
     pub items: &'static dyn Items,

@@ -20,7 +20,7 @@ use smallvec::SmallVec;
 use crate::disk::block::Block;
 use crate::frame::{put_bitmap, take_bitmap};
 
-/// This many trees of one height become the children of one node.
+/// The number of trees of one height that become the children of one node.
 const FANOUT: usize = 16;
 /// About how much memory a tombstone takes besides its ids.
 const TOMBSTONE_BYTES: u64 = 160;

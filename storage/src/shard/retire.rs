@@ -20,7 +20,8 @@ use crate::error::StorageError;
 use crate::index::activity::{ACTIVITY_SPAN_MS, span_of};
 use crate::shard::{Shard, State};
 
-/// This many consecutive label rows, or more, are deleted as a range. Many short ranges would slow every read down.
+/// The minimum number of consecutive label rows that are deleted as a range. Many short ranges would slow every read
+/// down.
 const RANGE_MIN: u32 = 1024;
 
 /// Label rows of retired series, waiting for their last reader.

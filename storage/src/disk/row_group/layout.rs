@@ -1,7 +1,8 @@
 //! One row group: a directory and columns of values, or of histograms.
 //!
-//! `version varint(columns)`, then for all columns the series ids, the places of their timestamps, both
-//! as zigzag differences, and their lengths, then the columns, `crc32c`.
+//! The row begins with `version varint(columns)`. The directory then has the series ids of all columns and the
+//! addresses of their timestamps, both as zigzag differences, and the columns' lengths. The columns and `crc32c`
+//! follow.
 
 use quorate_series::varint::{Reader, put_i64, put_u64};
 

@@ -1,15 +1,16 @@
-//! Compacting blocks in the background.
+//! Compacts blocks in the background.
 //!
-//! A compaction reads live blocks and ingests one of its own, to which nothing refers yet; apply, reads
-//! and flushes go on meanwhile. [`Shard::begin_swap`] then proposes a meta row with the new block in
-//! place of its inputs, which takes effect like that of a flush: with the log's next synced batch. A
-//! crash before it leaves the inputs, and reopening deletes the new rows; a crash after it leaves the new
-//! block, and reopening deletes the inputs. Readers that began before keep the inputs.
+//! A compaction reads live blocks and ingests one of its own, to which nothing refers yet. Writes, reads and flushes
+//! continue meanwhile. [`Shard::begin_swap`] then proposes a meta row with the new block in place of its inputs, which
+//! takes effect like that of a flush: with the log's next synced batch. A crash before that leaves the inputs, and
+//! reopening deletes the new rows. A crash after it leaves the new block, and reopening deletes the inputs. Readers
+//! that began earlier keep the inputs.
 //!
-//! The compacted block gets its number while the tombstones are looked at: what they hide is left out, and the
-//! number is above their bounds; a deletion that comes later has a higher bound and hides it in the result too.
-//! It takes effect only when those tombstones are durable. Otherwise a restart would apply the entries before the
-//! deletion again, and they would not find the samples that they found the first time.
+//! The compacted block gets its number at the moment when the tombstones are read. What they hide is left out, and the
+//! number is above their bounds. A later deletion has a higher bound, and so hides samples in the result too.
+//!
+//! The block takes effect only when those tombstones are durable. Otherwise a restart would apply the entries before
+//! the deletion again, and they would not find the samples that they found the first time.
 
 mod archive;
 mod backups;

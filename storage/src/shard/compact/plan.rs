@@ -44,7 +44,7 @@ pub enum Compaction {
     Due,
     /// Every bucket into one block, and then every day that has hidden samples.
     All,
-    /// Those blocks of a day that hold deleted or expired samples. The day is one that
+    /// The blocks of one day that hold deleted or expired samples. The day is one that
     /// [`Shard::rewrites`](crate::Shard::rewrites) names.
     Hidden(i64),
 }
