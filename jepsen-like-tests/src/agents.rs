@@ -32,9 +32,9 @@ const WAIT_LIMIT: Duration = Duration::from_secs(120);
 pub struct Refusal {
     /// The node that responded.
     pub node: u64,
-    /// When it responded.
+    /// When the node responded.
     pub at: Instant,
-    /// HTTP status.
+    /// The HTTP status.
     pub status: u16,
     /// The request and the response.
     pub text: String,
@@ -43,7 +43,7 @@ pub struct Refusal {
 /// What a sender has seen.
 #[derive(Debug, Default)]
 pub struct Seen {
-    /// The node that it sent to.
+    /// The node that the sender has sent to.
     pub node: u64,
     /// Batches that were acknowledged.
     pub acknowledged: u64,
@@ -63,7 +63,7 @@ pub struct Agents {
 }
 
 impl Agents {
-    /// Starts one for each node.
+    /// Starts a sender for each node.
     pub fn start(nodes: &[Node], recorder: &Recorder) -> Agents {
         let stop = Arc::new(AtomicBool::new(false));
         let threads = nodes.iter().map(|node| {
@@ -74,7 +74,7 @@ impl Agents {
         Agents { stop, threads }
     }
 
-    /// Stops them, once each has delivered what it had begun to send.
+    /// Stops the senders, once each has delivered the batch that it had begun to send.
     pub fn stop(self) -> Result<Vec<Seen>> {
         self.stop.store(true, Ordering::Relaxed);
         let ended = self.threads.into_iter().map(JoinHandle::join);

@@ -11,7 +11,7 @@ use ureq::tls::{Certificate, ClientCert, PemItem, PrivateKey, parse_pem};
 
 use crate::command;
 
-/// Runs `quorate cert` with these words and `--out`. The certificates outlast clocks that jump a year ahead.
+/// Runs `quorate cert` with `words` and `--out`. The certificates stay valid even if clocks jump a year ahead.
 pub fn make(program: &Path, words: &[&str], out: &Path) -> Result<()> {
     let mut make = Command::new(program);
     make.arg("cert")

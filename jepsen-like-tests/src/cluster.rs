@@ -23,24 +23,24 @@ const STOP: Duration = Duration::from_secs(60);
 pub struct Cluster {
     nodes: Vec<Node>,
     dev: DevCluster,
-    /// Removed last.
+    /// The cluster's directory. It is the last field, so that it is removed last.
     directory: TempDir,
 }
 
-/// One of its nodes.
+/// A node of a cluster.
 #[derive(Debug, Clone)]
 pub struct Node {
     /// Node id.
     pub id: u64,
-    /// The process that serves it, dead or alive.
+    /// The id of the node's process, which may have ended.
     pub pid: u32,
-    /// `host:port` of its HTTP.
+    /// The node's HTTP address, as `host:port`.
     pub http: String,
-    /// `host:port` of its gRPC.
+    /// The node's gRPC address, as `host:port`.
     pub grpc: String,
-    /// Its data.
+    /// The node's data directory.
     pub dir: PathBuf,
-    /// The clients' credentials, if it has certificates.
+    /// The clients' credentials, if the node has certificates.
     pub login: Option<Login>,
 }
 
@@ -50,7 +50,7 @@ impl Node {
         client_of_all(std::slice::from_ref(self))
     }
 
-    /// A client of its HTTP; each request may take `timeout`.
+    /// Returns an HTTP client for this node. Each request may take `timeout`.
     pub fn http_client(&self, timeout: Duration) -> Http {
         Http::with_login(&self.http, timeout, self.login.as_ref())
     }
@@ -63,14 +63,14 @@ impl Node {
             }
             None => Channel::from_shared(format!("http://{}", self.grpc))?,
         };
-        // A connection that a fault has broken without a word is replaced.
+        // Keep-alive pings replace a connection that a fault has silently broken.
         let endpoint = endpoint
             .http2_keep_alive_interval(timeout)
             .keep_alive_timeout(timeout);
         Ok(endpoint.connect_timeout(timeout).timeout(timeout).connect_lazy())
     }
 
-    /// Waits until it says that it is ready.
+    /// Waits until the node reports that it is ready.
     pub fn await_ready(&self, limit: Duration) -> Result<()> {
         await_ready_as(&self.http, self.login.as_ref(), limit)
     }
@@ -88,12 +88,12 @@ impl Cluster {
         })
     }
 
-    /// Its nodes, by id.
+    /// Returns the cluster's nodes, in the order of their ids.
     pub fn nodes(&self) -> &[Node] {
         &self.nodes
     }
 
-    /// A node.
+    /// Returns the node with this id.
     pub fn node(&self, id: u64) -> Result<&Node> {
         self.nodes
             .iter()
@@ -101,7 +101,7 @@ impl Cluster {
             .with_context(|| format!("no node {id}"))
     }
 
-    /// Where everything is kept.
+    /// Returns the directory with all of the cluster's files.
     pub fn directory(&self) -> &Path {
         self.directory.path()
     }
@@ -111,12 +111,12 @@ impl Cluster {
         client_of_all(&self.nodes)
     }
 
-    /// SIGKILL. Returns when the process is gone.
+    /// Sends SIGKILL to a node, and returns when its process is gone.
     pub fn kill(&self, id: u64) -> Result<()> {
         process::kill_and_wait(&[self.node(id)?.pid])
     }
 
-    /// SIGKILL to all nodes at once. Returns when all are gone.
+    /// Sends SIGKILL to all nodes at once, and returns when all are gone.
     pub fn kill_all(&self) -> Result<()> {
         process::kill_and_wait(&Vec::from_iter(self.nodes.iter().map(|node| node.pid)))
     }
@@ -158,8 +158,8 @@ impl Cluster {
     }
 }
 
-/// A `quorate` that stores no metrics of its own and has no standard rules, because checkers know every series that is
-/// stored and every query.
+/// Returns a `quorate` command that stores no metrics of its own and has no standard rules, because the checkers have
+/// to know every stored series and every query.
 pub(crate) fn without_own_series(program: &Path) -> Command {
     let mut command = Command::new(program);
     command.envs([
@@ -250,7 +250,7 @@ pub fn client_of(node: &Node) -> Result<Client> {
     Ok(node.client().connect()?)
 }
 
-/// The data shards that a node leads, as this status has it, with their terms.
+/// Returns the data shards that `node` leads according to `status`, with their terms.
 pub fn led_by(status: &StatusResponse, node: u64) -> Vec<Orphan> {
     let shards = status.groups.iter().filter(|group| group.group != 0);
     let led = shards.filter(|group| group.leader_node == Some(node));

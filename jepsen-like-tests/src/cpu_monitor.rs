@@ -1,4 +1,5 @@
-//! Records who had the machine's processors, so that checkers can distinguish a starved machine from a stalled cluster.
+//! Records which processes used the machine's processors, so that checkers can distinguish a starved machine from a
+//! stalled cluster.
 //!
 //! The run consists of this process and its descendants. `/proc/pressure/cpu` is of no use here, because it doesn't say
 //! who has waited for whom.
@@ -15,7 +16,7 @@ use crate::ProcStat;
 use crate::history::{Action, CpuSample, Recorder, Stage};
 use crate::report::say;
 
-/// The shortest bound of a checker spans five samples.
+/// The time between two samples. The shortest time bound of a checker spans five samples.
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Adds a [`CpuSample`] to a history every second, until it is dropped.
@@ -25,7 +26,7 @@ pub struct CpuMonitor {
 }
 
 impl CpuMonitor {
-    /// Starts it. If the kernel lacks a counter, the history gets no samples, and checkers excuse nothing.
+    /// Starts the monitor. If the kernel lacks a counter, the history gets no samples, and checkers excuse nothing.
     pub fn start(recorder: &Recorder) -> CpuMonitor {
         let (stop, stopped) = mpsc::channel();
         let recorder = recorder.clone();
@@ -87,7 +88,8 @@ impl Counters {
         })
     }
 
-    /// The difference is taken for each process and thread, because sums would fall when one exits.
+    /// Returns the sample for the time since `before`. The difference is taken for each process and thread, because a
+    /// sum would decrease when one exits.
     fn since(&self, before: &Counters, tick_us: u64) -> CpuSample {
         let mut nodes_ticks = 0;
         let mut inside_ticks = 0;
@@ -130,7 +132,7 @@ impl Counters {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Machine {
     cpus: u64,
-    /// Interrupts are left out, because they carry the packets of the run.
+    /// The busy time without interrupts, which are left out because they carry the packets of the run.
     busy_ticks: u64,
     steal_ticks: u64,
 }

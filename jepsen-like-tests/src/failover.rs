@@ -14,7 +14,7 @@ pub const STALL_MS: u64 = 500;
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Times {
     sorted_ms: Vec<f64>,
-    /// Cases that never came to an end.
+    /// The number of cases that never ended.
     pub unfinished: usize,
 }
 
@@ -33,7 +33,7 @@ impl Times {
         }
     }
 
-    /// The cases that ended, sorted.
+    /// Returns the durations of the cases that ended, sorted.
     pub fn sorted_ms(&self) -> &[f64] {
         &self.sorted_ms
     }
@@ -88,8 +88,8 @@ struct Outage {
     orphan: Orphan,
 }
 
-/// For every kill of one node and every shard orphaned by it: until the first write that a later leader of the
-/// shard committed was acknowledged.
+/// Measures, for every kill of a single node and every shard that it led, the time until the first acknowledgement of a
+/// write that a later leader committed.
 pub fn write_failovers(history: &[Operation]) -> Times {
     let acks = Acks::of(history);
     let one_killed = [None, Some(FaultKind::KillLeader), Some(FaultKind::KillRandom)];
@@ -99,8 +99,8 @@ pub fn write_failovers(history: &[Operation]) -> Times {
     Times::new(kills.map(|outage| acks.end_of(&outage)).collect())
 }
 
-/// The same for every kind of fault that orphaned shards. Where the old leader leads on after the healing, its
-/// first acknowledgement then ends the outage.
+/// Like `write_failovers`, but for each kind of fault that left shards without their leader. If the old leader still
+/// leads after the healing, its first acknowledgement after the healing ends the outage.
 pub fn failovers_by_kind(history: &[Operation]) -> BTreeMap<FaultKind, Times> {
     let acks = Acks::of(history);
     let mut times: BTreeMap<FaultKind, Vec<Option<u64>>> = BTreeMap::new();
@@ -115,8 +115,8 @@ pub fn failovers_by_kind(history: &[Operation]) -> BTreeMap<FaultKind, Times> {
         .collect()
 }
 
-/// How often a shard acknowledged nothing for [`STALL_MS`] although its leader stayed. The time of a failover doesn't
-/// show that: it ends with the first acknowledgement.
+/// Counts how often a shard acknowledged nothing for [`STALL_MS`] although its leader stayed. The time of a failover
+/// doesn't show that, because it ends with the first acknowledgement.
 pub fn stalls(history: &[Operation]) -> usize {
     let acks = Acks::of(history);
     let pairs = acks.0.values().flat_map(|acks| acks.array_windows());
@@ -165,7 +165,8 @@ fn outages(history: &[Operation]) -> Vec<Outage> {
     outages
 }
 
-/// Acknowledgements of each shard, in the order of time: when, and the term of the leader that committed.
+/// The acknowledgements of each shard in the order of time. Each has its time, and the term of the leader that
+/// committed it.
 struct Acks(BTreeMap<u32, Vec<(u64, u64)>>);
 
 impl Acks {
@@ -225,13 +226,14 @@ pub fn query_failovers(history: &[Operation], level: Level, nodes: &[u64]) -> Ti
 pub struct QueryFailure {
     /// The node asked.
     pub node: u64,
-    /// How long after the last kill it was sent, in milliseconds. None before the first.
+    /// How long after the last kill the query was sent, in milliseconds. `None` before the first kill.
     pub after_kill_ms: Option<f64>,
-    /// Why.
+    /// Why the query failed.
     pub error: String,
 }
 
-/// Queries of a level that failed at nodes that were neither killed nor just restarted, and how many were sent there.
+/// Returns how many queries of `level` were sent to nodes that were neither killed nor just restarted, and those of
+/// them that failed.
 pub fn query_failures(history: &[Operation], level: Level) -> (u64, Vec<QueryFailure>) {
     let is_fault =
         |operation: &&Operation| matches!(operation.action, Action::Kill { .. } | Action::Restart { .. });
@@ -271,7 +273,8 @@ pub fn query_failures(history: &[Operation], level: Level) -> (u64, Vec<QueryFai
     (sent, failures)
 }
 
-/// Whether no part of the time fell between a kill of the node and its restart.
+/// Whether `node` was up during the whole range, which means that the range doesn't overlap the time between a kill and
+/// its restart.
 fn was_alive(faults: &[&Operation], node: u64, from_us: u64, to_us: u64) -> bool {
     let mut died_us = None;
     for fault in faults {

@@ -19,7 +19,7 @@ pub struct Response {
     pub status: u16,
     /// Header names (in lower case) and values.
     pub headers: Vec<(String, String)>,
-    /// As received.
+    /// The body, as it was received.
     pub body: Vec<u8>,
 }
 
@@ -51,7 +51,7 @@ impl Http {
         Http::with_login(address, timeout, None)
     }
 
-    /// The same, encrypted if there is a login.
+    /// Like `new`, but uses TLS if there is a login.
     pub fn with_login(address: &str, timeout: Duration, login: Option<&Login>) -> Http {
         let config = ureq::Agent::config_builder()
             .timeout_global(Some(timeout))
@@ -189,7 +189,7 @@ pub fn post_in_pieces(
     for piece in pieces {
         std::thread::sleep(pause);
         if stream.write_all(&piece).is_err() {
-            // It has stopped reading; its response may wait already.
+            // The server has stopped reading. Its response may already be waiting.
             break;
         }
     }

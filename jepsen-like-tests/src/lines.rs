@@ -16,13 +16,13 @@ use crate::spans::{RequestKey, SPANS, TraceKey, part_of, spans_of};
 pub const GROUPS: RangeInclusive<u32> = 0x2_0040..=0x2_0042;
 /// The route of Loki's push.
 pub const PUSH: &str = "/loki/api/v1/push";
-/// The trace of a round whose lines are equal within each request.
+/// The position in a round of the trace whose lines are equal within each request.
 pub const PAIRED: u8 = 2;
-/// The trace of a round whose lines are all equal. It has a stream of its own, so that a Raft group often gets the same
-/// lines from several requests, and nothing else.
+/// The position in a round of the trace whose lines are all equal. That trace has a stream of its own, so that a Raft
+/// group often gets the same lines from several requests, and nothing else.
 pub const SHARED: u8 = 3;
 const FIRST_ROUND_S: u64 = 1_000_000_000;
-/// Each round has another minute, which may move its streams to other groups.
+/// The time between two rounds. Each round falls into another minute, which may move its streams to other groups.
 const ROUND_S: u64 = 61;
 const SERVICES: u32 = 8;
 /// The name of the structured metadata.
@@ -31,13 +31,13 @@ const ORDER: &str = "order";
 /// A line as it is sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Line {
-    /// The labels of its stream.
+    /// The labels of the line's stream.
     pub labels: [(&'static str, String); 2],
-    /// Its structured metadata.
+    /// The line's structured metadata.
     pub metadata: (&'static str, String),
-    /// Nanoseconds since the Unix epoch.
+    /// The time of the line, in Unix nanoseconds.
     pub time_ns: u64,
-    /// Its text.
+    /// The line's text.
     pub text: String,
 }
 

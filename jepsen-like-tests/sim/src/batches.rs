@@ -1,5 +1,6 @@
-//! What clients write: samples in order and late, where samples are already, of old series and new ones; numbers and
-//! native histograms, with exemplars and metadata; deltas; and now and then the same again.
+//! Generates what clients write. Samples are in order, late, or at timestamps that already have a sample, and belong to
+//! old and new series. There are floats, native histograms, exemplars, metadata and deltas. Now and then a batch is
+//! repeated.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -13,9 +14,9 @@ use crate::random::Random;
 use crate::series::{MAX_SERIES, SUMS, Series, TENANTS, hidden_of, tenant_of};
 use crate::value::Value;
 
-/// Batches that may be sent again later.
+/// How many batches are remembered, so that they can be sent again later.
 const REMEMBERED: usize = 20;
-/// Metric families that are described.
+/// The number of metric families that get metadata.
 const FAMILIES: u64 = 7;
 
 /// Where the timestamps of a part lie.
@@ -39,7 +40,7 @@ pub struct Batches {
     /// The random numbers that decide whether a part is a backfill.
     backfills: Random,
     client: u64,
-    /// Series that there are at first.
+    /// The number of series that exist at first.
     series: u32,
     /// Milliseconds on the nodes' clocks per millisecond of virtual time.
     pace: i64,
@@ -55,7 +56,7 @@ pub struct Batches {
 }
 
 impl Batches {
-    /// The batches of a client that has written nothing yet.
+    /// Creates the generator of a client that has written nothing yet.
     pub fn new(plan: &Plan, client: u64) -> Self {
         Self {
             random: Random::new(plan.seed).fork("batches", client),
@@ -74,7 +75,7 @@ impl Batches {
         }
     }
 
-    /// The next batch, or an earlier one.
+    /// Returns a new batch, or sometimes repeats an earlier one.
     pub fn next(&mut self, now_ms: i64) -> Vec<Part> {
         if !self.sent.is_empty() && self.random.permille(120) {
             return self.random.pick(self.sent.make_contiguous()).clone();
@@ -157,7 +158,8 @@ impl Batches {
         part
     }
 
-    /// All clients add to the same few sums: in time, late, ahead, and at times that others use too.
+    /// Adds deltas to a part. All clients add to the same few sums, with timestamps that are current, late, in the
+    /// future, or used by other clients too.
     fn add_deltas(&mut self, part: &mut Part, now_ms: i64) {
         let Some(random) = &mut self.deltas else { return };
         for sum in SUMS.filter(|sum| tenant_of(*sum) == part.tenant) {
@@ -196,7 +198,7 @@ impl Batches {
         part.samples.push((named, t, value));
         if self.random.permille(60) {
             self.exemplars += 1;
-            // Clients' numbers interleave.
+            // The exemplar numbers of different clients interleave.
             let number = self.exemplars * 16 + self.client as u32 % 16;
             part.exemplars.push((named, t, number));
         }
@@ -232,12 +234,12 @@ impl Batches {
         }
     }
 
-    /// A random span on the nodes' clocks, up to this many milliseconds of virtual time.
+    /// Returns a random duration on the nodes' clocks that corresponds to at most `ms` milliseconds of virtual time.
     fn within(&mut self, ms: u64) -> i64 {
         self.random.below(ms) as i64 * self.pace
     }
 
-    /// Every fifth series holds histograms, with a number among them now and then.
+    /// Returns a random value for `series`. Every fifth series holds histograms, with a float among them now and then.
     fn value(&mut self, series: Series) -> Value {
         if series % 5 == 3 && !self.random.permille(50) {
             let seed = match self.random.below(10) {

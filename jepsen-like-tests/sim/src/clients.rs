@@ -25,7 +25,7 @@ use crate::world::node::{self, Query, Running, WriteResponse};
 const NODE_LIMIT: Duration = Duration::from_millis(1_000);
 /// How long a client waits for a response.
 const CALL_LIMIT: Duration = Duration::from_millis(1_300);
-/// How long a client tries.
+/// How long a client keeps retrying a request.
 const TRY_LIMIT: Duration = Duration::from_secs(6);
 /// How long a healed node may take until it answers a linearizable read.
 const SERVE_LIMIT: Duration = Duration::from_secs(10);
@@ -41,9 +41,9 @@ pub struct Worker {
     records: Sender,
     requests: u64,
     target: Address,
-    /// How long it waits for a response.
+    /// How long the client waits for a response.
     wait_limit: Duration,
-    /// Whether it sometimes abandons a write whose outcome is unknown.
+    /// Whether the client sometimes abandons a write whose outcome is unknown.
     gives_up: bool,
 }
 
@@ -65,7 +65,7 @@ impl Worker {
         }
     }
 
-    /// Sends requests until that time.
+    /// Sends requests until the time `until`.
     pub async fn work(mut self, until: Duration) {
         while R::now() < until {
             let pause = self.random.between(1, self.client.pause.as_millis() as u64);
@@ -85,25 +85,25 @@ impl Worker {
         }
     }
 
-    /// Makes it retry soon when no response comes.
+    /// Makes the client retry soon when no response comes.
     pub fn with_short_timeout(mut self) -> Self {
         self.wait_limit = Duration::from_millis(120);
         self
     }
 
-    /// Writes only to this node, until that time.
+    /// Writes only to `node`, until the time `until`.
     pub async fn write_at(mut self, node: Address, until: Duration) {
         while R::now() < until {
             self.target = node;
             R::sleep(self.client.pause).await;
             let order = self.order();
-            // One attempt is enough: a node that is not the leader yet may be at the next write.
+            // One attempt is enough: if the node isn't the leader yet, it may be by the next write.
             let once = R::now() + Duration::from_nanos(1);
             self.write_until(order, once).await;
         }
     }
 
-    /// Makes linearizable reads at this node, until that time.
+    /// Makes linearizable reads at `node`, until the time `until`.
     pub async fn read_at(mut self, node: Address, until: Duration) {
         while R::now() < until {
             R::sleep(self.client.pause).await;
@@ -115,7 +115,7 @@ impl Worker {
         }
     }
 
-    /// Writes and reads after all faults; says whether both were answered.
+    /// Writes once and reads at every node, after all faults have healed. Returns whether all of that succeeded.
     pub async fn is_served(mut self) -> bool {
         // After a partition a leader may wait a second before it tries a follower again.
         self.gives_up = false;
@@ -126,7 +126,8 @@ impl Worker {
                 linearizable: true,
                 ..self.query()
             };
-            // A node that just caught up by a snapshot gets what follows after a pause of the leader's.
+            // A node that has just caught up from a snapshot gets the following entries only after the leader has
+            // paused.
             let until = R::now() + SERVE_LIMIT;
             let mut answered = false;
             while !answered && R::now() < until {
@@ -161,7 +162,8 @@ impl Worker {
         }
     }
 
-    /// Has a node take a step of span metrics. Most often that is the leader; another one plays a leader that was replaced.
+    /// Makes a node take a step of counting span metrics. Usually that is the leader. Any other node plays the role of
+    /// a leader that was replaced.
     async fn count(&mut self) {
         let any = self.random.between(1, self.world.plan.last_node());
         let node = self
@@ -177,7 +179,7 @@ impl Worker {
         };
         let Some(store) = held.records() else { return };
         let random = Random::new(self.random.bits());
-        // It fails when the process ends.
+        // The task fails when its process ends.
         let _ = life
             .spawn(metrics::step(self.world.clone(), node, group, store, random))
             .await;
@@ -285,7 +287,7 @@ impl Worker {
         self.query_node(node, query).await;
     }
 
-    /// Reads at a node and compares; says whether there was a response.
+    /// Reads at a node and compares the result with the model. Returns whether there was a response.
     async fn query_node(&mut self, node: Address, query: Query) -> bool {
         self.requests += 1;
         let what = format!(
@@ -333,7 +335,7 @@ impl Worker {
     }
 }
 
-/// Calls a node over the network: `None` if it isn't there, or the response didn't come.
+/// Calls a node over the network. Returns `None` if the node isn't running, or if no response came.
 async fn call<T, F>(
     world: &Arc<World>,
     node: Address,
@@ -361,6 +363,6 @@ where
         }
         Some(response)
     };
-    // Boxed so that it can be sent: what `call` borrows ends before the first wait.
+    // The future is boxed so that it can be sent: what `call` borrows ends before the first wait.
     R::timeout(wait_limit, Box::pin(calling)).await.ok().flatten()
 }

@@ -45,7 +45,7 @@ pub struct Part {
 /// Samples to be deleted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Erasure {
-    /// The series.
+    /// Selects the series to delete from.
     pub selector: Selector,
     /// The first timestamp.
     pub start_ms: i64,
@@ -54,7 +54,7 @@ pub struct Erasure {
 }
 
 impl Erasure {
-    /// Whether it deletes a sample.
+    /// Whether this deletion covers the sample of `series` at `t`.
     pub fn takes(&self, series: Series, t: i64) -> bool {
         (self.start_ms..=self.end_ms).contains(&t) && self.selector.takes(series)
     }
@@ -84,7 +84,7 @@ pub enum Order {
 pub struct Content {
     /// The leader's clock.
     pub now_ms: i64,
-    /// Its command.
+    /// The entry's command.
     pub order: Order,
 }
 
@@ -161,7 +161,7 @@ fn encode_part(part: &Part, catalogue: &Catalogue) -> Bytes {
     builder.finish()
 }
 
-/// Labels of an exemplar; they are in the order of the numbers.
+/// Returns the labels of the exemplar with this number. The labels sort in the same order as the numbers.
 pub fn trace(number: u32) -> Labels {
     Labels::from_pairs([("trace_id", format!("{number:08x}"))]).unwrap_or_else(|_| Labels::empty())
 }

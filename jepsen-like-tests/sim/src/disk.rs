@@ -1,11 +1,12 @@
 //! A node's disk: production's RocksDB, with the log and the series store in it, on a file system in memory.
 //!
-//! At the moment of a crash the files are copied to a new directory, which is what the next process opens.
-//! RocksDB itself syncs SST files and its manifest before it counts on them, so those are kept. Its write-ahead
-//! log is kept up to where it was synced last, and beyond that as far as the crash says: whole after SIGKILL,
-//! cut at any byte after a power cut, or with its length and zeros from any sector on. Destructors of the killed process still run, over the old directory.
+//! At the moment of a crash the files are copied to a new directory, which is what the next process opens. RocksDB
+//! itself syncs SST files and its manifest before it relies on them, so those are kept. Its write-ahead log is kept up
+//! to the last sync. What is left of the rest depends on the crash. After SIGKILL all of it is kept. After a power cut
+//! the file is cut at any byte, or keeps its length and has zeros from any sector on. Destructors of the killed process
+//! still run, but on the old directory.
 //!
-//! Most nodes begin a journal at some time. From then on its newest segment is the log that loses its end.
+//! Most nodes begin a journal at some time. From then on, the journal's newest segment is the log that loses its end.
 
 use std::fs;
 use std::io;
@@ -77,7 +78,7 @@ struct DiskState {
 pub struct Mounted {
     /// The database.
     pub db: Arc<Db>,
-    /// The series store in it.
+    /// The series store in the database.
     pub store: Arc<Store>,
 }
 
@@ -117,7 +118,7 @@ impl Disk {
         self.root.join(number.to_string())
     }
 
-    /// The directory that has one for each replica of records.
+    /// Returns the directory that contains one subdirectory for each replica of records.
     pub fn records(&self) -> PathBuf {
         self.image(self.state.lock().image).join(RECORDS)
     }
@@ -129,7 +130,7 @@ impl Disk {
             .map_or(Ok(()), |path| self.state.lock().records.sync(&root, path))
     }
 
-    /// Makes the next crash start from the files of records as they are now.
+    /// Makes the next crash use the record files as they are now.
     pub fn freeze_records(&self) -> io::Result<()> {
         let root = self.records();
         self.state.lock().records.freeze(&root)
@@ -162,7 +163,7 @@ impl Disk {
         state.wal_may_be_new |= has_journal;
         state.syncs += 1;
         match &mut state.synced {
-            // The database's long directory is not listed for each sync.
+            // This avoids listing the database's large directory for each sync.
             Some((wal, synced)) if !state.wal_may_be_new => *synced = fs::metadata(wal)?.len(),
             _ => {
                 state.synced = newest_wal(&self.image(state.image).join("db"))?;
@@ -235,7 +236,8 @@ impl Disk {
 }
 
 impl DiskState {
-    /// Takes the end from the newest write-ahead log, somewhere behind what was synced of it.
+    /// Drops the end of the newest write-ahead log, from some point after its synced part. Returns how many bytes were
+    /// lost.
     fn lose_unsynced(&mut self, dir: &Path) -> io::Result<u64> {
         let Some((wal, written)) = newest_wal(dir)? else {
             return Ok(0);
@@ -259,7 +261,7 @@ impl DiskState {
         let file = fs::OpenOptions::new().write(true).open(&wal)?;
         let zeros_from = kept.next_multiple_of(SECTOR);
         if zeros_from < written && self.random.below(2) == 0 {
-            // Its length reached the disk before its bytes.
+            // The file's new length reached the disk before its bytes did.
             file.write_all_at(&vec![0; (written - zeros_from) as usize], zeros_from)?;
             return Ok(written - zeros_from);
         }
@@ -293,9 +295,9 @@ fn newest_wal(dir: &Path) -> io::Result<Option<(PathBuf, u64)>> {
     }
 }
 
-/// As the node opens its database, except for what only costs time here.
+/// Returns the options with which a node opens its database, without those that would only cost time here.
 fn options() -> anyhow::Result<Options> {
-    // Space for 70 MB of log ahead of time is what takes longest here.
+    // Preallocating 70 MB for the write-ahead log would be the slowest part here.
     let mut options = Options::default().get_options_from_string("allow_fallocate=false")?;
     options.create_if_missing(true);
     options.create_missing_column_families(true);

@@ -11,7 +11,7 @@ use crate::series::{Catalogue, Series, TENANTS};
 /// Stands for an exemplar or a description that nobody sent.
 const STRANGE: u32 = u32::MAX;
 
-/// What a shard has of them, as it is compared.
+/// The exemplars and metadata of a shard, in the form in which they are compared.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Extras {
     /// Timestamp and number of each exemplar of a series.
@@ -54,9 +54,9 @@ pub struct Exemplar {
     pub id: u64,
     /// The series.
     pub series: Series,
-    /// Its timestamp.
+    /// The exemplar's timestamp.
     pub t: i64,
-    /// Its value, which is also its trace id.
+    /// The exemplar's value, which is also its trace id.
     pub number: u32,
 }
 
@@ -69,7 +69,7 @@ pub struct Kept {
 }
 
 impl Kept {
-    /// Adds an exemplar that follows the last one of its series, and drops the oldest ones.
+    /// Adds an exemplar if it comes after the last one of its series, and drops the oldest exemplars beyond `max`.
     pub fn push(&mut self, tenant: usize, exemplar: Exemplar, max: u64) {
         let ring = self.exemplars.entry(tenant).or_default();
         let last = ring.iter().rev().find(|other| other.id == exemplar.id);
@@ -116,7 +116,8 @@ impl Kept {
         }
     }
 
-    /// What a read gives, where `seen` says which exemplars are neither expired nor of a retired series.
+    /// Returns what a read has to return. `seen` selects the exemplars that have not expired and whose series isn't
+    /// retired.
     pub fn read(&self, seen: impl Fn(usize, &Exemplar) -> bool) -> Extras {
         let mut exemplars: BTreeMap<Series, Vec<(i64, u32)>> = BTreeMap::new();
         for (tenant, ring) in &self.exemplars {

@@ -1,4 +1,5 @@
-//! What single links do besides being cut: they refuse connections, are long, narrow or lossy, or are replaced by a relay.
+//! Impairments of single links other than cuts. A link can refuse connections, be slow, narrow or lossy, or be replaced
+//! by a relay.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -7,7 +8,7 @@ use crate::random::Random;
 
 /// An address in the network: a node, or the clients.
 pub type Address = u64;
-/// A link from one place to another.
+/// A directed link from one address to another.
 pub type Pair = (Address, Address);
 
 /// What Linux adds to the round trip before it repeats a packet for the first time.
@@ -15,49 +16,51 @@ const MIN_RETRANSMISSION_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Simulated entries are tiny. On a narrow link, each stands for a real one of this many times its size.
 const ENTRY_SCALE: u32 = 250;
-/// What the buffer of a narrow link delays other connections by while entries fill it.
+/// How long the buffer of a narrow link delays other connections while entries fill it.
 const BUFFER_DELAY: Duration = Duration::from_millis(100);
 
 /// The smallest message that a black hole drops.
 const MTU: usize = 1_400;
-/// Longer than any trouble lasts.
+/// A delay that is longer than any trouble lasts.
 const NEVER_IN_TIME: Duration = Duration::from_secs(120);
 
 /// The bytes of a message, by the connection that carries it.
 #[derive(Debug, Clone, Copy)]
 pub enum Size {
-    /// It waits for the entries before it.
+    /// The message waits for the entries before it.
     Entries(usize),
-    /// It has a connection of its own.
+    /// The message has a connection of its own.
     Other(usize),
-    /// Its connection is new, so it waits for no lost packet of another.
+    /// The message is the first on a new connection, so it doesn't wait for a lost packet of another message.
     First(usize),
 }
 
-/// The state of single links. A pair that is named nowhere works.
+/// The state of single links. A link that is in none of these fields works normally.
 #[derive(Debug, Default)]
 pub struct Impairments {
-    /// The first can't connect to the second, and its connections are reset. Those in the other direction work.
+    /// Links whose source can't connect to the destination, and has its open connections reset. Connections in the
+    /// other direction work.
     pub refused: BTreeSet<Pair>,
-    /// The same, but open connections live on.
+    /// Like `refused`, but open connections keep working.
     pub refused_if_new: BTreeSet<Pair>,
-    /// The first makes no new connection to the second, but uses an open one for everything.
+    /// Links whose source makes no new connections, and uses an open one for everything.
     pub shared: BTreeSet<Pair>,
-    /// The links on which Raft has failed to connect since the first last asked.
+    /// Links on which Raft has failed to connect since the source last checked for that.
     pub failed_dials: BTreeSet<Pair>,
-    /// What a message takes longer one way.
+    /// The extra one-way delay of each link.
     pub delays: BTreeMap<Pair, Duration>,
     /// The most that is added to such a delay at random.
     pub jitter: Duration,
-    /// Of a thousand messages on delayed links, those that TCP has to repeat. Later ones wait for them.
+    /// The share of the messages on delayed links that TCP has to retransmit, in permille. Later messages wait for
+    /// them.
     pub repeated_permille: u64,
-    /// Bytes a second.
+    /// The bandwidth of each narrow link, in bytes per second.
     pub rates: BTreeMap<Pair, u64>,
-    /// Only small messages get through, and no entries.
+    /// Links that carry only small messages, and no entries.
     pub black_holes: BTreeSet<Pair>,
-    /// The node through which the first connects to the second.
+    /// The node through which the source of a link connects to the destination.
     pub relays: BTreeMap<Pair, Address>,
-    /// What the first has measured of its way to the second.
+    /// The round trip that the source of a link has measured to the destination.
     pub round_trips: BTreeMap<Pair, Duration>,
     /// Until when each narrow link is busy.
     busy_until: BTreeMap<Pair, Duration>,
@@ -71,7 +74,7 @@ pub fn hops(path: &[Address]) -> impl Iterator<Item = Pair> + '_ {
 }
 
 impl Impairments {
-    /// The places that a connection passes, with both ends.
+    /// Returns the addresses that a connection passes, including both ends.
     pub fn path(&self, from: Address, to: Address) -> Vec<Address> {
         let relay = self.relays.get(&(from, to)).copied();
         [Some(from), relay, Some(to)].into_iter().flatten().collect()
@@ -87,7 +90,7 @@ impl Impairments {
         hops(path).any(|hop| self.refused.contains(&hop) || (is_new && self.refused_if_new.contains(&hop)))
     }
 
-    /// What a message of this size takes longer along `path` if it is sent `now`.
+    /// Returns the extra delay along `path` for a message of this size that is sent `now`.
     pub fn delay(&mut self, path: &[Address], size: Size, now: Duration, random: &mut Random) -> Duration {
         let mut at = now;
         for hop in hops(path) {

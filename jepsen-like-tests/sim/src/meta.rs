@@ -1,4 +1,4 @@
-//! Stands in for the meta group: production's state and commands, without a log. Its leader can be away.
+//! A stand-in for the meta group, with production's state and commands but without a log. It can be without a leader.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,17 +16,17 @@ use crate::network::{Address, GROUP};
 use crate::random::Random;
 use crate::runtime::NodeRuntime as R;
 
-/// The shortest that a cluster allows, so that moves are reverted within a run.
+/// The shortest value of `REPLACE_AFTER` that a cluster allows, so that moves are reverted within a run.
 const REPLACE_AFTER_MS: u64 = 1_000;
 
 /// What becomes of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fate {
-    /// It is applied and answered.
+    /// The command is applied, and its proposer gets the response.
     Responded,
-    /// It is lost with the leader that had it.
+    /// The command is lost together with the leader that received it.
     Lost,
-    /// Its proposer gets an error, and the next leader commits it after this time.
+    /// The proposer gets an error, but the next leader commits the command after this delay.
     Unanswered(Duration),
 }
 
@@ -34,12 +34,13 @@ pub enum Fate {
 pub struct Meta {
     state: MetaState,
     random: Random,
-    /// Until then, it has no leader.
+    /// The meta group has no leader until this time.
     leaderless_until: Duration,
 }
 
 impl Meta {
-    /// A cluster whose group is on `founders`. One more node is empty.
+    /// Creates the state of a cluster whose group has its replicas on `founders`. The cluster has one more node, which
+    /// is empty.
     pub fn new(founders: Vec<ReplicaInfo>, random: Random) -> Meta {
         let node = |id| NodeInfo {
             id,
@@ -119,18 +120,19 @@ impl Meta {
         self.leaderless_until = self.leaderless_until.max(R::now() + down);
     }
 
-    /// Whether it can respond.
+    /// Whether the meta group has a leader, and so can respond.
     pub fn has_leader(&self) -> bool {
         R::now() >= self.leaderless_until
     }
 
-    /// How long a message to it or from it takes.
+    /// Returns a random delay for a message to or from the meta group.
     pub fn delay(&mut self) -> Duration {
         let max_us = *self.random.pick(&[2_000, 10_000, 10_000, 200_000]);
         Duration::from_micros(self.random.between(200, max_us))
     }
 
-    /// What becomes of a command that arrives now. Some go wrong even without a kill, as in any change of the leader.
+    /// Decides what becomes of a command that arrives now. Some commands fail even without a kill, as they can in any
+    /// change of the leader.
     pub fn fate(&mut self) -> Fate {
         if self.has_leader() && !self.random.permille(100) {
             return Fate::Responded;

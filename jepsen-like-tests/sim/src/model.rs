@@ -16,7 +16,7 @@ use crate::value::Value;
 use cuts::Cut;
 use lives::SinceEnding;
 
-/// What an outcome says, without its texts.
+/// The outcome of a written part, without its error messages.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Expected {
     stored: u64,
@@ -45,7 +45,7 @@ impl Expected {
         &self.new_ids
     }
 
-    /// Ids that the shard doesn't have, or has no more.
+    /// Returns the ids that the shard never had or no longer has.
     pub fn unknown_ids(&self) -> &BTreeSet<u64> {
         &self.unknown_ids
     }
@@ -70,13 +70,13 @@ pub type Samples = BTreeMap<Series, Vec<(i64, Value)>>;
 /// A series, as long as it is registered.
 struct Live {
     id: u64,
-    /// No sample was ever older or newer, since all of them were deleted.
+    /// The oldest and the newest timestamp that the series has had since all its samples were last deleted.
     ends_ms: Option<(i64, i64)>,
-    /// The last span of time in which it was registered or got a sample.
+    /// The last activity span in which the series was registered or got a sample.
     last_span: i64,
 }
 
-/// A sample, from the index that stored it, which is in its key, to the one that deleted it.
+/// A stored sample. It exists from the log index that stored it, which is in its key, until the index that deleted it.
 struct Stored {
     value: Value,
     until: u64,
@@ -96,7 +96,7 @@ struct History {
 struct Share {
     granted: u64,
     returned: u64,
-    /// Nothing was granted beyond the series that were there, so it admits none.
+    /// Whether nothing was granted beyond the series that already existed. Such a quota admits no new series.
     is_inherited: bool,
 }
 
@@ -130,7 +130,7 @@ struct Tenant {
 /// The shard after every index applied so far.
 pub struct Model {
     limits: Limits,
-    /// Whether an entry has set them.
+    /// Whether an entry has set the limits.
     has_limits: bool,
     now_ms: i64,
     cut: Cut,
@@ -143,7 +143,7 @@ pub struct Model {
     series: BTreeMap<Series, History>,
     /// Series by id; the first id is 1.
     ids: Vec<Series>,
-    /// At which index a series ended or was retired, by its id.
+    /// The log index at which a series ended or was retired, by series id.
     retired: BTreeMap<u64, u64>,
     deletions: Vec<(u64, Erasure)>,
     /// How often a limit kept a series from being registered.
@@ -265,7 +265,7 @@ impl Model {
         expected
     }
 
-    /// The series that a sample is for. Without one, `expected` says why.
+    /// Returns the series that a sample is for. If there is none, records the reason in `expected`.
     fn series_of(&self, part: &Part, named: Named, t: i64, expected: &mut Expected) -> Option<Series> {
         match self.id_of(part, named, expected)? {
             UNREGISTERED if self.is_full() => expected.count(Err(RejectReason::SeriesLimit)),
@@ -276,20 +276,21 @@ impl Model {
                 if !self.counts(span_of(t)) || live.is_some_and(|live| self.counts(live.last_span)) {
                     return Some(series);
                 }
-                // It has to come with its labels to get room under the limits.
+                // The series has to be sent with its labels again to be admitted under the limits.
                 expected.unknown_ids.insert(id);
             }
         }
         None
     }
 
-    /// The newest time of the series that has these labels now.
+    /// Returns the newest timestamp of the series that is now registered with these labels.
     fn newest_ms(&self, series: Series) -> Option<i64> {
         let (_, newest_ms) = self.series.get(&series)?.live.as_ref()?.ends_ms?;
         Some(newest_ms)
     }
 
-    /// The id that a part names, if it is unregistered or of a series that the tenant has.
+    /// Returns the series id that `named` stands for, which may be `UNREGISTERED`. If the tenant has no series with
+    /// that id, records it as unknown and returns `None`.
     fn id_of(&self, part: &Part, named: Named, expected: &mut Expected) -> Option<u64> {
         let id = match named {
             Named::Labels(ordinal) => return Some(expected.new_ids[ordinal]),
@@ -351,7 +352,7 @@ impl Model {
         self.extras.push((index, kept));
     }
 
-    /// Whether the sample is new.
+    /// Stores a sample. Returns whether it is new, or why it is rejected.
     fn sample(&mut self, index: u64, series: Series, t: i64, value: Value) -> Result<bool, RejectReason> {
         if t < self.tenants[tenant_of(series)].cut_ms {
             return Err(RejectReason::TooOld);
@@ -492,7 +493,7 @@ impl Model {
         self.tenants[tenant_of(series)].cut_ms
     }
 
-    /// Whether a deletion took the sample after one index and up to another.
+    /// Whether the sample was deleted at an index above `after`, up to and including `upto`.
     pub fn deleted_between(&self, series: Series, t: i64, after: u64, upto: u64) -> bool {
         let later = self
             .deletions

@@ -15,9 +15,9 @@ pub struct MoveCounts {
     pub lost_commands: u64,
     /// Commands that took effect though their proposer got an error, at once or later.
     pub unanswered_commands: u64,
-    /// By step: the moves that have reached it.
+    /// How many moves have reached each step.
     reached: [u64; MoveStep::ALL.len()],
-    /// By step and party.
+    /// The number of crashes, by step and party.
     kills: [[u64; Party::ALL.len()]; MoveStep::ALL.len()],
 }
 

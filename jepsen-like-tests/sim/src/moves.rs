@@ -19,7 +19,7 @@ use crate::runtime::{Death, NodeRuntime as R};
 use crate::world::{Tenure, World};
 
 const LOOK: Duration = Duration::from_millis(50);
-/// A joint configuration lasts about one round trip, so it is looked for this often, and at most this long.
+/// How often, and for how long at most, a joint configuration is polled for. It lasts only about one round trip.
 const JOINT_LOOK: Duration = Duration::from_micros(100);
 const JOINT_LIMIT: Duration = Duration::from_millis(100);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -32,7 +32,7 @@ struct Move {
     target: Address,
     /// The crashes that are still to come.
     crashes: Mutex<Vec<MoveCrash>>,
-    /// The steps that it has reached, the current one last.
+    /// The steps that the move has reached. The last one is the current step.
     steps: Mutex<Vec<MoveStep>>,
     is_over: AtomicBool,
 }
@@ -99,7 +99,7 @@ impl Move {
             if let Some(running) = self.world.running(node) {
                 let reconciling = running.life.spawn(reconcile(self.clone(), running.group.clone()));
                 drop(running);
-                // It fails when the process ends.
+                // The task fails when its process ends.
                 let _ = reconciling.await;
             }
             R::sleep(LOOK).await;
@@ -190,7 +190,7 @@ impl Move {
         }
     }
 
-    /// Kills a party, and counts that for the step that the move is in by then.
+    /// Kills a party of the move, and counts the crash for the step that the move has reached by then.
     async fn crash(self: Arc<Self>, crash: MoveCrash) {
         R::sleep(crash.after).await;
         let world = &self.world;
@@ -247,7 +247,8 @@ impl Move {
     }
 }
 
-/// The loop of a node's process. A leader that was deposed and doesn't know it takes steps too.
+/// Runs the reconciler in a node's process until the move is over. A leader that was deposed and doesn't know it takes
+/// steps too.
 async fn reconcile(moving: Arc<Move>, group: Group<R>) {
     let mut reconciler = MembershipReconciler::with_context(Process {
         moving: moving.clone(),

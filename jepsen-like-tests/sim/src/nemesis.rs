@@ -19,7 +19,8 @@ const LOOK: Duration = Duration::from_millis(50);
 const RESTART_LIMIT: Duration = Duration::from_secs(5);
 /// How long a follower without a leader may take to ask for votes again, unless another fault keeps it from that.
 const REQUEST_WITHIN: Duration = Duration::from_secs(1);
-/// Links on which an election and a write fit into half a lease. The other half may have passed since the last heartbeat.
+/// Link conditions under which an election and a write fit into half a lease. The other half may have passed since the
+/// last heartbeat.
 const QUICK: Conditions = Conditions {
     delay_min: Duration::from_micros(100),
     delay_max: Duration::from_micros(500),
@@ -175,12 +176,13 @@ async fn lease_trap(world: &Arc<World>, first: Duration) {
     world.hub.cut(&to_candidate);
     R::sleep(first).await;
     world.hub.set_conditions(QUICK);
-    // Its next vote request reaches them just after their restart. Later, the leader's lease would be over.
+    // The candidate's next vote request reaches the other followers just after their restart. Any later, the leader's
+    // lease would be over.
     let _ = R::timeout(REQUEST_WITHIN, world.hub.until_control(candidate, others[0])).await;
     let to_others: Vec<_> = others.iter().flat_map(|other| both(leader, *other)).collect();
     world.hub.cut(&to_others);
     for node in others {
-        // It comes back at once, and stands for election itself too.
+        // The node restarts at once, and stands for election too.
         world.with_node(node, |state| state.set_down(Duration::ZERO));
         if let Some(life) = world.life_of(node) {
             life.kill(Death::Killed);
@@ -256,11 +258,11 @@ async fn rolling_restart(world: &Arc<World>) {
     }
 }
 
-/// Replaces a node's disk. Only when every other node is there: what a majority has may then be on this disk
-/// and one more.
+/// Replaces a node's disk with an empty one, and starts the node with a new replica. A plan does this at most once,
+/// because what a majority has may be on just this disk and one more.
 async fn wipe(world: &Arc<World>, node: Address) {
     if let Some(life) = world.life_of(node) {
-        // Its supervisor would start it again with the old replica.
+        // After any other kind of death, the node's supervisor would start it again with the old replica.
         life.kill(Death::Stopped);
     }
     if !world.with_node(node, |state| state.is_down()) {
@@ -283,7 +285,7 @@ pub fn wanted(world: &World) -> BTreeSet<ReplicaId> {
         .collect()
 }
 
-/// The next change from a membership to one in which `wanted` are the only members, and all vote.
+/// Returns the next change on the way to a membership in which `wanted` are the only members, and all of them vote.
 fn next_change(membership: &GroupMembership, wanted: &BTreeSet<ReplicaId>) -> Option<MembershipChange> {
     let missing = &(wanted - &membership.voters) - &membership.learners;
     if membership.is_joint {
@@ -299,7 +301,7 @@ fn next_change(membership: &GroupMembership, wanted: &BTreeSet<ReplicaId>) -> Op
     }
 }
 
-/// Replaces the replicas of wiped nodes, by the changes that a leader's node makes.
+/// Replaces the replicas of wiped nodes, with the same membership changes that a leader's node makes.
 pub async fn reconcile(world: Arc<World>) {
     let limit = Duration::from_secs(3);
     let max_lag = MaxLag {

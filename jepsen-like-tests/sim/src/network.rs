@@ -1,9 +1,9 @@
-//! The network between simulated nodes: it delays, loses, duplicates and reorders messages, and links can be
-//! cut one way.
+//! The network between simulated nodes: it delays, loses, duplicates and reorders messages, and links can be cut one
+//! way.
 //!
-//! Control messages are independent of each other. A stream of entries or of a snapshot keeps its order, as
-//! TCP does: what is lost there comes later or breaks the stream. Messages of a broken stream that are under
-//! way still arrive, and an AppendEntries may arrive a second time, long after.
+//! Control messages are independent of each other. A stream of entries or of a snapshot keeps its order, as TCP does,
+//! so a loss delays the message or breaks the stream. Messages of a broken stream that are in flight still arrive, and
+//! an AppendEntries may arrive a second time, much later.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -25,7 +25,7 @@ use crate::messages::{APPEND, Messages, VOTE};
 use crate::random::Random;
 use crate::runtime::{Life, NodeRuntime as R};
 
-/// Where the clients are.
+/// The address of all clients.
 pub const CLIENTS: Address = 0;
 /// The group that is simulated.
 pub const GROUP: u32 = 1;
@@ -45,9 +45,9 @@ pub struct Conditions {
     pub delay_min: Duration,
     /// Longest delay of a message.
     pub delay_max: Duration,
-    /// Messages of a thousand that are lost.
+    /// The share of messages that are lost, in permille.
     pub loss_permille: u64,
-    /// Messages of a thousand that arrive twice.
+    /// The share of messages that arrive twice, in permille.
     pub duplicate_permille: u64,
 }
 
@@ -66,9 +66,9 @@ pub struct Attached {
 pub trait Surroundings: Send + Sync {
     /// Runs the delivery of a message. No crash ends it.
     fn carry(&self, delivery: BoxFuture<'static, ()>);
-    /// A replica answered a request for its vote.
+    /// Reports that a replica has responded to a request for its vote.
     fn vote_response(&self, voter: ReplicaId, request: &[u8], response: &[u8]);
-    /// A frame of a snapshot reached a node.
+    /// Reports that a frame of a snapshot has reached a node.
     fn snapshot_frame(&self, node: Address);
 }
 
@@ -82,7 +82,7 @@ struct HubState {
     attached: BTreeMap<Address, Attached>,
     /// Where each replica lives.
     homes: BTreeMap<ReplicaId, Address>,
-    /// How many faults cut a link.
+    /// How many faults currently cut each link.
     cuts: BTreeMap<(Address, Address), u32>,
     /// Tasks that wait for the next control message of a link.
     listeners: BTreeMap<(Address, Address), Vec<oneshot::Sender<()>>>,
@@ -117,22 +117,22 @@ impl Hub {
         })
     }
 
-    /// A node responds from now on.
+    /// Attaches a node's process to its address, so that it responds from now on.
     pub fn attach(&self, place: Address, attached: Attached) {
         self.state.lock().attached.insert(place, attached);
     }
 
-    /// A node is gone.
+    /// Detaches a node's process from its address.
     pub fn detach(&self, place: Address) -> Option<Attached> {
         self.state.lock().attached.remove(&place)
     }
 
-    /// A replica lives on a node.
+    /// Records that `replica` is on the node at `place`.
     pub fn home(&self, replica: ReplicaId, place: Address) {
         self.state.lock().homes.insert(replica, place);
     }
 
-    /// Cuts links, each one way. As often as a link is cut it has to be healed.
+    /// Cuts links, each one way. A link has to be healed as many times as it was cut.
     pub fn cut(&self, links: &[(Address, Address)]) {
         let mut state = self.state.lock();
         for link in links {
@@ -153,7 +153,7 @@ impl Hub {
         }
     }
 
-    /// Waits until one node sends another a control message. That is still under way then.
+    /// Waits until `from` sends `to` a control message. The message is still in flight when this returns.
     pub async fn until_control(&self, from: Address, to: Address) {
         let (notify, notified) = oneshot::channel();
         self.state
@@ -200,7 +200,7 @@ impl Hub {
         hops(path).any(|hop| state.cuts.contains_key(&hop))
     }
 
-    /// What a message takes longer because of single links.
+    /// Returns the extra delay that the impairments of single links add to a message.
     fn extra_delay(&self, path: &[Address], size: Size) -> Duration {
         let state = &mut *self.state.lock();
         state.impairments.delay(path, size, R::now(), &mut state.random)
@@ -238,8 +238,8 @@ impl Hub {
         }
     }
 
-    /// Sends a request along `path` and its response back, each of `bytes`. It returns `None` if the connection is
-    /// refused, and never if a message is lost.
+    /// Sends a request along `path` and its response back, each with a size of `bytes`. Returns `None` if the
+    /// connection is refused. Never returns if a message is lost.
     pub async fn call<F: Future>(
         &self,
         path: &[Address],
@@ -264,7 +264,7 @@ impl Hub {
         std::future::pending().await
     }
 
-    /// The way that a connection from one node to another takes now.
+    /// Returns the path that a connection from one node to another takes now. Fails if the connection is refused.
     fn connect(&self, from: Address, to: Address, is_new: bool) -> Result<Vec<Address>, NetworkError> {
         self.impair(|links| {
             let path = links.path(from, to);
@@ -308,7 +308,7 @@ struct Outlet<T> {
     hub: Arc<Hub>,
     path: Vec<Address>,
     queue: Sender<(Duration, T)>,
-    /// When the message before arrives.
+    /// When the previous message arrives.
     last: Duration,
 }
 
@@ -336,7 +336,7 @@ fn pipe<T: Send + 'static>(hub: &Arc<Hub>, path: Vec<Address>, window: usize) ->
 }
 
 impl<T: Send + 'static> Outlet<T> {
-    /// Sends in order; false when nobody receives any more.
+    /// Sends a message after the earlier ones. Returns false if the receiver is gone.
     async fn send(&mut self, message: T, bytes: usize) -> bool {
         let delay = match self.hub.delivery() {
             Delivery::Arrives(delay) => delay,
@@ -350,11 +350,11 @@ impl<T: Send + 'static> Outlet<T> {
 }
 
 impl<T: Send + 'static> Inlet<T> {
-    /// The next message, in order. `Err` when the link is cut until the connection breaks, `None`
-    /// when the sender is gone or done.
+    /// Returns the next message, in order. Returns `Err` if the link stays cut until the connection breaks, and `None`
+    /// if the sender is gone or done.
     async fn receive(&mut self) -> Option<Result<T, NetworkError>> {
         let (at, message) = self.queue.recv().await?;
-        // What waits for a narrow link is delivered when that has healed.
+        // A message that is queued on a narrow link is delivered early if the link heals.
         while R::now() < at {
             R::sleep((at - R::now()).min(WAIT_LIMIT)).await;
             if self.hub.impair(|links| links.is_prompt()) {
@@ -577,8 +577,9 @@ impl Network for Link {
     }
 }
 
-/// The frames of a snapshot for its receiver. The last one waits until no flush is under way and keeps others
-/// from beginning: in production the installing thread blocks there, and here is but one thread.
+/// Returns the stream of a snapshot's frames for its receiver. The last frame waits until no flush is in progress, and
+/// keeps new flushes from beginning. In production the installing thread blocks at that point, but the simulation has
+/// only one thread.
 fn gated(
     inlet: Inlet<Option<Bytes>>,
     gate: Arc<tokio::sync::Mutex<()>>,

@@ -13,7 +13,7 @@ pub const FIRST_LEADER: Address = 1;
 pub enum Remedies {
     /// Only elections, as among nodes that report no links.
     Elections,
-    /// Leaders give way too, as with `peer_relay: false`.
+    /// Leaders also hand over their groups, as with `peer_relay: false`.
     Handovers,
     /// Nodes relay for each other too, as by default.
     Relays,
@@ -34,11 +34,11 @@ pub enum Trouble {
     Sites(Vec<Address>, Duration),
     /// The leader has this round trip to all others.
     Distant(Duration),
-    /// The leader's links carry 1 Mbit/s, and it is sent more than that.
+    /// The leader's links carry 1 Mbit/s, and clients write more than that to it.
     Narrow,
     /// The leader's links drop large packets, and carry its heartbeats. With five nodes, its link to the last one works.
     BlackHole,
-    /// The link between the leader and a follower is lost and back, for this long each.
+    /// The link between the leader and a follower fails and works in turn, for this long each time.
     Flapping(Duration),
     /// All nodes are 150 ms apart, with 20 ms of jitter and 1 % loss.
     Regions,
@@ -55,18 +55,19 @@ pub enum Trouble {
 /// What a trouble means for the node that leads when it begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fate {
-    /// Its majority is near and healthy, so not even its term may end.
+    /// The leader's majority is near and healthy, so not even its term may end.
     Stays,
-    /// Another voter is clearly better.
+    /// The leader has to hand over, because another voter is clearly better.
     GivesWay,
 }
 
-/// One run.
+/// The setup of one run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Case {
     /// How many nodes there are.
     pub nodes: u64,
-    /// The first this many nodes are the voters. The others hold no replica, but probe, relay and take requests.
+    /// The number of voters, which are the first nodes. The other nodes hold no replica, but probe, relay and take
+    /// requests.
     pub voters: u64,
     /// What goes wrong.
     pub trouble: Trouble,
@@ -156,11 +157,12 @@ fn larger_than_its_group(number: u64) -> Case {
 }
 
 impl Case {
-    /// The named cases come first.
+    /// The number of named cases. They have the lowest case numbers.
     pub const NAMED: u64 = 28;
-    /// Then come all 64 ways to cut the links of three nodes, as lost packets and as refused dials, with each remedy.
+    /// The end of the case numbers that follow the named cases. They cover all 64 ways to cut the links of three nodes,
+    /// as lost packets and as refused dials, with each remedy.
     pub const ALL_OF_THREE: u64 = Self::NAMED + 64 * 2 * 3;
-    /// Then come random cuts of five voters. All higher numbers have more nodes than voters.
+    /// The end of the case numbers for random cuts of five voters. All higher numbers have more nodes than voters.
     pub const ALL_VOTE: u64 = Self::ALL_OF_THREE + 1_500;
 
     fn of_three_voters(nodes: u64, trouble: Trouble) -> Case {
@@ -244,8 +246,8 @@ impl Case {
         (1..=self.voters).filter(|node| has(members, *node)).collect()
     }
 
-    /// The nodes that have to serve if relays are allowed: the connected majorities, and the nodes without a replica that
-    /// reach every voter. There are none without such a majority.
+    /// Returns the nodes that have to serve if relays are allowed: the members of connected majorities, and the nodes
+    /// without a replica that reach every voter. Returns none if there is no such majority.
     pub fn serving_nodes(&self) -> Vec<Address> {
         let mut serving = self.connected_majorities();
         if !serving.is_empty() {

@@ -34,7 +34,7 @@ struct Applied {
     kind: Kind,
     by: Address,
     outcome: Vec<Expected>,
-    /// How many series each tenant has from then on.
+    /// How many series each tenant has after this entry.
     registered: Vec<u64>,
 }
 
@@ -43,7 +43,7 @@ struct Applied {
 struct Sent {
     /// Values that some request carried.
     tried: Vec<Value>,
-    /// The value that was acknowledged last as stored, or as there already, and the index at which it was.
+    /// The value that was last acknowledged as stored or as a duplicate, and the log index of that write.
     acked: Option<(Value, u64)>,
 }
 
@@ -53,7 +53,7 @@ pub struct Observer {
     violation: Option<Violation>,
     /// What each proposed command carries, by its digest.
     commands: BTreeMap<u64, Content>,
-    /// By index; index 0 is the first membership.
+    /// The applied entries, by log index. Index 0 is the first membership.
     applied: Vec<Applied>,
     /// What the shard must hold.
     pub model: Model,
@@ -74,20 +74,20 @@ pub struct Observer {
     floor: Option<u64>,
     /// The highest index that a response showed.
     shown: Option<u64>,
-    /// Acknowledged samples, and requests acknowledged as a whole.
+    /// The number of samples in the requests that were acknowledged as completely stored.
     pub acked_samples: u64,
     /// Acknowledged requests.
     pub acked_requests: u64,
     /// Reads that were compared.
     pub reads: u64,
-    /// Linearizable reads among them.
+    /// How many of the `reads` were linearizable.
     pub linearizable: u64,
     /// Checksums that were compared with another replica's.
     pub compared: u64,
 }
 
 impl Observer {
-    /// Notes a broken rule; the first one counts.
+    /// Records a broken rule. Only the first one is kept.
     pub fn violate(&mut self, checker: &'static str, detail: String) {
         self.violation.get_or_insert(Violation { checker, detail });
     }
@@ -97,7 +97,7 @@ impl Observer {
         self.violation.as_ref()
     }
 
-    /// Notes a change of the voters or of what they have, and checks that enough have what was acknowledged.
+    /// Records a change of the voters or of their logs, and checks that enough voters have what was acknowledged.
     pub fn replicated(&mut self, change: impl FnOnce(&mut Replication)) {
         change(&mut self.replication);
         if let Some(detail) = self.replication.shortfall() {
@@ -105,12 +105,12 @@ impl Observer {
         }
     }
 
-    /// A command that may be proposed from now on.
+    /// Records a command that may be proposed from now on.
     pub fn proposing(&mut self, command: &[u8], content: Content) {
         self.commands.insert(xxh3_64(command), content);
     }
 
-    /// Samples that a client is about to send.
+    /// Records samples that a client is about to send.
     pub fn sending(&mut self, samples: impl IntoIterator<Item = (Series, i64, Value)>) {
         for (series, t, value) in samples {
             let sent = self.sent.entry((series, t)).or_default();
@@ -131,7 +131,7 @@ impl Observer {
         }
     }
 
-    /// A replica applied an entry.
+    /// Checks an entry that a replica has applied against the other replicas and the model.
     pub fn applied(&mut self, node: Address, at: LogPosition, kind: Kind, outcome: &ApplyOutcome) {
         let next = self.last.get(&node).copied().flatten().map_or(0, |last| last + 1);
         if at.index != next {
@@ -190,7 +190,7 @@ impl Observer {
         });
     }
 
-    /// How many series of each tenant a replica has after an index.
+    /// Checks how many series of each tenant a replica has after `index`.
     pub fn registered(&mut self, node: Address, index: u64, got: &[u64]) {
         let Some(entry) = self.applied.get(index as usize) else {
             return;
@@ -204,7 +204,7 @@ impl Observer {
         }
     }
 
-    /// A replica's logical checksum at an index.
+    /// Compares a replica's logical checksum at `index` with the first one that was reported for that index.
     pub fn checksum(&mut self, node: Address, index: u64, checksum: u64) {
         match self.checksums.get(&index) {
             None => {
@@ -218,7 +218,7 @@ impl Observer {
         }
     }
 
-    /// A replica answered a request for its vote.
+    /// Checks a replica's response to a request for its vote. It may vote for only one candidate in a term.
     pub fn vote_response(&mut self, voter: ReplicaId, request: &[u8], response: &[u8]) {
         let (Some((term, candidate, _)), Some((granted_term, granted_to, granted))) =
             (vote_message(request), vote_message(response))
@@ -255,7 +255,7 @@ impl Observer {
         }
     }
 
-    /// A replica's log is about to be changed.
+    /// Checks the operations that are about to be written to a replica's log.
     pub fn writing(&mut self, node: Address, device: &dyn LogDevice, ops: &[DeviceOp], durable: Option<u64>) {
         for op in ops {
             match op {
@@ -291,12 +291,13 @@ impl Observer {
         self.replicated(|copies| ops.iter().for_each(|op| copies.writing(op)));
     }
 
-    /// A node begins to install a snapshot.
+    /// Records that a node begins to install a snapshot.
     pub fn begins_install(&mut self, node: Address) {
         self.installing.insert(node, None);
     }
 
-    /// The snapshot that a node installed is durable and ends at `index`.
+    /// Checks that a node's snapshot, which is now durable and ends at `index`, covers the committed entries that were
+    /// truncated for it.
     pub fn installed(&mut self, node: Address, index: u64) {
         if let Some(Some(cut)) = self.installing.get(&node)
             && *cut > index
@@ -307,11 +308,13 @@ impl Observer {
         }
     }
 
-    /// A node has finished or abandoned the installation of a snapshot.
+    /// Records that a node has finished or abandoned the installation of a snapshot.
     pub fn ends_install(&mut self, node: Address) {
         self.installing.remove(&node);
     }
 
+    /// Checks a truncation of a replica's log.
+    ///
     /// An entry that some replica applied is committed, so no replica may truncate it, except for a snapshot that
     /// covers it. Where the snapshot's last entry contradicts the log, openraft drops all entries that it doesn't know
     /// to be committed while it installs. That is safe even if the installation is interrupted: the majority that
@@ -342,12 +345,13 @@ impl Observer {
         }
     }
 
-    /// The index that a linearizable read must reach if it begins now: the highest that was acknowledged or read.
+    /// Returns the highest index that was acknowledged and the highest that was read. A linearizable read that begins
+    /// now must reach both.
     pub fn floor(&self) -> (Option<u64>, Option<u64>) {
         (self.floor, self.shown)
     }
 
-    /// A client has a response that shows everything up to `index`.
+    /// Records that a client has got a response that shows everything up to `index`.
     pub fn showed(&mut self, index: Option<u64>) {
         self.shown = self.shown.max(index);
     }
@@ -381,7 +385,7 @@ impl Observer {
         }
         self.floor = self.floor.max(Some(at.index));
         self.replicated(|copies| copies.acknowledged(at));
-        // Only a request that was stored as a whole shows which of its samples are.
+        // Only if a request was stored completely is it known which of its samples are stored.
         if outcome.iter().all(Expected::is_stored) {
             for (series, t, value) in samples {
                 self.acked_samples += 1;
@@ -400,7 +404,7 @@ impl Observer {
         }
     }
 
-    /// A read's response: what a replica returned, having applied up to `index`.
+    /// Compares the response of a replica that has applied up to `index` with the expected samples.
     pub fn read(&mut self, what: &str, index: Option<u64>, got: &Samples, expected: &Samples) {
         self.reads += 1;
         if got == expected {
@@ -425,7 +429,7 @@ impl Observer {
         self.violate(checker, detail);
     }
 
-    /// A replica's exemplars and metadata, having applied up to `index`.
+    /// Compares the exemplars and metadata of a replica that has applied up to `index` with the model.
     pub fn read_extras(&mut self, what: &str, index: Option<u64>, got: &Extras) {
         let expected = self.model.extras(index);
         if *got != expected {
@@ -451,7 +455,8 @@ impl Observer {
         "lost"
     }
 
-    /// Everything acknowledged and not deleted since must be in a full scan, all but sums must have been sent.
+    /// Checks a full scan. It must contain everything that was acknowledged and not deleted since. Each of its samples
+    /// must have been sent, except those of sums.
     pub fn scanned(&mut self, what: &str, all: &Samples) {
         for ((series, t), sent) in &self.sent {
             let Some((acked, at)) = sent.acked.filter(|_| *t >= self.model.cut_ms(*series)) else {

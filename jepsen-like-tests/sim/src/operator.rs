@@ -61,7 +61,7 @@ fn erasure(random: &mut Random, plan: &Plan, now_ms: i64) -> Erasure {
     }
 }
 
-/// Some series of a tenant: each label is matched with the given probability, in permille.
+/// Returns a random selector for some series of a tenant. Each label gets a matcher with the probability `permille`.
 pub fn selector(random: &mut Random, plan: &Plan, permille: u64) -> Selector {
     let tenant = random.below(TENANTS.len() as u64) as usize;
     let (name, job, instance) = labels(random.below(u64::from(plan.series)) as u32);

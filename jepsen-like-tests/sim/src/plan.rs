@@ -20,7 +20,7 @@ use crate::runtime::Death;
 pub enum Victim {
     /// The leader at that moment.
     Leader,
-    /// This node.
+    /// The node with this address.
     Node(Address),
 }
 
@@ -58,13 +58,13 @@ pub enum MoveStep {
     Switch,
     /// The group is in the joint configuration of that change.
     Joint,
-    /// The leader asks the meta group to take the move back, because the target is away.
+    /// The leader asks the meta group to revert the move, because the target is down.
     Revert,
     /// The leader asks the meta group to end the move.
     Finish,
     /// The leader removes the replica that has left.
     RemoveLearner,
-    /// That replica is erased.
+    /// The replica that has left is erased.
     Erase,
 }
 
@@ -87,13 +87,13 @@ impl MoveStep {
 /// A node's part in a move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Party {
-    /// It has the old replica.
+    /// The node that has the old replica.
     Source,
-    /// It gets the new replica.
+    /// The node that gets the new replica.
     Target,
-    /// It leads the group.
+    /// The leader of the simulated group.
     Leader,
-    /// It leads the meta group, and holds no replica of the simulated one.
+    /// The leader of the meta group, which holds no replica of the simulated group.
     MetaLeader,
 }
 
@@ -105,15 +105,15 @@ impl Party {
 /// A crash during a move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MoveCrash {
-    /// In which step.
+    /// The step in which the crash happens.
     pub step: MoveStep,
-    /// Of which node.
+    /// The node that crashes.
     pub party: Party,
-    /// How long after the step's beginning.
+    /// The time from the beginning of the step to the crash.
     pub after: Duration,
-    /// How it crashes.
+    /// How the node crashes.
     pub crash: Crash,
-    /// How long it stays down.
+    /// How long the node stays down.
     pub down: Duration,
 }
 
@@ -124,9 +124,9 @@ pub struct SyncCrash {
     pub work: Work,
     /// How many syncs of such work pass first, on any node.
     pub after_syncs: u64,
-    /// How it crashes.
+    /// How the node crashes.
     pub crash: Crash,
-    /// How long it stays down.
+    /// How long the node stays down.
     pub down: Duration,
 }
 
@@ -150,22 +150,22 @@ pub enum Point {
 /// One fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fault {
-    /// A process ends at its `polls`-th poll from then on.
+    /// A process ends at its `polls`-th poll after the fault begins.
     CrashAt {
         /// The node.
         victim: Victim,
-        /// How it crashes.
+        /// How the node crashes.
         crash: Crash,
-        /// At which poll.
+        /// The number of polls until the crash.
         polls: u64,
-        /// How long it stays down.
+        /// How long the node stays down.
         down: Duration,
     },
     /// Several processes end at once.
     CrashTogether {
         /// The nodes.
         nodes: Vec<Address>,
-        /// How they crash.
+        /// How the nodes crash.
         crash: Crash,
         /// How long each stays down.
         down: Duration,
@@ -174,20 +174,21 @@ pub enum Fault {
     Cut {
         /// The source and destination of each link.
         links: Vec<(Address, Address)>,
-        /// For how long.
+        /// How long the links stay cut.
         lasts: Duration,
     },
     /// The current leader is partitioned from the others.
     CutLeader {
-        /// For how long.
+        /// How long the partition lasts.
         lasts: Duration,
-        /// Only what it sends is lost.
+        /// Whether only the messages that the leader sends are lost.
         one_way: bool,
-        /// Clients are cut off from it too. Otherwise they keep calling a deposed leader.
+        /// Whether clients are cut off from the leader too. Otherwise they keep calling a deposed leader.
         clients: bool,
     },
-    /// While nothing is written, a follower is cut off until it stands for election; then the others restart,
-    /// and are cut off from the leader too. If they voted at once, two would lead within the old one's lease.
+    /// While nothing is written, a follower is cut off until it stands for election. Then the other followers restart,
+    /// and are cut off from the leader too. If they voted at once, a second leader would be elected within the old
+    /// leader's lease.
     LeaseTrap {
         /// How long the follower is cut off first, at least.
         first: Duration,
@@ -198,11 +199,11 @@ pub enum Fault {
         victim: Victim,
         /// The point.
         point: Point,
-        /// At which poll after it.
+        /// The number of polls from the point to the crash.
         polls: u64,
-        /// How it crashes.
+        /// How the node crashes.
         crash: Crash,
-        /// How long it stays down.
+        /// How long the node stays down.
         down: Duration,
     },
     /// A process ends inside a call of its store of records.
@@ -211,16 +212,16 @@ pub enum Fault {
     BadLinks {
         /// The conditions meanwhile.
         conditions: Conditions,
-        /// For how long.
+        /// How long the conditions last.
         lasts: Duration,
     },
     /// Syncs of a node take long.
     SlowDisk {
         /// The node.
         victim: Victim,
-        /// How long each takes at most.
+        /// How long each sync takes at most.
         sync: Duration,
-        /// For how long.
+        /// How long the disk stays slow.
         lasts: Duration,
     },
     /// A sync of a node fails.
@@ -234,19 +235,19 @@ pub enum Fault {
     Pause {
         /// The node.
         victim: Victim,
-        /// For how long.
+        /// How long the pause lasts.
         lasts: Duration,
     },
     /// A node's clock is off from then on.
     Clock {
         /// The node.
         node: Address,
-        /// By how much.
+        /// The offset of the node's clock.
         offset_ms: i64,
     },
     /// Leadership is transferred repeatedly.
     Transfers {
-        /// How often.
+        /// The number of transfers.
         times: u64,
     },
     /// All nodes are stopped and started in turn.
@@ -255,9 +256,9 @@ pub enum Fault {
     CrashInSnapshot {
         /// The node.
         node: Address,
-        /// How long it is down first.
+        /// How long the node is down at first.
         down: Duration,
-        /// At which frame.
+        /// The frame of the snapshot after which the node crashes.
         frame: u64,
         /// How many polls after that frame.
         polls: u64,
@@ -269,11 +270,11 @@ pub enum Fault {
     },
     /// A replica moves to the node that has none.
     Move {
-        /// The node that loses its replica. A number counts among the nodes that have one.
+        /// The node that loses its replica. The number in `Victim::Node` counts only the nodes that have a replica.
         source: Victim,
-        /// The crashes on the way.
+        /// The crashes during the move.
         crashes: Vec<MoveCrash>,
-        /// When the planner tries to cancel it, if it does.
+        /// The time after which the planner tries to cancel the move, if it does.
         cancel_after: Option<Duration>,
     },
 }
@@ -281,33 +282,34 @@ pub enum Fault {
 /// What a client does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Duty {
-    /// It writes samples, or records.
+    /// The client writes samples or records.
     Write,
-    /// It deletes samples, and changes limits, quotas and retentions. Of records, it deletes some and lets others expire.
+    /// The client deletes samples, and changes limits, quotas and retentions. In a group of records, it deletes some
+    /// records and lets others expire.
     Operate,
-    /// It has the leader take the steps of span metrics.
+    /// The client makes the leader take the steps of counting span metrics.
     Count,
 }
 
 /// A client in a plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Client {
-    /// What it does.
+    /// What the client does.
     pub duty: Duty,
-    /// Its stream of random numbers.
+    /// The client's number, which selects its stream of random numbers.
     pub number: u64,
-    /// Between two requests, at most.
+    /// The longest pause between two requests.
     pub pause: Duration,
 }
 
-/// A run.
+/// The plan of one run.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// The seed that it follows from.
+    /// The seed from which the plan is derived.
     pub seed: u64,
-    /// How many replicas. Nodes 1 to this number have them at first, and one more node is empty.
+    /// The number of replicas. Nodes 1 to this number have them at first, and one more node is empty.
     pub nodes: u64,
-    /// How long faults and clients go on.
+    /// How long faults are injected and clients run.
     pub lasts: Duration,
     /// The state of links while there is no fault.
     pub conditions: Conditions,
@@ -330,22 +332,22 @@ pub struct Plan {
     pub faults: Vec<(Duration, Fault)>,
     /// Clients.
     pub clients: Vec<Client>,
-    /// What is wrong with the network, in a run that checks availability. It has no other faults.
+    /// What is wrong with the network, in a run that checks availability. Such a run has no other faults.
     pub network: Option<Case>,
     /// Whether the group holds records, and not the samples of a shard.
     pub has_records: bool,
-    /// The signal of these records.
+    /// The signal of the records, if `has_records` is set.
     pub signal: &'static dyn SimulatedSignal,
 }
 
 /// Which parts of a plan to keep; `None` keeps all.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Selection {
-    /// Faults by their place in the plan.
+    /// The indexes of the faults to keep.
     pub faults: Option<Vec<usize>>,
-    /// Clients by their place in the plan.
+    /// The indexes of the clients to keep.
     pub clients: Option<Vec<usize>>,
-    /// How long faults and clients go on.
+    /// How long faults are injected and clients run.
     pub lasts: Option<Duration>,
 }
 
@@ -491,7 +493,8 @@ impl Plan {
     }
 }
 
-/// Adds moves to two of five runs. Those replace no disk: the harness follows one change at a time.
+/// Adds moves to two out of five runs. Those runs replace no disk, because the harness follows only one membership
+/// change at a time.
 fn add_moves(faults: &mut Vec<(Duration, Fault)>, seed: u64, nodes: u64, lasts: Duration) {
     let r = &mut Random::new(seed).fork("moves", 0);
     if !r.permille(400) {
@@ -541,7 +544,7 @@ fn move_crash(r: &mut Random) -> MoveCrash {
     }
 }
 
-/// How fast clocks are, and the limits that go with it. A quarter of all runs begins before format level 6.
+/// Returns the pace of the clocks, and limits that are scaled to it. A quarter of all runs begin before format level 6.
 fn limits(r: &mut Random, seed: u64) -> (i64, Limits) {
     let pace: i64 = *r.pick(&[1, 1, 2_000, 30_000]);
     let scale = pace.unsigned_abs();

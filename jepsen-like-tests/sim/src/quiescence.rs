@@ -1,8 +1,8 @@
-//! Faults that hit a quiescent group, and what must follow by when without the help of a client (RFT-17).
+//! Injects faults into a quiescent group, and checks that it reacts in time without the help of a client (RFT-17).
 //!
-//! They come one at a time at the end of a run, because any other fault may break these bounds. The bounds follow from
-//! the default [`GroupConfig`](quorate_raft_log::GroupConfig): a heartbeat every 300 ms, a lease of 450 ms, an election
-//! timeout of up to 450 ms, and a quorum timeout of 1 s. A message takes less than 100 ms in every plan.
+//! The faults come one at a time at the end of a run, because any other fault may break the time bounds. The bounds
+//! follow from the default [`GroupConfig`](quorate_raft_log::GroupConfig): a heartbeat every 300 ms, a lease of 450 ms,
+//! an election timeout of up to 450 ms, and a quorum timeout of 1 s. A message takes less than 100 ms in every plan.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,27 +18,35 @@ use crate::world::World;
 use crate::world::node::{self, Running, WriteResponse};
 
 const LOOK: Duration = Duration::from_millis(20);
-/// A group counts as quiescent after this time with node heartbeats alone. All of openraft's own timeouts are over then.
+/// A group counts as quiescent once it has sent nothing but node heartbeats for this long. All of openraft's own
+/// timeouts have expired by then.
 const QUIET: Duration = Duration::from_secs(3);
-/// How many such periods it may take to get there. A broken stream may be noticed only after 5 s.
+/// How many periods of `QUIET` a group may take to become quiescent. A broken stream may be noticed only after 5 s.
 const QUIET_TRIES: u32 = 5;
-/// The last heartbeat's delay, a lease, an election timeout, and openraft's tick.
+/// The time within which a follower has to request pre-votes. It allows for the last heartbeat's delay, a lease, an
+/// election timeout, and openraft's tick.
 const REQUEST_WITHIN: Duration = Duration::from_millis(1_200);
-/// An offer may wake the followers' openraft, which waits 900 ms longer if it has once seen a longer log.
+/// Like `REQUEST_WITHIN`, but after an offer of the leadership. The offer may wake the followers' openraft, which waits
+/// 900 ms longer if it has once seen a longer log.
 const REQUEST_AFTER_OFFER_WITHIN: Duration = Duration::from_millis(2_200);
-/// Votes split by chance, so this leaves room for twenty elections.
+/// The time within which a leader has to be elected. Votes split by chance, so this leaves room for twenty elections.
 const ELECTS_WITHIN: Duration = Duration::from_secs(10);
-/// A spare's lag, a sync, a heartbeat, and their messages.
+/// The time within which all replicas have to apply a write. It allows for a spare's lag, a sync, a heartbeat, and
+/// their messages.
 const APPLIES_WITHIN: Duration = Duration::from_millis(1_500);
 /// The longest pause before a leader opens a broken stream again.
 const BACKOFF: Duration = Duration::from_secs(1);
-/// The quorum timeout, and a response that was under way.
+/// The time within which a leader has to report a lost quorum. It allows for the quorum timeout, and a response that
+/// was in flight.
 const REPORTS_WITHIN: Duration = Duration::from_millis(1_300);
-/// A heartbeat interval, and a probe of the voters that gets no response.
+/// The time within which a leader without a quorum has to let its followers elect. It allows for a heartbeat interval,
+/// and a probe of the voters that gets no response.
 const PAUSES_WITHIN: Duration = Duration::from_millis(600);
-/// A write's last progress, and two heartbeats that find no more.
+/// The time within which a stuck write has to wake the group. It allows for the write's last progress, and two
+/// heartbeats that find no further progress.
 const WAKES_WITHIN: Duration = Duration::from_millis(1_200);
-/// Two seconds of failed heartbeats, and an attempt to replicate that was under way.
+/// The time within which a follower that is cut off counts as absent. It allows for two seconds of failed heartbeats,
+/// and an attempt to replicate that was in flight.
 const ABSENT_WITHIN: Duration = Duration::from_secs(8);
 /// How long a sync hangs. It is less than the stall timeout, so the log's watchdog doesn't help.
 const HANGS: Duration = Duration::from_secs(4);
@@ -54,7 +62,7 @@ pub(crate) enum Lost {
 /// A fault that hits a quiescent group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trap {
-    /// Nothing follows a write, and a follower may be cut off just when that is committed.
+    /// No further write follows a write, and a follower may be cut off just when that write is committed.
     LastCommit,
     /// The leader is killed, and starts again at once.
     LeaderRestarts,
@@ -62,7 +70,7 @@ pub(crate) enum Trap {
     CutLeader(Lost),
     /// One follower is cut off from the leader, and still reaches the others.
     CutFollower(Lost),
-    /// One follower misses a write, and stays cut off from the leader until it is absent.
+    /// One follower misses a write, and stays cut off from the leader until it counts as absent.
     FollowerAbsent,
     /// The leader's disk hangs in a write.
     LeaderDiskHangs,
@@ -96,7 +104,7 @@ type Broken = (&'static str, String);
 
 /// Lets a healthy group become quiescent, injects the fault, checks what follows, and heals the fault.
 pub(crate) async fn spring(world: &Arc<World>, trap: Trap) {
-    // A late duplicate of a heartbeat would pass a cut, and put an election off.
+    // A late duplicate of a heartbeat would get through a cut, and delay an election.
     world.hub.set_conditions(Conditions {
         loss_permille: 0,
         duplicate_permille: 0,
@@ -116,8 +124,8 @@ pub(crate) async fn spring(world: &Arc<World>, trap: Trap) {
     }
 }
 
-/// Waits until the group sends nothing but node heartbeats. `None` if a fault has left a learner behind: that may be
-/// gone for good, and keep the group awake.
+/// Waits until the group sends nothing but node heartbeats. Returns `None` if a fault has left a learner behind,
+/// because that learner may be gone for good and keep the group awake.
 async fn quiescent(world: &Arc<World>) -> Result<Option<Idle>, Broken> {
     let others = || world.hub.messages(|all| all.sent(|kind| kind != NODE_HEARTBEAT));
     for _ in 0..QUIET_TRIES {
@@ -214,7 +222,8 @@ impl Idle {
                 let links = self.links(&self.followers, lost);
                 hub.cut(&links);
                 let checked = match lost {
-                    // Its followers still hear from it, so only the leader can tell. Then it has to let them elect.
+                    // The followers still get the leader's messages, so only the leader can notice the cut. It then has
+                    // to let them elect a new leader.
                     Lost::ToLeader => {
                         let reported = self
                             .reports_lost_quorum(REPORTS_WITHIN, "quorum_loss_hidden")
@@ -341,7 +350,8 @@ impl Idle {
         require(reported, checker, late)
     }
 
-    /// Only openraft's own heartbeats stop if openraft hangs, so no others may keep the followers waiting.
+    /// Checks that the leader doesn't send node heartbeats for the group. If openraft hangs, only its own heartbeats
+    /// stop, so node heartbeats would keep the followers from starting an election.
     async fn sends_own_heartbeats(&self) -> Result<(), Broken> {
         let hub = &self.world.hub;
         let sent = || hub.messages(|all| [all.naming_heartbeats, all.sent(|kind| kind == HEARTBEAT)]);

@@ -11,7 +11,7 @@ impl Random {
         Self(mix(seed ^ 0x5155_4f52_4154_4500))
     }
 
-    /// An independent stream. The generator itself doesn't move.
+    /// Returns an independent stream, without advancing this generator.
     pub fn fork(&self, name: &str, number: u64) -> Self {
         let name = xxhash_rust::xxh3::xxh3_64_with_seed(name.as_bytes(), number);
         Self(mix(self.0 ^ mix(name)))
@@ -23,7 +23,7 @@ impl Random {
         mix(self.0)
     }
 
-    /// A number from 0 to below `bound`; 0 if that is 0.
+    /// Returns a number in `0..bound`, or 0 if `bound` is 0.
     pub fn below(&mut self, bound: u64) -> u64 {
         if bound == 0 { 0 } else { self.bits() % bound }
     }

@@ -4,51 +4,53 @@ use std::collections::BTreeMap;
 
 use quorate_raft_log::{DeviceOp, LogPosition, RecoveredLog, ReplicaId};
 
-/// How far a replica's disk reaches.
+/// How much of the log a replica has on its disk.
 #[derive(Debug, Clone, Copy, Default)]
 struct Extent {
     /// The newest entry of its log.
     last: Option<LogPosition>,
-    /// The index up to which flushes or snapshots stand for its log.
+    /// The index up to which flushed data or a snapshot replaces the replica's log.
     covered: Option<u64>,
 }
 
 impl Extent {
-    /// By log matching, a log that reaches a committed entry's index in that term or a later one has the entry.
+    /// Whether the replica has a committed entry. By Raft's log matching, a log has it if it reaches the entry's index
+    /// in the entry's term or a later one.
     fn has(&self, entry: LogPosition) -> bool {
         let reaches = |last: LogPosition| last.index >= entry.index && last.term >= entry.term;
         self.covered >= Some(entry.index) || self.last.is_some_and(reaches)
     }
 }
 
-/// What each replica has on its disk, and who votes. A replica whose disk was replaced keeps its extent: that loss is the
-/// fault's, and the group is not to blame for it.
+/// Tracks what each replica has on its disk, and which replicas vote. A replica whose disk was replaced keeps its
+/// extent, because the fault caused that loss and not the group.
 #[derive(Debug, Default)]
 pub struct Replication {
     extents: BTreeMap<ReplicaId, Extent>,
     /// The voters of the newest applied membership, with its index.
     voters: Option<(u64, Vec<ReplicaId>)>,
-    /// The newest acknowledged entry. Who has it has all earlier ones.
+    /// The newest acknowledged entry. A replica that has it also has all earlier entries.
     acknowledged: Option<LogPosition>,
 }
 
 impl Replication {
-    /// A replica has applied a membership. Of a joint one, only the new voters count: the leader goes on to the uniform
-    /// one as soon as it is committed, and then needs the old ones no more.
+    /// Records that a replica has applied a membership. In a joint membership only the new voters count, because the
+    /// leader switches to the uniform one as soon as the joint one is committed, and then no longer needs the old
+    /// voters.
     pub fn membership(&mut self, index: u64, mut voter_sets: Vec<Vec<ReplicaId>>) {
         if self.voters.as_ref().is_none_or(|(known, _)| *known < index) {
             self.voters = voter_sets.pop().map(|voters| (index, voters));
         }
     }
 
-    /// A client has got the acknowledgement of this entry.
+    /// Records that a client has got the acknowledgement of `entry`.
     pub fn acknowledged(&mut self, entry: LogPosition) {
         if self.acknowledged.is_none_or(|known| known.index < entry.index) {
             self.acknowledged = Some(entry);
         }
     }
 
-    /// A log is being changed.
+    /// Records a change of a replica's log.
     pub fn writing(&mut self, op: &DeviceOp) {
         match op {
             DeviceOp::Append(log, records) => {
@@ -57,7 +59,8 @@ impl Replication {
             }
             DeviceOp::Truncate(log, from) => {
                 let extent = self.extents.entry(log.replica).or_default();
-                // The term of what is left is unknown until the next append, and taken to be high enough.
+                // The term of the remaining last entry is unknown until the next append, and is assumed to be high
+                // enough.
                 let cut = |last: LogPosition| {
                     let index = last.index.min(from.checked_sub(1)?);
                     Some(LogPosition { index, ..last })
@@ -68,13 +71,13 @@ impl Replication {
         }
     }
 
-    /// A replica has durably installed a snapshot up to `index`.
+    /// Records that a replica has durably installed a snapshot up to `index`.
     pub fn installed(&mut self, replica: ReplicaId, index: u64) {
         let extent = self.extents.entry(replica).or_default();
         extent.covered = extent.covered.max(Some(index));
     }
 
-    /// A replica has started with this log, and with flushed data up to `durable`.
+    /// Records that a replica has started with `log`, and with flushed data up to `durable`.
     pub fn recovered(&mut self, replica: ReplicaId, log: &RecoveredLog, durable: Option<u64>) {
         let extent = Extent {
             last: log.last,
@@ -83,7 +86,7 @@ impl Replication {
         self.extents.insert(replica, extent);
     }
 
-    /// A replica is about to be erased.
+    /// Records that a replica is about to be erased.
     pub fn erasing(&mut self, replica: ReplicaId) {
         self.extents.remove(&replica);
     }
@@ -114,7 +117,7 @@ mod tests {
         }
     }
 
-    /// Replicas 1 and 2 of three have the entry.
+    /// Returns a state in which replicas 1 and 2 of three have the acknowledged entry.
     fn acknowledged() -> Replication {
         let mut replication = Replication::default();
         replication.membership(0, vec![vec![1, 2, 3]]);

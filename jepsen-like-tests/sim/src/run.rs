@@ -58,7 +58,7 @@ pub struct Outcome {
     pub ended: u64,
     /// Series that were refused because of a limit.
     pub over_limit: u64,
-    /// Digest of the trace, and its lines' number.
+    /// The digest of the trace, and the number of its lines.
     pub digest: (u64, u64),
     /// The trace, if kept.
     pub trace: Option<String>,
@@ -66,7 +66,7 @@ pub struct Outcome {
     pub schedule: Vec<String>,
 }
 
-/// Where disks are: in memory if possible.
+/// Returns the directory for the simulated disks, which is in memory if possible.
 pub fn scratch() -> PathBuf {
     let memory = Path::new("/dev/shm");
     if memory.is_dir() {
@@ -173,7 +173,7 @@ async fn act(world: &Arc<World>) {
         }
     }
     prove(world, "after the last power cut").await;
-    // The traps are about the log alone, so the runs of the shard cover them.
+    // The traps test only the log, so the runs with a shard cover them.
     if world.plan.has_records {
         return;
     }
@@ -183,7 +183,7 @@ async fn act(world: &Arc<World>) {
     }
 }
 
-/// The limits travel in the log, so they are proposed like everything else.
+/// Proposes the plan's limits. They are replicated through the log like everything else.
 async fn propose_limits(world: &Arc<World>) {
     let limits = world.plan.limits;
     let deadline = R::now() + CONVERGE_LIMIT;
@@ -223,7 +223,7 @@ async fn heal(world: &Arc<World>) {
     }
 }
 
-/// Waits until the cluster agrees, then uses and reads all of it.
+/// Waits until the cluster agrees, then checks that it serves requests, and reads all its data.
 async fn prove(world: &Arc<World>, when: &str) {
     if let Err(last) = converge(world).await {
         return world.violate("not_live", format!("{when}: {last}"));

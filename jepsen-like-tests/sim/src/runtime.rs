@@ -23,18 +23,18 @@ use quorate_raft_log::AsyncRuntime;
 
 use crate::random::Random;
 
-/// Why a process is gone.
+/// Why a process has ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Death {
-    /// By SIGKILL: what it wrote to files stays.
+    /// The process got SIGKILL. What it wrote to files is kept.
     Killed,
-    /// By a power cut: what it didn't sync may be lost.
+    /// The power was cut. What the process didn't sync may be lost.
     PowerCut,
-    /// It ended itself, because a write or sync of its log failed.
+    /// The process ended itself, because a write or sync of its log failed.
     Aborted(String),
-    /// A task of it panicked.
+    /// One of the process's tasks panicked.
     Panicked(String),
-    /// It was asked to stop, and did.
+    /// The process was asked to stop, and did.
     Stopped,
 }
 
@@ -50,8 +50,8 @@ pub fn die(death: Death) {
     }
 }
 
-/// What the world does when a life ends, before any of its futures is dropped. What it returns is dropped
-/// after them.
+/// A callback that runs when a life ends, before any of the life's futures is dropped. Its return value is dropped
+/// after those futures.
 type OnDeath = Box<dyn FnOnce(Death) -> Box<dyn Any + Send> + Send>;
 
 /// One run of one node's process.
@@ -104,17 +104,17 @@ impl Life {
         NodeRuntime::spawn(future)
     }
 
-    /// Whether it has ended.
+    /// Whether the life has ended.
     pub fn is_dead(&self) -> bool {
         self.state.lock().dead
     }
 
-    /// How often its tasks were polled.
+    /// Returns how often the life's tasks were polled.
     pub fn polls(&self) -> u64 {
         self.state.lock().polls
     }
 
-    /// Ends it just before it would be polled another `polls` times.
+    /// Ends the life once it has been polled another `polls` times, just before its next poll.
     pub fn kill_after(&self, polls: u64, death: Death) {
         let mut state = self.state.lock();
         state.kill_at = Some((state.polls + polls, death));
@@ -130,7 +130,7 @@ impl Life {
         self.state.lock().paused = true;
     }
 
-    /// Goes on after [`pause`](Self::pause).
+    /// Resumes polling after [`pause`](Self::pause).
     pub fn resume(&self) {
         let held = {
             let mut state = self.state.lock();
@@ -142,8 +142,8 @@ impl Life {
         }
     }
 
-    /// Ends it now. Its other futures are dropped before this returns; not to be called from one of its own
-    /// tasks, which end themselves by [`abort`].
+    /// Ends the life now. Its other futures are dropped before this returns. Don't call this from one of the life's own
+    /// tasks, which use [`abort`] instead.
     pub fn kill(&self, death: Death) {
         let on_death = {
             let mut state = self.state.lock();
@@ -166,7 +166,7 @@ impl Life {
         drop(remains);
     }
 
-    /// Counts a poll. If the life has to end first, it returns how.
+    /// Counts a poll. Returns the cause of death if the life has to end before this poll.
     fn begin_poll(&self) -> Option<Death> {
         let mut state = self.state.lock();
         if state.dead {
@@ -217,7 +217,8 @@ impl Schedule {
     }
 }
 
-/// Marks a life as the one that runs, and wakes what was woken meanwhile when the outermost mark goes.
+/// A guard that marks a life as the running one. When the outermost guard is dropped, it wakes the tasks whose wakes
+/// were deferred.
 struct Enter;
 
 impl Enter {
@@ -273,7 +274,7 @@ impl Wake for TaskWaker {
             schedule.woken.insert(self.id, self.clone());
             true
         });
-        // Outside a poll a timer fires, and timers fire in a fixed order.
+        // A wake outside a poll comes from a timer, and timers already fire in a fixed order.
         if deferred == Ok(false) {
             self.wake_now();
         }
@@ -284,7 +285,7 @@ type BoxedFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 struct Cell<T> {
     life: Arc<Life>,
-    /// `None` while it is being polled, and once it is done or dropped.
+    /// The task's future. `None` while it is being polled, and once it is done or dropped.
     future: Mutex<Option<BoxedFuture<T>>>,
     waker: Arc<TaskWaker>,
 }

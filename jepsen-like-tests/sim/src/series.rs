@@ -21,12 +21,12 @@ pub fn hidden_of(sum: Series) -> Series {
     sum - SUMS.start + SUMS.end
 }
 
-/// The sum whose hidden series this is, if it is one.
+/// Returns the sum that `hidden` belongs to, or `None` if it isn't a hidden series.
 pub fn sum_of(hidden: Series) -> Option<Series> {
     hidden.checked_sub(SUMS.end).map(|offset| SUMS.start + offset)
 }
 
-/// Tenant and labels of every series, and back.
+/// Maps every series to its tenant and labels, and back.
 pub struct Catalogue {
     series: Vec<(usize, Labels)>,
     by_labels: BTreeMap<(usize, Vec<u8>), Series>,
@@ -73,7 +73,7 @@ impl Default for Catalogue {
     }
 }
 
-/// Name, job and instance of a series: each pair of values is shared by some and not by others.
+/// Returns the name, job and instance of a series. Each pair of values is shared by some series and not by others.
 pub fn labels(series: Series) -> (String, String, String) {
     let series = sum_of(series).unwrap_or(series);
     (
@@ -93,7 +93,7 @@ pub fn tenant_of(series: Series) -> usize {
 pub struct Selector {
     /// The tenant's number.
     pub tenant: usize,
-    /// Label names and values that must be, or must not be, equal.
+    /// Each matcher has a label name, a value, and whether the label must equal that value or differ from it.
     pub matchers: Vec<(&'static str, String, bool)>,
 }
 

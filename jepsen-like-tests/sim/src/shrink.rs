@@ -17,7 +17,7 @@ pub struct Shrunk {
 
 struct Search<F> {
     plan: Plan,
-    /// The violation of a plan's run, if it still breaks the rule.
+    /// Runs a plan, and returns the violation if the run still breaks the rule.
     fails: F,
     deadline: Instant,
     best: Shrunk,
@@ -51,7 +51,7 @@ pub fn shrink(
 }
 
 impl<F: FnMut(Plan) -> Option<String>> Search<F> {
-    /// Whether the rule is still broken; if so, this is the best so far.
+    /// Whether a run of `selection` still breaks the rule. If it does, it becomes the best run so far.
     fn fails(&mut self, selection: Selection) -> bool {
         if Instant::now() >= self.deadline {
             return false;
@@ -124,7 +124,7 @@ pub fn arguments(seed: u64, selection: &Selection) -> String {
 mod tests {
     use super::*;
 
-    /// A plan with several faults and clients.
+    /// Returns a seed whose plan has several faults and clients.
     fn busy_seed() -> u64 {
         let busy = |seed: &u64| {
             let plan = Plan::new(*seed);

@@ -15,7 +15,7 @@ pub enum Value {
 }
 
 impl Value {
-    /// A value that was read.
+    /// Converts a value that was read from a shard.
     pub fn read(number: f64, histogram: Option<&Histogram>) -> Self {
         let Some(read) = histogram else {
             return Self::Float(number.to_bits());
@@ -35,7 +35,8 @@ impl Value {
     }
 }
 
-/// Another histogram for each seed, in a few layouts and with every hint; the stale marker for 0.
+/// Returns a different histogram for each seed, in a few layouts and with every reset hint. Seed 0 gives the stale
+/// marker.
 pub fn histogram_of(seed: u64) -> Histogram {
     if seed == 0 {
         return Histogram::stale();

@@ -1,7 +1,9 @@
 //! Reading the messages in which replicas ask for votes and give them.
 
-/// Term, candidate, and the flag behind the vote of a vote's message: in a response, whether it was granted.
-/// See `docs/reference/formats.md`: a version byte, then in postcard the term, the candidate, a flag.
+/// Parses a vote request or response. Returns the term, the candidate, and the flag after the vote, which in a response
+/// says whether the vote was granted.
+///
+/// The format is in `docs/reference/formats.md`: a version byte, then in postcard the term, the candidate and a flag.
 pub(crate) fn vote_message(bytes: &[u8]) -> Option<(u64, u64, bool)> {
     let (version, mut rest) = bytes.split_first()?;
     let mut varint = || -> Option<u64> {

@@ -19,7 +19,7 @@ fn two_runs_of_a_seed_are_identical_to_the_byte() {
     for plan in (0..6).map(Plan::new).chain([Plan::of_records(0)]) {
         let seed = plan.seed;
         let (first, second) = std::thread::scope(|scope| {
-            // On two threads at once, so that nothing of the other run may leak in either.
+            // The two runs are on two threads at once, which also shows that neither leaks state into the other.
             let other = scope.spawn(|| recorded(plan.clone()));
             (recorded(plan.clone()), other.join().unwrap())
         });

@@ -32,10 +32,10 @@ const CHILD: &str = "disk_errors::child_node_at_work";
 const FROM: u64 = 1;
 const TO: u64 = 2;
 const ENTRIES: u64 = 9;
-/// Each append fills one.
+/// The size of a journal segment. Each append fills one.
 const SEGMENT_BYTES: u64 = 200;
 const BASE_MS: i64 = 1_700_000_000_000;
-/// Where things are in the shim's file.
+/// Offsets of the fields in the shim's control file.
 const DEVICE_AT: u64 = 88;
 const FAIL_AT: u64 = 104;
 const CALLS_AT: u64 = 176;
@@ -55,7 +55,7 @@ fn entry(index: u64) -> Bytes {
     encode_write_entry(BASE_MS + index as i64 * 1_000, &[part.finish()])
 }
 
-/// The disk of a node, open.
+/// The open database, log device and store of a node.
 struct Node {
     db: Arc<DBWithThreadMode<MultiThreaded>>,
     device: JournalDevice,
@@ -89,7 +89,7 @@ impl Node {
     }
 
     fn write(&self, ops: &[DeviceOp]) {
-        // The log's writer does the same: after a failed write nothing can be trusted.
+        // The log's writer aborts too, because nothing can be trusted after a failed write.
         if let Err(error) = self.device.write(ops, true) {
             println!("a write failed: {error}");
             std::process::abort();
@@ -209,7 +209,7 @@ fn child_node_at_work() {
 struct Bench {
     dir: tempfile::TempDir,
     device: u64,
-    /// The checksum at the end, whatever happened on the way.
+    /// The checksum that a replica must have in the end, whichever call has failed.
     expected: LogicalChecksum,
 }
 
@@ -292,7 +292,7 @@ impl Bench {
     }
 }
 
-/// In memory if possible: thousands of syncs are of no use here.
+/// Creates a temporary directory, in memory if possible, because thousands of real syncs are of no use here.
 fn scratch() -> tempfile::TempDir {
     let memory = Path::new("/dev/shm");
     if memory.is_dir() {
@@ -316,8 +316,8 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// The dangerous one is a failed sync of RocksDB's manifest while it takes a file in: the change that names the
-/// file may survive, and RocksDB would delete the file. `open_database` ends the process before that.
+/// The dangerous case is a failed sync of RocksDB's manifest while it ingests a file. The manifest change that names
+/// the file may survive, and RocksDB would delete the file. `open_database` ends the process before that.
 #[test]
 #[ignore = "long: make test-long"]
 fn a_node_starts_again_after_any_call_to_the_disk_failed() {
@@ -332,11 +332,11 @@ fn a_node_starts_again_after_any_call_to_the_disk_failed() {
     bench.check(&dir, &said).unwrap();
     assert!(calls > 50, "{calls} calls: the shim sees too little");
 
-    // RocksDB treats a full disk in its own way; every fourth call shows that too.
+    // RocksDB handles a full disk differently, so every fourth call is also failed with ENOSPC.
     let full = (1..=calls).step_by(4).map(|call| (call, ("ENOSPC", 28)));
     let faults: Vec<_> = (1..=calls).map(|call| (call, ("EIO", 5))).chain(full).collect();
     let next = AtomicUsize::new(0);
-    // How processes ended, and what was wrong after.
+    // Each worker returns how its processes ended, and what was wrong afterwards.
     let work = || {
         let (mut ends, mut wrong) = (BTreeMap::<String, u64>::new(), Vec::new());
         loop {

@@ -16,7 +16,7 @@ fn check_seeds(seeds: Range<u64>, threads: usize) -> Summary {
             violation.checker, violation.detail
         );
     }
-    // What never happened proves nothing.
+    // Each of these events must have happened, or the runs prove nothing about it.
     let (records, (_, flushes, snapshots, _)) = (summary.records, summary.others);
     let counts = [
         flushes,

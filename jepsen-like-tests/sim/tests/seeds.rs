@@ -23,7 +23,7 @@ fn no_seed_breaks_a_rule() {
         );
     }
     assert!(summary.seeds > 0, "no seed ended within {limit:?}");
-    // What never happened proves nothing.
+    // Each of these events must have happened, or the runs prove nothing about it.
     if summary.seeds >= 50 {
         let (kills, cuts, aborts) = summary.crashes;
         let (partitions, flushes, snapshots, wipes) = summary.others;

@@ -12,7 +12,8 @@ use crate::history::{FaultKind, Impairment, Link};
 use crate::nemesis::random_cuts;
 use crate::testbed::Wire;
 
-/// Links that are cut at the same time. As text it is `lost:1-2,3-1`, or the same with `refused` or `closed`.
+/// Links that are cut at the same time. The text form is like `lost:1-2,3-1`, where `refused` or `closed` may replace
+/// `lost`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cut {
     impairments: Vec<Impairment>,
@@ -46,7 +47,7 @@ impl Cut {
         }
     }
 
-    /// The size of its cluster.
+    /// Returns the number of nodes in the cut's cluster.
     pub fn nodes(&self) -> usize {
         self.nodes
     }
@@ -55,7 +56,7 @@ impl Cut {
 impl FromStr for Cut {
     type Err = anyhow::Error;
 
-    /// A cut that names node 4 or 5 is one of five nodes.
+    /// Parses a cut. If it names node 4 or 5, it is for a cluster of five nodes.
     fn from_str(text: &str) -> Result<Cut> {
         let (sort, links) = text.split_once(':').context("expected a cut like lost:1-2,3-1")?;
         let sort = match sort {

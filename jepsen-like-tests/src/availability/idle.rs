@@ -17,8 +17,8 @@ const SHARDS: usize = 8;
 const BALANCED_WITHIN: Duration = Duration::from_secs(120);
 const MEASURED: Duration = Duration::from_secs(60);
 
-/// The bytes a second between two of three nodes, in both directions together. The nodes store their own metrics every
-/// `own_metrics_interval`.
+/// Measures the bytes per second between two of three idle nodes, in both directions together. The nodes store their
+/// own metrics every `own_metrics_interval`.
 pub fn idle_bytes_per_second(options: &Options, own_metrics_interval: &str) -> Result<f64> {
     let settings = [
         ("shards", SHARDS.to_string()),

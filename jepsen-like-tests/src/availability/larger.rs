@@ -12,10 +12,11 @@ use crate::testbed::Wire;
 
 /// The nodes of the smaller site. Some groups have a majority in it, and others have not.
 const SMALL_SITE: [u64; 2] = [1, 2];
-/// One within what elections support, and one beyond it.
+/// The round trips between the sites. The first is within what elections support, and the second is beyond it.
 const SITE_ROUND_TRIPS_MS: [u64; 2] = [100, 400];
 
-/// `nodes` nodes with three replicas of each group, which also get `cuts` random cuts.
+/// Measures a cluster of `nodes` nodes with three replicas of each group. Besides the fixed faults, it gets `cuts`
+/// random cuts.
 pub fn larger(options: &Options, nodes: usize, cuts: usize) -> Result<Report> {
     let faults = |experiment: &Experiment<'_>| {
         let ids = experiment.context.ids();
@@ -54,7 +55,8 @@ pub fn larger(options: &Options, nodes: usize, cuts: usize) -> Result<Report> {
     )
 }
 
-/// Lets the look-ups of all nodes go wrong in each way. Only a slow resolver lets a restarted node find its peers.
+/// Applies each kind of resolver fault to all nodes. A node is restarted only under the slow resolver, because under
+/// the others it couldn't find its peers.
 fn break_resolvers(experiment: &Experiment<'_>, nodes: &[u64]) -> Result<()> {
     let faults = [
         (ResolverFault::Dead, None),

@@ -15,7 +15,7 @@ use crate::testbed::Wire;
 use crate::values::Kind;
 use crate::wait;
 
-/// Each direction between two regions. The mean round trip is [`REGIONS_ROUND_TRIP_MS`].
+/// The latency of each direction between two regions. The mean round trip is [`REGIONS_ROUND_TRIP_MS`].
 const BETWEEN_REGIONS: Latency = Latency {
     delay_ms: 65,
     jitter_ms: 20,
@@ -26,8 +26,8 @@ const NODES: [u64; 3] = [1, 2, 3];
 /// How long a node may take to lead a shard again after a fault.
 const LEADS_AGAIN: Duration = Duration::from_secs(120);
 
-/// Three nodes in three regions. The figures are of the time `measured`, which begins once the cluster has had the time
-/// to adapt to the links.
+/// Measures three nodes in three regions. The figures cover the duration `measured`, which begins once the cluster has
+/// had time to adapt to the links.
 pub fn regions(options: &Options, measured: Duration) -> Result<Report> {
     let faults = |experiment: &Experiment<'_>| {
         let (context, links) = (
@@ -71,8 +71,9 @@ pub fn regions(options: &Options, measured: Duration) -> Result<Report> {
     )
 }
 
-/// One node is far away or has a narrow link. Each case is compared with a quiet time just before it, because the
-/// machine's speed varies. The cases take the nodes in turn, and each begins when its node leads a shard.
+/// Measures a cluster in which one node is far away or has a narrow link. Each case is compared with a quiet time just
+/// before it, because the machine's speed varies. The cases take the nodes in turn, and each begins when its node leads
+/// a shard.
 pub fn distant(options: &Options, measured: Duration) -> Result<Report> {
     let faults = |experiment: &Experiment<'_>| {
         let (context, mut cases) = (&experiment.context, Vec::new());
@@ -131,7 +132,7 @@ fn span_after(context: &FaultContext<'_>, delay: Duration, length: Duration) -> 
     start_us..start_us + length.as_micros() as u64
 }
 
-/// How long the probes' writes to some nodes took, sorted. One that failed counts as endless.
+/// Returns how long the probes' writes to `nodes` took, sorted. A failed write counts as infinitely long.
 fn write_times_ms(history: &[Operation], nodes: &[u64], span_us: &Range<u64>) -> Vec<f64> {
     let time_ms = |operation: &Operation| match &operation.action {
         Action::Availability {
@@ -153,7 +154,7 @@ fn write_times_ms(history: &[Operation], nodes: &[u64], span_us: &Range<u64>) ->
     times_ms
 }
 
-/// The writes of the load beside the probes that ended without an acknowledgement.
+/// Counts the writes of the background load that ended without an acknowledgement.
 fn failed_appends(history: &[Operation], span_us: &Range<u64>) -> usize {
     let has_failed = |operation: &&Operation| {
         let is_append =

@@ -30,8 +30,8 @@ use crate::testbed::{Testbed, TestbedOptions, Wire};
 use crate::workload::services::{Brokers, Services};
 use crate::{nemesis, readback, workload};
 
-/// The shortest fault that is worth checking: a request that is sent within two seconds after the recovery has
-/// the time to hang.
+/// The shortest fault that is worth checking. It leaves a request that is sent up to two seconds after the recovery
+/// enough time to count as hanging.
 pub const MIN_HOLD: Duration = RECOVERY
     .saturating_add(MAX_DELAY)
     .saturating_add(Duration::from_secs(2));
@@ -60,7 +60,7 @@ pub struct Figure {
     pub name: String,
     /// The value.
     pub value: f64,
-    /// The bar.
+    /// The highest value that is acceptable.
     pub max: f64,
 }
 
@@ -124,12 +124,12 @@ struct Experiment<'a> {
 }
 
 impl Experiment<'_> {
-    /// Lets a fault last, heals it, and waits until the cluster is whole again.
+    /// Applies a fault for the duration `hold`, heals it, and waits until the cluster has recovered.
     fn impair(&self, kind: FaultKind, impairments: Vec<Impairment>, hold: Duration) -> Result<()> {
         self.impair_and_restart(kind, impairments, None, hold)
     }
 
-    /// The same, and the node `restarted` is killed and started at the beginning.
+    /// Like `impair`, but also kills and restarts the node `restarted` at the beginning.
     fn impair_and_restart(
         &self,
         kind: FaultKind,
@@ -155,7 +155,7 @@ impl Experiment<'_> {
 #[derive(Debug, Clone, Copy)]
 struct Shape {
     nodes: usize,
-    /// The voters of each group.
+    /// The number of voters of each group.
     replicas: usize,
     network: Wire,
     /// Whether nodes know each other by names.

@@ -22,13 +22,14 @@ pub(super) struct Candidate {
 /// Why a read has to see a sample.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Why {
-    /// It was committed at or below the log index that was read at.
+    /// The sample was committed at or below the log index at which the read was made.
     Prefix,
-    /// The read's level promises it.
+    /// The read's level promises the sample.
     Level,
 }
 
-/// A sample of a batch that no client knew to be stored, and the earliest time at which a read had returned it.
+/// The samples that reads have returned although no client knew that their batch was stored, each with the earliest
+/// time at which it was returned.
 pub(super) type Seen = HashMap<(SeriesId, i64), (u64, u64)>;
 
 /// What is known besides a read itself.
@@ -108,7 +109,8 @@ impl<'a> Model<'a> {
         candidates
     }
 
-    /// What an earlier read returned, a linearizable one returns too.
+    /// Returns `Why::Level` if the read is linearizable and an earlier read has returned the sample, so that this one
+    /// has to return it too.
     fn was_seen(&self, read: &Read, series: SeriesId, timestamp_ms: i64, bits: u64) -> Option<Why> {
         let (seen_bits, seen_us) = self.seen.get(&(series, timestamp_ms))?;
         let is_due = read.level == Level::Linearizable && *seen_us < read.began_us && *seen_bits == bits;
@@ -123,7 +125,7 @@ impl<'a> Model<'a> {
             own,
             promised_us: None,
         };
-        // Its end is not needed: ages are taken while the read goes on.
+        // The read's end doesn't matter, because the ages of replicas are measured during the read.
         let drifts = |shard: &ShardRead| self.drifts.touch(shard.node, read.began_us, read.began_us);
         view.promised_us = match read.level {
             Level::Linearizable => Some(read.began_us),
@@ -145,7 +147,7 @@ pub(super) struct View<'r> {
     shards: &'r [ShardRead],
     /// The series' shard, if it is known and was read.
     own: Option<u32>,
-    /// What was acknowledged before is seen.
+    /// The read must see everything that was acknowledged before this time.
     promised_us: Option<u64>,
 }
 
@@ -171,8 +173,8 @@ impl View<'_> {
         self.all_were(known, |commit, read| commit.none_before > read.after)
     }
 
-    /// Whether it holds wherever the series may be: for every commit of the batch that may have it, and every
-    /// replica of that shard which was read.
+    /// Whether `holds` is true wherever the series may be: for every commit of the batch that may have the series,
+    /// paired with every replica of that shard which was read.
     fn all_were(&self, known: &BatchOutcome, holds: impl Fn(&Commit, &ShardRead) -> bool) -> bool {
         let may_have = |commit: &&Commit| self.own.is_none_or(|own| own == commit.shard);
         let mut commits = known.commits.iter().filter(may_have).peekable();
@@ -185,7 +187,7 @@ impl View<'_> {
     }
 }
 
-/// Whether a query may select a series of this writer, by the labels that all of them have.
+/// Whether a query may select a series of `writer`, judging by the labels that all series of that writer share.
 fn may_take(query: &Query, writer: u32) -> bool {
     let instance = format!("writer-{writer}");
     let of_writer = [("instance", instance.as_str()), ("job", Kind::of(writer).job())];

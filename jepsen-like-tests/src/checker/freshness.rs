@@ -54,20 +54,21 @@ pub fn check_indexes(history: &[Operation]) -> Vec<Violation> {
     violations
 }
 
-/// Everything acknowledged before this time is promised by a read that is not linearizable.
+/// Returns the time before which all acknowledged writes must be visible to a read that is not linearizable.
 pub(super) fn promised_us(read: &Read, shard: &ShardRead) -> Option<u64> {
     let by_bound = match read.level {
         Level::Bounded => read.began_us.checked_sub(BOUND_US),
         _ => None,
     };
-    // Stated in whole milliseconds, rounded down.
+    // The server states the age in whole milliseconds, rounded down.
     let stated_us = shard
         .staleness_ms
         .map(|ms| ms.saturating_add(1).saturating_mul(1_000));
     by_bound.max(stated_us.and_then(|age_us| read.began_us.checked_sub(age_us)))
 }
 
-/// Times in which a node's clock ran at another rate: ages that it measures are not those of this process.
+/// The periods in which a node's clock ran at a different rate. Ages that the node measures then can't be compared with
+/// this process's clock.
 #[derive(Debug, Default)]
 pub(super) struct Drifts(Vec<(Vec<u64>, u64, u64)>);
 
@@ -89,7 +90,7 @@ impl Drifts {
                 .entry(*id)
                 .or_insert_with(|| (victims.clone(), operation.time_us, u64::MAX));
             if *phase == Phase::End {
-                // Ages that began in it are wrong for a while.
+                // Ages that were measured from a moment during the drift stay wrong for a while.
                 drift.2 = operation.time_us.saturating_add(3 * BOUND_US);
             }
         }
@@ -104,10 +105,10 @@ impl Drifts {
     }
 }
 
-/// Probes: a linearizable query returns every probe acknowledged before it began; a bounded one every probe
-/// acknowledged longer ago than its bound.
+/// Checks the probes. A linearizable query must return every probe that was acknowledged before it began, and a bounded
+/// query every probe that was acknowledged longer ago than its bound.
 pub fn check_probes(history: &[Operation], outcomes: &Outcomes) -> Vec<Violation> {
-    // Of each probe: times of acknowledgements with the newest batch number acknowledged by then.
+    // For each probe writer, the times of its acknowledgements, with the highest batch number acknowledged by then.
     let mut acked: Marks<u64> = Marks::default();
     for operation in history {
         if let Action::Write { batch, .. } = &operation.action

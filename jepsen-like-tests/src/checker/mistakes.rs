@@ -1,5 +1,5 @@
-//! What nodes may return after an operator's mistake. Some mistakes destroy the majority that held a sample, so the
-//! usual rules are too strict. But a loss has to be reported, and it never harms another sample.
+//! Checks what nodes return after an operator's mistake. Some mistakes destroy the majority that held a sample, so the
+//! usual rules are too strict. But a loss has to be reported, and must never harm another sample.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -13,7 +13,7 @@ use crate::values::{Entry, Kind};
 pub struct Reading {
     /// The node that responded.
     pub node: u64,
-    /// When it was asked, since the history's start.
+    /// When the node was asked, measured from the start of the history.
     pub began_us: u64,
     /// When the response was complete.
     pub ended_us: u64,
@@ -28,9 +28,9 @@ pub struct Reading {
 /// The writes that were under way at some time between two moments of a history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Span {
-    /// What was acknowledged before this is outside.
+    /// Writes that were acknowledged before this time are outside the span.
     pub from_us: u64,
-    /// What was first sent after this is outside.
+    /// Writes that were first sent after this time are outside the span.
     pub until_us: u64,
 }
 
@@ -46,7 +46,7 @@ impl Span {
     }
 }
 
-/// What a mistake may cost. By default: nothing.
+/// What may be lost because of a mistake. By default, nothing may.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Allowance {
     /// Writes that Raft can't protect. They may be lost if a node reports it.
@@ -138,7 +138,7 @@ impl fmt::Display for Breach {
 /// The verdict on some reads.
 #[derive(Debug, Default)]
 pub struct Aftermath {
-    /// What is wrong. A sample counts once for each rule.
+    /// The violations. A sample counts once for each rule.
     pub breaches: Vec<Breach>,
     /// Acknowledged samples that are gone, as a node reported.
     pub lost_reported: u64,
@@ -192,7 +192,7 @@ pub fn check_mistake(
     aftermath
 }
 
-/// A sample that a response shows was sent to this series, and is in every response since it was committed.
+/// Checks that a sample which a response shows was sent to its series, and is in every response since it was committed.
 fn check_shown(outcomes: &Outcomes, readings: &[Reading], entry: Entry, first: &Reading) -> Option<Breach> {
     let Some(known) = find(outcomes, entry.series, entry.timestamp_ms, entry.bits) else {
         return Some(Breach::WrongSeries {
@@ -240,7 +240,7 @@ mod tests {
         }
     }
 
-    /// Writers 1 to 3 are acknowledged, 2 ms after each other. The outcome of writer 4 is unknown.
+    /// Returns outcomes in which writers 1 to 3 are acknowledged 2 ms apart, and the outcome of writer 4 is unknown.
     fn outcomes() -> Outcomes {
         let mut script = Script::default();
         (1..=3).for_each(|writer| script.acked(batch(writer)));
@@ -248,7 +248,8 @@ mod tests {
         Outcomes::of(&script.operations)
     }
 
-    /// The nodes are read in the order of their ids, after all writes.
+    /// Returns a node's reading of the batches of `writers`. The nodes are read in the order of their ids, after all
+    /// writes.
     fn reading(node: u64, writers: &[u32]) -> Reading {
         Reading {
             node,

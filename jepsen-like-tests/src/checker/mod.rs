@@ -1,9 +1,9 @@
 //! Checks a history against what the cluster holds in the end. Every rule is a sort and a merge. Each has its own file,
 //! with a history that it accepts and one that it must reject.
 //!
-//! A rule may only blame what no correct cluster can do. An unknown outcome allows everything: such a write may be
-//! stored in part, and may be stored late. Clocks of nodes are never compared with times of a history, which come from
-//! one monotonic clock.
+//! A rule may only report what no correct cluster can do. A write with an unknown outcome may be stored in full, in
+//! part, late or not at all. Clocks of nodes are never compared with times of a history, which come from one monotonic
+//! clock.
 
 mod availability;
 mod coverage;
@@ -162,7 +162,7 @@ mod tests {
         }
     }
 
-    /// A run without fault: two writers, reads, checksums, everything found on three nodes.
+    /// Returns a run without faults, with two writers, reads, checksums, and the final read of three nodes.
     fn whole_run(change: impl Fn(&mut Vec<Entry>)) -> Script {
         let mut script = Script::default();
         let mut entries = Vec::new();
@@ -229,7 +229,7 @@ mod tests {
         assert_eq!(counts, (160, 0, 4));
     }
 
-    /// If this passes a doctored history, no verdict can be trusted.
+    /// If the checker accepts a doctored history, none of its verdicts can be trusted.
     #[test]
     fn canary_doctored_histories_fail() {
         type Doctor = fn(&mut Vec<Entry>);

@@ -13,16 +13,16 @@ const READ_LATER_MS: i64 = 2_000;
 pub struct AlertEvent {
     /// The alert's number. Each alert fires once.
     pub alert: u64,
-    /// Whether it begins.
+    /// True for the beginning of the alert, and false for its end.
     pub is_firing: bool,
 }
 
 /// A request that a webhook has received.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Notification {
-    /// Its `Idempotency-Key`.
+    /// The request's `Idempotency-Key`.
     pub id: String,
-    /// When it arrived, in milliseconds since the Unix epoch.
+    /// When the request arrived, in milliseconds since the Unix epoch.
     pub at_ms: i64,
 }
 

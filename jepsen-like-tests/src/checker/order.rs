@@ -1,7 +1,7 @@
-//! Linearizable reads have one order: each shows at least what any response that ended before it began had shown,
-//! whichever node and level that was of (RDS-6).
+//! Checks that linearizable reads have one order. Each must show at least as much as any response that ended before it
+//! began, from any node and at any read level (RDS-6).
 //!
-//! Times are those of one monotonic clock, of the process that asks.
+//! All times come from the monotonic clock of the process that sends the reads.
 
 use super::Violation;
 use super::marks::Marks;
@@ -9,7 +9,7 @@ use crate::history::{Action, Level, Operation};
 
 /// Checks linearizable reads against all responses before them: by log indexes, and by the newest probes.
 pub fn check_order(history: &[Operation]) -> Vec<Violation> {
-    // By shard, and by the writer of a probe.
+    // `applied` is keyed by shard, and `probes` by the writer of a probe.
     let (mut applied, mut probes) = (Marks::default(), Marks::default());
     for operation in history {
         match &operation.action {
@@ -96,14 +96,14 @@ mod tests {
         let mut script = Script::default();
         read_at(&mut script, Level::Local, 7, 9);
         read_at(&mut script, Level::Linearizable, 9, 9);
-        // These promise no more than their level.
+        // Local and bounded reads promise no more than their level.
         read_at(&mut script, Level::Local, 3, 4);
         read_at(&mut script, Level::Bounded, 3, 4);
         read_at(&mut script, Level::Linearizable, 10, 12);
         query(&mut script, 1, Level::Linearizable, 4_500, &[(1, 5)]);
         let began_us = script.now_us + 1;
         query(&mut script, 1, Level::Linearizable, began_us, &[(1, 6), (2, 1)]);
-        // It began before the last one ended.
+        // This query began before the previous one ended.
         query(&mut script, 2, Level::Linearizable, began_us, &[(1, 5)]);
         let began_us = script.now_us + 1;
         query(&mut script, 2, Level::Bounded, began_us, &[(1, 4)]);

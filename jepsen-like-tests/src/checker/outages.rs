@@ -1,7 +1,7 @@
-//! While the store is away, writes and queries of local time go on.
+//! Checks that writes, and queries of locally stored time ranges, keep working while the store is unavailable.
 //!
-//! A single request may time out on a busy machine. So a request is blamed only if its error names the store, and a
-//! service only if it acknowledges nothing for as long as any request may take.
+//! A single request may time out on a busy machine. So a failed request is a violation only if its error names the
+//! store, and a stalled service only if it acknowledges nothing for as long as any request may take.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -14,7 +14,7 @@ use crate::store::URL;
 
 const RULE: &str = "waits_for_store";
 
-/// Checks each time in which only the store was away.
+/// Checks each period in which the only fault was that the store was unavailable.
 pub fn check_outages(history: &[Operation]) -> Vec<Violation> {
     let outages = outages(history);
     let mut violations = Vec::new();
@@ -90,7 +90,7 @@ fn services(operation: &Operation) -> Vec<String> {
     }
 }
 
-/// A failed request that needs no store, with its error.
+/// If the operation is a failed request that doesn't need the store, returns its description and its error.
 fn failure(operation: &Operation) -> Option<(&'static str, &str)> {
     let (request, error) = match &operation.action {
         Action::Write { error, .. } => ("a write", error),
@@ -118,7 +118,7 @@ mod tests {
         check_with(None, failing_s, error)
     }
 
-    /// An outage of 20 s with a query in each second, which fails in some of them.
+    /// Checks an outage of 20 s with a query in each second. The queries in the seconds `failing_s` fail with `error`.
     fn check_with(cpu: Option<CpuSample>, failing_s: Range<u64>, error: &str) -> Vec<Violation> {
         let mut script = Script::default();
         let impaired = |impairments| Action::Availability {

@@ -1,5 +1,5 @@
-//! One owner of each series in a ring epoch. What a history shows of it: batches of one series, and reads that
-//! touched one shard only; and in the end, that shards together hold each series once.
+//! Checks that each series has one owner in a ring epoch. A history reveals owners through batches of a single series,
+//! and through reads that touched only one shard. In the end, the shards together must hold each series once.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -14,8 +14,8 @@ pub struct Placement {
 }
 
 impl Placement {
-    /// What a history shows, with its contradictions. Nothing is concluded from reads across several epochs:
-    /// they don't say which of them they saw.
+    /// Returns the placement that a history shows, and the contradictions in it. Nothing is concluded from reads across
+    /// several epochs, because they don't say which epoch they saw.
     pub fn of(history: &[Operation]) -> (Placement, Vec<Violation>) {
         let mut owners: HashMap<(SeriesId, u64), u32> = HashMap::new();
         let mut epochs: BTreeSet<u64> = BTreeSet::new();
@@ -78,7 +78,7 @@ impl Placement {
     }
 }
 
-/// Batches of the same series go to the same shards, in one epoch.
+/// Checks that batches of the same series go to the same shards within one epoch.
 fn check_splits(history: &[Operation]) -> Vec<Violation> {
     let mut splits: HashMap<(u32, u64, u32), (u64, Vec<u32>)> = HashMap::new();
     let mut violations = Vec::new();
@@ -95,7 +95,7 @@ fn check_splits(history: &[Operation]) -> Vec<Violation> {
         let mut shards: Vec<u32> = receipts.iter().map(|receipt| receipt.shard).collect();
         shards.sort_unstable();
         shards.dedup();
-        // Series that come and go are others in each life.
+        // A writer with churn has different series in each life, so the first series is part of the key.
         let series = batch.first_series();
         let (number, known) = splits
             .entry((batch.writer, epoch, series))

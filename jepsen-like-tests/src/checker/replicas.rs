@@ -1,4 +1,4 @@
-//! Replicas that have applied the same hold the same, and all shards together hold each series once.
+//! Checks that replicas at the same log index hold the same data, and that all shards together hold each series once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,7 +37,7 @@ pub fn check_replicas(history: &[Operation]) -> Vec<Violation> {
             });
         }
     }
-    // One full copy of everything is every shard once, whichever replica is looked at.
+    // Any one replica of each shard makes up a full copy of all data.
     let mut copy: BTreeMap<u32, &GroupSum> = BTreeMap::new();
     let all = newest.values().copied().flatten();
     for sum in all.filter(|sum| !Signal::all_groups().contains(&sum.shard)) {
@@ -53,7 +53,7 @@ pub fn check_replicas(history: &[Operation]) -> Vec<Violation> {
     violations
 }
 
-/// What the nodes returned must be what the shards hold, each series and sample counted once.
+/// Checks that what the nodes returned matches what the shards hold, with each series and sample counted once.
 fn check_owners(history: &[Operation], copy: &BTreeMap<u32, &GroupSum>) -> Option<Violation> {
     let mut last: BTreeMap<u32, &Found> = BTreeMap::new();
     let (mut node, mut strangers, mut kept) = (None, 0, None);
@@ -94,7 +94,7 @@ fn check_owners(history: &[Operation], copy: &BTreeMap<u32, &GroupSum>) -> Optio
     }
     let held_series: u64 = copy.values().map(|sum| sum.series).sum();
     let held_samples: u64 = copy.values().map(|sum| sum.samples).sum();
-    // A shard counts labels that ended and came again once for each time, and each time has a sample.
+    // A shard counts a series that ended and came back once for each life, and each life has at least one sample.
     let max_series = series + kept.map_or(0, |kept| kept.possible_returns());
     (!(series..=max_series).contains(&held_series) || held_samples != samples).then(|| Violation::Owner {
         detail: format!(

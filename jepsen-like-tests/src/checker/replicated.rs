@@ -10,7 +10,7 @@ use super::Violation;
 
 /// The id of the meta group.
 pub const META_GROUP: u32 = 0;
-/// The id of the rules group. Shards have the ids between the two.
+/// The id of the rules group. The ids of shards lie between `META_GROUP` and this one.
 pub const RULES_GROUP: u32 = 0x1_0000;
 const MAX_META_VOTERS: usize = 5;
 
@@ -25,27 +25,27 @@ pub struct Survey {
     pub ids: Vec<u64>,
     /// The removed nodes, each of which was started again.
     pub comebacks: Vec<Comeback>,
-    /// One for each node that runs.
+    /// A report from each running node.
     pub reports: Vec<NodeReport>,
 }
 
 /// An attempt of a removed node to take part again.
 #[derive(Debug, Clone)]
 pub struct Comeback {
-    /// Its id.
+    /// The id of the removed node.
     pub node: u64,
-    /// What happened instead, if it wasn't refused.
+    /// What happened instead, if the node wasn't refused.
     pub failure: Option<String>,
 }
 
 /// What one node says.
 #[derive(Debug, Clone, Default)]
 pub struct NodeReport {
-    /// Its view of the placement.
+    /// The node's view of the placement.
     pub membership: MembershipStatus,
-    /// The state of its replicas in Raft.
+    /// The Raft state of the node's replicas.
     pub status: StatusResponse,
-    /// The content of its shards.
+    /// The checksums of the node's shards.
     pub checksums: Vec<GroupChecksum>,
 }
 
@@ -145,7 +145,7 @@ fn check_groups(survey: &Survey, membership: &MembershipStatus) -> Vec<String> {
     problems
 }
 
-/// The placement is only a wish. Each of its voters has to have a vote in Raft too.
+/// Checks that each voter of the placement also has a vote in Raft. The placement only states what is wanted.
 fn check_raft(status: &StatusResponse) -> Vec<String> {
     let mut problems = Vec::new();
     for group in &status.groups {
@@ -198,7 +198,7 @@ mod tests {
 
     const VOTERS: [u64; 3] = [1, 3, 4];
 
-    /// One shard. Node 2 was removed, and node 5 holds nothing.
+    /// Returns the survey of a healthy cluster with one shard. Node 2 was removed, and node 5 holds nothing.
     fn at_rest() -> Survey {
         let member = |id| Member {
             id,

@@ -7,7 +7,7 @@ use super::Violation;
 use crate::history::{Action, Operation, Stage};
 use crate::values::{Batch, Kind};
 
-/// Checks what the responses of a history say that was stored and refused.
+/// Checks what the responses in a history report as stored and as refused.
 pub fn check_resends(history: &[Operation]) -> Vec<Violation> {
     let mut violations = Vec::new();
     let mut stored: HashMap<Batch, (u64, bool)> = HashMap::new();

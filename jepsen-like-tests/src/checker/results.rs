@@ -12,7 +12,7 @@ use crate::history::{
 };
 use crate::values::{Entry, Kind, SeriesId};
 
-/// Samples that some read returned and no client knew to be stored: they must stay.
+/// Samples that some read returned although no client knew that they were stored. They must remain stored.
 #[derive(Debug, Default)]
 pub struct SeenSamples(Vec<Entry>);
 
@@ -56,8 +56,8 @@ pub fn check_results(
     (violations, SeenSamples(seen))
 }
 
-/// Samples of batches that nobody had acknowledged when a read returned them. A value that was returned once never
-/// becomes another.
+/// Collects the samples of batches that weren't acknowledged yet when a read returned them. A value that was returned
+/// once must never change.
 fn collect_seen(history: &[Operation], outcomes: &Outcomes, violations: &mut Vec<Violation>) -> Seen {
     let mut seen = Seen::new();
     for operation in history {
@@ -119,7 +119,7 @@ pub(super) fn find(
     same_time.find(|known| known.batch.bits_of(series.number) == Some(bits))
 }
 
-/// What a number may be.
+/// The range of values that is allowed for a number in a result.
 #[derive(Debug, Clone, Copy, PartialEq)]
 struct Bounds {
     min: f64,
@@ -249,7 +249,7 @@ impl Check<'_, '_> {
         }
     }
 
-    /// Samples one by one.
+    /// Compares the samples of a response one by one with the candidates.
     fn samples(&mut self, response: &QueryResult, mut candidates: BTreeMap<SeriesId, Vec<Candidate>>) {
         for series in &response.series {
             let id = id_of(series);
@@ -321,7 +321,7 @@ impl Check<'_, '_> {
         });
     }
 
-    /// A sample that the read may not see.
+    /// Reports a sample that the read must not see.
     fn unexpected(
         &mut self,
         id: SeriesId,
@@ -373,7 +373,7 @@ fn count(own: &[Candidate]) -> Bounds {
     bounds
 }
 
-/// What the newest value of a series may be, where values grow with time.
+/// Returns the bounds of the newest value of a series whose values grow with time.
 fn last_value(own: &[Candidate]) -> Bounds {
     let must = own.iter().rev().find(|candidate| candidate.must.is_some());
     let value = |candidate: &Candidate| f64::from_bits(candidate.bits);
@@ -397,7 +397,8 @@ fn add(all: impl Iterator<Item = Bounds>) -> Bounds {
     })
 }
 
-/// Whether these bits, or none, can't be the newest value of a series. A stale marker hides what is older.
+/// Checks whether `found` can be the newest value of a series, and describes the found and the expected value if it
+/// can't. A stale marker hides all older values.
 fn newest_differs(found: Option<u64>, own: &[Candidate]) -> Option<(String, String)> {
     let must = own.iter().rposition(|candidate| candidate.must.is_some());
     let newest = own.get(must.unwrap_or(0)..).unwrap_or_default();

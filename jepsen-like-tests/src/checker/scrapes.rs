@@ -1,8 +1,10 @@
-//! Every cycle of every scraped target is stored once (SCR-1), and only series that have left their page end (SCR-2).
+//! Checks that every cycle of every scraped target is stored once (SCR-1), and that only series that have left their
+//! page end (SCR-2).
 //!
-//! Each page has its number as the value of `page`, and of a series `turn`. For half of the targets, the pages around it
-//! lack that series, so two scrapes in one cycle show, although the first value of a series stays. The others are steady:
-//! they keep it for many pages, so their cycles are stored in one write. A cycle of two pages has two values there.
+//! Each page has its number as the value of the series `page`, and of one of the series `turn`. For half of the
+//! targets, consecutive pages have different series `turn`. That reveals two scrapes in one cycle, although only the
+//! first value of a series is stored. The other targets are steady: they keep their series `turn` for many pages, so
+//! their cycles are stored in one write. There, a cycle that mixes two pages has different values in its two series.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +17,7 @@ const STEADY_PAGES: u64 = 8;
 
 /// What is stored of a target, by time and series. `None` is a stale marker.
 pub type History = BTreeMap<i64, BTreeMap<String, Option<u64>>>;
-/// First and last millisecond.
+/// A time range, given by its first and last millisecond.
 pub type Span = (i64, i64);
 
 /// Whether a target keeps its series for many pages.
@@ -63,7 +65,8 @@ pub fn check(target: u64, history: &History, (from_ms, to_ms): Span) -> Vec<(&'s
     broken
 }
 
-/// Whether two nodes were killed during a cycle. If one was its owner and the other the next, the cycle may stay empty.
+/// Whether two nodes were killed during a cycle. If one owned the target and the other was the next owner, the cycle
+/// may stay empty.
 pub fn has_two_kills(cycle_ms: i64, kills_ms: &[i64]) -> bool {
     let cycle = cycle_ms..cycle_ms + INTERVAL_MS;
     kills_ms.iter().filter(|kill_ms| cycle.contains(kill_ms)).count() >= 2

@@ -1,6 +1,6 @@
-//! A client that asks one node repeatedly never goes back in time: at each replica, the log index of its reads does
-//! not fall. A restarted process may begin with less than it once showed, except for linearizable reads, which
-//! [`super::check_indexes`] covers.
+//! Checks that a client that reads from one node repeatedly never goes back in time: at each replica, the log index of
+//! its reads never decreases. A restarted process may begin at a lower index than it once showed, except in
+//! linearizable reads, which [`super::check_indexes`] covers.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -10,7 +10,7 @@ use crate::history::{Action, FaultKind, Operation, Phase};
 /// Checks every session's reads at every replica.
 pub fn check_sessions(history: &[Operation]) -> Vec<Violation> {
     let mut violations = Vec::new();
-    // By session, shard and the node read: until when it was read last, and what it had applied.
+    // For each session, shard and node: when its last read ended, and the index that the replica had applied.
     let mut seen: HashMap<(u64, u32, u64), (u64, u64)> = HashMap::new();
     let mut starts = Starts::default();
     for operation in history {
@@ -43,10 +43,10 @@ pub fn check_sessions(history: &[Operation]) -> Vec<Violation> {
 /// When processes may have been started again.
 #[derive(Debug, Default)]
 struct Starts {
-    /// The newest event for a node.
+    /// The time of the newest such event of each node.
     newest_us: BTreeMap<u64, u64>,
     newest_for_all_us: Option<u64>,
-    /// Faults that go on, with their victims.
+    /// The faults that are still in effect, with their victims.
     open: BTreeMap<u64, Vec<u64>>,
 }
 
@@ -83,7 +83,7 @@ impl Starts {
     }
 }
 
-/// Whether a fault may end a process, meant or not.
+/// Whether a fault may end a process, on purpose or as a side effect.
 fn may_restart(kind: FaultKind) -> bool {
     use FaultKind::*;
     !matches!(

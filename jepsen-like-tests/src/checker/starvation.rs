@@ -5,8 +5,8 @@ use std::ops::Range;
 use super::Violation;
 use crate::history::{Action, CpuSample, Operation};
 
-/// A window is starved if the nodes have lost this share of it to other work. One busy thread beside four of the run gets
-/// this share of the processors, while the daemons of an idle machine get far less.
+/// A window is starved if the nodes have lost this share of it to other work. That is the share of the processors that
+/// one busy thread gets beside four threads of the run. The daemons of an idle machine get far less.
 const STARVED_PERCENT: u64 = 20;
 
 /// A time bound that was missed.
@@ -18,7 +18,7 @@ pub(super) struct Overrun {
     pub(super) detail: String,
 }
 
-/// The samples of a history, each with the time that it covers.
+/// The CPU samples of a history, each with the time range that it covers.
 #[derive(Debug, Default)]
 pub(super) struct Starvation(Vec<(Range<u64>, CpuSample)>);
 
@@ -52,8 +52,8 @@ impl Starvation {
         starved
     }
 
-    /// The share of a window that the nodes have lost to other work. Time without a sample counts as not starved.
-    /// `None` if all of it has none.
+    /// Returns the share of a window that the nodes have lost to other work, or `None` if no sample overlaps the
+    /// window. Time without a sample counts as not starved.
     fn percent(&self, window_us: &Range<u64>) -> Option<u64> {
         let within_us = self.0.iter().filter_map(|(span_us, sample)| {
             let overlap_us = length_us(&(span_us.start.max(window_us.start)..span_us.end.min(window_us.end)));

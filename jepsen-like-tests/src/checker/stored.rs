@@ -1,8 +1,8 @@
-//! What is stored in the end: acknowledged ⊆ found ⊆ acknowledged ∪ unknown, with the bits that were sent, each
-//! series and timestamp once.
+//! Checks what is stored in the end: acknowledged ⊆ found ⊆ acknowledged ∪ unknown, with the bits that were sent, and
+//! each series and timestamp once.
 //!
-//! Where several batches contend for a timestamp, all acknowledged ones must have won, so at most one value may
-//! be acknowledged; and none that was refused.
+//! Where several batches contend for a timestamp, every acknowledged one must have won, so at most one value may be
+//! acknowledged. A batch that was refused must not have won.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use super::{SeenSamples, Verdict, Violation};
 use crate::history::{BatchOutcome, Found, Group, Outcomes, Sorter, State, WriterOutcomes};
 use crate::values::{Entry, Kind, SeriesId};
 
-/// Checks entries in any order, from whatever store they come. Sorts them.
+/// Checks samples that were found in any kind of store. `found` may be in any order, and is sorted in place.
 pub fn check_samples(outcomes: &Outcomes, found: &mut [Entry]) -> Verdict {
     found.sort_unstable();
     let mut sorted: BTreeMap<u32, Found> = BTreeMap::new();
@@ -38,7 +38,8 @@ pub fn check_samples(outcomes: &Outcomes, found: &mut [Entry]) -> Verdict {
     verdict
 }
 
-/// A sample that a read once returned is committed, so it must stay, whether it was acknowledged or not.
+/// Checks that every sample that a read once returned is still there. Such a sample is committed, whether it was
+/// acknowledged or not.
 pub fn check_seen(outcomes: &Outcomes, found: &[&Found], seen: &SeenSamples, verdict: &mut Verdict) {
     let by_writer: BTreeMap<u32, &Found> = found.iter().map(|found| (found.writer, *found)).collect();
     for entry in seen.entries() {
@@ -86,7 +87,7 @@ impl WriterChecker<'_> {
         let mut seen: Vec<(u32, u32)> = Vec::new();
         for group in &found.groups {
             seen.extend(&group.series);
-            // Series that come and go hold different batches each.
+            // With churn, each series holds different batches, so each is checked alone.
             match Kind::of(self.writer) {
                 Kind::Churn => group
                     .series()
@@ -120,7 +121,7 @@ impl WriterChecker<'_> {
         }
     }
 
-    /// Series that hold the same. All of them are such that [`WriterOutcomes::of_series`] is the same.
+    /// Checks series that hold the same batches. [`WriterOutcomes::of_series`] has to return the same for all of them.
     fn group(&mut self, series: &[(u32, u32)], group: &Group) {
         let Some((first, _)) = series.first() else { return };
         let outcomes = self.outcomes;
@@ -155,7 +156,7 @@ impl WriterChecker<'_> {
         }
     }
 
-    /// The usual case: one batch at a timestamp, there or not there, the same for all series.
+    /// Checks the usual case: one batch at a timestamp, which is either present or absent in all of the series.
     fn one(&mut self, series: &[(u32, u32)], known: &BatchOutcome, is_there: bool) {
         let batch = known.batch;
         let (low, end) = (batch.first_series(), batch.first_series() + batch.series);
@@ -244,7 +245,7 @@ impl WriterChecker<'_> {
                     let found = self.entry(series, timestamp_ms, *found);
                     self.verdict.blame(Violation::Altered { found, sent: bits });
                 }
-                // Then it was blamed as altered above.
+                // This case was already reported as altered above.
                 None if !others.is_empty() => {}
                 None => {
                     let entry = self.entry(series, timestamp_ms, bits);
@@ -347,7 +348,7 @@ mod tests {
             let mut found = stored(&[1]);
             found.push(other);
             let verdict = check_samples(&outcomes(&[1], &[], &[]), &mut found);
-            // A series too many of a batch's own time is like any other value there.
+            // A surplus series at a batch's timestamp is treated like any other value at that timestamp.
             assert_eq!(verdict.shown.len(), 1, "{verdict:?}");
         }
     }

@@ -1,5 +1,5 @@
-//! The log of a shard is one sequence: at each index one leader committed, terms never fall along it, and what
-//! is sent after an acknowledgement comes after it in the log.
+//! Checks that the log of a shard is one sequence. Only one leader commits at each index, terms never decrease along
+//! the log, and what is sent after an acknowledgement comes later in the log.
 
 use std::collections::BTreeMap;
 
@@ -46,7 +46,7 @@ pub fn check_terms(history: &[Operation], outcomes: &Outcomes) -> Vec<Violation>
     violations
 }
 
-/// An entry that was proposed after another was acknowledged has a higher index.
+/// Checks that an entry that was proposed after another was acknowledged has a higher index.
 fn check_order(history: &[Operation], outcomes: &Outcomes) -> Vec<Violation> {
     let mut highest = Marks::default();
     for (time_us, receipt) in acknowledged(history) {

@@ -23,7 +23,7 @@ pub(super) const SPINNING: CpuSample = CpuSample {
     ..BESIDE_COMPILER
 };
 
-/// A history in the making. Unless said otherwise each line is a millisecond after the last.
+/// A history that a test builds. By default, each line is one millisecond after the previous one.
 #[derive(Debug, Default)]
 pub(super) struct Script {
     pub(super) operations: Vec<Operation>,
@@ -74,12 +74,13 @@ impl Script {
         self.write(Stage::Fail, batch, Vec::new(), None);
     }
 
-    /// A result without a query of its own.
+    /// Records the acknowledgement of a batch, without a line for its sending.
     pub(super) fn answered(&mut self, batch: Batch, receipts: Vec<Receipt>, counts: Counts) {
         self.write(Stage::Ok, batch, receipts, Some(counts));
     }
 
-    /// Acknowledged, all newly stored, at these places: shard, term, index.
+    /// Records that a batch was sent, and acknowledged as newly stored. Each of `places` is a shard, a term and an
+    /// index.
     pub(super) fn committed(&mut self, batch: Batch, places: &[(u32, u64, u64)]) {
         self.sent(batch);
         let receipts = places.iter().map(|place| receipt(*place)).collect();
@@ -87,7 +88,7 @@ impl Script {
         self.answered(batch, receipts, counts(stored, 0));
     }
 
-    /// A read that began now and is answered after `response_us` more.
+    /// Records a read that begins now and ends with the next line.
     pub(super) fn read(&mut self, read: Read) {
         let began_us = self.now_us + 1;
         self.add(Stage::Ok, Action::Read(Box::new(Read { began_us, ..read })));

@@ -5,17 +5,17 @@ use std::fmt;
 
 use super::{STARVED, Violation};
 
-/// Violations of each rule that are kept word for word; the others are counted.
+/// How many violations of each rule are kept in full. The others are only counted.
 const MAX_SHOWN: usize = 20;
 
-/// The result.
+/// The counts and violations that the checkers have found.
 #[derive(Debug, Default, Clone)]
 pub struct Verdict {
     /// Samples that had to be there.
     pub acked: u64,
     /// Samples of unknown outcome that are there.
     pub unknown_stored: u64,
-    /// Samples of unknown outcome that are not.
+    /// Samples of unknown outcome that are absent.
     pub unknown_absent: u64,
     /// Samples that had to be gone because they were deleted.
     pub deleted: u64,
@@ -27,11 +27,11 @@ pub struct Verdict {
     pub lost: u64,
     /// How many samples are invented.
     pub invented: u64,
-    /// All violations.
+    /// The number of all violations.
     pub violations: u64,
     /// Violations by the name of the rule.
     pub by_checker: BTreeMap<&'static str, u64>,
-    /// The first of each rule.
+    /// The first violations of each rule, up to `MAX_SHOWN`.
     pub shown: Vec<Violation>,
 }
 
@@ -81,7 +81,7 @@ impl Verdict {
         self.by_checker.contains_key("void") || self.by_checker.contains_key(STARVED)
     }
 
-    /// An error that lists the violations, if there are any.
+    /// Fails with a list of the violations, if there are any.
     pub fn into_result(self) -> anyhow::Result<Verdict> {
         anyhow::ensure!(self.violations == 0, "{self}: {:#?}", self.shown);
         Ok(self)

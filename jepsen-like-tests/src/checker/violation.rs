@@ -26,9 +26,9 @@ pub enum Violation {
         writer: u32,
         /// The batch's number.
         number: u64,
-        /// Samples that its attempts say they stored.
+        /// How many samples the batch's attempts report as stored.
         stored: u64,
-        /// Samples that it has.
+        /// How many samples the batch has.
         samples: u64,
     },
     /// A series is there that nobody wrote.
@@ -42,11 +42,12 @@ pub enum Violation {
         /// Both terms.
         terms: (u64, u64),
     },
-    /// What was committed later has an earlier place in the log, or an earlier term at a later place.
+    /// A later commit has a lower log index than an earlier one, or a higher index has a lower term.
     LogWentBack {
         /// The shard.
         shard: u32,
-        /// Term and index acknowledged before the second was sent, or of the earlier place.
+        /// The term and index of the commit that was acknowledged before the second was sent, or that has the lower
+        /// index.
         first: (u64, u64),
         /// Term and index of the second.
         second: (u64, u64),
@@ -74,7 +75,7 @@ pub enum Violation {
         shard: u32,
         /// The index that the replica had applied.
         applied: u64,
-        /// The index that it had to have applied.
+        /// The index that the replica had to have applied.
         needed: u64,
         /// When the read began, since the history's start.
         began_us: u64,
@@ -131,12 +132,12 @@ pub enum Violation {
         node: u64,
         /// The sample.
         entry: Entry,
-        /// Whether it is there and must not be; else it is missing.
+        /// True if the sample is there and must not be, and false if it is missing.
         present: bool,
         /// What was asked.
         query: Query,
     },
-    /// A number that the samples can't give.
+    /// A result that the model's samples can't produce.
     WrongResult {
         /// The node that responded.
         node: u64,
@@ -146,10 +147,10 @@ pub enum Violation {
         query: Query,
         /// What came back.
         found: String,
-        /// What it has to be.
+        /// The expected result.
         expected: String,
     },
-    /// Replicas that have applied the same differ.
+    /// Replicas differ although they have applied the same log index.
     Diverged {
         /// The shard.
         shard: u32,
@@ -206,16 +207,16 @@ pub enum Violation {
     QuotaLost {
         /// The node that returned the series.
         node: u64,
-        /// How many it has.
+        /// How many series the tenant has.
         series: u64,
-        /// Its limit.
+        /// The tenant's limit.
         max: u64,
     },
     /// A tenant has more active series than it ever was allowed.
     OverLimit {
         /// The node that returned them.
         node: u64,
-        /// How many it has.
+        /// How many active series the tenant has.
         series: u64,
         /// The highest limit that was set.
         max: u64,
@@ -224,7 +225,7 @@ pub enum Violation {
     Crashed {
         /// The node.
         node: u64,
-        /// How it ended.
+        /// How the process ended.
         detail: String,
     },
     /// A cycle of a scraped target doesn't hold exactly one scrape.
@@ -235,7 +236,7 @@ pub enum Violation {
         target: u64,
         /// The cycle, in milliseconds since the Unix epoch.
         time_ms: i64,
-        /// What is stored in it and in the cycles beside it.
+        /// What is stored in the cycle and in the cycles beside it.
         stored: String,
     },
     /// No notification says that an alert began or ended.
@@ -246,7 +247,7 @@ pub enum Violation {
     WrongSum {
         /// The counter.
         series: u32,
-        /// Its newest value.
+        /// The counter's newest value.
         found: Option<f64>,
         /// The sum of what was acknowledged.
         sent: u64,

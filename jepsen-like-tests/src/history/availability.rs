@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub enum Observation {
     /// Every service works, and is probed from now on.
     Began {
-        /// The time in milliseconds since the Unix epoch, to find the nodes' log lines.
+        /// The time in milliseconds since the Unix epoch, which helps to find the matching lines in the nodes' logs.
         at_ms: i64,
         /// The voters of the Raft groups. Groups with the same voters are listed once.
         voters: Vec<Vec<u64>>,
@@ -21,14 +21,14 @@ pub enum Observation {
     Impaired {
         /// The id of the fault.
         fault: u64,
-        /// All that it breaks.
+        /// Everything that the fault breaks.
         impairments: Option<Vec<Impairment>>,
     },
     /// A node's response at `/-/ready`.
     Readiness {
         /// The node.
         node: u64,
-        /// Why it isn't ready.
+        /// Why the node isn't ready.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         error: Option<String>,
     },
@@ -38,9 +38,9 @@ pub enum Observation {
         node: u64,
         /// The kind of request.
         service: Service,
-        /// When it was sent, since the history's start.
+        /// When the request was sent, since the history's start.
         began_us: u64,
-        /// Why it failed.
+        /// Why the request failed.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         error: Option<String>,
     },
@@ -50,16 +50,16 @@ pub enum Observation {
         task: Task,
         /// The time of the evaluation, scrape, message or notification, since the history's start.
         due_us: u64,
-        /// When a client saw its result.
+        /// When a client saw the result.
         seen_us: u64,
     },
     /// Nothing is probed any more.
     Ended,
     /// What the probes' tenant holds in the shards.
     Stored {
-        /// The series.
+        /// The number of series.
         series: u64,
-        /// Their samples.
+        /// The number of samples in those series.
         samples: u64,
     },
 }
@@ -120,7 +120,7 @@ impl Link {
         }
     }
 
-    /// Whether a node is one of its ends.
+    /// Whether `node` is one of the link's ends.
     pub fn touches(self, node: u64) -> bool {
         self.from == node || self.to == node
     }
@@ -155,7 +155,7 @@ pub enum ResolverFault {
 pub enum Impairment {
     /// All packets in this direction are lost, so no connection between the two nodes works.
     Lost(Link),
-    /// Dials in this direction are refused, and the connections that were dialled so are reset.
+    /// Dials in this direction are refused, and open connections that were dialled in this direction are reset.
     Refused(Link),
     /// Dials in this direction are refused, while open connections live.
     Closed(Link),
@@ -211,7 +211,7 @@ impl fmt::Display for Impairment {
 }
 
 impl Impairment {
-    /// A list for people.
+    /// Formats a list of impairments for display.
     pub fn describe(all: &[Impairment]) -> String {
         if all.is_empty() {
             return "no fault".to_owned();
@@ -225,7 +225,7 @@ impl Impairment {
         links.into_iter().map(slow).collect()
     }
 
-    /// One of the nodes is a round trip of this length away from the others.
+    /// Returns the impairments that put `node` a round trip of `round_trip_ms` away from the other `nodes`.
     pub fn distant(node: u64, nodes: &[u64], round_trip_ms: u64) -> Vec<Impairment> {
         let latency = Latency {
             delay_ms: round_trip_ms / 2,

@@ -1,4 +1,4 @@
-//! Who had the machine's processors.
+//! Samples of which processes used the machine's processors.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,8 @@ pub struct CpuSample {
     pub nodes_us: u64,
     /// How long the threads of one such process were runnable without a processor, for the one that waited most.
     pub waited_us: u64,
-    /// The time of processes that are no part of the run. Kernel threads are left out, because they may work for it.
+    /// The time of processes that are not part of the run. Kernel threads are left out, because they may work for the
+    /// run.
     pub outside_us: u64,
     /// The time that the hypervisor has withheld.
     pub steal_us: u64,

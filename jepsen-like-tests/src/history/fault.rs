@@ -1,4 +1,4 @@
-//! Faults as the history has them.
+//! The kinds and phases of faults, as a history records them.
 
 use serde::{Deserialize, Serialize};
 
@@ -36,7 +36,7 @@ pub enum FaultKind {
     Duplicate,
     /// Packets come in another order.
     Reorder,
-    /// A node can send little in a second.
+    /// A node can send only at a low rate.
     SlowLink,
     /// Connections are reset, again and again.
     ResetConnections,
@@ -48,17 +48,17 @@ pub enum FaultKind {
     ClosedPort,
     /// Dials in one direction are refused, and their open connections are reset.
     RefusedDials,
-    /// The link between two nodes fails and works in turn, for up to seconds.
+    /// The link between two nodes fails and works in turn, for up to a few seconds each time.
     FlappingPair,
     /// The links of a node drop large packets.
     MtuBlackHole,
-    /// Any directions between nodes lose all packets or refuse dials.
+    /// Arbitrary directions between nodes lose all packets or refuse dials.
     DirectedCuts,
     /// One node restarts and can't reach the discovery server.
     NoDiscovery,
     /// One node can't reach the Kafka brokers.
     NoKafka,
-    /// A process stands still beyond its lease.
+    /// A process is paused for longer than its lease.
     Pause,
     /// The wall clock jumps ahead.
     ClockForward,
@@ -80,9 +80,9 @@ pub enum FaultKind {
     BitRot,
     /// A node comes back with an empty disk.
     WipedDisk,
-    /// A snapshot's sender or receiver dies in its midst.
+    /// A snapshot's sender or receiver dies during the transfer.
     InterruptedSnapshot,
-    /// Leaders are moved about.
+    /// Leadership is transferred again and again.
     TransferStorm,
     /// All nodes are restarted in order, one after another.
     RollingRestart,
@@ -157,7 +157,7 @@ impl FaultKind {
         FaultKind::Drain,
     ];
 
-    /// Its name in a history, e.g. `kill_leader`.
+    /// Returns the kind's name in a history, such as `kill_leader`.
     pub fn name(self) -> &'static str {
         match self {
             FaultKind::KillLeader => "kill_leader",
@@ -217,13 +217,13 @@ impl FaultKind {
     }
 }
 
-/// Which end of a fault.
+/// Whether a line of the history marks the beginning or the end of a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Phase {
-    /// It is about to be injected.
+    /// The fault is about to be injected.
     Begin,
-    /// It is healed: what was cut is joined, what was killed runs and listens.
+    /// The fault is healed. Cut links work again, and killed nodes run and listen.
     End,
 }
 

@@ -1,4 +1,4 @@
-//! Histories as files: JSON lines, compressed, complete up to the last flush whatever ends the run.
+//! Stores histories as files of compressed JSON lines. However a run ends, its file is complete up to the last flush.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Write};
@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result};
 use super::zstd::{Decoder, Encoder};
 use super::{Action, Operation};
 
-/// An operation that is older than this when another one comes is on disk by then.
+/// The interval between flushes. An operation that is older than this is flushed when the next one is added.
 const FLUSH_EVERY_US: u64 = 1_000_000;
 
 /// Appends operations to a file.
@@ -33,7 +33,7 @@ impl Sink {
         })
     }
 
-    /// Adds an operation. Faults are flushed at once: a run must not die of one that its history doesn't have.
+    /// Adds an operation. Faults are flushed at once, so that the file has every fault that could make the run die.
     pub(super) fn add(&mut self, operation: &Operation) {
         if self.failure.is_some() {
             return;
@@ -61,7 +61,7 @@ impl Sink {
         self.out.write_all(&self.line)
     }
 
-    /// Hands everything to the kernel; reports what went wrong so far.
+    /// Flushes everything to the kernel. Fails if any write has failed so far.
     pub(super) fn flush(&mut self) -> Result<()> {
         if let Some(error) = &self.failure {
             anyhow::bail!("the history could not be written: {error}");
@@ -80,9 +80,9 @@ impl Sink {
 /// A history read from a file.
 #[derive(Debug, Default)]
 pub struct Recorded {
-    /// Its operations.
+    /// The history's operations.
     pub operations: Vec<Operation>,
-    /// Whether its writer died before it ended the file.
+    /// Whether the writer died before it finished the file.
     pub cut_short: bool,
 }
 

@@ -1,5 +1,5 @@
-//! What a cluster holds in the end, in a form that fits into a history: samples that are as they were sent
-//! are named by their batch.
+//! What a cluster holds in the end, in a form that is small enough for a history. Samples that are stored as they were
+//! sent are represented by the number of their batch.
 
 use std::collections::BTreeMap;
 
@@ -12,12 +12,12 @@ use super::{Level, WriterOutcomes};
 pub struct Found {
     /// The node asked.
     pub node: u64,
-    /// The level asked for; none when it was not this cluster that was asked.
+    /// The read level, or `None` if the samples weren't read from this cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub level: Option<Level>,
-    /// Whose series.
+    /// The writer of the series.
     pub writer: u32,
-    /// Series that hold the same batches, together.
+    /// The series, grouped by the batches that they hold.
     pub groups: Vec<Group>,
 }
 
@@ -28,7 +28,7 @@ pub struct Group {
     pub series: Vec<(u32, u32)>,
     /// Ranges of batch numbers whose sample is there with the bits that were sent, both ends inclusive.
     pub batches: Vec<(u64, u64)>,
-    /// Every other sample: timestamps with bits. Only where the group is one series.
+    /// All other samples, as timestamps with bits. Only a group of a single series has any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub others: Vec<(i64, u64)>,
 }
@@ -40,11 +40,11 @@ pub struct GroupSum {
     pub shard: u32,
     /// Log index applied.
     pub applied: u64,
-    /// Of everything stored.
+    /// The checksum of everything that the replica stores.
     pub checksum: u64,
-    /// Series.
+    /// The number of series.
     pub series: u64,
-    /// Samples.
+    /// The number of samples.
     pub samples: u64,
 }
 
@@ -57,7 +57,7 @@ pub struct Sorter<'a> {
 }
 
 impl<'a> Sorter<'a> {
-    /// Of a writer with these batches.
+    /// Creates a sorter for a writer with these batches.
     pub fn new(outcomes: &'a WriterOutcomes) -> Sorter<'a> {
         Sorter {
             outcomes,
@@ -96,7 +96,7 @@ impl<'a> Sorter<'a> {
                     .iter()
                     .position(|batch| batch.bits_of(series) == Some(point.1));
                 match sent {
-                    // Each sample is there once; a second one is strange.
+                    // Each batch matches only one sample. A second copy ends up in `others`.
                     Some(at) => numbers.push(contenders.swap_remove(at).number),
                     None => others.push(*point),
                 }
@@ -114,7 +114,7 @@ impl<'a> Sorter<'a> {
         }
     }
 
-    /// Everything added.
+    /// Returns everything that was added, grouped.
     pub fn finish(self, node: u64, level: Option<Level>, writer: u32) -> Found {
         let group = |(batches, mut series): (Vec<(u64, u64)>, Vec<u32>)| Group {
             series: ranges(&mut series),
@@ -151,7 +151,7 @@ impl Group {
     }
 }
 
-/// Sorted numbers as ranges.
+/// Sorts the numbers, and merges them into inclusive ranges.
 fn ranges<N: Copy + Ord + Into<u64>>(numbers: &mut [N]) -> Vec<(N, N)> {
     if !numbers.is_sorted() {
         numbers.sort_unstable();

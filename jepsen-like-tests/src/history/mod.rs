@@ -37,7 +37,7 @@ pub use records::{FoundTrace, Moment, RecordCall, RecordOperation, Signal, SpanS
 pub struct Operation {
     /// Position in the history.
     pub index: u64,
-    /// Since the history's start.
+    /// The time of the operation, since the history's start.
     pub time_us: u64,
     /// What happened to the operation.
     #[serde(rename = "type")]
@@ -51,13 +51,13 @@ pub struct Operation {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Stage {
-    /// It is about to be sent.
+    /// The operation is about to be sent.
     Invoke,
-    /// It was acknowledged.
+    /// The operation was acknowledged.
     Ok,
-    /// It was refused for good, and nothing of it may be stored.
+    /// The operation was refused permanently, and nothing of it may be stored.
     Fail,
-    /// Its outcome is unknown: a timeout, a 5xx, a lost connection.
+    /// The outcome is unknown, as after a timeout, a 5xx or a lost connection.
     Info,
 }
 
@@ -69,13 +69,13 @@ pub enum Action {
     Write {
         /// What was written.
         batch: Batch,
-        /// Where it was committed, if the protocol reports it.
+        /// Where the batch was committed, if the protocol reports it.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         receipts: Vec<Receipt>,
         /// What the server says that it did with the samples, if the protocol reports it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         counts: Option<Counts>,
-        /// Why it was not acknowledged.
+        /// Why the write was not acknowledged.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         error: Option<String>,
     },
@@ -85,9 +85,9 @@ pub enum Action {
         node: u64,
         /// The level asked for.
         level: Level,
-        /// When it was sent, since the history's start.
+        /// When the query was sent, since the history's start.
         began_us: u64,
-        /// Each probe's writer with the newest batch number seen of it.
+        /// For each probe's writer, the newest batch number that the query returned.
         #[serde(default)]
         newest: Vec<(u32, u64)>,
         /// Why there is no response.
@@ -96,20 +96,20 @@ pub enum Action {
     },
     /// A read that is compared with the model. It is recorded when it ends.
     Read(Box<Read>),
-    /// Samples are written to be deleted again, or a tenant's limits change.
+    /// A request of the retention workload. It writes or deletes samples, or changes a tenant's limits.
     Keep {
-        /// Its id, which is the same at its start and its end.
+        /// The request's id, which is the same at its start and its end.
         id: u64,
         /// The request.
         order: Order,
-        /// How many samples the response to a write refused. It doesn't say which.
+        /// How many samples of a write were refused. The response doesn't say which.
         #[serde(default)]
         refused: u64,
-        /// Why it was not acknowledged.
+        /// Why the request was not acknowledged.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         error: Option<String>,
     },
-    /// What a node returned of the tenants to whom that is done; recorded when the read ended.
+    /// What a node returned for the tenants of the retention workload. It is recorded when the read ends.
     Kept(Box<Kept>),
     /// Spans or lines are written, deleted or read.
     #[serde(alias = "spans")]
@@ -128,18 +128,18 @@ pub enum Action {
     },
     /// A fault; written to disk before it is injected, and after it is healed.
     Fault {
-        /// Its id, which is the same at its start and its end.
+        /// The fault's id, which is the same at its start and its end.
         id: u64,
         /// The kind of fault.
         kind: FaultKind,
         /// Begin or end.
         phase: Phase,
-        /// Nodes that it hits.
+        /// The nodes that the fault hits.
         victims: Vec<u64>,
         /// A description of the fault.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         detail: String,
-        /// Shards that lose their leader by it.
+        /// The shards that lose their leader through the fault.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         orphaned: Vec<Orphan>,
     },
@@ -150,18 +150,18 @@ pub enum Action {
     },
     /// The use of the machine's processors, sampled about once a second.
     Cpu(CpuSample),
-    /// A process of a node ended, and no fault did it.
+    /// A node's process ended, and no fault caused that.
     Crash {
         /// Which node.
         node: u64,
-        /// How it ended, with the end of its log.
+        /// How the process ended, with the end of its log.
         detail: String,
     },
-    /// What a node says of its replicas after healing, once all have applied the same.
+    /// The checksums that a node reports for its replicas after healing, once all replicas have applied the same index.
     Checksums {
         /// The node.
         node: u64,
-        /// Each data shard that it holds.
+        /// A checksum for each data shard that the node holds.
         groups: Vec<GroupSum>,
     },
     /// What a node holds of a writer after healing.
@@ -170,25 +170,25 @@ pub enum Action {
     Strangers {
         /// The node.
         node: u64,
-        /// Their labels.
+        /// The labels of the series.
         series: Vec<String>,
     },
     /// SIGKILL of a node; recorded just before.
     Kill {
         /// The victim.
         node: u64,
-        /// Shards that it led.
+        /// The shards that the node led.
         orphaned: Vec<Orphan>,
     },
     /// A killed node was started again.
     Restart {
-        /// Which one.
+        /// The node.
         node: u64,
     },
 }
 
 impl Action {
-    /// Whether it lets the cluster archive.
+    /// Whether the action sets a local retention, which lets the cluster archive.
     pub fn is_local_retention(&self) -> bool {
         matches!(
             self,
@@ -217,13 +217,13 @@ pub struct Kept {
     pub level: Level,
     /// What was read.
     pub extent: Extent,
-    /// When it was asked, since the history's start.
+    /// When the node was asked, since the history's start.
     pub began_us: u64,
-    /// When it had responded, in milliseconds since the Unix epoch.
+    /// When the node had responded, in milliseconds since the Unix epoch.
     pub at_ms: i64,
     /// All samples.
     pub samples: Vec<Sample>,
-    /// The series that it lists.
+    /// The series that the node lists.
     pub listed: Vec<u32>,
 }
 
@@ -234,7 +234,7 @@ impl Kept {
         (series.len() as u64, self.samples.len() as u64)
     }
 
-    /// How often at most series have ended and come again. Those of [`KEPT`] are always active.
+    /// Returns an upper bound of how often series have ended and come back. The series of [`KEPT`] are always active.
     pub fn possible_returns(&self) -> u64 {
         let series = self.samples.iter().map(|sample| sample.series);
         let series: Vec<u32> = series.filter(|series| tenant_of(*series) != KEPT).collect();
@@ -253,7 +253,7 @@ impl Kept {
 pub struct Receipt {
     /// The shard.
     pub shard: u32,
-    /// Ring epoch that placed it there.
+    /// The epoch of the ring that placed the part in this shard.
     #[serde(default)]
     pub epoch: u64,
     /// Raft term of the log entry.
@@ -268,12 +268,12 @@ pub struct Receipt {
 /// What became of the samples of one attempt that was answered.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
-    /// Newly stored.
+    /// How many samples were newly stored.
     pub stored: u64,
-    /// There already, with the same bits.
+    /// How many samples were already stored with the same bits.
     #[serde(default)]
     pub duplicate: u64,
-    /// Refused for good: reasons with numbers of samples.
+    /// The reasons for permanent refusals, each with its number of samples.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused: Vec<(String, u64)>,
 }

@@ -10,7 +10,7 @@ use crate::values::{Batch, Kind, LIFE};
 pub enum State {
     /// Acknowledged at least once: all of it is stored.
     Acked,
-    /// Sent, with no response that decides. It may be stored in part, and it may come late.
+    /// The batch was sent, but no response settled its outcome. It may be stored in part, and it may be stored late.
     Unknown,
     /// Refused for good, as a whole: nothing of it is stored, ever.
     Refused,
@@ -21,9 +21,10 @@ pub enum State {
 pub struct Commit {
     /// The shard.
     pub shard: u32,
-    /// From this log index on, all of them are there.
+    /// From this log index on, all of the samples are there.
     pub all_at: u64,
-    /// Before this log index, none of them is. 0 when an attempt may have stored them without saying where.
+    /// Before this log index, none of the samples is there. It is 0 if an attempt may have stored them without
+    /// reporting where.
     pub none_before: u64,
 }
 
@@ -34,11 +35,11 @@ pub struct BatchOutcome {
     pub batch: Batch,
     /// What is known.
     pub state: State,
-    /// When it was first sent, since the history's start.
+    /// When the batch was first sent, since the history's start.
     pub sent_us: u64,
-    /// When it was first acknowledged.
+    /// When the batch was first acknowledged.
     pub acked_us: Option<u64>,
-    /// Where it was committed, as far as responses report it: one commit for each shard.
+    /// Where the batch was committed, as far as responses report it. There is one commit for each shard.
     pub commits: Vec<Commit>,
     sent: u32,
     refused: u32,
@@ -61,7 +62,7 @@ pub struct Outcomes {
 }
 
 impl Outcomes {
-    /// Sums up all attempts of each batch. One without a response is unknown.
+    /// Sums up all attempts of each batch. An attempt without a response has an unknown outcome.
     pub fn of(history: &[Operation]) -> Outcomes {
         let mut outcomes = Outcomes::default();
         for operation in history {
@@ -85,7 +86,7 @@ impl Outcomes {
                     known.add_commits(receipts, counts.as_ref());
                 }
             }
-            // The first value at this time stays, so no earlier or later attempt can have stored this one.
+            // The first value at a timestamp wins, so no earlier or later attempt can have stored this batch.
             known.overruled |= operation.stage == Stage::Fail && counts.as_ref().is_some_and(is_overruled);
         }
         for writer in outcomes.writers.values_mut() {
@@ -142,7 +143,7 @@ impl WriterOutcomes {
 
     /// Batches in the order of timestamps.
     pub fn by_time(&self) -> impl DoubleEndedIterator<Item = &BatchOutcome> + ExactSizeIterator {
-        // Positions are of this vector.
+        // `by_time` holds only valid indexes into `batches`.
         self.by_time.iter().map(|at| &self.batches[*at as usize])
     }
 
@@ -166,7 +167,7 @@ impl WriterOutcomes {
         if let Some(known) = self.batches.first()
             && Kind::of(known.batch.writer) == Kind::Churn
         {
-            // These writers' timestamps grow with the numbers.
+            // The timestamps of these writers grow with the batch numbers, so both orders are the same.
             let life = u64::from(series / known.batch.series.max(1)) * LIFE;
             first = self.batches.partition_point(|known| known.batch.number < life);
             end = self
@@ -219,9 +220,9 @@ impl WriterOutcomes {
 }
 
 impl BatchOutcome {
-    /// What an acknowledged attempt says of its place in each shard's log.
+    /// Adds the log indexes that an acknowledged attempt reports for each shard.
     fn add_commits(&mut self, receipts: &[Receipt], counts: Option<&Counts>) {
-        // Only an attempt that found nothing stored before is the first.
+        // An attempt is known to be the first only if it found no duplicates.
         let is_first = counts.is_some_and(|counts| counts.duplicate == 0);
         let mut own: Vec<Commit> = Vec::with_capacity(receipts.len());
         for receipt in receipts {

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Level {
-    /// Everything acknowledged before it began.
+    /// The read sees everything that was acknowledged before it began.
     Linearizable,
-    /// Nothing older than [`BOUND_US`].
+    /// The read is stale by at most [`BOUND_US`].
     Bounded,
     /// Whatever a replica has.
     Local,
@@ -28,7 +28,7 @@ pub struct Read {
     pub node: u64,
     /// The level asked for.
     pub level: Level,
-    /// When it was sent, since the history's start.
+    /// When the read was sent, since the history's start.
     pub began_us: u64,
     /// What was asked.
     #[serde(rename = "question")]
@@ -51,11 +51,11 @@ pub struct ShardRead {
     pub shard: u32,
     /// The node whose replica was read.
     pub node: u64,
-    /// Log index applied before the first touch.
+    /// The log index that the replica had applied before it was first read.
     pub before: u64,
-    /// Log index applied after the last touch.
+    /// The log index that the replica had applied after it was last read.
     pub after: u64,
-    /// Age of what was read at most, if the server knew.
+    /// How stale the replica was at most, if the server knew that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub staleness_ms: Option<u64>,
 }
@@ -63,13 +63,13 @@ pub struct ShardRead {
 /// A query: one [`Form`] over the series that all matchers select.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Query {
-    /// What of the samples is wanted.
+    /// What the query computes from the samples.
     pub form: Form,
     /// The matchers, all of which must hold.
     pub matchers: Vec<Matcher>,
-    /// Samples later than this count, in milliseconds since the Unix epoch.
+    /// The exclusive start of the window, in milliseconds since the Unix epoch.
     pub after_ms: i64,
-    /// Samples up to this count.
+    /// The inclusive end of the window.
     pub until_ms: i64,
 }
 
@@ -101,7 +101,7 @@ pub const STEPS: i64 = 4;
 pub struct Matcher {
     /// The label's name.
     pub label: String,
-    /// Whether what the pattern takes is left out.
+    /// Whether the matcher selects the values that don't match the pattern.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub negated: bool,
     /// What the value has to be.
@@ -112,20 +112,20 @@ pub struct Matcher {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Pattern {
-    /// This value.
+    /// The value equals this string.
     Is(String),
-    /// One of these values; a regular expression of alternatives.
+    /// The value is one of these strings. It is sent as a regular expression of alternatives.
     OneOf(Vec<String>),
-    /// Begins with this; a regular expression.
+    /// The value begins with this string. It is sent as a regular expression.
     Prefix(String),
-    /// Ends with this; a regular expression.
+    /// The value ends with this string. It is sent as a regular expression.
     Suffix(String),
 }
 
 /// What came back.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct QueryResult {
-    /// Series of the writers, each with what was asked of it.
+    /// The returned series that belong to writers, each with its points.
     pub series: Vec<SeriesPoints>,
     /// Series that no writer has, as text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -148,7 +148,7 @@ pub struct SeriesPoints {
 }
 
 impl Matcher {
-    /// Whether a series' labels satisfy it.
+    /// Whether a series' labels satisfy the matcher.
     pub fn takes<'a>(&self, labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> bool {
         let found = labels.into_iter().find(|(name, _)| *name == self.label);
         let value = found.map_or("", |(_, value)| value);
@@ -194,7 +194,7 @@ impl Query {
         format!("{{{}}}", matchers.join(","))
     }
 
-    /// The PromQL expression; of a raw read, the selector.
+    /// Returns the PromQL expression, or the selector for a raw read.
     pub fn expression(&self) -> String {
         let selector = self.selector();
         let window_ms = self.until_ms - self.after_ms;
@@ -212,7 +212,7 @@ impl Query {
         ((self.until_ms - self.after_ms) / STEPS).max(1)
     }
 
-    /// The same range query, `steps` steps later.
+    /// Returns this range query, shifted `steps` steps later.
     pub fn moved_by(&self, steps: i64) -> Query {
         let by_ms = steps * self.step_ms();
         Query {
@@ -222,8 +222,8 @@ impl Query {
         }
     }
 
-    /// The steps of a range query with the beginning of what each looks back to. Only the last step's window
-    /// is the query's; the others lie before it.
+    /// Returns the start and the end of the lookback window of each step of a range query. Only the last step's window
+    /// equals the query's. The others are earlier.
     pub fn steps(&self) -> impl Iterator<Item = (i64, i64)> + use<> {
         let (after_ms, until_ms) = (self.after_ms, self.until_ms);
         let step_ms = self.step_ms();

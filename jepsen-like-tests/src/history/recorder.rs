@@ -32,7 +32,7 @@ impl Default for Recorder {
 }
 
 impl Recorder {
-    /// One that writes to a file as well, as it goes.
+    /// Creates a recorder that also writes each operation to a file.
     pub fn to_file(path: &Path) -> Result<Recorder> {
         let recorder = Recorder::default();
         recorder.lock().sink = Some(Sink::create(path)?);
@@ -70,7 +70,7 @@ impl Recorder {
         self.record(Stage::Info, Action::Availability { observation });
     }
 
-    /// Hands everything recorded so far to the kernel. An error means that the file is not complete.
+    /// Flushes everything recorded so far to the kernel. An error means that the file is incomplete.
     pub fn flush(&self) -> Result<()> {
         self.lock().sink.as_mut().map_or(Ok(()), Sink::flush)
     }
@@ -147,7 +147,7 @@ mod tests {
         recorder.record(Stage::Info, Action::Restart { node: 1 });
         recorder.record(Stage::Info, fault(5));
         recorder.record(Stage::Info, Action::Restart { node: 2 });
-        // As if this process died now.
+        // Read the file as it would be if this process died now.
         let recorded = read_file(&path).unwrap();
         assert!(recorded.cut_short);
         assert_eq!(recorded.operations.last().unwrap().action, fault(5));

@@ -23,7 +23,7 @@ impl Signal {
     /// All signals.
     pub const ALL: [Signal; 2] = [Signal::Spans, Signal::Lines];
 
-    /// Its Raft groups, by default.
+    /// Returns the signal's default Raft groups.
     pub fn groups(self) -> RangeInclusive<u32> {
         match self {
             Signal::Spans => crate::spans::GROUPS,
@@ -36,7 +36,7 @@ impl Signal {
         Signal::ALL.into_iter().flat_map(Signal::groups).collect()
     }
 
-    /// The indexes of the records of a trace that no read can tell from this one.
+    /// Returns the indexes of the records of a trace that no read can distinguish from the record `index`.
     pub fn equal_to(self, trace: TraceKey, index: u8) -> Range<u8> {
         match self {
             Signal::Spans => index..index + 1,
@@ -45,7 +45,7 @@ impl Signal {
     }
 }
 
-/// The name of one record.
+/// Formats the name of a single record, such as `span`.
 impl fmt::Display for Signal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -58,12 +58,12 @@ impl fmt::Display for Signal {
 /// An operation on records. Changes are recorded before their first attempt and after each attempt, reads when they end.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RecordOperation {
-    /// Their kind.
+    /// The kind of the records.
     #[serde(default)]
     pub signal: Signal,
     /// The node that was asked; 0 stands for all in turn.
     pub node: u64,
-    /// When it was asked, since the history's start.
+    /// When the request was sent, since the history's start.
     pub began_us: u64,
     /// What was asked, and the response.
     pub call: RecordCall,
@@ -84,17 +84,19 @@ pub enum RecordCall {
     Read(Moment, Vec<FoundTrace>),
     /// The lines of some rounds, read page by page.
     Pages(Moment, Vec<FoundTrace>),
-    /// All lines of [`crate::spans::COUNTED`] that were followed since before the first write, until after the last.
+    /// All lines of [`crate::spans::COUNTED`] that a follower got. It ran from before the first write until after the
+    /// last.
     Followed(Vec<FoundTrace>),
     /// A search of spans.
     Search(Moment, SpanSearch),
-    /// The span metrics of [`crate::spans::COUNTED`] after a settled read of the same node: the calls of each part.
+    /// The number of calls of each part in the span metrics of [`crate::spans::COUNTED`], read after a settled read of
+    /// the same node.
     Calls(Vec<u64>),
-    /// What span metrics take in the shards, with the hidden series of their deltas.
+    /// The size of the span metrics in the shards, including the hidden series of their deltas.
     MetricsSize {
-        /// The series.
+        /// The number of series.
         series: u64,
-        /// Their samples.
+        /// The number of samples in those series.
         samples: u64,
     },
 }
@@ -113,10 +115,11 @@ pub struct Moment {
 pub struct FoundTrace {
     /// The trace.
     pub trace: TraceKey,
-    /// The indexes of its records, sorted, as often as each was returned. Equal ones have the index of the first.
+    /// The sorted indexes of the trace's records, each as often as it was returned. Equal records have the index of the
+    /// first of them.
     #[serde(alias = "spans")]
     pub records: Vec<u8>,
-    /// Those of them that differ from what was sent, as they were returned.
+    /// The records that differ from what was sent, as they were returned.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub altered: Vec<String>,
     /// Records whose ids no writer uses.
@@ -125,7 +128,7 @@ pub struct FoundTrace {
 }
 
 impl FoundTrace {
-    /// Nothing was returned.
+    /// Creates the result for a trace of which nothing was returned.
     pub fn empty(trace: TraceKey) -> FoundTrace {
         FoundTrace {
             trace,
@@ -141,7 +144,7 @@ impl FoundTrace {
 pub struct SpanSearch {
     /// The tenant.
     pub tenant: String,
-    /// The rounds in its time range.
+    /// The rounds in the search's time range.
     pub rounds: Range<u32>,
     /// The part whose spans match. `None` matches all.
     pub part: Option<u8>,

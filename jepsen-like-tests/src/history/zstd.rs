@@ -1,17 +1,18 @@
-//! zstd as a stream. Over `zstd-safe` directly: the crate `zstd` would switch on a feature of `zstd-sys`, which
-//! RocksDB links too, and RocksDB would be compiled anew.
+//! Streaming zstd compression. It uses `zstd-safe` directly, because the crate `zstd` would enable a feature of
+//! `zstd-sys`. RocksDB links that too, and would be compiled again.
 
 use std::fmt;
 use std::io::{self, BufRead, Read, Write};
 
 use zstd_safe::{CCtx, CParameter, DCtx, InBuffer, OutBuffer, ResetDirective};
 
-/// Cheap, and lines of a history are much alike.
+/// The compression level. A cheap one is enough, because the lines of a history are very similar.
 const LEVEL: i32 = 3;
-/// Room for compressed bytes.
+/// The size of the buffer for compressed bytes.
 const BUFFER: usize = 1 << 17;
 
-/// Compresses what is written to it. What [`Write::flush`] returned for can be read back, whatever happens next.
+/// Compresses what is written to it. Once [`Write::flush`] has returned, all earlier writes can be read back, whatever
+/// happens next.
 pub(super) struct Encoder<W: Write> {
     out: W,
     context: CCtx<'static>,

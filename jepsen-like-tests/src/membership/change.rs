@@ -14,7 +14,7 @@ use crate::wait;
 const REPLACE_AFTER_MS: u64 = 15_000;
 /// How long all moves of a change may take.
 const MOVES_LIMIT: Duration = Duration::from_secs(600);
-/// The interval at which the status is polled where no step has to be caught.
+/// The interval at which the status is polled when no short step has to be observed.
 pub(super) const POLL: Duration = Duration::from_millis(200);
 
 /// A change of the members.
@@ -49,7 +49,7 @@ pub(super) struct Progress {
     /// A status with at least this index reflects the change.
     meta_index: u64,
     deadline: Instant,
-    /// Why the change wasn't complete at the last look.
+    /// Why the change wasn't complete at the last poll.
     obstacle: String,
 }
 
@@ -94,7 +94,7 @@ impl Progress {
         })
     }
 
-    /// The next status that reflects the change, after a pause. It is an error if the change takes too long.
+    /// Pauses, and returns the next status that reflects the change. Fails if the change takes too long.
     pub(super) async fn next(
         &mut self,
         machines: &mut Machines,

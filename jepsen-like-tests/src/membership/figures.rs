@@ -54,7 +54,7 @@ fn bytes(status: &MembershipStatus) -> Amounts {
         .collect()
 }
 
-/// The part of all that each node should hold by its weight.
+/// Returns the fraction of the total that each node should hold according to its weight.
 fn shares(status: &MembershipStatus) -> Amounts {
     let holds = |member: &&Member| member.up && member.state() == State::Active;
     let holders = || status.members.iter().filter(holds);
@@ -64,14 +64,14 @@ fn shares(status: &MembershipStatus) -> Amounts {
         .collect()
 }
 
-/// For each node with a share: that share, and the part of all that it holds.
+/// Returns, for each node with a share, that share and the fraction of the total that the node holds.
 fn parts(amounts: &Amounts, shares: &Amounts) -> Vec<(f64, f64)> {
     let total = amounts.values().sum::<f64>().max(1.0);
     let part = |node| amounts.get(node).map_or(0.0, |amount| amount / total);
     shares.iter().map(|(node, share)| (*share, part(node))).collect()
 }
 
-/// The part of all that has to be copied at least, so that every node has its share.
+/// Returns the smallest fraction of the total that has to be copied so that every node has its share.
 fn ideal(amounts: &Amounts, shares: &Amounts) -> f64 {
     parts(amounts, shares)
         .iter()
@@ -79,7 +79,7 @@ fn ideal(amounts: &Amounts, shares: &Amounts) -> f64 {
         .sum()
 }
 
-/// How far the node is from its share that is farthest from it, in percent of the share.
+/// Returns the largest deviation of any node from its share, in percent of that share.
 fn deviation_percent(amounts: &Amounts, shares: &Amounts) -> f64 {
     let parts = parts(amounts, shares);
     parts
@@ -88,15 +88,15 @@ fn deviation_percent(amounts: &Amounts, shares: &Amounts) -> f64 {
         .fold(0.0, f64::max)
 }
 
-/// Counts the replicas of shards that are created, cancelled ones included.
+/// Counts the replicas of shards that are created, including cancelled ones.
 ///
-/// Shards grow during a change. So each counts as its part of all bytes, and both the copies and the ideal are valued
-/// at the size in the end.
+/// Shards grow during a change. So each shard is counted as a fraction of all bytes, and both the copies and the ideal
+/// are converted to bytes with the final total.
 #[derive(Debug)]
 pub(super) struct Traffic {
     before: MembershipStatus,
     held: BTreeSet<(u32, u64)>,
-    /// The part of all bytes that one replica of a shard has.
+    /// The size of one replica of each shard, as a fraction of all bytes.
     sizes: BTreeMap<u32, f64>,
     /// The shard of each new replica.
     copies: Vec<u32>,
@@ -142,11 +142,11 @@ impl Traffic {
         self.copies.len()
     }
 
-    /// Compares what was copied with what it takes to get from the first status to the shares of `after`.
+    /// Compares what was copied with the minimum that is needed to get from the first status to the shares of `after`.
     pub(super) fn moved(&self, after: &MembershipStatus) -> Moved {
         let (shares, all_bytes) = (shares(after), bytes(after).values().sum::<f64>());
         let all_replicas: f64 = replicas(after).values().sum();
-        // A move that began and ended between two looks counts as one of average size.
+        // A move that began and ended between two polls counts as one of average size.
         let size = |shard| self.sizes.get(shard).copied().unwrap_or(1.0 / all_replicas);
         Moved {
             replicas: self.copies(),
@@ -196,7 +196,7 @@ pub(super) fn against_targets(changes: &[Moved], moves_at_rest: usize) -> String
 /// The appends that were sent in a span of time.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Writes {
-    /// A batch that was never acknowledged counts as endless.
+    /// The p99 of the write latency. A batch that was never acknowledged counts as infinitely slow.
     pub(super) p99_ms: f64,
     /// Acknowledged samples of all writers. A stalled writer skips batches, which the p99 doesn't show.
     pub(super) samples_per_second: f64,
@@ -274,7 +274,7 @@ mod tests {
     use super::*;
     use crate::history::Level;
 
-    /// Shards of 100 bytes with one replica each, on these nodes.
+    /// Returns a status with shards of 100 bytes, whose single replicas are on `holders`.
     fn status(nodes: u64, holders: &[u64]) -> MembershipStatus {
         let member = |id| {
             let bytes = 100 * holders.iter().filter(|holder| **holder == id).count() as u64;

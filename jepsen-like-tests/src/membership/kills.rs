@@ -1,4 +1,4 @@
-//! Repeats joins, drains and removals, and kills a node that has a part in them at one step after another.
+//! Repeats joins, drains and removals, and kills a node that is involved in them at one step after another.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,14 +17,15 @@ use super::steps::{Operation, Step, Steps, Victim};
 use crate::checker::{META_GROUP, RULES_GROUP};
 use crate::report::say;
 
-/// From three nodes to five and back. With five, the meta group has five voters.
+/// The operations that take a cluster from three nodes to five and back. With five nodes, the meta group has five
+/// voters.
 const CYCLE: [Operation; 10] = {
     use Operation::{Drain, Join, Remove, Undrain};
     [
         Join, Drain, Undrain, Remove, Join, Join, Drain, Undrain, Remove, Remove,
     ]
 };
-/// Logs are purged all the time, so that new replicas need snapshots.
+/// The shape of the cluster. Its logs are purged frequently, so that new replicas need snapshots.
 const SHAPE: Shape = Shape {
     machines: 5,
     shards: 6,
@@ -35,7 +36,7 @@ const RUN_LENGTH: Duration = Duration::from_secs(600);
 /// The interval at which the status is polled while a kill waits for its step.
 const FAST_POLL: Duration = Duration::from_millis(15);
 const MAX_KILLS_PER_OPERATION: usize = 3;
-/// Some nodes are back before an election, and most after it.
+/// The longest time that a killed node stays down. Some nodes are back before an election, and most after it.
 const MAX_DOWNTIME_MS: u64 = 3_000;
 
 /// What to do.
@@ -43,7 +44,7 @@ const MAX_DOWNTIME_MS: u64 = 3_000;
 pub struct Options {
     /// No operation begins after this time. Bootstrapping and checking a cluster don't count.
     pub duration: Duration,
-    /// Nor do more than this many.
+    /// The largest number of operations that begin.
     pub operations: usize,
     /// The seed of all random choices. The machine's timing still varies.
     pub seed: u64,
@@ -55,7 +56,7 @@ type Case = (Operation, Step, Victim);
 #[derive(Debug, Default)]
 struct Tally {
     kills: BTreeMap<Case, u32>,
-    /// How often an operation has ended while a kill waited for the case.
+    /// For each case, how often an operation has ended while a kill was still waiting for that case.
     misses: BTreeMap<Case, u32>,
     /// The kills during moves, by the kind of the group.
     by_group: BTreeMap<&'static str, u32>,
@@ -129,7 +130,7 @@ async fn interrupt(
     };
     let (began, mut kills) = (Instant::now(), Vec::new());
     let mut wanted = tally.rarest(operation, Step::Invited, rng);
-    // The rules group switches for 10 s, and would get nearly all kills at that step.
+    // The rules group stays in the step `Switching` for 10 s, and would otherwise get nearly all kills at that step.
     let spares_rules = rng.random_ratio(3, 4);
     let mut progress = Progress::begin(change, machines).await?;
     let mut steps = Steps::new(operation, subject);
@@ -156,7 +157,7 @@ async fn interrupt(
             machines
                 .restart(node)
                 .with_context(|| format!("{operation:?} of node {subject}, after killing {kills:?}"))?;
-            // What has ended in the meantime is not a step that is under way.
+            // Start tracking anew, so that a move that has ended in the meantime doesn't count as a current step.
             steps = Steps::new(operation, subject);
             wanted = tally.rarest(operation, step.max(Step::Copying).min(Step::Finished), rng);
             wanted = wanted.filter(|_| kills.len() < MAX_KILLS_PER_OPERATION && step != Step::Removed);
@@ -175,8 +176,8 @@ async fn interrupt(
 }
 
 impl Tally {
-    /// One of the cases from a step on that have the fewest kills. Two misses count as a kill, so that a step that is
-    /// too short to be seen doesn't take all attempts.
+    /// Returns a random one of the cases with the fewest kills, at the step `from` or later. Two misses count as one
+    /// kill, so that a step that is too short to be seen doesn't use up all attempts.
     fn rarest(&self, operation: Operation, from: Step, rng: &mut StdRng) -> Option<Case> {
         let mut cases = Vec::new();
         for step in operation.steps().iter().filter(|step| **step >= from) {

@@ -17,7 +17,7 @@ use crate::probes::Probes;
 use crate::report::{against, say};
 
 const DRAINED: u64 = 1;
-/// Remote write goes to the first two machines, so no sender depends on this node.
+/// The node that dies for good. Remote write goes to the first two machines, so no sender depends on this node.
 const LOST: u64 = 3;
 const ALERTS: u64 = 20;
 /// The load runs for this long before the quiet period, so that its series exist.
@@ -76,7 +76,7 @@ pub async fn run(programs: &Programs, options: Options, directory: &Path) -> Res
         changes.push(run.measure(change).await?);
         periods.push((name, began_us..recorder.now_us()));
         probe_new_nodes(&mut probes, &run.machines, &recorder)?;
-        // Only with five nodes and four does the planner have a choice.
+        // The planner has a choice only when the cluster has five nodes or four.
         if matches!(changes.len(), 2 | 3) {
             moves_at_rest += run.rest(options.quiet).await?;
         }

@@ -1,5 +1,5 @@
-//! A fixed set of addresses, on which nodes bootstrap a cluster, join, are killed and leave. Clients know all addresses from
-//! the start, and a node that joins takes that of one that has left.
+//! A fixed set of addresses, on which nodes bootstrap a cluster, join, are killed and leave. Clients know all addresses
+//! from the start, and a node that joins takes over the address of one that has left.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -37,37 +37,38 @@ pub struct Programs {
 /// The size of a cluster.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Shape {
-    /// The most nodes at a time.
+    /// The largest number of nodes at a time.
     pub(super) machines: u64,
     pub(super) shards: u32,
-    /// Only what is flushed is sent as a snapshot.
+    /// The nodes' flush interval. Only flushed data is sent as a snapshot.
     pub(super) flush_interval: Duration,
 }
 
 /// A node with its directory.
 #[derive(Debug)]
 struct Installation {
-    /// Unknown until the cluster lists it.
+    /// The node's id, which is unknown until the cluster lists the node.
     id: Option<u64>,
     directory: PathBuf,
-    /// How it finds its cluster.
+    /// The flags by which the node finds its cluster.
     flags: Vec<String>,
     process: Option<Process>,
     starts: u32,
     is_ready: bool,
-    /// Whether it may exit because it was removed.
+    /// Whether the node may exit because it was removed.
     is_leaving: bool,
 }
 
 #[derive(Debug)]
 struct Machine {
-    /// Its `id` is the number of the machine.
+    /// The machine's addresses. The `id` in it is the number of the machine, not of a node.
     address: Node,
     client: Client,
     node: Option<Installation>,
 }
 
-/// The machines and their processes. A process dies with the thread that started it, so one thread has to do all.
+/// The machines and their processes. A process dies with the thread that started it, so all calls have to come from one
+/// thread.
 #[derive(Debug)]
 pub(super) struct Machines {
     all: Vec<Machine>,
@@ -258,7 +259,8 @@ impl Machines {
         self.all[at].node.as_mut().context("the machine has no node")
     }
 
-    /// The machine of a node. An id that no node had yet is that of the node that is joining.
+    /// Returns the index of the machine that has node `id`. An id that no node has had yet refers to the node that is
+    /// joining.
     fn position(&self, id: u64) -> Result<usize> {
         let wanted = self.ids.contains(&id).then_some(id);
         let has_it = |machine: &Machine| machine.node.as_ref().is_some_and(|node| node.id == wanted);
@@ -346,7 +348,7 @@ impl Machines {
         Ok(())
     }
 
-    /// Asks the next node for its status. It is an error if that is older than one that was returned before.
+    /// Asks the next node for its status. Fails if that status is older than one that was returned before.
     pub(super) async fn membership(&mut self) -> Result<MembershipStatus> {
         let is_ready = |machine: &&Machine| machine.node.as_ref().is_some_and(|node| node.is_ready);
         self.turn += 1;

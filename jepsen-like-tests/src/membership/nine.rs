@@ -20,7 +20,7 @@ pub struct Options {
     pub samples_per_second: u64,
     /// The number of shards.
     pub shards: u32,
-    /// How long three nodes are written to at first, and for how long nothing may move on nine.
+    /// How long the first three nodes get writes, and for how long nothing may move once there are nine.
     pub quiet: Duration,
     /// The seed of the load.
     pub seed: u64,
@@ -44,7 +44,7 @@ pub async fn run(programs: &Programs, options: Options, directory: &Path) -> Res
     let mut moves_at_rest = run.rest(options.quiet).await?;
     let grown = run.measure(Change::Join(NODES - REPLICATION_FACTOR)).await?;
     moves_at_rest += run.rest(options.quiet).await?;
-    // No initial member stays, so that the data in the end has all been moved.
+    // No initial member stays, so that all data has been moved in the end.
     let oldest = run.machines.ids.iter().copied().take(NODES - REPLICATION_FACTOR);
     let shrunk = run.measure(Change::Remove(oldest.collect())).await?;
     let verdict = run.check().await;

@@ -26,13 +26,13 @@ use crate::{readback, wait};
 const TENANT: &str = "monitored";
 /// The part of the load that the small writers and their queries make up.
 const BASE_RATE: u64 = 800;
-/// Between two requests of a client of lines.
+/// The pause between two requests of a client that sends lines.
 const LINE_PAUSE: Duration = Duration::from_millis(400);
 
 /// How much load a run has.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Demand {
-    /// At least [`BASE_RATE`] are sent.
+    /// The rate of samples. At least [`BASE_RATE`] are sent.
     pub(super) samples_per_second: u64,
     pub(super) targets: u64,
     /// How many alerts are beginning or ending at any time.
@@ -56,12 +56,13 @@ pub(super) struct Run {
     scrapes: Scrapes,
     alerts: Alerts,
     deltas: Deltas,
-    /// Since when every cycle has to be scraped.
+    /// The time from which every cycle has to be scraped.
     began_ms: i64,
 }
 
 impl Run {
-    /// Bootstraps a cluster of three nodes and starts the load. A release is upgraded while it is written to.
+    /// Bootstraps a cluster of three nodes and starts the load. If the cluster begins on a release, it is upgraded
+    /// under load.
     pub(super) async fn start(
         programs: &Programs,
         shape: Shape,
@@ -115,7 +116,7 @@ impl Run {
         })
     }
 
-    /// The status as a node has it that reaches all members that run.
+    /// Returns the status from a node that sees all running members as up.
     pub(super) async fn membership(&mut self) -> Result<MembershipStatus> {
         let machines = &mut self.machines;
         wait::until_async("a status of all nodes", LIMIT, async || {

@@ -1,4 +1,4 @@
-//! Recognizes the steps of a join, a move and a removal in the status, and the nodes that have a part in them.
+//! Recognizes the steps of a join, a move and a removal in the status, and the nodes that are involved in them.
 
 use std::collections::BTreeMap;
 
@@ -22,15 +22,15 @@ pub(super) enum Operation {
 /// A step of an operation, in the order in which they first happen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Step {
-    /// The new node has been started, and is no member yet.
+    /// The new node has been started, and isn't a member yet.
     Invited,
-    /// It is a member, and has no replica yet.
+    /// The new node is a member, and has no replica yet.
     Admitted,
     /// A move is planned, and hasn't begun.
     Planned,
     /// The new replica is catching up.
     Copying,
-    /// It has been promoted, and the old one is leaving.
+    /// The new replica has been promoted, and the old one is leaving.
     Switching,
     /// The placement has just lost the old replica, which is about to be erased.
     Finished,
@@ -38,14 +38,14 @@ pub(super) enum Step {
     Removed,
 }
 
-/// A node's part in a step.
+/// A node's role in a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Victim {
     /// The node that a replica leaves, that is removed, or that a new node asks first.
     Source,
     /// The node that gets the replica, or that joins.
     Target,
-    /// The leader of the group that moves. In other steps it is that of the first shard.
+    /// The leader of the group that moves. In steps without a move, it is the leader of the first shard.
     Leader,
     /// The leader of the meta group.
     MetaLeader,
@@ -82,11 +82,11 @@ pub(super) struct Moment {
 }
 
 impl Moment {
-    /// The node that has a part in it, if `status` shows it.
+    /// Returns the node that has the role `victim` in this step, if `status` shows it.
     pub(super) fn node(&self, victim: Victim, status: &MembershipStatus) -> Option<u64> {
         let leader = |group: u32| {
             let placement = status.groups.iter().find(|placement| placement.group == group)?;
-            // A node without a replica knows only whom it has last heard of as the leader.
+            // A node without a replica knows only the last leader that it was told about, which may be outdated.
             let knows = group == META_GROUP || placement.voters.contains(&status.node);
             placement.leader_node.filter(|_| knows)
         };

@@ -22,7 +22,8 @@ pub(super) async fn check(machines: &Machines) -> Result<Vec<Violation>> {
         ..Survey::default()
     };
     for (node, directory) in &machines.removed {
-        // Its data may tell it of its removal. With an empty directory, only the others can refuse its certificate.
+        // With its old data, the node may know of its removal by itself. With an empty directory, only the other nodes
+        // can refuse its certificate.
         for data in ["data", "empty"] {
             survey
                 .comebacks
@@ -59,7 +60,7 @@ fn come_back(machines: &Machines, node: u64, directory: &Path, data: &str) -> Re
     command.arg(format!("--join={}", members.join(",")));
     let log = directory.join(format!("comeback-with-{data}.log"));
     let mut process = Process::spawn(&format!("node {node}"), command, &log)?;
-    // An empty node isn't a removed member yet. It fails like any node that can't join.
+    // A node with an empty directory doesn't count as a removed member. It exits like any node that can't join.
     let expected = if data == "empty" { 1 } else { 3 };
     let failure = match process.wait(LIMIT) {
         Ok(status) if status.code() == Some(expected) && process.log_tail().contains(REMOVED) => None,

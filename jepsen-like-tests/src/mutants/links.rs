@@ -15,17 +15,18 @@ pub(super) async fn undialled_leader(stage: &Stage) -> Result<()> {
     refuse(stage, |leader, link| link.to == leader).await
 }
 
-/// A node hears from all leaders, but can dial nobody.
+/// Plays a scenario in which one node gets the messages of all leaders, but can't dial any node.
 pub(super) async fn node_that_cannot_dial(stage: &Stage) -> Result<()> {
     refuse(stage, |leader, link| link.from == leader).await
 }
 
-/// Each node can't dial the next. All have equally good links, and whichever leads, one needs the relay to reach it.
+/// Plays a scenario in which no node can dial the next one. All have equally good links, and whichever leads, one node
+/// needs the relay to reach it.
 pub(super) async fn refusals_in_a_circle(stage: &Stage) -> Result<()> {
     refuse(stage, |_, link| link.to == link.from % 3 + 1).await
 }
 
-/// Refuses the dials on the links that `is_refused` chooses. It also gets the leader of shard 1.
+/// Refuses the dials on the links that `is_refused` chooses. Its first argument is the leader of shard 1.
 async fn refuse(stage: &Stage, is_refused: impl Fn(u64, Link) -> bool) -> Result<()> {
     let services = Services::start(&stage.testbed, None, &stage.recorder).await?;
     let leader = stage.leader_of(1).await?;

@@ -26,8 +26,8 @@ pub use tested::{MutantTests, run_test};
 pub use tested_table::{TESTED, Tested};
 pub use verdict::Findings;
 
-/// How long a mutant may go on until it is caught, starting and checking a cluster included, on a machine that does
-/// nothing else.
+/// The time within which a mutant has to be caught on an otherwise idle machine, including the start and the check of a
+/// cluster.
 pub const LIMIT: Duration = Duration::from_secs(60);
 
 /// The outcome of one run of a mutant.
@@ -35,14 +35,14 @@ pub const LIMIT: Duration = Duration::from_secs(60);
 pub struct Trial {
     /// Broken rules, and how often.
     pub findings: Findings,
-    /// From its start to its verdict.
+    /// The time from the start of the run to its verdict.
     pub took: Duration,
     /// A description of what was found.
     pub detail: String,
 }
 
 impl Trial {
-    /// Why the mutant does not count as caught, which any of the `expected` checkers has to do; `None` if it does.
+    /// Returns why the mutant doesn't count as caught, or `None` if one of the `expected` checkers has caught it.
     pub fn missed(&self, expected: &[&str]) -> Option<String> {
         let found: Vec<&str> = self.findings.checkers().collect();
         if found.is_empty() {
@@ -52,7 +52,7 @@ impl Trial {
         (!caught).then(|| format!("caught by {} instead", found.join(", ")))
     }
 
-    /// As [`Self::missed`]; but it also has to be caught within [`LIMIT`].
+    /// Like [`Self::missed`], but the mutant also has to be caught within [`LIMIT`].
     pub fn missed_or_late(&self, expected: &[&str]) -> Option<String> {
         let late = || (self.took > LIMIT).then(|| format!("caught only after {:.0?}", self.took));
         self.missed(expected).or_else(late)

@@ -76,7 +76,7 @@ enum Suite {
     Idle,
 }
 
-/// A shorter time would be too short for the checker.
+/// Returns the parser for the length of a measurement. It rejects lengths that are too short for the checker.
 fn measured_seconds() -> clap::builder::RangedU64ValueParser {
     clap::value_parser!(u64).range((MIN_HOLD - RECOVERY).as_secs()..)
 }

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 /// The part of each mix's time that is reserved for healing, reading back and checking.
 const AFTERMATH: Duration = Duration::from_secs(60);
-/// Shortest time for faults: every kind has its turn in any case.
+/// The shortest time for which faults are injected. Every kind of fault gets its turn even if that takes longer.
 const MIN_FAULTS: Duration = Duration::from_secs(45);
 
 /// Injects faults into clusters of real processes, and reports whether an acknowledged sample was lost.
@@ -124,7 +124,7 @@ fn run_faults(args: &Args) -> Result<bool> {
         args.minutes
     );
 
-    // Each run of scenarios goes on where the last one ended, so that every scenario has its turn.
+    // Each run of scenarios continues where the last one ended, so that every scenario has its turn.
     let mut mistakes = Scenario::round(seed).into_iter().cycle();
     let mut shortages = Scenario::round_of_full(seed).into_iter().cycle();
     for (number, mix) in (0u64..).zip(mixes.iter().cycle()) {
@@ -259,7 +259,7 @@ fn chosen(names: &str) -> Result<Vec<Chosen>> {
     Ok(mixes)
 }
 
-/// What the runs were and what they add up to, as a line of JSON.
+/// Returns the settings and the totals of the runs, for one line of JSON.
 fn record(args: &Args, seed: u64, minutes: u64, totals: &Totals) -> Value {
     let commit = Command::new("git")
         .args(["rev-parse", "--short", "HEAD"])

@@ -200,8 +200,8 @@ async fn run_tests(bugs: &[&Tested], tests: &MutantTests, program: &Path) -> u64
     .await
 }
 
-/// Adds up what `run` returns for each bug. It is for bugs without a time limit, whose tests and scenarios also run side
-/// by side when no bug is planted.
+/// Runs two bugs at a time, and adds up what `run` returns for each. This is meant for bugs without a time limit, whose
+/// tests and scenarios also run side by side when no bug is planted.
 async fn two_at_once<Bug>(bugs: &[&Bug], run: impl AsyncFn(&Bug) -> u64) -> u64 {
     let next = Cell::new(0);
     let lane = async || {
@@ -216,7 +216,8 @@ async fn two_at_once<Bug>(bugs: &[&Bug], run: impl AsyncFn(&Bug) -> u64) -> u64 
     first + second
 }
 
-/// Without a time limit: a test or a scenario that waits for something fails only at its own deadline.
+/// Returns why a trial missed its bug, if it did. No time limit applies, because a test or a scenario that waits for
+/// something fails only at its own deadline.
 fn why_missed_at_all(trial: &Result<Trial>, expected: &[&str]) -> Option<String> {
     match trial {
         Ok(trial) => trial.missed(expected),

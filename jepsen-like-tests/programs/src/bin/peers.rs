@@ -1,4 +1,4 @@
-//! How much of what servers acknowledged is gone after a power cut, or a SIGKILL: Quorate beside Debian's Prometheus
+//! Measures how many acknowledged samples are lost in a power cut or a SIGKILL, for Quorate and for Debian's Prometheus
 //! and VictoriaMetrics.
 
 use std::process::ExitCode;

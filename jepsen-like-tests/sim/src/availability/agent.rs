@@ -1,4 +1,4 @@
-//! What a node does about its links: production's table, checks and choice of leaders, over the simulated network.
+//! Runs production's connectivity table, link checks and choice of leaders for a node of the simulated network.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -152,7 +152,7 @@ impl Agent {
         }
     }
 
-    /// Notes that `node` responds to small messages, as a node learns from those of Raft.
+    /// Keeps recording whether `node` responds to small messages. A real node learns that from Raft's messages.
     async fn listen(self: Arc<Self>, node: Address) {
         let hub = &self.world.hub;
         loop {
@@ -165,7 +165,7 @@ impl Agent {
         }
     }
 
-    /// Has the link to `node` checked until it works.
+    /// Starts a task that checks the link to `node` until it works.
     pub(super) fn suspect(self: &Arc<Self>, node: Address) {
         if !self.suspects.lock().insert(node) {
             return;
@@ -183,7 +183,8 @@ impl Agent {
         }));
     }
 
-    /// Gives the group away as the reconciler does. With elections alone, that is only before the first fault.
+    /// Hands the group's leadership over as the reconciler does. With `Remedies::Elections`, that happens only before
+    /// the first fault.
     async fn place_leader(self: Arc<Self>, group: Group<R>, remedies: Remedies) {
         let mut choice = LeaderChoice::default();
         let voters = Voters {

@@ -1,8 +1,8 @@
-//! Checks that service goes on while the network half works (AVL-1 to AVL-3).
+//! Checks that service continues while the network half works (AVL-1 to AVL-3).
 //!
-//! A run has one [`Case`]. Its trouble begins in a settled group and lasts. From ten seconds later on, each node that
-//! has to serve must commit a write and get a read index, again and again. The usual clients run beside that, so the
-//! observer checks as always that nothing is lost and that no read is stale.
+//! A run has one [`Case`]. Its trouble begins in a settled group and persists. Starting ten seconds later, each node
+//! that has to serve must repeatedly commit a write and get a read index. The usual clients run at the same time, so
+//! the observer still checks that nothing is lost and that no read is stale.
 
 mod agent;
 
@@ -22,16 +22,17 @@ use crate::runtime::NodeRuntime as R;
 use crate::world::World;
 use crate::world::node::{self, WriteResponse};
 
-/// The time that the rule allows after a change.
+/// The time within which the group has to work again after the network changes.
 const WORKS_WITHIN: Duration = Duration::from_secs(10);
-/// The part of that time which an election may take. The new leader needs some round trips more to commit.
+/// The part of `WORKS_WITHIN` that an election may take. The new leader needs a few more round trips to commit.
 const ELECTS_WITHIN: Duration = Duration::from_secs(8);
 /// A request that takes longer has failed.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a request waits for one node.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(1_500);
 const PAUSE: Duration = Duration::from_millis(250);
-/// Longer than the election timeouts of a near leader, and shorter than those of one that is 150 ms away.
+/// The length of a burst of packet loss. It is longer than the election timeouts for a nearby leader, and shorter than
+/// those for a leader that is 150 ms away.
 const BURST: Duration = Duration::from_millis(1_300);
 const SETTLES_WITHIN: Duration = Duration::from_secs(30);
 
@@ -154,7 +155,7 @@ async fn inflict(world: &Arc<World>, agents: &Agents, case: &Case, until: Durati
             hub.heal(&links);
         } else {
             if *trouble == Trouble::Narrow {
-                // Its own clients write three times what its links carry.
+                // The leader's own clients write three times as much as its links can carry.
                 let limits = Order::Limits(world.plan.limits);
                 (0..5).for_each(|_| drop(write_at(world, FIRST_LEADER, limits.clone())));
             }
@@ -189,7 +190,8 @@ fn write_at(world: &Arc<World>, node: Address, order: Order) -> impl Future<Outp
     }
 }
 
-/// Whether a request at `node` succeeds in time. The node asks its own replica first, if it has one, and then where that leads it.
+/// Whether a request at `node` succeeds in time. The node asks its own replica first, if it has one, and then follows
+/// the hints about the leader.
 async fn serves(world: &Arc<World>, node: Address, agent: &Arc<Agent>) -> bool {
     let (deadline, nodes) = (R::now() + REQUEST_TIMEOUT, world.nodes());
     let is_usable = |other: Address| agent.table.lock().is_usable(other);
@@ -225,7 +227,7 @@ async fn serves(world: &Arc<World>, node: Address, agent: &Arc<Agent>) -> bool {
     false
 }
 
-/// A node that leads in an earlier term, although it can call every voter.
+/// Returns a node that still acts as the leader of an earlier term, although it can call every voter.
 fn stale_leader(world: &World, case: &Case) -> Option<Address> {
     let (Trouble::Refused(links), Some(leader)) = (&case.trouble, world.leader()) else {
         return None;
@@ -256,7 +258,8 @@ async fn check(world: &Arc<World>, agents: &Agents, case: &Case, until: Duration
         let (at, leader) = (R::now() - began, world.leader());
         let mut requests = Vec::new();
         for (node, agent) in agents {
-            // A node that need not serve may take its whole time, which must not thin out the checks.
+            // A request at a node that needn't serve could run until its timeout. It gets a short limit, so that the
+            // checks don't become less frequent.
             let is_expected = case.remedies < Remedies::Relays || connected.contains(node);
             let limit = if is_expected { 2 * REQUEST_TIMEOUT } else { PAUSE };
             let (world, node, agent) = (world.clone(), *node, agent.clone());
@@ -295,15 +298,15 @@ async fn check(world: &Arc<World>, agents: &Agents, case: &Case, until: Duration
         let later_terms = match case.trouble {
             _ if fate == Some(Fate::Stays) => 0,
             Trouble::Flapping(_) => u64::MAX,
-            // The leader that has ended the outage may still give way to a better one. That one hands over to the preferred
-            // node if its links are as good.
+            // The leader that ended the outage may still hand over to a better one. That one in turn hands over to the
+            // preferred node if the preferred node's links are as good.
             Trouble::Lost(_) | Trouble::Refused(_) => 1 + u64::from(has_returned),
             _ => 0,
         };
         if term() > Some(settled.saturating_add(later_terms)) {
             return Err(("leader_unseated", format!("{state}; term {settled} is over")));
         }
-        // Longer than a lease, so that heartbeats have to renew that.
+        // The pause is longer than a lease, so that heartbeats have to renew the lease.
         R::sleep(if case.trouble == Trouble::Regions {
             8 * PAUSE
         } else {

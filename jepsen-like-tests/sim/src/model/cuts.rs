@@ -10,9 +10,9 @@ use crate::series::Selector;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Cut {
     retention_ms: Option<u64>,
-    /// Samples before it are gone.
+    /// Samples before this time are gone permanently.
     gone_ms: i64,
-    /// Until then, samples beyond the retention are only hidden.
+    /// Until this time, samples beyond the retention are only hidden.
     held_until_ms: i64,
 }
 
@@ -36,7 +36,8 @@ impl Cut {
         }
     }
 
-    /// From format level 6 on, a longer retention moves the cut back and a shorter one holds it for a while.
+    /// Changes the retention. From format level 6 on, a longer retention moves the cut back, and a shorter one deletes
+    /// nothing during a grace period.
     fn change(&mut self, retention_ms: Option<u64>, now_ms: i64, is_level_6: bool) {
         if is_level_6 {
             let Some(ms) = retention_ms else {
@@ -58,7 +59,7 @@ impl Model {
         self.cut.gone_ms.max(self.tenants[tenant].own.gone_ms)
     }
 
-    /// Brings all cuts to the log's time.
+    /// Advances all cuts to the log's time.
     pub(super) fn advance_cuts(&mut self, index: u64) {
         self.cut.advance(self.now_ms);
         for tenant in &mut self.tenants {
@@ -105,7 +106,7 @@ impl Model {
             .collect()
     }
 
-    /// A shard's first limits shorten nothing: they take the place of the default.
+    /// Keeps a shard's first limits from counting as a shortened retention, because they only replace the default.
     pub(super) fn forget_default_retention(&mut self) {
         self.cut.retention_ms = Some(0);
     }

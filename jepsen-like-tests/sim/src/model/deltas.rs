@@ -22,9 +22,10 @@ impl Model {
         }
     }
 
-    /// The sum goes on behind its newest sample. If that is deleted or too old, it begins anew.
+    /// Adds `amount` to a sum, in a new sample after its newest one. If the newest one is deleted or too old, the sum
+    /// restarts from zero.
     fn add(&mut self, index: u64, sum: Series, t: i64, amount: f64) {
-        // A series without samples goes on where the last one with its labels ended.
+        // A series without samples continues where the last series with the same labels ended.
         let ended = self.series[&sum].ended_ms.iter().map(|(_, newest_ms)| *newest_ms);
         let ended_ms = ended.max().filter(|ms| *ms >= self.cut_ms(sum));
         let newest_ms = self.newest_ms(sum).or(ended_ms).unwrap_or(i64::MIN);

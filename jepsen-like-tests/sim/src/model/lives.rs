@@ -13,9 +13,9 @@ use crate::series::{Series, tenant_of};
 /// What has happened since series last ended.
 #[derive(Debug, Default)]
 pub(super) struct SinceEnding {
-    /// The span of the log's time then.
+    /// The activity span that the log's time was in when series last ended.
     span: Option<i64>,
-    /// How many ids were given then.
+    /// How many ids had been assigned when series last ended.
     ids: usize,
     /// The spans before the current ones in which series became active.
     written: BTreeSet<i64>,
@@ -45,7 +45,8 @@ impl Model {
         self.registered().iter().sum::<u64>() >= self.limits.max_series_per_shard
     }
 
-    /// The id of a series that comes with its labels.
+    /// Registers a series that comes with its labels, unless it is known, and returns its id. Returns `UNREGISTERED` if
+    /// a limit refuses it.
     pub(super) fn register(&mut self, part: &Part, ordinal: usize) -> u64 {
         let (series, tenant) = (part.series[ordinal], part.tenant);
         let cut_ms = self.tenants[tenant].cut_ms;
@@ -106,7 +107,8 @@ impl Model {
         }
     }
 
-    /// In a new span, or when the shard is full of them, inactive series end. Those without samples are retired.
+    /// Ends the inactive series when a new span begins, or when the shard is full of inactive series. Those without
+    /// samples are retired.
     pub(super) fn end_inactive(&mut self, index: u64) {
         let inactive = self.lives().filter(|(_, live)| !self.counts(live.last_span));
         let inactive: Vec<Series> = inactive.map(|(series, _)| series).collect();
@@ -140,7 +142,8 @@ impl Model {
     }
 }
 
-/// The newest timestamp that a part has for a series with labels. Without any, it counts as current.
+/// Returns the newest timestamp that a part has for a series with labels. Returns `i64::MAX` if there is none, so that
+/// the series counts as current.
 fn newest_time(part: &Part, ordinal: usize) -> i64 {
     let own = Named::Labels(ordinal);
     let samples = part.samples.iter().filter(|(named, ..)| *named == own);

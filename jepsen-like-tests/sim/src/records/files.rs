@@ -1,5 +1,6 @@
-//! What a crash leaves of the files of records. A file's content is durable once the file is synced, and a name, or its
-//! removal, once its directory is. A power cut keeps or loses each other change, independently of the rest.
+//! Models what a crash leaves of the record files. A file's content is durable once the file is synced. The creation or
+//! removal of a name is durable once its directory is synced. A power cut keeps or loses each unsynced change,
+//! independently of the rest.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -12,15 +13,15 @@ use crate::random::Random;
 /// What a store is doing with its files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Work {
-    /// It flushes.
+    /// The store flushes.
     Flush,
-    /// It compacts.
+    /// The store compacts.
     Compaction,
-    /// It stages a file of a snapshot.
+    /// The store stages a file of a snapshot.
     Receipt,
-    /// It switches to a snapshot.
+    /// The store switches to a snapshot.
     Install,
-    /// It is being erased.
+    /// The store is being erased.
     Erasure,
 }
 
@@ -35,17 +36,18 @@ impl Work {
     ];
 }
 
-/// Files with their content, and directories without one, by their path below the root.
+/// Maps each path below the root to the file's content, or to `None` for a directory.
 type Listing = BTreeMap<PathBuf, Option<Vec<u8>>>;
 
 /// What is known to be durable below a root directory.
 #[derive(Default)]
 pub struct Files {
-    /// The digests of the contents that were synced. They follow a file through a rename.
+    /// The digests of the contents that were synced. They are not keyed by path, so a renamed file stays synced.
     contents: BTreeSet<u64>,
     /// What each directory held when it was last synced.
     durable: Listing,
-    /// The files at the moment of a crash inside a call. Destructors change them before the crash is settled.
+    /// The files at the moment of a crash inside a call. This copy is needed because destructors change the files
+    /// before the crash is simulated.
     frozen: Option<Listing>,
 }
 
@@ -61,7 +63,7 @@ impl Files {
         Ok(())
     }
 
-    /// Makes the next crash start from the files as they are now.
+    /// Makes the next crash use the files as they are now.
     pub fn freeze(&mut self, root: &Path) -> io::Result<()> {
         self.frozen = Some(list_all(root, Path::new(""))?);
         Ok(())
@@ -141,7 +143,8 @@ fn list_all(root: &Path, directory: &Path) -> io::Result<Listing> {
 mod tests {
     use super::*;
 
-    /// All that crashes leave of a file that was written with these syncs. `None` if it is gone.
+    /// Returns the contents that different crashes leave of a file that was written with these syncs. `None` means that
+    /// the file is gone.
     fn outcomes(syncs: &[&str], is_power_cut: bool) -> Vec<Option<String>> {
         let crash = |seed| {
             let (dir, mut files) = (tempfile::tempdir().unwrap(), Files::default());

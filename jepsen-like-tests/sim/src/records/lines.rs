@@ -11,7 +11,7 @@ use quorate_records::{Result, Signal, Store, TableBuilder};
 use super::record::{Choice, SHADES, Shown, SimulatedSignal, TENANTS, name_of, shade_of, time_ns_of};
 
 const WORDS: [&str; SHADES as usize] = ["amber", "azure", "coral", "ivory", "olive"];
-/// The pages of a search are so small that they often end among equal lines.
+/// The page size of a search. It is so small that pages often end among equal lines.
 const SEARCHED_LINES: usize = 15;
 const COMPARED_LINES: usize = 1_000;
 
@@ -29,7 +29,7 @@ fn line(number: u64) -> Line {
     }
 }
 
-/// No record has the number 0.
+/// Returns the number of the record that a line was made from, or 0 if the line has none. No record has the number 0.
 fn number_of(entry: &Entry) -> u64 {
     let first_word = entry.text.split(' ').next();
     first_word.and_then(|word| word.parse().ok()).unwrap_or(0)
@@ -64,7 +64,7 @@ fn pages(
         let page = lines.page(filter, &request, &mut unchanged)?;
         request.after = request.next(&page);
         all.extend(page.lines);
-        // The model reports what a cursor repeats that doesn't advance.
+        // Stop if the cursor doesn't advance. The model then reports the repeated lines.
         if request.after.is_none() || all.len() as u64 > store.stats().records {
             return Ok(all);
         }

@@ -20,10 +20,10 @@ const LIMIT: Duration = Duration::from_secs(1);
 const STEP_SPANS: usize = 60;
 /// Steps that begin after this entry have an extension, as if the format level were raised there.
 const EXTENDED_AFTER: u64 = 20;
-/// The same for the next format level.
+/// Like `EXTENDED_AFTER`, but for format level 8.
 const LEVEL_8_AFTER: u64 = 40;
 
-/// Takes one step, or finishes the pending one. It pauses between its stages, so that other leaders overtake it.
+/// Takes one step, or finishes the pending one. It pauses between its stages, so that other leaders can overtake it.
 pub async fn step(world: Arc<World>, node: Address, group: Group<R>, store: Arc<Store>, mut random: Random) {
     let commit = async |checkpoint| {
         let order = Order::Records(RecordOrder::Checkpoint(checkpoint));

@@ -14,7 +14,7 @@ use std::fmt;
 
 use files::Work;
 
-/// What happened to the replicas of records, counted.
+/// Counts of what happened to the replicas of records.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct RecordCounts {
     /// Parts that came again and were not stored.
@@ -25,7 +25,7 @@ pub struct RecordCounts {
     pub expired: u64,
     /// Steps of compaction.
     pub compactions: u64,
-    /// Installed snapshots that left out files which an interrupted one had brought.
+    /// Installed snapshots that skipped files which an interrupted snapshot had already transferred.
     pub resumed: u64,
     /// Steps of span metrics that were counted again.
     pub repeated_steps: u64,
@@ -34,7 +34,7 @@ pub struct RecordCounts {
 }
 
 impl RecordCounts {
-    /// Adds those of another run.
+    /// Adds the counts of another run.
     pub fn add(&mut self, other: &RecordCounts) {
         self.repeats += other.repeats;
         self.deleted += other.deleted;

@@ -9,7 +9,7 @@ use super::orders::{Part, RecordOrder};
 use super::record::{Choice, Shown, SimulatedSignal};
 use crate::violation::Violation;
 
-/// A part that comes again within this time of the log is stored once.
+/// A part that is repeated within this time, by the log's clock, is stored only once.
 const REMEMBERED_MS: u64 = 3_600_000;
 /// The stores remember at most this many parts.
 pub const REMEMBERED_PARTS: usize = 200;
@@ -19,7 +19,7 @@ struct Row {
     tenant: &'static str,
     number: u64,
     index: u64,
-    /// The entry that has hidden it, and the checker that reports its return.
+    /// The index of the entry that has hidden the record, and the checker that reports it if it reappears.
     hidden: Option<(u64, &'static str)>,
 }
 
@@ -28,15 +28,16 @@ struct Row {
 pub struct RecordModel {
     rows: Vec<Row>,
     now_ms: i64,
-    /// Recent parts with their times. A deletion leaves only the times of its tenant's, unless `deletions_keep_parts`.
+    /// Recent parts with their times. Unless `deletions_keep_parts` is set, a deletion replaces its tenant's parts with
+    /// `None`, and keeps only their times.
     remembered: VecDeque<(Option<Part>, i64)>,
-    /// By the entry that has set each.
+    /// The checkpoints, by the index of the entry that set each.
     checkpoints: BTreeMap<u64, Checkpoint>,
     /// The steps of span metrics that were counted, by the index after which each begins.
     steps: BTreeMap<u64, Checkpoint>,
-    /// Whether a part is a repeat also after a deletion.
+    /// Whether a part that is sent again after a deletion still counts as a repeat.
     pub deletions_keep_parts: bool,
-    /// What the log has held so far.
+    /// Counts of what the log has contained so far.
     pub counts: RecordCounts,
 }
 
@@ -45,7 +46,7 @@ fn broken<T>(checker: &'static str, detail: String) -> Result<T, Violation> {
 }
 
 impl RecordModel {
-    /// Takes the next command of the log.
+    /// Applies the next command of the log.
     pub fn apply(&mut self, index: u64, now_ms: i64, order: &RecordOrder) {
         self.now_ms = if *order == RecordOrder::SetBack {
             now_ms
@@ -145,7 +146,8 @@ impl RecordModel {
         broken("wrong_checkpoint", format!("it has {got:?}, not {expected:?}"))
     }
 
-    /// Checks the records of the entries after `after` through `through` that a replica shows after `index`.
+    /// Checks the records that a replica returns at `index` for the entries after `after`, up to and including
+    /// `through`.
     pub fn check_records(
         &self,
         signal: &dyn SimulatedSignal,
@@ -153,7 +155,7 @@ impl RecordModel {
         (after, through): (u64, u64),
         got: &[Shown],
     ) -> Result<(), Violation> {
-        // The entries that have brought the copies of each record.
+        // The indexes of the entries that stored the copies of each record.
         let mut expected: BTreeMap<_, Vec<u64>> = BTreeMap::new();
         for row in self
             .visible(index)
@@ -204,7 +206,7 @@ impl RecordModel {
         }
     }
 
-    /// Checks how many records a replica has after an index, with the copies that reads leave out.
+    /// Checks how many records a replica has after an index, including the copies that reads leave out.
     pub fn check_copies(&self, index: u64, got: u64) -> Result<(), Violation> {
         let expected = self.visible(index).count() as u64;
         if got == expected {
@@ -240,7 +242,8 @@ impl RecordModel {
         )
     }
 
-    /// Takes the pending step of a checkpoint as counted. It has to follow the last step, or to equal an earlier one.
+    /// Records that the pending step of a checkpoint was counted. Fails unless it follows the last step or equals an
+    /// earlier one.
     pub fn counted(&mut self, step: Checkpoint) -> Result<(), Violation> {
         let last = self.steps.values().next_back().and_then(|last| last.pending);
         let next = last.map_or(0, |(through, _)| through);

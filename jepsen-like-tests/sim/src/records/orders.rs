@@ -16,18 +16,18 @@ const RESENT_PARTS: usize = 40;
 /// Records of one tenant that are sent together.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Part {
-    /// Whose they are.
+    /// The tenant of the records.
     pub tenant: &'static str,
-    /// Their numbers.
+    /// The numbers of the records.
     numbers: Range<u64>,
-    /// How often it has each.
+    /// How many copies of each record the part has.
     copies: usize,
-    /// The fingerprint of its request. A part with the same records and another salt is no repeat.
+    /// The fingerprint of the part's request. A part with the same records and another salt is not a repeat.
     salt: u64,
 }
 
 impl Part {
-    /// The number of each of its records.
+    /// Returns the numbers of the part's records, once for each copy.
     pub fn records(&self) -> impl Iterator<Item = u64> {
         self.numbers
             .clone()
@@ -40,11 +40,11 @@ impl Part {
 pub enum RecordOrder {
     /// Stores records.
     Write(Vec<Part>),
-    /// Hides the records of a tenant, or of all, through an index.
+    /// Hides the records of one tenant, or of all tenants, up to and including a log index.
     Watermark(Option<&'static str>, u64),
     /// Hides the chosen records.
     Delete(Choice),
-    /// Says how far span metrics are.
+    /// Records how far span metrics have been counted.
     Checkpoint(Checkpoint),
     /// Sets the time of the log back.
     SetBack,
@@ -77,7 +77,7 @@ impl RecordOrder {
         encode_entry(signal.signal(), now_ms, &command)
     }
 
-    /// The reply that it must get.
+    /// Returns the reply that the command must get.
     pub fn reply(&self) -> Vec<u8> {
         match self {
             Self::Write(parts) => vec![STORED; parts.len()],
@@ -85,7 +85,8 @@ impl RecordOrder {
         }
     }
 
-    /// A deletion, or a watermark that `store` finds for a disk limit or for records that arrived before `expired_ms`.
+    /// Returns a random command of an operator: a deletion, a step back of the log's time, or a watermark that `store`
+    /// computes for a disk limit or for records that arrived before `expired_ms`.
     pub fn of_operator(random: &mut Random, store: Option<&Store>, expired_ms: i64) -> RecordOrder {
         let tenant = random.permille(600).then(|| *random.pick(&TENANTS));
         let watermark = match random.below(10) {
@@ -128,7 +129,7 @@ impl Sender {
         }
     }
 
-    /// New parts, and some that were sent before.
+    /// Returns a write of new parts, and sometimes of parts that were sent before.
     pub fn write(&mut self, random: &mut Random) -> RecordOrder {
         RecordOrder::Write((0..random.between(1, 3)).map(|_| self.part(random)).collect())
     }

@@ -9,11 +9,11 @@ use quorate_records::{Result, Signal, Store, TableBuilder};
 
 use crate::random::Random;
 
-/// Nothing of the last one is deleted, so the group never forgets its recent parts.
+/// The tenants. Nothing of the last tenant is deleted, so the group never forgets that tenant's recent parts.
 pub const TENANTS: [&str; 3] = ["a", "b", "c"];
 const NAMES: [&str; 3] = ["get", "put", "scan"];
 pub(super) const SHADES: u64 = 5;
-/// Records have one of this many times.
+/// The number of distinct timestamps that records have.
 const SLOTS: u64 = 100;
 
 /// How the records of a signal are made from numbers, and read.
@@ -30,7 +30,7 @@ pub trait SimulatedSignal: Debug + Sync {
     /// The condition of a deletion.
     fn stored_filter(&self, choice: &Choice) -> StoredFilter;
 
-    /// The records of the entries after the first index through the second.
+    /// Returns the records that were stored by the entries after `entries.0`, up to and including `entries.1`.
     fn arrivals(&self, store: &Store, entries: (u64, u64)) -> Result<Vec<Shown>>;
 
     /// What a search returns for a record.
@@ -43,11 +43,11 @@ pub trait SimulatedSignal: Debug + Sync {
 /// A record that a replica has returned.
 #[derive(Debug)]
 pub struct Shown {
-    /// Whose it is.
+    /// The record's tenant.
     pub tenant: String,
-    /// Its number.
+    /// The record's number.
     pub number: u64,
-    /// The entry that has brought it.
+    /// The index of the entry that stored the record.
     pub index: u64,
     /// What was returned, if it isn't the record with this number.
     pub altered: Option<String>,
@@ -61,7 +61,7 @@ pub(super) fn time_ns_of(number: u64) -> u64 {
     2 * (number % SLOTS) + 1
 }
 
-/// Some records have no shade, and only a negation selects them.
+/// Returns a record's shade. Some records have none, and only a negated choice selects them.
 pub(super) fn shade_of(number: u64) -> Option<u64> {
     (!number.is_multiple_of(7)).then_some(number % SHADES)
 }
@@ -69,7 +69,7 @@ pub(super) fn shade_of(number: u64) -> Option<u64> {
 /// The records that a deletion or a search selects.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Choice {
-    /// Whose they are.
+    /// The tenant of the records.
     pub tenant: &'static str,
     shade: u64,
     is_negated: bool,
@@ -88,14 +88,14 @@ impl Choice {
         }
     }
 
-    /// Whether it selects a record.
+    /// Whether the choice selects a record.
     pub fn takes(&self, tenant: &str, number: u64) -> bool {
         tenant == self.tenant
             && self.slots.contains(&(number % SLOTS))
             && (shade_of(number) == Some(self.shade)) != self.is_negated
     }
 
-    /// Its condition, given that for a shade.
+    /// Returns the choice's filter. `has_shade` builds the filter that matches one shade.
     pub(super) fn filter<F>(&self, has_shade: impl Fn(u64) -> Filter<F>) -> Filter<F> {
         let equal = has_shade(self.shade);
         if self.is_negated {
@@ -105,7 +105,7 @@ impl Choice {
         }
     }
 
-    /// Its time slots, for the store.
+    /// Returns the choice's time slots as a window for the store.
     pub fn window(&self) -> Window {
         Window {
             start_ns: 2 * self.slots.start,

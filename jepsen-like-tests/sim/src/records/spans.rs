@@ -72,7 +72,7 @@ impl SimulatedSignal for SimulatedSpans {
         Ok(all.into_values().collect())
     }
 
-    /// The id of its trace.
+    /// Returns the id of the span's trace.
     fn found_as(&self, number: u64) -> u64 {
         1 + number / 4 % TRACES
     }

@@ -87,7 +87,7 @@ impl Observer for Watched {
     }
 
     fn installed(&self, position: LogPosition) -> io::Result<()> {
-        // The one write of storage that has to survive by itself.
+        // An installed snapshot is the only write of the storage that has to be durable by itself.
         self.disk.note_ingested();
         if !self.disk.has_journal() {
             self.disk.note_synced()?;

@@ -36,14 +36,14 @@ use syncs::Syncs;
 /// Unix milliseconds at which a run begins.
 pub const BASE_MS: i64 = 1_700_000_000_000;
 
-/// What happened in a run, counted.
+/// Counts of what happened in a run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Processes killed.
     pub kills: u64,
     /// Power cuts, each of one node.
     pub power_cuts: u64,
-    /// Bytes that power cuts took from write-ahead logs.
+    /// Bytes of write-ahead logs that were lost in power cuts.
     pub lost_bytes: u64,
     /// Processes that ended themselves after a failed sync.
     pub aborts: u64,
@@ -74,7 +74,7 @@ pub struct Counts {
 /// What a node has of the group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tenure {
-    /// Nothing, so it runs no process.
+    /// The node has no replica, so it runs no process.
     Empty,
     /// A replica that takes part in the group.
     Member,
@@ -84,26 +84,26 @@ pub enum Tenure {
 
 /// A node, running or not.
 pub struct NodeState {
-    /// Its disk.
+    /// The node's disk.
     pub disk: Arc<Disk>,
-    /// Its replica of the group.
+    /// The node's replica of the group.
     pub replica: ReplicaId,
-    /// Whether it has that replica.
+    /// Whether the node has that replica.
     pub tenure: Tenure,
-    /// How far its clock is off.
+    /// How far the node's clock is off.
     pub clock_offset_ms: i64,
-    /// How long it stays down after the next death.
+    /// How long the node stays down after its next death.
     down: Duration,
-    /// Whether its replica was ever a member from the start.
+    /// Whether the node's replica is one of the group's initial members.
     is_initial_member: bool,
     process: Process,
-    /// The open database, for the crash.
+    /// The open database, which a crash copies.
     db: Option<Arc<Db>>,
     /// A sync failure was injected, so the process may abort.
     may_abort: bool,
-    /// At which point to crash after how many polls.
+    /// A planned crash: the point to reach, the number of polls after it, and the cause of death.
     crash_near: Option<(Point, u64, Death)>,
-    /// At which snapshot frame, counted down, to crash after how many polls.
+    /// A planned crash: the number of snapshot frames still to arrive, and the number of polls after the last of them.
     crash_in_snapshot: Option<(u64, u64)>,
 }
 
@@ -113,7 +113,7 @@ enum Process {
     Up(Box<Running>),
 }
 
-/// Everything of a run.
+/// The whole state of a run.
 pub struct World {
     /// What is to happen.
     pub plan: Plan,
@@ -133,13 +133,14 @@ pub struct World {
     next_replica: Mutex<ReplicaId>,
     /// Set when processes that end are not started again.
     closing: AtomicBool,
-    /// Clients write nothing meanwhile.
+    /// Set while clients must not write.
     writes_held: AtomicBool,
     halted: Notify,
 }
 
 impl World {
-    /// All nodes, with empty disks below `root`, none started. `life` is the world's own.
+    /// Creates all nodes with empty disks below `root`, and starts none of them. `life` is the life of the world's own
+    /// tasks.
     pub fn new(
         plan: Plan,
         root: &Path,
@@ -197,12 +198,12 @@ impl World {
         drop(self.life.spawn(task));
     }
 
-    /// The observer. Not to be held across anything that may call it too.
+    /// Locks the observer. Don't hold the guard across anything that may lock it too.
     pub fn observer(&self) -> MutexGuard<'_, Observer> {
         self.observer.lock()
     }
 
-    /// The meta group. It follows moves, and not replaced disks.
+    /// Locks the meta group. Its placement reflects moves, but not replaced disks.
     pub fn meta(&self) -> MutexGuard<'_, Meta> {
         self.meta.lock()
     }
@@ -249,7 +250,7 @@ impl World {
         self.states.lock().keys().copied().collect()
     }
 
-    /// The right time, Unix milliseconds.
+    /// Returns the correct time, in Unix milliseconds.
     pub fn now_ms(&self) -> i64 {
         BASE_MS + R::now().as_millis() as i64 * self.plan.pace
     }
@@ -264,7 +265,7 @@ impl World {
         self.now_ms() + offset
     }
 
-    /// Changes something of a node.
+    /// Runs `change` on the state of a node.
     pub fn with_node<T>(&self, node: Address, change: impl FnOnce(&mut NodeState) -> T) -> T {
         change(
             self.states
@@ -317,7 +318,7 @@ impl World {
         self.writes_held.load(SeqCst)
     }
 
-    /// A node's process is at this point.
+    /// Reports that a node's process has reached `point`, and schedules the crash that is planned for it, if any.
     pub fn at_point(&self, node: Address, point: Point) {
         let due = self.with_node(node, |state| match &state.crash_near {
             Some((at, ..)) if *at == point => state.crash_near.take(),
@@ -382,12 +383,12 @@ impl World {
                 self.violate("crashed", format!("node {node} can't start: {error:#}"));
                 life.kill(Death::Stopped);
             }
-            // It died while it started, and was counted then.
+            // The process died while it started, and its death was counted then.
             Err(_) => {}
         }
     }
 
-    /// Runs a process that only erases a replica. If it crashes, the next one goes on.
+    /// Runs a process that only erases a replica. If it crashes, the next process continues the erasure.
     async fn erase(self: &Arc<Self>, node: Address, replica: ReplicaId, disk: Arc<Disk>, life: Arc<Life>) {
         self.trace(format_args!("node {node} erases replica {replica}"));
         let Ok(erased) = life.spawn(node::erase(self.clone(), node, replica, disk)).await else {
@@ -408,7 +409,7 @@ impl World {
         self.with_node(node, |state| state.db = Some(db));
     }
 
-    /// The end of a node's process: what its disk keeps is settled before anything of it is dropped.
+    /// Handles the end of a node's process. What its disk keeps is decided before anything of the process is dropped.
     fn died(self: &Arc<Self>, node: Address, death: Death) -> Box<dyn Any + Send> {
         let (process, db, disk, down, may_abort) = self.with_node(node, |state| {
             let process = std::mem::replace(&mut state.process, Process::Down);
@@ -472,7 +473,7 @@ impl World {
         node::check_recovered(self, node, shard, "an installed snapshot");
     }
 
-    /// A node replaced its state by a snapshot's.
+    /// Records that a node has replaced its state with a snapshot.
     pub fn snapshot_installed(&self, node: Address, position: LogPosition) {
         let index = position.index;
         self.trace(format_args!("node {node} installed a snapshot up to {position}"));
@@ -529,12 +530,12 @@ impl NodeState {
         }
     }
 
-    /// How long the node stays down after its next death.
+    /// Sets how long the node stays down after its next death.
     pub fn set_down(&mut self, down: Duration) {
         self.down = down;
     }
 
-    /// The next sync fails.
+    /// Makes the next sync fail.
     pub fn fail_sync(&mut self) {
         self.may_abort = true;
         self.disk
@@ -550,12 +551,12 @@ impl NodeState {
             .set_behaviour(|behaviour| behaviour.fail_next_sync = false);
     }
 
-    /// The node crashes when a snapshot's frame reaches it.
+    /// Makes the node crash `polls` polls after the `frame`-th frame of a snapshot has reached it.
     pub fn crash_in_snapshot(&mut self, frame: u64, polls: u64) {
         self.crash_in_snapshot = Some((frame, polls));
     }
 
-    /// The node crashes soon after this point.
+    /// Makes the node crash `polls` polls after it has reached `point`.
     pub fn crash_near(&mut self, point: Point, polls: u64, death: Death) {
         self.crash_near = Some((point, polls, death));
     }

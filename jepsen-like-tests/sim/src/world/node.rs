@@ -37,11 +37,11 @@ use crate::value::Value;
 pub struct Running {
     /// The process.
     pub life: Arc<Life>,
-    /// Its log.
+    /// The node's log.
     pub log: Arc<RaftLog<R>>,
-    /// Its Raft group.
+    /// The node's Raft group.
     pub group: Group<R>,
-    /// What its replica stores.
+    /// What the node's replica stores.
     pub held: Held,
     gate: Arc<tokio::sync::Mutex<()>>,
 }
@@ -84,7 +84,7 @@ impl Held {
 struct Writes {
     world: Weak<World>,
     node: Address,
-    /// `None` while a replica is erased.
+    /// The state machine, or `None` while a replica is being erased.
     machine: Option<Weak<dyn StateMachine>>,
 }
 
@@ -214,7 +214,8 @@ fn open_log(world: &World, node: Address, device: Arc<FaultyDevice>) -> anyhow::
     Ok(Arc::new(RaftLog::open(device, link, options, hooks)?))
 }
 
-/// Erases a replica that has left, as a node does that finds one at its start: first its rows, then its log.
+/// Erases a replica that has left the group: first its rows, then its log. A real node does the same if it finds such a
+/// replica when it starts.
 pub async fn erase(
     world: Arc<World>,
     node: Address,
@@ -381,13 +382,13 @@ async fn merge(
 
 /// A node's response to a write.
 pub enum WriteResponse {
-    /// Committed, with the command and the reply.
+    /// The command was committed. Has its position, the command and the reply.
     Done(LogPosition, Bytes, Bytes),
-    /// Ask the node where this replica lives, if it is known. Nothing was proposed.
+    /// The node isn't the leader, and proposed nothing. Has the leader's replica, if that is known.
     NotLeader(Option<ReplicaId>),
     /// Nothing was proposed.
     Refused,
-    /// It may be committed, or not.
+    /// The command may or may not be committed.
     Unknown,
 }
 
@@ -431,8 +432,8 @@ pub struct Query {
     pub choice: Option<Choice>,
 }
 
-/// Reads, and what had been applied at that moment. `None` if the read index could not be had in time. A store of records
-/// has no samples: it is searched, and the result is checked here.
+/// Returns the index that the replica has applied and the samples that it reads, or `None` if the read index isn't
+/// available in time. A store of records has no samples, so it is searched instead, and the result is checked here.
 pub async fn read(
     world: Arc<World>,
     node: Address,

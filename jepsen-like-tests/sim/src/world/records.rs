@@ -36,7 +36,8 @@ pub fn open(signal: &dyn SimulatedSignal, dir: &Path) -> Result<Arc<Store>, Stor
     Store::open(signal.signal(), dir, options)
 }
 
-/// The index that a store has applied. The first entry is a membership, so it is as good as none.
+/// Returns the index that a store has applied, or 0 if it has applied nothing. Entry 0 is a membership, so the two
+/// cases are equivalent.
 fn applied(store: &Store) -> u64 {
     store.applied().map_or(0, |position| position.index)
 }
@@ -66,7 +67,7 @@ fn unreadable(error: StoreError) -> Violation {
     }
 }
 
-/// The records of the entries after the first index through the second.
+/// Returns the records that were stored by the entries after `entries.0`, up to and including `entries.1`.
 pub fn arrivals(world: &World, store: &Store, entries: (u64, u64)) -> Result<Vec<Shown>, Violation> {
     world.plan.signal.arrivals(store, entries).map_err(unreadable)
 }
@@ -116,7 +117,7 @@ pub async fn compactions(world: Weak<World>, node: Address, store: Arc<Store>, m
         R::sleep(Duration::from_millis(random.between(10, max_pause_ms))).await;
         let Some(world) = world.upgrade() else { return };
         let lots = RefCell::new(&mut random);
-        // Where a compaction polls, another thread may flush, or stop it.
+        // Whenever a compaction checks whether to stop, another thread may flush or stop it.
         let stop = || match lots.borrow_mut().below(200) {
             0 => true,
             1..4 => store.flush().is_err_and(|error| {
@@ -137,7 +138,7 @@ pub async fn compactions(world: Weak<World>, node: Address, store: Arc<Store>, m
     }
 }
 
-/// Production's state machine. It reports what that applies and installs.
+/// Wraps production's state machine, and reports what it applies and installs.
 #[derive(Clone)]
 pub struct Watched {
     machine: Arc<dyn StateMachine>,
@@ -208,7 +209,7 @@ impl StateMachine for Watched {
     }
 }
 
-/// Lives until a snapshot is installed or abandoned.
+/// A guard that exists until a snapshot is installed or abandoned.
 struct Installing(Watched);
 
 impl Drop for Installing {

@@ -1,4 +1,4 @@
-//! Follows the syncs of the stores of records, and ends processes just before one.
+//! Tracks the syncs of the record stores, and ends processes just before a sync.
 
 use std::path::Path;
 
@@ -8,16 +8,17 @@ use crate::plan::SyncCrash;
 use crate::records::files::Work;
 use crate::runtime::die;
 
-/// What the stores are doing, and the crashes that wait for it.
+/// What the stores are doing, and the crashes that are planned for that work.
 #[derive(Default)]
 pub(super) struct Syncs {
-    /// Calls of a store don't yield, so only one node is in one.
+    /// The node that is inside a call of its store, and the work of that call. Such calls don't yield, so there is at
+    /// most one.
     working: Option<(Address, Work)>,
     armed: Vec<SyncCrash>,
 }
 
 impl World {
-    /// Lets the node that next gets that far in this work crash.
+    /// Plans a crash for whichever node next reaches the given sync of the given work.
     pub fn arm(&self, crash: SyncCrash) {
         self.syncs.lock().armed.push(crash);
     }
@@ -35,7 +36,7 @@ impl World {
         result
     }
 
-    /// A store is about to sync a file or a directory.
+    /// Handles a store's imminent sync of a file or directory. Records the sync, or crashes the node if a crash is due.
     pub fn before_sync(&self, path: &Path) {
         let due = self.syncs.lock().take_due();
         for node in self.all_nodes() {

@@ -46,7 +46,7 @@ impl Bench {
     /// How many entries are there after a crash.
     fn entries_after(&self, mounted: Mounted, device: Arc<FaultyDevice>, survival: Survival) -> usize {
         self.disk.crash(&mounted.db, survival).unwrap();
-        // What the dying process still writes reaches nobody.
+        // What the dying process still writes is lost.
         device.write(&[DeviceOp::Erase(LOG)], true).unwrap();
         drop((mounted, device));
         self.disk.forget_old().unwrap();
@@ -124,7 +124,7 @@ fn who_ignores_a_failed_sync_loses_what_it_acknowledged() {
     device.write(&[entry(2)], true).unwrap();
     bench.disk.crash(&mounted.db, Survival::Synced).unwrap();
     drop((mounted, device));
-    // The hole is in front of bytes that were synced: recovery cuts there, or refuses.
+    // The hole is in front of bytes that were synced. Recovery either truncates the log there, or fails.
     if let Ok(mounted) = bench.disk.mount() {
         let device = FaultyDevice::new(&mounted, bench.disk.clone(), Arc::new(Nobody)).unwrap();
         assert_eq!(device.read(LOG, 0..10, usize::MAX).unwrap().len(), 1);

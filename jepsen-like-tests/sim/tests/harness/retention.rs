@@ -1,5 +1,5 @@
-//! Rules about what is kept and what is not: deletions, retention, limits of series, histograms, exemplars. Each
-//! accepts what it should and rejects what it must.
+//! Tests of the rules about what is kept: deletions, retention, limits of series, histograms and exemplars. Each rule
+//! has to accept correct behaviour and reject wrong behaviour.
 
 use std::collections::BTreeMap;
 
@@ -85,7 +85,7 @@ fn outcome(part: &Part) -> PartOutcome {
     }
 }
 
-/// From this series on, the tenant may have no more.
+/// The first series that the tenant's limit refuses.
 const REFUSED: u32 = 4;
 
 fn samples(all: &[(i64, Value)]) -> Samples {

@@ -59,7 +59,7 @@ fn checker(observer: &Observer) -> Option<&'static str> {
     observer.violation().map(|violation| violation.checker)
 }
 
-/// One series, three samples.
+/// Returns a write of three samples of one series.
 fn content() -> Content {
     let part = Part {
         tenant: 0,
@@ -98,7 +98,7 @@ fn command() -> Kind {
     Kind::Command(xxh3_64(COMMAND))
 }
 
-/// Node 1 applied a blank entry and the command, in term 2.
+/// Returns an observer that has seen node 1 apply a blank entry and the command, in term 2.
 fn applied() -> Observer {
     let mut observer = Observer::default();
     observer.proposing(COMMAND, content());

@@ -22,7 +22,7 @@ fn life() -> (Arc<Life>, Deaths) {
     (life, deaths)
 }
 
-/// Counts milliseconds, in a task of its own that its starter doesn't hold.
+/// Starts a counter of milliseconds. It runs in a detached task that another task spawns.
 fn count(life: &Arc<Life>) -> Arc<AtomicU64> {
     let counter: Arc<AtomicU64> = Arc::default();
     let counted = counter.clone();
@@ -134,7 +134,7 @@ fn a_panic_ends_its_process_and_no_other() {
     });
 }
 
-/// In which order eight tasks run that one send wakes.
+/// Returns the order in which eight tasks run after one send has woken them all.
 fn order_of_waiters(seed: u64) -> Vec<u64> {
     let order: Arc<Mutex<Vec<u64>>> = Arc::default();
     let noted = order.clone();

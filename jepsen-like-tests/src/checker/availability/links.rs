@@ -48,7 +48,7 @@ impl Links<'_> {
             Impairment::Refused(other) | Impairment::Closed(other) => *other == link,
             Impairment::Slow(other, latency) => is_pair(other) && latency.loss_percent > MAX_LOSS_PERCENT,
             Impairment::Narrow(node, _) | Impairment::Down(node) => link.touches(*node),
-            // Without an answer in time, a node has the last address.
+            // If a look-up gets no answer in time, the node uses the last address that it knew.
             Impairment::Resolver(node, fault) => *node == link.from && *fault == ResolverFault::Wrong,
             Impairment::NoDiscovery(_) | Impairment::NoKafka(_) | Impairment::NoClients(_) => false,
         };
@@ -70,7 +70,8 @@ impl Links<'_> {
         majorities.filter(is_connected).flatten().collect()
     }
 
-    /// Whether links are only cut or slow to be looked up, and each node can dial each other one directly or through a third.
+    /// Whether the only impairments are cuts and slow look-ups, and each node can dial each other one directly or
+    /// through a third.
     pub(super) fn can_relay_all(self, nodes: &[u64]) -> bool {
         let is_cut = |impairment: &Impairment| {
             matches!(
@@ -91,7 +92,7 @@ impl Links<'_> {
         self.0.iter().all(is_cut) && Link::among(nodes).into_iter().all(has_route)
     }
 
-    /// Whether every connection that is open works well, so that nothing keeps news from a node that serves.
+    /// Whether every open connection works well, so that a node that serves requests can't be missing any updates.
     pub(super) fn spare_open_connections(self) -> bool {
         self.0.iter().all(|impairment| match impairment {
             Impairment::Closed(_) | Impairment::Resolver(..) => true,

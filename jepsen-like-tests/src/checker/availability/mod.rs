@@ -28,7 +28,7 @@ pub const MAX_DELAY: Duration = Duration::from_secs(5);
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The round trips that are allowed on top of [`MAX_DELAY`].
 const ROUND_TRIPS: u64 = 4;
-/// How much faster than it falls due a task has to do the work that is left from the time of recovery.
+/// How many times faster than real time a task has to work off the backlog from the recovery period.
 const CATCH_UP_SPEED: u64 = 2;
 /// Nodes are polled at different moments. Responses that are this close count as simultaneous.
 const POLL_SKEW_US: u64 = 1_000_000;
@@ -42,9 +42,9 @@ const REQUEST_TIMEOUT_US: u64 = REQUEST_TIMEOUT.as_micros() as u64;
 pub struct Availability {
     /// The periods with a fault that were long enough to be checked.
     pub periods: u64,
-    /// Those of them with a connected majority.
+    /// How many of those periods had a connected majority.
     pub with_majority: u64,
-    /// At most one for each period, rule, node and service.
+    /// The violations, at most one for each period, rule, node and service.
     pub violations: Vec<Violation>,
 }
 
@@ -136,7 +136,7 @@ struct Observed<'a> {
     voters: &'a [Vec<u64>],
     polls: BTreeMap<u64, Vec<Poll<'a>>>,
     requests: BTreeMap<(u64, Service), Vec<Request<'a>>>,
-    /// When each result was seen and when it was due, in the order of the former.
+    /// For each task, the time at which each result was seen and the time at which it was due, sorted by the first.
     progress: BTreeMap<Task, Vec<(u64, u64)>>,
 }
 
@@ -306,7 +306,8 @@ impl Check<'_> {
         self.starvation.judge("ready_but_failing", overruns)
     }
 
-    /// A command that is under way when the time of recovery ends has no longer than one that begins then.
+    /// Checks that a command that is in flight when the recovery period ends finishes as soon as a command that begins
+    /// then would have to.
     fn commands_end(&self, node: u64) -> Option<Violation> {
         let recovered_us = self.checked_us.start;
         let due_us = recovered_us + self.max_delay_us(Some(node));
@@ -339,7 +340,7 @@ impl Check<'_> {
         })
     }
 
-    /// At any time, at least one of these nodes has to be ready.
+    /// Checks that at least one of `nodes` is ready at any time.
     fn one_is_ready(&self, rule: &'static str, nodes: &[u64]) -> Option<Violation> {
         let is_covered = |poll: &Poll<'_>| {
             let around_us = poll.time_us - POLL_SKEW_US..poll.time_us + POLL_SKEW_US;
@@ -399,17 +400,18 @@ impl Check<'_> {
     }
 }
 
-/// The start of each stall of a task. After a stall, the check begins anew as it does after the time of recovery, so a
-/// task that stays behind once the machine is no longer starved has another stall.
+/// Returns the start of each stall of a task. After a stall, the check restarts as it does after the recovery period.
+/// So a task that stays behind once the machine is no longer starved has another stall.
 fn stalls(progress: &[(u64, u64)], checked_us: &Range<u64>, max_us: u64) -> impl Iterator<Item = u64> {
     let next = move |since_us: &u64| stalled_since(progress, &(since_us + max_us..checked_us.end), max_us);
     std::iter::successors(stalled_since(progress, checked_us, max_us), next)
 }
 
-/// Up to when a task had done its work, if it then fell behind by more than `max_us`. `progress` is as in [`Observed`].
+/// Returns the time up to which a task had done its work, if it then fell behind by more than `max_us`. `progress` is
+/// as in [`Observed`].
 fn stalled_since(progress: &[(u64, u64)], checked_us: &Range<u64>, max_us: u64) -> Option<u64> {
-    // Nothing is demanded of the time in which the cluster may still recover. But a rule evaluates the ticks that it
-    // has missed in that time first, and in order.
+    // No progress is required while the cluster may still recover. But afterwards a rule first evaluates the ticks that
+    // it has missed, in order.
     let (before, after) =
         progress.split_at(progress.partition_point(|(seen_us, _)| *seen_us <= checked_us.start));
     let backlog_from_us = before.iter().map(|(_, due_us)| *due_us).max();

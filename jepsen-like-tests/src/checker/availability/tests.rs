@@ -29,11 +29,12 @@ struct Run {
     unready: (Vec<u64>, Range<u64>),
     /// Requests that are sent in these seconds fail.
     failing: (Vec<u64>, Service, Range<u64>),
-    /// Requests to node 1 that are sent in these seconds succeed after that many seconds.
+    /// Requests to node 1 that are sent in this range of seconds succeed after the given number of seconds.
     slow: (Range<u64>, u64),
-    /// What is due in these seconds is done only at their end.
+    /// The task's work that is due in this range of seconds is done only at the end of the range.
     stalled: (Task, Range<u64>),
-    /// A compiler runs in these seconds, and the nodes spin in the others. With `None`, the history has no samples.
+    /// A compiler runs in this range of seconds, and the nodes spin in the others. With `None`, the history has no CPU
+    /// samples.
     compiling: Option<Range<u64>>,
 }
 
@@ -239,8 +240,8 @@ fn every_task_has_to_go_on_and_catching_up_is_no_excuse() {
     }
 }
 
-/// On a busy machine, a rule took until 7 s after the recovery to evaluate the ticks that it had missed in an MTU black hole.
-/// The checker took that for a stall, because it counted only ticks that were due after the recovery.
+/// On a busy machine, a rule can take until 7 s after the recovery to evaluate the ticks that it missed in an MTU black
+/// hole. That is no stall, although none of those ticks was due after the recovery.
 #[test]
 fn the_backlog_of_the_recovery_has_to_shrink() {
     let stalled_s = |seen_ms: &[u64]| {

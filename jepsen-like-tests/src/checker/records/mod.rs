@@ -13,16 +13,17 @@ use crate::history::{
 };
 use crate::spans::{COUNTED, PARTS, RequestKey, SPANS, TRACES, TraceKey, part_of, spans_of, tenant_of};
 
-/// A node may have sent a write to a second leader if it took this long. The first copy can take effect at any later time.
+/// A node may have sent a write to a second leader if it took this long. The first copy can then take effect at any
+/// later time.
 const SLOW_US: u64 = 700_000;
 
 /// All attempts of a write or of a deletion.
 #[derive(Debug, Clone, Copy)]
 struct Change {
     began_us: u64,
-    /// When it was first acknowledged.
+    /// When the change was first acknowledged.
     acked_us: Option<u64>,
-    /// When its last attempt was over. It is `u64::MAX` if one may still take effect.
+    /// When the change's last attempt was over, or `u64::MAX` if an attempt may still take effect.
     over_us: u64,
 }
 
@@ -44,7 +45,7 @@ enum Due {
 #[derive(Debug, Default)]
 struct Changes {
     writes: BTreeMap<RequestKey, Change>,
-    /// Each attempt stands for itself, under the time at which it began.
+    /// The deletions of each trace. Each attempt has its own entry, keyed by the time at which it began.
     deletions: BTreeMap<TraceKey, BTreeMap<u64, Change>>,
 }
 
@@ -153,7 +154,8 @@ pub fn check_records(history: &[Operation], signal: Signal) -> (Vec<Violation>, 
     (violations, acked)
 }
 
-/// Nothing changes once the cluster has settled, so all nodes have to give the same response at all levels.
+/// Compares a settled read with the first one. Nothing changes once the cluster has settled, so all nodes have to give
+/// the same response at all levels.
 fn differences<'a>(
     (other, expected): (u64, &'a [FoundTrace]),
     request: &'a RecordOperation,
@@ -246,7 +248,8 @@ impl Reading<'_> {
         )
     }
 
-    /// A record that is due and absent breaks the rule `missing`.
+    /// Checks the traces that a read has returned. A record that has to be there and is absent breaks the rule
+    /// `missing`.
     fn check_traces(&self, traces: &[FoundTrace], missing: Rule) -> Vec<Violation> {
         traces
             .iter()

@@ -30,7 +30,7 @@ const SETTLED: Moment = Moment {
 struct History(Vec<Operation>, Signal);
 
 impl History {
-    /// The whole rounds of both traces are acknowledged.
+    /// Returns a history in which all requests of both traces' rounds are acknowledged.
     fn written() -> History {
         History::default().whole_rounds()
     }
@@ -63,7 +63,7 @@ impl History {
         self
     }
 
-    /// The last operation began before all others.
+    /// Makes the last operation begin before all others.
     fn overlapping(mut self) -> History {
         if let Action::Records(spans) = &mut self.0.last_mut().unwrap().action {
             spans.began_us = 0;

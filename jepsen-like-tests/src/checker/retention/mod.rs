@@ -1,5 +1,5 @@
-//! Deletions, retention and limits: what was deleted or has expired is gone and stays gone, nothing else went, no
-//! tenant has more active series than it may, and quota that was freed can be used.
+//! Checks deletions, retention and limits. What was deleted or has expired must be gone and stay gone, and nothing else
+//! may be gone. No tenant may have more active series than its limit, and quota that was freed must be usable.
 
 mod orders;
 #[cfg(test)]
@@ -14,10 +14,12 @@ use crate::retention::{
 };
 use orders::{Orders, Time};
 
-/// How far the clocks of a cluster may be off: younger samples must not have gone by retention.
+/// How far the clocks of a cluster may be off. Samples that are inside the retention by this margin must not have
+/// expired.
 const CLOCKS_MS: i64 = 5 * 60_000;
 
-/// Checks everything that nodes returned of those tenants; says also how many samples had to be gone.
+/// Checks everything that nodes returned for the tenants of the retention workload. Also returns how many samples had
+/// to be gone.
 pub fn check_retention(history: &[Operation]) -> (Vec<Violation>, u64) {
     let orders = Orders::of(history);
     let has_archive = history
@@ -50,7 +52,7 @@ pub fn check_retention(history: &[Operation]) -> (Vec<Violation>, u64) {
     )
 }
 
-/// One response, and all that was asked for before, during and after it.
+/// One response, with all requests that were sent before, during and after it.
 struct Reading<'a> {
     orders: &'a Orders<'a>,
     kept: &'a Kept,
@@ -87,7 +89,7 @@ impl Reading<'_> {
             .map(move |series| Violation::Twice { node, series })
     }
 
-    /// Acknowledged samples that are missing although no deletion and no retention can have taken them.
+    /// Reports acknowledged samples that are missing although no deletion and no retention can have removed them.
     fn vanished(&self) -> impl Iterator<Item = Violation> {
         let Kept { node, began_us, .. } = *self.kept;
         let found: BTreeSet<&Sample> = self.kept.samples.iter().collect();
@@ -126,7 +128,8 @@ impl Reading<'_> {
         };
         let retention_ms = match (tenant, extent) {
             (KEPT, _) => MIN_RETENTION_MS,
-            // Every shortening was undone by then, and this tenant never gives up the time to do so.
+            // Every shortened retention was raised again before the final read, and this tenant never makes a
+            // shortening final.
             (ARCHIVE, Extent::All) => return true,
             _ => MIN_MONTHS_RETENTION_MS,
         };
@@ -141,8 +144,8 @@ impl Reading<'_> {
             ..
         } = *self.kept;
         let is_last = self.kept.extent == Extent::All;
-        // Shards are read one after another. A series that was deleted meanwhile may have left its quota to one that
-        // was read later, so it doesn't count.
+        // Shards are read one after another. A series that was deleted meanwhile doesn't count, because its quota may
+        // have gone to a series that was read later.
         let counts = |sample: &&Sample| {
             sample.is_active(at_ms)
                 && (is_last || !self.orders.may_be_deleted(**sample, began_us, self.ended_us))

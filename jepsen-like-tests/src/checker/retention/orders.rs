@@ -9,25 +9,26 @@ use crate::retention::{Deletion, LATE, Order, PROMPT, Sample};
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Time {
     pub(super) began_us: u64,
-    /// When it was acknowledged as a whole.
+    /// When the request was acknowledged as a whole.
     acked_us: Option<u64>,
-    /// When it can have taken effect for the last time. `None` if it had no response: it may take effect at any time.
+    /// The latest time at which the request can have taken effect. `None` if it had no response, so that it may take
+    /// effect at any time.
     settled_us: Option<u64>,
 }
 
 impl Time {
-    /// Whether it took effect for the last time before this moment.
+    /// Whether the request could no longer take effect at `time_us`.
     pub(super) fn is_settled_by(self, time_us: u64) -> bool {
         self.settled_us.is_some_and(|settled_us| settled_us < time_us)
     }
 
-    /// Whether all of it had taken effect before this moment.
+    /// Whether the whole request had been acknowledged before `time_us`.
     pub(super) fn is_acked_by(self, time_us: u64) -> bool {
         self.acked_us.is_some_and(|acked_us| acked_us < time_us)
     }
 }
 
-/// All requests of these tenants.
+/// All requests of the tenants whose samples are deleted.
 #[derive(Debug, Default)]
 pub(super) struct Orders<'a> {
     /// Each sample with all the times that it was sent.
@@ -75,7 +76,7 @@ impl<'a> Orders<'a> {
         taking.map(|(_, time)| *time)
     }
 
-    /// Whether a deletion had certainly taken away what this write stored, before the moment `by_us`.
+    /// Whether a deletion had certainly removed the sample that the write `written` stored, before the moment `by_us`.
     pub(super) fn is_deleted(&self, sample: Sample, written: Time, by_us: u64) -> bool {
         self.taking(sample)
             .any(|deleted| deleted.is_acked_by(by_us) && written.is_settled_by(deleted.began_us))
@@ -88,7 +89,8 @@ impl<'a> Orders<'a> {
     }
 }
 
-/// Every request with its time. One that was answered promptly while no fault was in effect has left no attempt behind.
+/// Returns every request with its times. If a request was answered promptly while no fault was in effect, no attempt of
+/// it can take effect later.
 fn timed(history: &[Operation]) -> impl Iterator<Item = (&Order, Time)> {
     let mut orders: BTreeMap<u64, (&Order, Time)> = BTreeMap::new();
     let (mut faults, mut last_fault_us) = (0_u64, None);

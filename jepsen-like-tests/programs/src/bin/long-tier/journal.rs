@@ -1,4 +1,4 @@
-//! The attempts at steps under one key, in a file that outlasts a crash of the machine.
+//! The journal of all attempts to run steps under one key. It is kept in a file that survives a crash of the machine.
 
 use std::fs::File;
 use std::io::{ErrorKind, Write as _};
@@ -19,7 +19,7 @@ pub(crate) enum Outcome {
     Failed {
         reason: String,
     },
-    /// The attempt says nothing about the step.
+    /// The attempt neither passed nor failed, so it says nothing about the step.
     Stopped,
 }
 
@@ -68,7 +68,8 @@ impl Journal {
         self.save()
     }
 
-    /// The attempts at a step. Those with another command, such as an upgrade from another release, don't count.
+    /// Returns the attempts at a step. Attempts with another command, such as an upgrade from another release, don't
+    /// count.
     pub(crate) fn attempts_at(&self, step: &Step) -> Vec<&Attempt> {
         self.attempts
             .iter()
@@ -76,7 +77,8 @@ impl Journal {
             .collect()
     }
 
-    /// The log of a step's next attempt. Each attempt has its own, so that a pass doesn't overwrite a failure.
+    /// Returns the log path for a step's next attempt. Each attempt has its own log, so that a pass doesn't overwrite a
+    /// failure.
     pub(crate) fn next_log(&self, step: &Step) -> PathBuf {
         let name = step.name.replace('/', "-");
         let log = |number: u32| self.directory.join(format!("{name}.{number}.log"));

@@ -37,7 +37,8 @@ impl Inputs {
         })
     }
 
-    /// The commit, and a hash of the uncommitted changes, the binary and the settings.
+    /// Returns the key, which consists of the commit and a hash of the uncommitted changes, the binary and the
+    /// settings.
     pub(crate) fn key(&self) -> Result<String> {
         let commit = String::from_utf8(self.git(&["rev-parse", "--short=12", "HEAD"])?)?;
         // Another version of Rust may hash differently, but its programs deserve new results anyway.
@@ -57,7 +58,7 @@ impl Inputs {
         Ok(format!("{}-{:016x}", commit.trim(), hasher.finish()))
     }
 
-    /// What git prints in the checkout.
+    /// Runs git in the checkout and returns its output.
     pub(crate) fn git(&self, arguments: &[&str]) -> Result<Vec<u8>> {
         command::output(Command::new("git").args(arguments).current_dir(&self.checkout))
     }

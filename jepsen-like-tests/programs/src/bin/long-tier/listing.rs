@@ -10,9 +10,9 @@ use quorate_jepsen_like_tests::test_programs::{self, checkout};
 /// A test of the workspace.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Test {
-    /// The directory of its package in the checkout.
+    /// The directory of the test's package in the checkout.
     pub(crate) package: String,
-    /// Its modules and its function, as in `takeover::every_cycle`.
+    /// The test's modules and function, as in `takeover::every_cycle`.
     pub(crate) name: String,
     pub(crate) is_ignored: bool,
 }

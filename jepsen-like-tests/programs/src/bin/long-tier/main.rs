@@ -105,7 +105,7 @@ fn run(args: Args) -> Result<bool> {
     Ok(table.is_good())
 }
 
-/// Builds, and runs the steps. Once the steps are known, `table` gets their rows, also after an error.
+/// Runs the builds and then the steps. Once the steps are known, `table` gets their rows, even after an error.
 fn run_tier(tier: &Tier, selection: &Selection, runner: &mut Runner<'_>, table: &mut Table) -> Result<()> {
     runner.build(Build::Tests, &tier.build(Build::Tests))?;
     ensure!(
@@ -138,12 +138,12 @@ fn build_for(steps: &[Step], tier: &Tier, runner: &mut Runner<'_>) -> Result<()>
     Ok(())
 }
 
-/// A flag that SIGINT, SIGTERM and the end of the terminal set, for as long as `runtime` exists.
+/// Returns a flag that is set on SIGINT, SIGTERM or a hangup of the terminal, for as long as `runtime` exists.
 fn stop_on_signals(runtime: &Runtime) -> Result<Arc<AtomicBool>> {
     let _entered = runtime.enter();
     let stop = Arc::new(AtomicBool::new(false));
     let mut kinds = vec![SignalKind::interrupt(), SignalKind::terminate()];
-    // A handler would override `nohup`, which takes both outputs away from the terminal.
+    // A handler for SIGHUP would override `nohup`. Under `nohup`, neither output is a terminal.
     if std::io::stdout().is_terminal() || std::io::stderr().is_terminal() {
         kinds.push(SignalKind::hangup());
     }
@@ -158,7 +158,8 @@ fn stop_on_signals(runtime: &Runtime) -> Result<Arc<AtomicBool>> {
     Ok(stop)
 }
 
-/// Keeps a second runner out, which would replace the programs under test and disturb the tests that measure times.
+/// Takes a lock that keeps out a second runner, which would replace the programs under test and disturb the tests that
+/// measure times.
 fn lock(directory: &Path) -> Result<File> {
     std::fs::create_dir_all(directory).with_context(|| format!("can't create {}", directory.display()))?;
     let path = directory.join("lock");

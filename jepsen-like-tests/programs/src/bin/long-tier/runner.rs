@@ -18,7 +18,7 @@ use crate::table::{Row, Status};
 /// The usual number of steps that run at once. Most steps wait for half of their time, and the tier is set for two cores.
 pub(crate) const LANES: NonZeroUsize = NonZeroUsize::new(3).expect("three is not zero");
 
-/// One call of the long tier.
+/// One invocation of the long tier.
 pub(crate) struct Runner<'a> {
     journal: Journal,
     stop: &'a AtomicBool,
@@ -28,7 +28,8 @@ pub(crate) struct Runner<'a> {
     lanes: NonZeroUsize,
 }
 
-/// A build of this call. Earlier ones don't count, because another checkout may have replaced their programs.
+/// A build that this invocation has run. Earlier builds don't count, because another checkout may have replaced their
+/// programs.
 struct Built {
     build: Build,
     row: Row,
@@ -77,8 +78,8 @@ impl<'a> Runner<'a> {
 
     /// Runs each step that hasn't passed yet, once. A failure doesn't keep the later steps from running.
     ///
-    /// The steps wait in the order of their kinds, and the long ones of a kind first, so that no long step begins last.
-    /// Whenever a lane is free, it takes the first one that may run beside the others.
+    /// The steps are queued in the order of their kinds. Within a kind the long steps come first, so that no long step
+    /// begins last. Whenever a lane is free, it takes the first queued step that may run beside the running ones.
     pub(crate) fn run(&mut self, steps: &[Step]) -> Result<()> {
         let mut waiting = self.runnable(steps);
         waiting.sort_by_key(|step| (step.kind, Reverse(step.limit)));
@@ -108,7 +109,7 @@ impl<'a> Runner<'a> {
         })
     }
 
-    /// The steps that are due, without those whose builds have failed.
+    /// Returns the steps that are due, except those that need a build that has failed.
     fn runnable<'s>(&self, steps: &'s [Step]) -> Vec<&'s Step> {
         let mut runnable = Vec::new();
         for step in steps.iter().filter(|step| self.is_due(step)) {
@@ -163,7 +164,8 @@ impl<'a> Runner<'a> {
     /// Records an attempt. The row that it returns shows this attempt alone.
     fn record(&mut self, step: &Step, mut attempt: Attempt) -> Result<Row> {
         let is_unchanged = (self.is_unchanged)();
-        // The step may have compiled the change. A failure is kept even so: it may have written a regression file.
+        // If the checkout has changed, the step may have compiled the change, so its pass doesn't count. A failure is
+        // still recorded, because the change may be a regression file that the failing step wrote.
         if attempt.outcome == Outcome::Passed && !matches!(is_unchanged, Ok(true)) {
             attempt.outcome = Outcome::Stopped;
         }

@@ -43,7 +43,7 @@ pub(crate) fn execute(step: &Step, log: &Path, stop: &AtomicBool) -> Result<Outc
 
 fn await_outcome(leader: &mut Process, limit: Duration, stop: &AtomicBool) -> Result<Outcome> {
     let deadline = Instant::now() + limit;
-    // The check itself ends the wait at the deadline, because that is an outcome and not an error.
+    // The closure itself ends the wait at the deadline, because exceeding the limit is an outcome and not an error.
     wait::until("the end of the step", limit + GRACE, || {
         let outcome = match leader.try_wait()? {
             Some(status) if status.success() => Outcome::Passed,
@@ -86,7 +86,7 @@ fn end(session: u32) -> Result<()> {
     })
 }
 
-/// The running processes of a session. Its leader counts even before it has called `setsid`.
+/// Returns the running processes of a session. The session's leader is included even before it has called `setsid`.
 fn members(session: u32) -> Result<Vec<u32>> {
     let entries = std::fs::read_dir("/proc").context("can't list processes")?;
     let is_member = |pid: &u32| {

@@ -24,17 +24,19 @@ pub(crate) enum Build {
 /// Steps begin in this order. The first kinds run one at a time, and would leave a lane empty if they came last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
-    /// It installs packages, which two steps can't do at once. It may create mount namespaces too.
+    /// The step installs packages, which two steps can't do at once. It may create mount namespaces too.
     Installing,
-    /// It keeps all cores busy, so nothing is gained by running two of them.
+    /// The step keeps all cores busy, so nothing is gained by running two such steps at once.
     Computing,
-    /// It creates mount namespaces. Their copies of a testbed's mounts would keep its disks from losing power.
+    /// The step creates mount namespaces. Those would hold copies of a testbed's mounts, which would keep its disks
+    /// from losing power.
     Namespaces,
-    /// It needs about one core, and nothing else.
+    /// The step needs about one core, and nothing else.
     Plain,
-    /// It mounts and unmounts the disks of testbeds.
+    /// The step mounts and unmounts the disks of testbeds.
     Testbed,
-    /// It has bounds of a few seconds or less, needs all cores, or holds Cargo's lock. It runs alone.
+    /// The step runs alone, because it has time bounds of a few seconds or less, needs all cores, or holds Cargo's
+    /// lock.
     Exclusive,
 }
 
@@ -53,14 +55,14 @@ impl Kind {
     }
 }
 
-/// A command that passes or fails as a whole. A stop loses only those that are running.
+/// A command that passes or fails as a whole. Stopping the tier loses only the steps that are running.
 #[derive(Debug, Clone)]
 pub(crate) struct Step {
-    /// Its parts are separated by slashes, as in `mix/power`.
+    /// The step's name, whose parts are separated by slashes, as in `mix/power`.
     pub(crate) name: String,
     /// The program and its arguments. It runs in the root of the checkout.
     pub(crate) command: Vec<String>,
-    /// The step fails if it takes longer.
+    /// The time limit. The step fails if it takes longer.
     pub(crate) limit: Duration,
     pub(crate) kind: Kind,
     pub(crate) needs: &'static [Build],
@@ -89,7 +91,7 @@ impl Step {
     }
 }
 
-/// A command of these words.
+/// Builds a command from its words.
 pub(crate) fn command<'a>(words: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     words.into_iter().map(str::to_owned).collect()
 }
@@ -103,7 +105,7 @@ impl Selection {
         self.0.is_empty() || self.0.iter().any(|name| stands_for(name, step))
     }
 
-    /// The selected steps. A name that selects nothing is an error.
+    /// Returns the selected steps. Fails if a name selects nothing.
     pub(crate) fn among(&self, steps: &[Step]) -> Result<Vec<Step>> {
         let known: Vec<&str> = steps.iter().map(|step| step.name.as_str()).collect();
         for name in &self.0 {

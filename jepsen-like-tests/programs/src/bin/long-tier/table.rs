@@ -30,7 +30,7 @@ pub(crate) struct Row {
 }
 
 impl Row {
-    /// The last attempt that wasn't stopped decides the status.
+    /// Creates the row of a step. The last attempt that wasn't stopped decides the status.
     pub(crate) fn new(step: &Step, attempts: &[&Attempt]) -> Row {
         let decisive = attempts
             .iter()
@@ -85,16 +85,16 @@ impl Row {
     }
 }
 
-/// The results of the builds of this call, and of the selected steps in all calls.
+/// The results of the builds of this invocation, and of the selected steps over all invocations.
 #[derive(Debug, Default)]
 pub(crate) struct Table {
     pub(crate) builds: Vec<Row>,
     pub(crate) steps: Vec<Row>,
     /// The number of the tier's steps that the selection leaves out.
     pub(crate) unselected: usize,
-    /// The time from the first step of this call to the last.
+    /// The time from the start of this invocation's first step to the end of its last.
     pub(crate) took: Duration,
-    /// What ended the call early.
+    /// The error that ended the invocation early.
     pub(crate) error: Option<String>,
 }
 

@@ -33,7 +33,7 @@ fn script(name: &str, directory: &Path, text: &str) -> Step {
     Step::new(name, command(["env", "-C", directory, "sh", "-c", text]), LIMIT)
 }
 
-/// One call of the runner, with its journal in `directory`.
+/// Invokes the runner once, with its journal in `directory`.
 fn call(directory: &Path, steps: &[Step]) -> Table {
     call_until(&AtomicBool::new(false), directory, steps)
 }
@@ -443,12 +443,12 @@ fn a_test_program_lists_its_tests() {
     }));
 }
 
-/// The tier's steps if the workspace has the simulation and these ignored tests.
+/// Returns the tier's steps for a workspace that has the simulation's test and the `ignored` tests.
 fn steps_of(ignored: &[(&str, &str)]) -> Vec<Step> {
     steps_from(None, ignored)
 }
 
-/// As [`steps_of`], with the program that the upgrade starts from.
+/// Like [`steps_of`], but also takes the program that the upgrade starts from.
 fn steps_from(from: Option<PathBuf>, ignored: &[(&str, &str)]) -> Vec<Step> {
     let mut tests = vec![Test {
         package: "jepsen-like-tests/sim".to_owned(),

@@ -17,22 +17,24 @@ use crate::step::{Build, Kind, Step, command};
 
 const RUN_TESTS: &str = "scripts/run-tests.sh";
 
-/// The limits only end what hangs, so they are several times what a step should take.
+/// The time limit of most steps. Limits only serve to end steps that hang, so they are several times what a step should
+/// take.
 const LIMIT: Duration = Duration::from_mins(30);
-/// For steps that download or compile, and for tests that take ten minutes or more.
+/// The time limit of steps that download or compile, and of tests that take ten minutes or more.
 const LONG_LIMIT: Duration = Duration::from_mins(65);
-/// A first build compiles RocksDB.
+/// The time limit of a build. It is long because a first build compiles RocksDB.
 const BUILD_LIMIT: Duration = Duration::from_hours(4);
 
 /// The package whose tests run one at a time.
 const FAULT_TESTS: &str = "jepsen-like-tests";
-/// Tests of other packages run side by side, which takes a step with several times as many tests as nextest has slots.
+/// The number of tests per step in the other packages. Their tests run side by side, so a step needs several times as
+/// many tests as nextest has slots.
 const TESTS_PER_STEP: usize = 16;
-/// A test whose function begins like this is ignored for another reason than its length.
+/// Prefixes of the names of tests that are ignored for a reason other than their length.
 const NOT_LONG: [&str; 3] = ["child_", "conda_", "manual_"];
 
 const SIMULATION_TEST: &str = "seeds::no_seed_breaks_a_rule";
-/// It takes as long as a whole step of other tests.
+/// A test that gets its own step, because it takes as long as a whole step of other tests.
 const RECOVERIES_TEST: &str = "recovery::no_sequence_on_real_processes_loses_data";
 
 /// A test that plays every kind of fault of a mix, and asserts more than `jepsen` does. It runs in place of that program.
@@ -109,7 +111,7 @@ pub(crate) struct Tier {
     pub(crate) target_dir: PathBuf,
     /// The commit that the upgrade starts from.
     pub(crate) release: String,
-    /// Its program, if it needn't be built.
+    /// The program of that commit, if it is already built.
     pub(crate) from: Option<PathBuf>,
     pub(crate) has_micromamba: bool,
 }
@@ -133,7 +135,7 @@ impl Tier {
         }
     }
 
-    /// All steps, in the order of the table. Each long test among `tests` is in one of them.
+    /// Returns all steps, in the order of the table. Each long test among `tests` is in one of them.
     pub(crate) fn steps(&self, tests: &[Test]) -> Result<Vec<Step>> {
         let mut long: Vec<&Test> = tests.iter().filter(|test| is_long(test)).collect();
         let mut steps = self.mixes(&mut long);
@@ -177,13 +179,14 @@ impl Tier {
             let release = format!("RELEASE={}", self.release);
             return Ok(step(&release, "FROM=").needing(&[Build::Release, Build::Programs]));
         };
-        // The Makefile ignores the hash. It is in the command so that a pass counts for no other file at this path.
+        // The Makefile ignores the hash. It is in the command so that an earlier pass doesn't count for a different
+        // file at the same path.
         let hash = format!("FROM_HASH={:016x}", hash_of_file(from)?);
         let from = format!("FROM={}", from.display());
         Ok(step(&from, &hash).needing(&[Build::Programs]))
     }
 
-    /// A step for each mix. The tests that stand for mixes are taken out of `long`.
+    /// Returns a step for each mix. The tests that run in place of a mix are removed from `long`.
     fn mixes(&self, long: &mut Vec<&Test>) -> Vec<Step> {
         let mut step = |name: &str, kind, has_crash_points| {
             let twin = MIX_TESTS.iter().find(|twin| twin.mix == name);
@@ -197,7 +200,8 @@ impl Tier {
             .into_iter()
             .chain([ARCHIVE, CRASH_POINTS, POWER_CUTS, CHAOS])
         {
-            // The load of a mix doesn't yield, so two of them can overload two cores until neither cluster heals.
+            // A mix doesn't reduce its load on a busy machine, so two mixes can overload two cores until neither
+            // cluster heals.
             steps.push(step(mix.name, Kind::Exclusive, mix.has_crash_points()));
         }
         steps.push(step(operator::NAME, Kind::Testbed, false));
@@ -205,7 +209,8 @@ impl Tier {
         steps
     }
 
-    /// The shortest run of a mix. It goes on beyond its minute until every kind of fault has had its turn.
+    /// Returns the step for the shortest run of a mix. The run lasts a minute, or longer until every kind of fault has
+    /// had its turn.
     fn jepsen(&self, mix: &str, has_crash_points: bool) -> Step {
         let out = self.target_dir.join("jepsen-runs").display().to_string();
         let program = self.program("jepsen");
@@ -258,7 +263,8 @@ impl Tier {
         let mut steps = Vec::new();
         let mut seen = BTreeSet::new();
         for mut bugs in places {
-            // `--only` tries a bug in all its places, so a bug is named only in the first.
+            // `--only` tries a bug in every place that lists it, so a bug is named only in the steps of the first such
+            // place.
             bugs.names.retain(|name| seen.insert(*name));
             for (number, names) in (1..).zip(bugs.names.chunks(bugs.per_step)) {
                 steps.push(
@@ -329,7 +335,7 @@ fn tests_step(name: String, kind: Kind, tests: &[&Test]) -> Step {
     }
 }
 
-/// A call of make. It always sets `ARGS`, because it would inherit those of `make test-long`.
+/// Builds a `make` command. It always sets `ARGS`, which would otherwise be inherited from `make test-long`.
 fn make<'a>(words: impl IntoIterator<Item = &'a str>, args: &str) -> Vec<String> {
     let mut make = command(["make", "--no-print-directory"].into_iter().chain(words));
     make.push(format!("ARGS={args}"));
