@@ -58,13 +58,13 @@ pub fn start_node_exporter(directory: &Path) -> Result<(Process, String)> {
 pub struct Prometheus {
     process: Process,
     config: PathBuf,
-    /// `host:port`.
+    /// The address of the HTTP API, as `host:port`.
     pub address: String,
     http: Http,
 }
 
 impl Prometheus {
-    /// Starts it with a configuration made from its own address.
+    /// Starts Prometheus. `config` makes its configuration from its address.
     pub fn start(directory: &Path, name: &str, config: impl FnOnce(&str) -> String) -> Result<Prometheus> {
         let address = ports::free_address()?;
         let path = directory.join(format!("{name}.yml"));
@@ -91,7 +91,7 @@ impl Prometheus {
         })
     }
 
-    /// Its HTTP API.
+    /// Returns a client of the HTTP API.
     pub fn http(&self) -> &Http {
         &self.http
     }
@@ -142,8 +142,8 @@ impl Prometheus {
         Ok(())
     }
 
-    /// Every sample it holds, stale markers included, with its external labels: by the remote read
-    /// protocol, because the query API hides stale markers.
+    /// Returns every sample that Prometheus holds, with its external labels and including stale markers. It uses the
+    /// remote read protocol, because the query API hides stale markers.
     pub fn remote_read(&self, start_ms: i64, end_ms: i64) -> Result<Samples> {
         let everything = LabelMatcher {
             kind: 2,
@@ -214,7 +214,7 @@ struct Query {
 /// `prometheus.LabelMatcher`.
 #[derive(Clone, PartialEq, Message)]
 struct LabelMatcher {
-    /// 2 is a regular expression.
+    /// The type of the matcher, where 2 is a regular expression.
     #[prost(int32, tag = "1")]
     kind: i32,
     #[prost(string, tag = "2")]

@@ -17,7 +17,7 @@ use crate::values::SeriesId;
 use crate::wait;
 use crate::workload;
 
-/// Before and after everything that is ever written.
+/// A window that contains everything that is ever written.
 const ALL_TIME: (i64, i64) = (0, i64::MAX / 2);
 /// How long one node may take to return one writer's samples.
 const READ_LIMIT: Duration = Duration::from_secs(120);
@@ -79,7 +79,8 @@ pub async fn final_check(nodes: &[Node], recorder: &Recorder, limit: Duration) -
         };
         let after = settled_sums(nodes, limit).await?;
         if before != after {
-            // A late write arrived after its client had given up, and sums and samples are of different times.
+            // A late write arrived after its client had given up, so the checksums and the samples are from different
+            // states.
             ensure!(Instant::now() < deadline, "content still changes after {limit:?}");
             continue;
         }
@@ -160,7 +161,7 @@ async fn read_writer(
     let mut own: Option<u32> = None;
     let mut points = Vec::new();
     while let Some(piece) = stream.next().await? {
-        // Others are found by their names.
+        // Series that no writer has are reported by `read_strangers`.
         let Some(series) = SeriesId::from_labels(piece.labels.iter()) else {
             continue;
         };

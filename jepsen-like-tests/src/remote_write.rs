@@ -7,9 +7,9 @@ use prost::Message;
 
 use crate::http::{Http, Response};
 
-/// Where it is received.
+/// The path of the remote write endpoint.
 pub const PATH: &str = "/api/v1/write";
-/// What a proper sender declares.
+/// The headers that a correct sender sets.
 pub const HEADERS: [(&str, &str); 3] = [
     ("content-type", "application/x-protobuf"),
     ("content-encoding", "snappy"),

@@ -1,7 +1,8 @@
-//! Samples that are deleted again while faults go on, numbers and native histograms: pure functions of page and series, so
-//! that a history need not hold values. They belong to tenants that nobody else reads or writes.
+//! The samples of the retention workload, which are deleted again during faults. They are floats and native histograms.
+//! Their values are pure functions of page and series, so that a history needn't hold values. They belong to tenants
+//! that nobody else reads or writes.
 //!
-//! A series is a number. Its hundreds are its pod, which decides its tenant and its shard.
+//! A series is identified by a number. That number divided by 100 is its pod, which decides its tenant and its shard.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -17,7 +18,7 @@ pub const ARCHIVE: &str = "archive";
 pub const CLEANED: &str = "cleaned";
 /// The tenant with a limit of series.
 pub const LIMITED: &str = "limited";
-/// All of them.
+/// All tenants of the retention workload.
 pub const TENANTS: [&str; 4] = [KEPT, ARCHIVE, CLEANED, LIMITED];
 
 /// Series of [`KEPT`]. In all tenants, every second series holds histograms.
@@ -37,9 +38,9 @@ pub const DAY_MS: i64 = 24 * 3_600_000;
 pub const MIN_RETENTION_MS: i64 = 3_600_000;
 /// The shortest retention that the other tenants get.
 pub const MIN_MONTHS_RETENTION_MS: i64 = 10 * DAY_MS;
-/// A series with a sample that is younger is certainly active: younger than a span of 2 h 20 min.
+/// A series with a sample that is younger than this is certainly active, because an activity span lasts 2 h 20 min.
 pub const ACTIVE_MS: i64 = 2 * 3_600_000;
-/// A series whose samples are this old is certainly not active: older than two spans.
+/// A series whose samples are this old is certainly inactive, because that is more than two activity spans.
 pub const INACTIVE_MS: i64 = 6 * 3_600_000;
 
 /// How long after its end a request may still take effect. Nodes try a part again at other leaders, and an
@@ -55,7 +56,7 @@ pub fn pod_of(series: u32) -> u32 {
     series / POD
 }
 
-/// The first series of a pod.
+/// Returns the first `count` series of a pod.
 pub fn series_of_pod(pod: u32, count: u32) -> Range<u32> {
     pod * POD..pod * POD + count.min(POD)
 }
@@ -84,13 +85,13 @@ pub fn selector_of(series: &[u32]) -> String {
 /// One write: a sample of each of some series, all at one time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Page {
-    /// A number that distinguishes it from all others, also from those at the same time.
+    /// A number that distinguishes the page from all others, even from those with the same timestamp.
     pub number: u64,
     /// The series, all of one tenant.
     pub series: Vec<u32>,
     /// The timestamp of every sample, in milliseconds since the Unix epoch.
     pub timestamp_ms: i64,
-    /// Whether it may be older than the out-of-order window allows.
+    /// Whether the page may be older than the out-of-order window allows.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub backfill: bool,
 }
@@ -114,8 +115,8 @@ pub enum Order {
     Write(Page),
     /// Samples to delete.
     Delete(Deletion),
-    /// Samples at the end of their retention. It is acknowledged when a read no longer shows them. It counts as a
-    /// deletion, so the removal time of their shards must have passed them.
+    /// Samples that reach the end of their retention. The order is acknowledged when a read no longer shows them. It
+    /// counts as a deletion, so the removal time of their shards must have passed them.
     Expire(Deletion),
     /// How many series [`LIMITED`] may have.
     MaxSeries(u64),
@@ -130,7 +131,7 @@ pub enum Order {
     LocalRetention {
         /// The name of the limit.
         limit: String,
-        /// Its value in milliseconds.
+        /// The value of the limit, in milliseconds.
         ms: u64,
     },
     /// [`CLEANED`] calls `clean_tombstones`.
@@ -169,22 +170,22 @@ pub struct Sample {
 pub const UNWRITTEN_BITS: u64 = u64::MAX;
 
 impl Sample {
-    /// Whether it makes its series count for the limit of [`LIMITED`] at this time.
+    /// Whether the sample makes its series count for the limit of [`LIMITED`] at `now_ms`.
     pub fn is_active(self, now_ms: i64) -> bool {
         tenant_of(self.series) == LIMITED && self.timestamp_ms > now_ms - ACTIVE_MS
     }
 }
 
 impl Page {
-    /// Whether it belongs to [`ARCHIVE`] or [`CLEANED`].
+    /// Whether the page belongs to [`ARCHIVE`] or [`CLEANED`].
     pub fn is_short_lived(&self) -> bool {
         let tenant = self.series.first().copied().map(tenant_of);
         matches!(tenant, Some(ARCHIVE | CLEANED))
     }
 
-    /// What it writes.
+    /// Returns the samples that the page writes.
     pub fn samples(&self) -> impl Iterator<Item = Sample> {
-        // A finite number, between 2 and 4, whose bits spell page and series.
+        // The value is a finite number between 2 and 4, whose bits encode the page and the series.
         let bits =
             |series: u32| 0x4000 << 48 | (self.number & 0xff_ffff_ffff) << 8 | u64::from(series & 0xff);
         self.series.iter().map(move |series| Sample {
@@ -194,7 +195,7 @@ impl Page {
         })
     }
 
-    /// The same for a client.
+    /// Returns the page's samples as series for a client to write.
     pub fn to_series(&self) -> Vec<Series> {
         let series = |sample: Sample| {
             let mut series =
@@ -214,7 +215,7 @@ impl Page {
 }
 
 impl Deletion {
-    /// Of all samples of these series.
+    /// Creates a deletion of all samples of `series`.
     pub fn whole(series: impl IntoIterator<Item = u32>) -> Deletion {
         Deletion {
             series: series.into_iter().collect(),
@@ -223,7 +224,7 @@ impl Deletion {
         }
     }
 
-    /// Whether it takes samples of this series and time.
+    /// Whether the deletion covers the sample of `series` at `timestamp_ms`.
     pub fn takes(&self, series: u32, timestamp_ms: i64) -> bool {
         (self.start_ms..=self.end_ms).contains(&timestamp_ms) && self.series.contains(&series)
     }
@@ -239,7 +240,7 @@ pub fn read(data: &SeriesData) -> Option<Vec<Sample>> {
     });
     let histograms = data.histograms.iter().map(|found| {
         let bits = found.sum.unwrap_or_default().to_bits();
-        // As bytes: no two zeros or NaN are taken for the same.
+        // Histograms are compared as bytes, so that different zeros and NaNs don't count as equal.
         let same =
             |other: Histogram| prost::Message::encode_to_vec(&other) == prost::Message::encode_to_vec(found);
         Sample {
@@ -260,7 +261,7 @@ pub fn number_of(labels: &LabelSet) -> Option<u32> {
     labels.get("number")?.parse().ok()
 }
 
-/// Another layout and other buckets for each sum, in the form in which nodes return histograms.
+/// Returns a histogram whose layout and buckets depend on its sum, in the form in which nodes return histograms.
 fn histogram_of(timestamp_ms: i64, bits: u64) -> Histogram {
     let (page, length) = (bits >> 8 & 0xffff, 1 + (bits >> 8) % 5);
     let counts: Vec<f64> = (0..length).map(|bucket| (page % 100 + bucket) as f64).collect();

@@ -15,21 +15,21 @@ use crate::process::{self, Process};
 pub struct Server {
     /// Node id.
     pub id: u64,
-    /// `host:port` of its HTTP.
+    /// The node's HTTP address, as `host:port`.
     pub http: String,
-    /// `host:port` of its gRPC.
+    /// The node's gRPC address, as `host:port`.
     pub grpc: String,
-    /// Its data.
+    /// The node's data directory.
     pub data_dir: PathBuf,
     /// The value of `--peers`.
     pub peers: String,
     /// Copies of each sample.
     pub copies: u64,
-    /// Its output.
+    /// The file that gets the node's output.
     pub log: PathBuf,
     /// Keys and values of its configuration that differ from the defaults.
     pub settings: Vec<(String, String)>,
-    /// A configuration file. It has the peers then.
+    /// A configuration file. If there is one, it lists the peers instead of `--peers`.
     pub config: Option<PathBuf>,
 }
 
@@ -60,7 +60,7 @@ impl Server {
         Ok(servers)
     }
 
-    /// The same server as a node of a cluster.
+    /// Returns this server's addresses and directory as a `Node`.
     pub fn as_node(&self) -> Node {
         Node {
             id: self.id,
@@ -78,12 +78,12 @@ impl Server {
         Ok(client.timeout(Duration::from_secs(10)).connect()?)
     }
 
-    /// Starts it.
+    /// Starts the server.
     pub fn start(&self) -> Result<Process> {
         self.start_by(&process::quorate_binary()?)
     }
 
-    /// Starts it with this program.
+    /// Starts the server with the binary `program`.
     pub fn start_by(&self, program: &Path) -> Result<Process> {
         let mut program = without_own_series(program);
         for (key, value) in &self.settings {

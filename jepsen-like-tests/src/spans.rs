@@ -24,8 +24,8 @@ pub const PARTS: u8 = 3;
 const PART_SPANS: u8 = 2;
 /// The spans of a trace.
 pub const SPANS: u8 = PARTS * PART_SPANS;
-/// Retention goes by arrival, so spans may be of any time. This one is in the future, because span metrics leave old spans out,
-/// and a request may be repeated for as long as a fault lasts.
+/// The time of the first round, in Unix seconds. Retention goes by arrival, so spans may have any time. This one is in
+/// the future, because span metrics leave old spans out, and a request may be retried for as long as a fault lasts.
 const FIRST_ROUND_S: u64 = 4_000_000_000;
 /// OTLP's kinds of the spans of a trace: server, client, server, and internal ones.
 const KINDS: [u8; SPANS as usize] = [2, 3, 2, 1, 1, 1];
@@ -37,7 +37,7 @@ pub struct TraceKey {
     pub writer: u8,
     /// The writer's round.
     pub round: u32,
-    /// Which trace of the round it is.
+    /// The trace's position in its round.
     #[serde(rename = "slot")]
     pub position: u8,
 }
@@ -49,7 +49,7 @@ pub struct RequestKey {
     pub writer: u8,
     /// The writer's round.
     pub round: u32,
-    /// Which request of the round it is.
+    /// The request's position in its round.
     pub part: u8,
 }
 
@@ -79,13 +79,13 @@ pub fn time_before_s(round: u32) -> u64 {
 }
 
 impl TraceKey {
-    /// Its trace id. The lower half is the key.
+    /// Returns the trace id, whose lower half encodes the key.
     pub fn id(self) -> String {
         let low = u64::from(self.writer) << 40 | u64::from(self.round) << 8 | u64::from(self.position);
         format!("{:016x}{low:016x}", (low + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15))
     }
 
-    /// `None` if no writer uses this id. Leading zeros may be missing.
+    /// Parses a trace id, which may lack leading zeros. Returns `None` if no writer uses it.
     pub fn from_id(id: &str) -> Option<TraceKey> {
         let number = u128::from_str_radix(id, 16).ok()?;
         let key = TraceKey {
@@ -97,13 +97,13 @@ impl TraceKey {
         (is_known && key.id() == format!("{number:032x}")).then_some(key)
     }
 
-    /// The request that has a part of it.
+    /// Returns the request that has the given part of this trace.
     pub fn request(self, part: u8) -> RequestKey {
         let TraceKey { writer, round, .. } = self;
         RequestKey { writer, round, part }
     }
 
-    /// The resource of one of its spans, in OTLP's JSON.
+    /// Returns the resource of one of the trace's spans, in OTLP's JSON.
     pub fn resource(self, span: u8) -> Value {
         let service = if part_of(span) == 0 { "shop" } else { "cart" };
         json!({"attributes": [
@@ -112,7 +112,7 @@ impl TraceKey {
         ]})
     }
 
-    /// One of its spans in OTLP's JSON, without default values and with its attributes in the order of their keys.
+    /// Returns one of the trace's spans in OTLP's JSON, without default values and with its attributes sorted by key.
     pub fn span(self, span: u8) -> Value {
         let number = u64::from(self.round) * 1_000 + u64::from(self.position * SPANS + span);
         let start_ns = (time_before_s(self.round) + 1) * 1_000_000_000 + u64::from(span) * 1_001;
@@ -152,7 +152,7 @@ fn attribute(key: &str, kind: &str, value: impl Into<Value>) -> Value {
 }
 
 impl RequestKey {
-    /// The traces of which it has a part.
+    /// Returns the traces of which the request has a part.
     pub fn traces(self) -> impl Iterator<Item = TraceKey> {
         let RequestKey { writer, round, .. } = self;
         (0..TRACES).map(move |position| TraceKey {
@@ -162,7 +162,7 @@ impl RequestKey {
         })
     }
 
-    /// Its body in OTLP's JSON, which is the same every time.
+    /// Returns the request's body in OTLP's JSON, which is the same every time.
     pub fn body(self) -> String {
         let of_trace = |trace: TraceKey| {
             let spans = spans_of(self.part);

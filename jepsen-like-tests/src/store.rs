@@ -24,17 +24,17 @@ pub const URL: &str = Bucket::URL;
 /// How the bucket treats the requests of nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Condition {
-    /// It works.
+    /// The bucket works.
     Working,
-    /// It takes connections, and never responds.
+    /// The bucket accepts connections, and never responds.
     Silent,
-    /// It closes each connection.
+    /// The bucket closes each connection.
     HangsUp,
-    /// It responds with this status.
+    /// The bucket responds with this status.
     Refuses(u16),
-    /// It forbids writes of objects whose names contain this text.
+    /// The bucket forbids writes of objects whose names contain this text.
     Forbids(&'static str),
-    /// It has no space for any write.
+    /// The bucket has no space for any write.
     Full,
     /// Each request waits for up to this many milliseconds, before or after it takes effect.
     Slow(u64),
@@ -46,11 +46,11 @@ pub enum Condition {
 #[derive(Debug)]
 pub struct Store {
     shared: Arc<Shared>,
-    /// It has its files in `files`, so it ends first.
+    /// The MinIO server, if one was started. Its data is in `files`, so it is declared first, to be dropped first.
     minio: Option<S3Server>,
     files: TempDir,
     endpoint: String,
-    /// Here the test itself reaches the bucket, whatever its condition.
+    /// The endpoint at which the test itself reaches the bucket, whatever its condition.
     own_endpoint: String,
     _servers: JoinSet<()>,
 }
@@ -126,7 +126,7 @@ impl Store {
             .filter(|_| url.starts_with(&Store::minio_url()))
     }
 
-    /// No node may read half a file.
+    /// Replaces a file atomically, so that no node reads half of it.
     fn replace(&self, name: &str, text: &str) -> Result<()> {
         std::fs::write(self.path("draft"), text)?;
         Ok(std::fs::rename(self.path("draft"), self.path(name))?)
@@ -136,7 +136,7 @@ impl Store {
         self.directory().join(name)
     }
 
-    /// A directory that is removed with it.
+    /// Returns a directory that is removed together with the store.
     pub fn directory(&self) -> &Path {
         self.files.path()
     }
@@ -146,14 +146,15 @@ impl Store {
         self.write_keys("key", keys).map(drop)
     }
 
-    /// The same for a key file with this name. Returns its path.
+    /// Like `set_keys`, but writes the key file `name` and returns its path.
     pub fn write_keys(&self, name: &str, keys: &[u32]) -> Result<String> {
         let line = |key: &u32| format!("only for tests: 0123456789abcdefghij-{key}\n");
         self.replace(name, &String::from_iter(keys.iter().map(line)))?;
         Ok(self.path(name).display().to_string())
     }
 
-    /// The configuration with which a node or a command uses the store at `url`. That is in the bucket, or a directory.
+    /// Returns the configuration with which a node or a command uses the store at `url`, which is in a bucket or a
+    /// directory.
     pub fn settings(&self, url: &str) -> Vec<(String, String)> {
         let file = |name| self.path(name).display().to_string();
         let mut settings = vec![("store.url", url.to_owned()), ("store.key_file", file("key"))];
@@ -168,7 +169,7 @@ impl Store {
         settings.into_iter().map(owned).collect()
     }
 
-    /// Changes the condition. Requests that have met silence lose their connections.
+    /// Changes the condition. Requests that are waiting because the bucket was silent lose their connections.
     pub fn set(&self, condition: Condition) {
         self.shared.condition.send_replace(condition);
     }
@@ -197,8 +198,8 @@ impl Store {
         Ok(BackupStore::open(&config, &url).await?)
     }
 
-    /// Adds a day to the elapsed time that the store at `url` counts. So thinned backups are removed, and the collector makes
-    /// a pass after the next backup. No wall clock can do that.
+    /// Adds a day to the elapsed time that the store at `url` counts. Thinned backups are then removed, and the
+    /// collector makes a pass after the next backup. Changing a wall clock wouldn't have that effect.
     pub async fn pass_day(&self, url: &str) -> Result<()> {
         let (store, day) = (self.open(url).await?, Duration::from_millis(GRACE_MS));
         let now_ms = jiff::Timestamp::now().as_millisecond();

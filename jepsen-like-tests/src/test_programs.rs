@@ -13,9 +13,9 @@ use crate::command;
 pub struct TestProgram {
     /// The file to run.
     pub executable: PathBuf,
-    /// The directory of its package. Tests expect to run there.
+    /// The directory of the program's package. Tests expect to run there.
     pub package: PathBuf,
-    /// Its `lib.rs` or `main.rs`.
+    /// The program's `lib.rs` or `main.rs`.
     pub root_file: PathBuf,
 }
 

@@ -1,4 +1,4 @@
-//! Planted bugs that an operator's mistake or a full resource shows.
+//! Planted bugs that are revealed by an operator's mistake or a full resource.
 
 use std::path::Path;
 
@@ -8,21 +8,22 @@ use super::{Findings, Trial};
 use crate::operator::{self, Scenario, ScenarioOptions};
 use crate::testbed::Medium;
 
-/// A planted bug, the scenario of the mix `operator` or `full` that shows it, and the rules of which it has to break one.
+/// A planted bug, the scenario of the mix `operator` or `full` that reveals it, and the rules of which it has to break
+/// at least one.
 pub type Operated = (&'static str, &'static str, &'static [&'static str]);
 
-/// All of them.
+/// All planted bugs that a scenario of `operator` or `full` has to catch.
 pub const OPERATED: &[Operated] = &[
-    // Nodes don't compare their starts, so nobody notices a directory that went back.
+    // Nodes don't compare their starts, so nobody notices a data directory that was rolled back.
     ("rollback_unnoticed", "images-1-stopped", &["unreported"]),
-    // The same, and a replica follows a leader that contradicts what it has committed.
+    // Like `rollback_unnoticed`, and a replica also follows a leader that contradicts what the replica has committed.
     (
         "contradiction_ignored",
         "images-2-young-away",
         &["split", "wrong_series"],
     ),
-    // Nodes of two foundings with the same certificates work together. Depending on their terms, they mix their data, or a
-    // node ends because the leader contradicts its log.
+    // Nodes from two bootstraps with the same certificates work together. Depending on their terms, they mix their
+    // data, or a node exits because the leader contradicts its log.
     (
         "origin_ignored",
         "founded-again-away",
@@ -52,9 +53,9 @@ pub const OPERATED: &[Operated] = &[
     ),
     // A cluster wraps the headers of a store with its key before it has claimed that store.
     ("key_changed_before_claim", "archive-neighbours", &["locked_out"]),
-    // A cluster that was recovered without a store gets that of the original.
+    // A cluster that was recovered without a store inherits the store of the original cluster.
     ("old_directory_inherits_store", "archive-neighbours", &["taken"]),
-    // A full node gives no entry a time, so it proposes no deletion.
+    // A full node doesn't stamp entries with a time, so it can't propose a deletion.
     ("full_disk_refuses_stamps", "disks-3-lines", &["remedy_refused"]),
     // A full node stores nothing, even if its group has no majority without it.
     (
@@ -80,7 +81,7 @@ pub const OPERATED: &[Operated] = &[
     ("logs_never_trimmed", "long-logs", &["pinned_log"]),
     // The disk limit of a signal deletes the oldest records of all tenants.
     ("disk_limit_cuts_all_tenants", "limit-lines", &["lost"]),
-    // Old records are taken by a full group, as current ones are.
+    // A full group accepts old records just like current ones.
     (
         "history_displaces_newer_records",
         "limit-spans",

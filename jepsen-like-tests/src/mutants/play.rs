@@ -22,19 +22,19 @@ use crate::workload::{RetentionWorkload, conclude, now_ms, read_kept, series_of}
 
 /// How long to wait for an event that happens only in some clusters.
 const PERHAPS: Duration = Duration::from_secs(8);
-/// Writers of the scenarios themselves; the load's are lower.
+/// The first writer number of the scenarios' own writes. The load's writers have lower numbers.
 const OWN_WRITER: u32 = 900;
-/// The node that things happen to, where it is not the leader.
+/// The node that a scenario's faults hit, unless they hit the leader.
 const VICTIM: u64 = 3;
 
 /// What a scenario saw that is in no history.
 #[derive(Debug, Default)]
 pub(super) struct Extra {
-    /// Batches in requests that were answered 400 because of something else in them.
+    /// The batches of requests that got a 400 because of another sample in the same request.
     pub(super) given_up: Vec<Batch>,
-    /// Of [`LIMITED`], if it was limited.
+    /// The series limit of [`LIMITED`], if one was set.
     pub(super) max_series: Option<u64>,
-    /// Responses that lacked a sample acknowledged before.
+    /// The number of responses that lacked a sample that was acknowledged before them.
     pub(super) outdated: u64,
     /// Whether a node returned to a term before one in which it had voted.
     pub(super) is_vote_lost: bool,
@@ -150,7 +150,7 @@ async fn kill_after_flush(stage: &Stage) -> Result<()> {
     stage.start(&stage.testbed.ids()).await
 }
 
-/// Waits until every node has flushed shard 1 up to this index, and says how far the last one is.
+/// Waits until every node has flushed shard 1 up to `index`, and returns the lowest flushed index of any node.
 async fn flushed_to(stage: &Stage, index: u64) -> Result<u64> {
     wait::until_async(
         format_args!("entry {index} to be flushed everywhere"),
@@ -178,7 +178,8 @@ async fn deaf_leader(stage: &Stage) -> Result<()> {
     stage.acknowledged(150).await
 }
 
-/// One write at a time: under load, followers that apply slowly stay behind, and none is ever ahead of its leader.
+/// Writes one probe at a time, and reads from the nodes in turn meanwhile. There is no other load, because under load
+/// the followers that apply slowly would stay behind, and none would ever be ahead of its leader.
 async fn reads_in_turn(stage: &Stage) -> Result<()> {
     for number in 0..80 {
         let reads = async {
@@ -209,7 +210,7 @@ async fn led_by_another(stage: &Stage, nodes: &[u64], than: u64) -> Result<()> {
     .await
 }
 
-/// One follower is cut off. The other one, which had just promised not to elect anybody else for a while, restarts and
+/// Cuts off one follower. The other one, which has just promised not to elect anybody else for a while, restarts and
 /// changes sides. Nobody writes until the two elect a leader, so that both have all of the log.
 async fn forgotten_lease(stage: &Stage) -> Result<()> {
     let leader = stage.leader_of(1).await?;
@@ -221,9 +222,9 @@ async fn forgotten_lease(stage: &Stage) -> Result<()> {
     stage
         .testbed
         .cut(&[between(leader, candidate), between(voter, candidate)].concat())?;
-    // The candidate asks for votes after four to five seconds, in vain, and again as long after that. The voter hears
-    // from the leader until one to three seconds before the second time: it is back by then, and the leader's lease
-    // has not ended.
+    // The candidate asks for votes after four to five seconds, without success, and again after the same time. The
+    // voter gets the leader's heartbeats until one to three seconds before the second attempt. So it has restarted by
+    // then, and the leader's lease has not ended yet.
     tokio::time::sleep(super::table::LEASE + Duration::from_secs(2)).await;
     stage.testbed.cut(&between(leader, voter))?;
     stage.testbed.kill(voter)?;
@@ -299,9 +300,9 @@ async fn look(stage: &Stage, node: u64) {
     );
 }
 
-/// The disk of a follower hangs while it helps to elect another leader; then its power goes, and all it has
-/// left is the old leader. Returns whether it has lost its vote. Whether writes are lost too depends on who leads after
-/// the links have healed.
+/// Makes a follower's disk hang while it helps to elect another leader. Then the follower loses power, and afterwards
+/// reaches only the old leader. Returns whether it has lost its vote. Whether writes are lost too depends on who leads
+/// after the links have healed.
 async fn forgotten_vote(stage: &Stage) -> Result<bool> {
     let leader = stage.leader_of(1).await?;
     let others = stage.others(leader);
@@ -319,14 +320,14 @@ async fn forgotten_vote(stage: &Stage) -> Result<bool> {
     stage.testbed.disk_fault(voter, DiskFault::None)?;
     stage.testbed.heal(&between(leader, voter))?;
     stage.testbed.start_node(voter)?;
-    // The candidate cannot store anything, so somebody else can.
+    // The candidate is alone now and can't store anything, so these acknowledgements come from the other two nodes.
     stage.acknowledged(60).await?;
     let restarted = stage.shard_at(1, voter).await?;
     let has_voted = elected.leader_node.is_some_and(|node| node != leader);
     Ok(has_voted && restarted.term < elected.term)
 }
 
-/// The log is purged, so a node that lost its disk gets a snapshot.
+/// Wipes a node's disk once the log is purged, so that the node gets a snapshot.
 async fn wiped_disk(stage: &Stage) -> Result<()> {
     flushed_to(stage, 600).await?;
     stage.testbed.kill(VICTIM)?;
@@ -334,9 +335,9 @@ async fn wiped_disk(stage: &Stage) -> Result<()> {
     stage.start(&[VICTIM]).await
 }
 
-/// The node dies when the snapshot takes effect. The leader that sent it would send another, and that would heal
-/// what is wrong with the first; so it is another leader that finds out how far the node is. Nobody writes
-/// meanwhile, so that the new leader still has the log that follows.
+/// Makes a node die just when a snapshot takes effect. The leader that sent it would send another, which would repair
+/// what is wrong with the first. So that leader is killed, and another one has to find out how far the node is. Nobody
+/// writes meanwhile, so that the new leader still has the log that follows the snapshot.
 async fn crash_in_install(stage: &Stage) -> Result<()> {
     flushed_to(stage, 600).await?;
     stage.quiet().await?;
@@ -363,8 +364,9 @@ async fn crash(stage: &Stage, id: u64, point: &str) -> Result<()> {
     Ok(())
 }
 
-/// The third flush is the second one of a shard: what the first one purged is in no flush yet if that was too much. Syncs
-/// are slow, so that much is applied between what a flush holds and its end.
+/// Makes a node die in its third flush, which is the second flush of one shard. If the first flush purged too much of
+/// the log, those entries are in no flush yet. Syncs are slow, so that many entries are applied between the index that
+/// a flush covers and the flush's end.
 async fn crash_in_flush(stage: &Stage) -> Result<()> {
     stage.testbed.kill(VICTIM)?;
     stage.testbed.disk_fault(VICTIM, DiskFault::Slow { ms: 30 })?;
@@ -376,8 +378,8 @@ async fn crash_in_flush(stage: &Stage) -> Result<()> {
     stage.start(&[VICTIM]).await
 }
 
-/// One node misses writes. Of the two that have them, one loses its disk and the other is down: what is left
-/// must not take itself for a majority.
+/// Makes one node miss writes. Of the two that have them, one then loses its disk and the other goes down. The two
+/// remaining nodes must not act as a majority.
 async fn wiped_disk_meets_straggler(stage: &Stage) -> Result<()> {
     let (straggler, wiped, away) = (3, 2, 1);
     stage.testbed.kill(straggler)?;
@@ -399,7 +401,7 @@ async fn wiped_disk_meets_straggler(stage: &Stage) -> Result<()> {
     stage.testbed.start_node(away)
 }
 
-/// A node whose log is damaged may refuse to start. Then it does what its message says: it comes back empty.
+/// Damages a node's log. The node may refuse to start, and then gets an empty disk, as its message advises.
 async fn rotten_log(stage: &Stage) -> Result<()> {
     stage.acknowledged(300).await?;
     stage.testbed.kill(VICTIM)?;
@@ -439,8 +441,8 @@ async fn far_clock(stage: &Stage) -> Result<()> {
     .await
 }
 
-/// Of a request to a node that does not reach a leader, a part fails for a while. Another part of some
-/// requests is refused for good. Returns what was given up because of a 400.
+/// Sends requests to a node that can't reach one of the leaders, so that a part of each fails temporarily. Another part
+/// of some requests is refused permanently. Returns the batches that were given up because of a 400.
 async fn parts_fail(stage: &Stage) -> Result<Vec<Batch>> {
     let (first, second) = (stage.leader_of(1).await?, leader_of_2_elsewhere(stage).await?);
     ensure!(first != second, "node {first} leads both shards");
@@ -469,7 +471,8 @@ async fn parts_fail(stage: &Stage) -> Result<Vec<Batch>> {
     Ok(given_up)
 }
 
-/// Every request has more new series than the tenant may have, so shards ask for shares of its limit at one time.
+/// Sends requests that each have more new series than the tenant may have, so that shards ask for shares of its limit
+/// at the same time. Returns the limit.
 async fn many_series(stage: &Stage) -> Result<u64> {
     const MAX_SERIES: u64 = 400;
     let limit = [("max_series".to_owned(), Some(MAX_SERIES))];
@@ -490,7 +493,7 @@ async fn many_series(stage: &Stage) -> Result<u64> {
             client.write((0..2 * MAX_SERIES).map(series).collect()).await
         }));
     }
-    // Of all requests together: with the planted bug, the first may get far more than its limit.
+    // Refusals are summed over all requests, because with the planted bug the first may get far more than the limit.
     let mut refused = 0;
     for request in requests {
         refused += request.await??.samples_rejected();
@@ -500,8 +503,8 @@ async fn many_series(stage: &Stage) -> Result<u64> {
     Ok(MAX_SERIES)
 }
 
-/// A node is asked the same again and again, so that it uses earlier responses, while samples come that are older than the
-/// newest of their series. Returns how often the last one was not in the response.
+/// Repeats one query at a node, so that the node reuses earlier results. Meanwhile it writes samples that are older
+/// than the newest of their series. Returns how often a response lacked the sample that was written last.
 async fn late_samples(stage: &Stage) -> Result<u64> {
     const STEP_MS: i64 = 15_000;
     let client = client_of(&stage.node(VICTIM)?)?
@@ -528,7 +531,8 @@ async fn late_samples(stage: &Stage) -> Result<u64> {
     Ok(outdated)
 }
 
-/// Goes on until the retention of all was shortened, and records what every node holds when that is undone.
+/// Runs the load of `months` until the retention of all tenants was shortened. Records what every node holds after that
+/// is undone.
 async fn months(stage: &Stage) -> Result<()> {
     let (nodes, recorder) = (stage.testbed.nodes(), &stage.recorder);
     let retention = RetentionWorkload::start_months(&nodes, stage.seed, recorder).await?;
@@ -554,7 +558,8 @@ async fn months(stage: &Stage) -> Result<()> {
     Ok(())
 }
 
-/// The leader of shard 2, after it was moved away from that of shard 1 if it was the same.
+/// Returns the leader of shard 2. If that node leads shard 1 too, the leadership of shard 2 is moved to another node
+/// first.
 async fn leader_of_2_elsewhere(stage: &Stage) -> Result<u64> {
     let (first, second) = (stage.leader_of(1).await?, stage.leader_of(2).await?);
     if first != second {
@@ -565,7 +570,7 @@ async fn leader_of_2_elsewhere(stage: &Stage) -> Result<u64> {
     Ok(to)
 }
 
-/// Sends a batch and a sample that no server may take. Gives the batch back if the response is a 400.
+/// Sends a batch together with samples that every server must refuse. Returns the batch if the response is a 400.
 fn send_with_a_bad_one(http: &Http, batch: Batch) -> Result<Option<Batch>> {
     const DAY_MS: i64 = 24 * 3_600_000;
     let series = |entry: Entry, ahead_ms: i64| {

@@ -46,7 +46,7 @@ pub(super) async fn cut_off(stage: &Stage) -> Result<()> {
     finish(stage, Spans, load).await
 }
 
-/// A leader dies after it has written counts, and before its group knows that.
+/// Makes a leader die after it has written the counts of span metrics, but before its group has recorded that.
 pub(super) async fn crash_in_metrics(stage: &Stage) -> Result<()> {
     let (load, testbed) = (start(stage, Spans).await?, &stage.testbed);
     testbed.kill_all()?;

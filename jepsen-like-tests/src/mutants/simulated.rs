@@ -1,5 +1,5 @@
-//! Planted bugs in the simulation, which runs the log and the store alone, and through more crashes a second than
-//! a cluster sees in minutes.
+//! Planted bugs that the simulation has to catch. It runs only the log and the store, and goes through more crashes in
+//! a second than a real cluster does in minutes.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -11,17 +11,17 @@ use tokio::process::Command;
 
 use super::{Findings, LIMIT, MutantTests, Trial};
 
-/// A planted bug that the simulation can see. It runs until the first broken rule.
+/// A planted bug that the simulation can detect. The simulation runs until the first rule is broken.
 #[derive(Debug, Clone, Copy)]
 pub struct Simulated {
     /// The value of `QUORATE_MUTANT`.
     pub name: &'static str,
-    /// The rules that may be broken first. Which one is depends on what happens first.
+    /// The rules of which one has to be broken first. Which one it is depends on the order of events.
     pub expected: &'static [&'static str],
 }
 
 impl Simulated {
-    /// The source file of the tests that simulate it, unless `sim-mutant` does.
+    /// Returns the source file of the tests that simulate the bug, or `None` if `sim-mutant` does.
     pub fn test_file(&self) -> Option<&'static str> {
         let is_of_ruler = RULER_BUGS.iter().any(|bug| bug.name == self.name);
         is_of_ruler.then_some("node/alerts/ruler/src/lib.rs")
@@ -32,13 +32,13 @@ const fn bug(name: &'static str, expected: &'static [&'static str]) -> Simulated
     Simulated { name, expected }
 }
 
-/// Every planted bug of the log and the store, but for those that take what the simulation leaves out: a crash
-/// inside a call of the store (`meta_before_slab`, `snapshot_not_atomic`) and bit rot (`wal_checksum_skipped`).
-/// Those that real nodes show too are explained at [`MUTANTS`](super::MUTANTS).
+/// Every planted bug of the log and the store, except those that need something that the simulation lacks: a crash
+/// inside a call of the store (`meta_before_slab`, `snapshot_not_atomic`) or bit rot (`wal_checksum_skipped`). The bugs
+/// that real nodes show too are explained at [`MUTANTS`](super::MUTANTS).
 const SIMULATED: [Simulated; 31] = [
-    // RFT-17: replication to an absent member doesn't go on when its node is back.
+    // RFT-17: replication to an absent member doesn't resume when its node is back.
     bug("absent_member_not_woken", &["commit_not_applied"]),
-    // After a power cut, a node may itself find that its log lacks what it has acknowledged, and refuse to go on.
+    // After a power cut, a node may itself find that its log lacks what it has acknowledged, and refuse to continue.
     bug(
         "ack_before_fsync",
         &[
@@ -77,7 +77,7 @@ const SIMULATED: [Simulated; 31] = [
     bug("no_vote_guard", &["stale_linearizable", "went_back"]),
     bug("old_answer_confirms", &["stale_linearizable", "went_back"]),
     bug("purge_beyond_snapshot", &["purged_too_far"]),
-    // RFT-17: node heartbeats go on for a leader that has offered its leadership, and so appends nothing any more.
+    // RFT-17: node heartbeats continue for a leader that has offered its leadership, and so appends nothing any more.
     bug("quiescent_after_offer", &["slow_failover", "not_live"]),
     // RFT-17: a follower ignores the commit index in a node heartbeat.
     bug(
@@ -88,7 +88,7 @@ const SIMULATED: [Simulated; 31] = [
     bug("quiescent_follower_sleeps_on", &["slow_failover", "not_live"]),
     // RFT-17: a voter helps to unseat a leader that it has just confirmed in a node heartbeat.
     bug("quiescent_voter_ignores_lease", &["leader_unseated"]),
-    // RFT-17: node heartbeats go on for a leader that has work left and makes no progress.
+    // RFT-17: node heartbeats continue for a leader that has work left and makes no progress.
     bug("quiescent_while_stuck", &["hung_disk_hidden"]),
     // STO-15: a shard registers series beyond its quota.
     bug("quota_ignored", &["over_limit", "wrong_outcome"]),
@@ -119,7 +119,7 @@ const SIMULATED: [Simulated; 31] = [
 const NETWORK_BUGS: [Simulated; 11] = [
     // AVL-1: distant voters campaign with the timeouts of near ones, and split the vote again and again.
     bug("campaigns_collide", &["unavailable"]),
-    // AVL-1: a leader without a quorum goes on sending heartbeats, so the follower that hears them votes for nobody.
+    // AVL-1: a leader without a quorum keeps sending heartbeats, so the follower that gets them votes for nobody.
     bug("heartbeats_without_quorum", &["unavailable"]),
     // AVL-1: the response to a heartbeat counts only within the heartbeat interval.
     bug("late_heartbeat_ignored", &["unavailable", "leader_unseated"]),
@@ -150,9 +150,9 @@ const RECORD_BUGS: [Simulated; 9] = [
     bug("span_block_not_synced", &["crashed"]),
     // TRC-5: the manifest leaves out the extension of a checkpoint.
     bug("span_checkpoint_extension_lost", &["wrong_checkpoint"]),
-    // TRC-5: the checkpoint of a leader that was replaced meanwhile replaces a further one.
+    // TRC-5: the checkpoint of a deposed leader overwrites a more advanced one.
     bug("span_checkpoint_goes_back", &["wrong_checkpoint"]),
-    // TRC-6: a compaction takes a deletion for done without erasing its spans.
+    // TRC-6: a compaction marks a deletion as done without erasing its spans.
     bug("span_deletion_lost_in_compaction", &["undeleted"]),
     // TRC-6: the receiver of a snapshot forgets the pending deletions.
     bug("span_deletion_lost_in_snapshot", &["undeleted"]),
@@ -170,7 +170,7 @@ const RECORD_BUGS: [Simulated; 9] = [
 const RULER_BUGS: [Simulated; 9] = [
     // An acknowledgement is confirmed before it is in the log.
     bug("acknowledged_before_commit", &["escalated_after_acknowledgement"]),
-    // Under a new leader, alerts wait for their escalation from the start.
+    // Under a new leader, the wait for an alert's escalation starts over.
     bug("escalation_wait_forgotten", &["not_escalated"]),
     // A new leader doesn't know the overrides of schedules.
     bug("override_forgotten", &["wrong_person", "untold"]),
@@ -202,7 +202,8 @@ pub fn find_simulated(name: &str) -> Option<&'static Simulated> {
     all_simulated().find(|bug| bug.name == name)
 }
 
-/// How many seeds may pass before a mutant is caught. Not a time: a seed runs alike on a slow machine and on a fast one.
+/// How many seeds may pass before a mutant is caught. The limit isn't a time, because a seed runs the same way on a
+/// slow machine and on a fast one.
 const SEEDS: u64 = 200;
 
 /// Runs seeds from the first on until a rule is broken. `program` is `sim-mutant`.
@@ -237,7 +238,7 @@ pub async fn simulate(bug: &Simulated, program: &Path, tests: &MutantTests) -> R
     })
 }
 
-/// The simulation of the rules group is among the ruler's tests.
+/// Runs a bug in the simulation of the rules group, which is among the ruler's tests.
 async fn simulate_ruler(bug: &Simulated, mut ruler_tests: Command) -> Result<Trial> {
     let began = Instant::now();
     let test = match bug.name {

@@ -19,13 +19,13 @@ use crate::workload::{Load, LoadOptions};
 pub(super) const READY: Duration = Duration::from_secs(90);
 /// How long the nodes may take to come back and to elect leaders.
 pub(super) const SETTLE: Duration = Duration::from_secs(25);
-/// Enough for a batch every few milliseconds, so that something is always under way.
+/// The usual load. It sends a batch every few milliseconds, so that some write is always in flight.
 const LOAD: LoadOptions = LoadOptions {
     samples_per_second: 7_500,
     writers: 3,
     series: 50,
 };
-/// As many samples in more batches, for scenarios that need a long log.
+/// A similar load in more and smaller batches, for scenarios that need a long log.
 const SMALL_BATCHES: LoadOptions = LoadOptions {
     samples_per_second: 6_000,
     writers: 6,
@@ -170,7 +170,7 @@ impl Stage {
             .try_for_each(|id| self.testbed.open_ports(id))
     }
 
-    /// Starts nodes that were killed, and waits until they and everybody are back.
+    /// Starts nodes that were killed, and waits until the whole cluster has settled.
     pub(super) async fn start(&self, ids: &[u64]) -> Result<()> {
         ids.iter().try_for_each(|id| self.testbed.start_node(*id))?;
         self.settled().await
@@ -199,7 +199,7 @@ impl Stage {
     }
 }
 
-/// Both ways between two nodes.
+/// Returns both directions of the link between two nodes.
 pub(super) fn between(left: u64, right: u64) -> [(Peer, Peer); 2] {
     let (left, right) = (Peer::Node(left), Peer::Node(right));
     [(left, right), (right, left)]

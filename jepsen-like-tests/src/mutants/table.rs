@@ -1,5 +1,5 @@
-//! Planted bugs, in which scenario each shows and which checker has to catch it. `docs/internals/planted-bugs.md` says how to run
-//! them.
+//! The planted bugs that real nodes show, each with its scenario and the checker that has to catch it.
+//! `docs/internals/planted-bugs.md` says how to run them.
 
 use std::time::Duration;
 
@@ -13,9 +13,9 @@ pub(super) const LEASE: Duration = Duration::from_secs(5);
 pub struct Mutant {
     /// The value of `QUORATE_MUTANT`.
     pub name: &'static str,
-    /// What makes it show.
+    /// The scenario that reveals the bug.
     pub scenario: Scenario,
-    /// The rule that it has to break. Others may be broken besides.
+    /// The rule that the bug has to break. It may break others too.
     pub expected: &'static str,
 }
 
@@ -28,7 +28,7 @@ pub enum Scenario {
     Overwrites,
     /// All nodes lose power at once, while their disks take a while to sync.
     PowerCuts,
-    /// Every sync fails, everywhere; then the power goes.
+    /// Every sync fails on all nodes, and then they lose power.
     SyncFails,
     /// All nodes are killed just after flushes.
     KillAfterFlush,
@@ -38,21 +38,21 @@ pub enum Scenario {
     ReadsInTurn,
     /// A leader is cut off while a follower that promised it a lease restarts.
     ForgottenLease,
-    /// A voter loses power just after it voted, and goes on with the leader it voted out.
+    /// A voter loses power just after it has voted, and then follows the leader that it voted out.
     ForgottenVote,
     /// A node loses its disk and is filled from a snapshot.
     WipedDisk,
-    /// The same, and it dies when the snapshot takes effect.
+    /// Like `WipedDisk`, but the node dies just when the snapshot takes effect.
     CrashInInstall,
     /// A node dies in the middle of a flush.
     CrashInFlush,
-    /// A node that lost its disk meets one that missed writes, while the third is down.
+    /// A node that lost its disk starts together with one that missed writes, while the third is down.
     WipedDiskMeetsStraggler,
     /// A node's log rots while it is down.
     RottenLog,
     /// A node's clock is an hour behind.
     FarClock,
-    /// Each node can't dial the next, and none relays, so of most requests a part fails.
+    /// No node can dial the next one, and none relays, so most requests fail in part.
     PartsFail,
     /// A tenant is sent more new series than it may have, through all nodes at once.
     ManySeries,
@@ -60,7 +60,7 @@ pub enum Scenario {
     LateSamples,
     /// The load of the mix `months`, without its faults.
     Months,
-    /// The same with the leaders of spans.
+    /// Like `PartsFail`, but with the leaders of the span groups.
     SpanPartsFail,
     /// Spans are read from a node that is cut off from the others.
     SpansCutOff,
@@ -68,7 +68,7 @@ pub enum Scenario {
     CrashInSpanMetrics,
     /// Nothing but the load of lines, with frequent flushes.
     FlushedLines,
-    /// Dials to a leader are refused, while its own work.
+    /// Dials to a leader are refused, while the leader's own dials work.
     UndialledLeader,
     /// The dials of a node are refused, while those to it work.
     NodeCannotDial,
@@ -114,8 +114,8 @@ const fn mutant(name: &'static str, scenario: Scenario, expected: &'static str) 
     }
 }
 
-/// The planted bugs that real nodes show, each with the invariant that it breaks. Where something else would hide a
-/// bug, that is switched off too.
+/// The planted bugs that real nodes show, each with the invariant that it breaks. If another safeguard would hide a
+/// bug, that safeguard is switched off too.
 pub const MUTANTS: [Mutant; 43] = [
     // ACK-1: the leader responds when the entry is in its own log.
     mutant("ack_before_quorum", Scenario::DeafLeader, "lost"),
@@ -136,8 +136,8 @@ pub const MUTANTS: [Mutant; 43] = [
     mutant("read_index_of_applied", Scenario::ReadsInTurn, "went_back"),
     // REP-1: a snapshot leaves out the samples of the oldest flush.
     mutant("snapshot_drops_range", Scenario::WipedDisk, "diverged"),
-    // STO-7: a received snapshot takes effect before all of it is there. The sender's next snapshot repairs
-    // that, unless the sender stops leading: the scenario sees to it.
+    // STO-7: a received snapshot takes effect before all of it is there. The sender's next snapshot would repair that,
+    // so the scenario makes the sender stop leading.
     mutant("snapshot_not_atomic", Scenario::CrashInInstall, "diverged"),
     // RFT-5: the log is purged as far as it is applied, not as far as it is flushed. A replica that lacks
     // entries because of this would refuse to start, so this check is off too.
@@ -161,7 +161,7 @@ pub const MUTANTS: [Mutant; 43] = [
     mutant("apply_local_clock", Scenario::FarClock, "diverged"),
     // STO-1: the new series of an entry get their ids in the order of a hash map.
     mutant("ids_from_hash_order", Scenario::Calm, "diverged"),
-    // IDS-2: a node that lost its disk goes on with its old replica ids.
+    // IDS-2: a node that lost its disk keeps its old replica ids.
     mutant("wiped_keeps_id", Scenario::WipedDiskMeetsStraggler, "lost"),
     // RFT-6: a restarted replica votes at once. Nothing goes wrong while reads ask a majority, so leaders
     // read under a lease here.
@@ -208,7 +208,8 @@ pub const MUTANTS: [Mutant; 43] = [
         Scenario::CrashInSpanMetrics,
         "span_miscounted",
     ),
-    // LIN-2: parts don't have the fingerprint of their request, so a true line that another request has too is lost.
+    // LIN-2: parts don't have the fingerprint of their request, so a new line is lost if another request has an equal
+    // one.
     mutant("line_salt_ignored", Scenario::FlushedLines, "line_lost"),
     // LIN-2: every request gets a random fingerprint.
     mutant("line_resend_doubled", Scenario::FlushedLines, "line_repeated"),
@@ -277,7 +278,7 @@ impl Scenario {
         settings
     }
 
-    /// Data shards of its cluster: one where it matters who leads.
+    /// Returns the number of data shards in the scenario's cluster. It is 1 where it matters which node leads.
     pub(super) fn shards(self) -> u32 {
         match self {
             Scenario::DeafLeader
@@ -311,7 +312,7 @@ impl Scenario {
         )
     }
 
-    /// Whether nodes may get round a broken link. They may not where the scenario needs requests to fail on it.
+    /// Whether nodes may relay around a broken link. They may not if the scenario needs requests to fail on that link.
     pub(super) fn has_relay(self) -> bool {
         !matches!(self, Scenario::PartsFail | Scenario::SpanPartsFail)
     }

@@ -85,8 +85,8 @@ fn package_argument(file: &str) -> Result<String> {
     Ok(format!("--package={}", name.trim_matches('"')))
 }
 
-/// Runs the test of a bug. It has to pass while its bug is off; then it runs with the bug, and is itself the checker.
-/// `node` is `quorate-mutant`.
+/// Runs the test of a bug twice. It has to pass without the bug, and with the bug it acts as the checker. `node` is
+/// `quorate-mutant`.
 pub async fn run_test(&(name, file, test): &Tested, tests: &MutantTests, node: &Path) -> Result<Trial> {
     let mut command = tests.command(file)?;
     command

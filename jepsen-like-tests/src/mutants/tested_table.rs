@@ -1,9 +1,10 @@
 //! The planted bugs that an ordinary test has to catch, each with that test.
 
-/// A planted bug, the file of a test that has to fail by it, and the name of that test.
+/// A planted bug, the file of a test that has to fail because of it, and the name of that test.
 pub type Tested = (&'static str, &'static str, &'static str);
 
-/// Planted bugs that no scenario shows. The test may be any of the workspace; nodes that it starts have the bug too.
+/// Planted bugs that no scenario shows. Their tests may be anywhere in the workspace. Nodes that such a test starts
+/// have the bug too.
 pub const TESTED: &[Tested] = &[
     (
         "tenants_share_no_total",

@@ -153,7 +153,7 @@ fn heal(stage: &Stage) -> Result<()> {
     Ok(())
 }
 
-/// Shards whose replicas hold different content after the same entries.
+/// Counts the shards whose replicas hold different content after the same entries.
 async fn compare(nodes: &[Node]) -> Result<u64> {
     let sums = wait::until_async("equal applied indexes on all nodes", CONVERGE, async || {
         let mut by_shard: BTreeMap<u32, Vec<GroupChecksum>> = BTreeMap::new();

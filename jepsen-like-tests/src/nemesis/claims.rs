@@ -1,7 +1,7 @@
-//! Which faults may overlap: each claims what it breaks, and waits while another one holds it.
+//! Decides which faults may overlap. Each fault claims what it breaks, and waits while another one holds that claim.
 //!
-//! Claims are granted whole, in the order in which they were asked for among those that conflict, so that a
-//! fault that needs every process (a power cut of all) is not starved by many that need one.
+//! A fault gets all its claims at once. Conflicting requests are granted in the order of their arrival, so that a fault
+//! that needs every process (a power cut of all nodes) is not starved by many that need one.
 
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 /// Something that one fault at a time may break.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Claim {
-    /// The process of a node: it dies, stops, or stands still.
+    /// The process of a node, which is killed, stopped or paused.
     Process(u64),
     /// One of the permits to stop a process. There are so few that a majority keeps running.
     Majority,
@@ -45,7 +45,7 @@ pub struct Claims {
 #[derive(Debug, Default)]
 struct Table {
     next: u64,
-    /// Those that wait and those that hold, by order of arrival.
+    /// The requests that are waiting or granted, in the order of their arrival.
     entries: Vec<Entry>,
 }
 
@@ -64,7 +64,7 @@ pub struct Held<'a> {
 }
 
 impl Claims {
-    /// Waits until all of `wanted` are free, at most for `limit`. `None` when they were not.
+    /// Waits at most for `limit` until all of `wanted` are free, and takes them. Returns `None` on a timeout.
     pub fn take(&self, wanted: Vec<Claim>, limit: Duration) -> Option<Held<'_>> {
         let deadline = Instant::now() + limit;
         let mut table = self.table.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,5 +1,5 @@
-//! A clock that is wrong: a year ahead, a year behind, or of another speed. One node at a time, so that the
-//! median of the cluster's clocks is right and the node with the wrong one can know.
+//! Faults of a clock, which is up to a year ahead or behind, or runs at the wrong speed. They hit one node at a time,
+//! so that the median of the cluster's clocks stays right and the node can detect its wrong clock.
 
 use anyhow::Result;
 use rand::RngExt as _;
@@ -27,7 +27,7 @@ pub(super) struct WrongClock {
 }
 
 impl WrongClock {
-    /// It jumps, in the direction of `sign`.
+    /// Creates a jump of a leader's clock, in the direction of `sign`.
     pub(super) fn jump(context: &FaultContext<'_>, rng: &mut StdRng, sign: i64) -> WrongClock {
         let offset_ms = sign * JUMPS_MS.choose(rng).copied().unwrap_or(YEAR_MS);
         WrongClock {
@@ -41,7 +41,7 @@ impl WrongClock {
         }
     }
 
-    /// It runs fast or slow; sometimes the clock that timers use does, too.
+    /// Creates a fault in which a leader's clock runs fast or slow. Sometimes the clock that timers use does so too.
     pub(super) fn drift(context: &FaultContext<'_>, rng: &mut StdRng) -> WrongClock {
         let rate = RATES.choose(rng).copied().unwrap_or(1.5);
         let monotonic_too = rng.random_bool(0.5);

@@ -30,7 +30,7 @@ pub const BACK: Duration = Duration::from_secs(90);
 const COMPLETE: Duration = Duration::from_secs(90);
 /// How long reading all that a node stores may take.
 const RESCAN: Duration = Duration::from_secs(60);
-/// Log entries that a node keeps behind what it has flushed; purging goes on beyond them.
+/// How many flushed log entries a node keeps. Only older entries are purged.
 const KEPT_ENTRIES: u64 = 512;
 
 /// Everything that faults share.
@@ -52,7 +52,7 @@ pub struct FaultContext<'a> {
     clients: BTreeMap<u64, Client>,
     /// Nodes that are down, or may go down at any moment, because a fault wants it so.
     down: Mutex<BTreeSet<u64>>,
-    /// Nodes with bytes on their disk that the product has not looked at since they were damaged.
+    /// The nodes whose disks have damaged bytes that the node hasn't read yet.
     damaged: Mutex<BTreeSet<u64>>,
 }
 
@@ -61,7 +61,7 @@ pub struct FaultContext<'a> {
 pub enum Started {
     /// The node is ready.
     Ready,
-    /// The process ended and said why, or said that its data is damaged, and was ended.
+    /// The process ended with this reason, or was killed after it reported that its data is damaged.
     Refused(String),
 }
 
@@ -178,7 +178,7 @@ impl<'a> FaultContext<'a> {
         self.recorder.record(Stage::Info, Action::Crash { node, detail });
     }
 
-    /// Notes that bytes of a node's disk are damaged, and may be met at any later time.
+    /// Notes that bytes on a node's disk are damaged. The node may come across them at any later time.
     pub fn note_damage(&self, id: u64) {
         self.damaged
             .lock()
@@ -194,7 +194,7 @@ impl<'a> FaultContext<'a> {
             .remove(&id);
     }
 
-    /// Whether a node may meet damaged bytes, and so refuse to go on, loudly.
+    /// Whether a node may come across damaged bytes, and then stop with an error.
     pub fn is_damaged(&self, id: u64) -> bool {
         self.damaged
             .lock()
@@ -227,7 +227,7 @@ impl<'a> FaultContext<'a> {
     fn readiness(&self, id: u64) -> Result<Started> {
         let response = self.node(id)?.http_client(STATUS).get("/-/ready")?;
         let text = response.text();
-        // Some of its shards may be sound, so the node goes on, and says what its operator has to do.
+        // Some of the node's shards may be intact, so it keeps running, and says what its operator has to do.
         if response.status == 503 && text.contains("is damaged") {
             return Ok(Started::Refused(text));
         }
@@ -247,8 +247,8 @@ impl<'a> FaultContext<'a> {
         }
     }
 
-    /// What an operator does when a node says that its data is damaged: a new disk. The node comes back by
-    /// itself, under new replica ids.
+    /// Gives a node a new disk, as an operator does when the node reports damaged data. The node rejoins by itself,
+    /// with new replica ids.
     pub fn replace_disk(&self, id: u64, why: &str) -> Result<()> {
         self.await_complete(&self.others(&[id]))?;
         self.testbed.wipe(id)?;
@@ -273,8 +273,8 @@ impl<'a> FaultContext<'a> {
         })
     }
 
-    /// Brings back a node that a fault may have ended, or may still end: an error of a moment ago may need some
-    /// time until it stops the process. Once the node is up, it has to stay up.
+    /// Restarts a node that a fault may have ended, after waiting up to `aftermath` for that: a recent error may take
+    /// some time to stop the process. Once the node is up, it has to stay up.
     pub fn revive_after(&self, id: u64, aftermath: Duration) -> Result<()> {
         self.hold(aftermath, || !self.testbed.is_running(id));
         self.revive(id)
@@ -322,9 +322,11 @@ impl<'a> FaultContext<'a> {
         wait::until_every(Duration::from_millis(2), what, BACK, check)
     }
 
-    /// Waits until, in each group, those of these nodes that hold a replica have applied everything that any of them knew
-    /// to be committed and name the same leader, and all replicas are voters. Then each group keeps a majority with one
-    /// more node down. If every node holds every group, losing all other disks loses no data either.
+    /// Waits until the nodes `ids` have caught up. In each group, those of them that hold a replica must have applied
+    /// everything that any of them knew to be committed, and must name the same leader. All replicas must be voters.
+    ///
+    /// Each group then keeps a majority with one more node down. If every node holds every group, losing all other
+    /// disks loses no data either.
     pub fn await_complete(&self, ids: &[u64]) -> Result<()> {
         // The status doesn't show the groups of spans and lines. A node is ready only once it votes in them too, and has
         // caught up (IDS-6).
@@ -369,7 +371,7 @@ impl<'a> FaultContext<'a> {
         Ok(shards.map(|shard| (shard.group, shard.applied_index)).collect())
     }
 
-    /// Lasts for a fault's time, in small steps, and ends early when `ended` says so.
+    /// Sleeps for the duration `hold` in small steps, and returns early once `ended` is true.
     pub fn hold(&self, hold: Duration, mut ended: impl FnMut() -> bool) {
         const STEP: Duration = Duration::from_millis(20);
         let until = Instant::now() + hold;

@@ -15,9 +15,9 @@ use super::context::FaultContext;
 use super::damage::data_of;
 use super::fault::Fault;
 
-/// Places that every node passes again and again under load, with small logs: around a batch of the log writer,
-/// around applying an entry, the steps of a flush up to the purge of the log, and after span metrics are written.
-/// Before the sync, a batch is written already.
+/// The crash points that every node passes repeatedly under load if its logs are small. They are around a batch of the
+/// log writer, around applying an entry, at the steps of a flush up to the purge of the log, and after span metrics are
+/// written. At `log_before_sync`, the batch is already written.
 const UNDER_LOAD: [&str; 13] = [
     "log_before_write",
     "log_before_sync",
@@ -33,14 +33,14 @@ const UNDER_LOAD: [&str; 13] = [
     "purge_before",
     "span_metrics_before_mark",
 ];
-/// Places that are passed when an empty node is filled: while a snapshot is sent, and around the row that makes it
-/// count.
+/// The crash points that are passed when an empty node is filled: while a snapshot is sent, and around the row that
+/// makes the snapshot take effect.
 const WHILE_FILLED: [&str; 3] = [
     "snapshot_half_read",
     "install_before_switch",
     "install_after_switch",
 ];
-/// Places that are passed when a node has lost its identity alone: what its old replicas stored is deleted.
+/// The crash points that are passed when a node has lost only its identity, and deletes what its old replicas stored.
 const WHILE_ERASED: [&str; 3] = ["erase_before_rows", "erase_after_meta", "erase_before_log"];
 /// The steps of a backup that archives, and of the collector after it.
 pub(super) const WHILE_ARCHIVING: [&str; 7] = [
@@ -55,7 +55,7 @@ pub(super) const WHILE_ARCHIVING: [&str; 7] = [
 /// How long it may take until a node reaches the point.
 const PASSED: Duration = Duration::from_secs(90);
 
-/// The node that reaches the place first dies there.
+/// A fault in which the first node that reaches a crash point dies there.
 pub(super) struct CrashPoint {
     point: &'static str,
     /// The file that names the crash point.
@@ -68,7 +68,7 @@ pub(super) struct CrashPoint {
 
 impl CrashPoint {
     pub(super) fn new(context: &FaultContext<'_>, rng: &mut StdRng) -> Result<CrashPoint> {
-        // With an archive, its steps take turns, so that the first round of a plan has them all.
+        // With an archive, the steps of archiving take turns, so that the first round of a plan covers them all.
         let turn = context.crashes.fetch_add(1, Ordering::Relaxed);
         let is_of_archive = context.store.is_some() && (turn / WHILE_ARCHIVING.len()) % 3 != 2;
         let filled = (!is_of_archive && rng.random_ratio(1, 4)).then(|| context.some_node(rng));

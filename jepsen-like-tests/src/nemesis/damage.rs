@@ -22,7 +22,7 @@ const TORN_BYTES: RangeInclusive<u64> = 64..=64 << 10;
 /// What happens to the data of a node while it is down.
 #[derive(Debug, Clone, Copy)]
 enum Harm {
-    /// Of the record that was being written, bytes are missing.
+    /// The record that was being written lacks some bytes.
     TornTail(Wal, Tear),
     /// Bits are flipped.
     Rot { what: Rot, seed: u64 },
@@ -116,7 +116,7 @@ impl Fault for Damage {
             }
             (Started::Ready, Harm::Rot { .. }) => {
                 self.outcome = rescan(context, self.victim);
-                // The node may not have read all the damage, so nothing relies on this disk from here on.
+                // The node may not have read all the damaged bytes, so the disk is replaced in any case.
                 if context.testbed.is_running(self.victim) {
                     context.will_be_down(&[self.victim]);
                     context.testbed.kill(self.victim)?;
@@ -211,7 +211,7 @@ impl InterruptedSnapshot {
         }
     }
 
-    /// Starts the empty node and waits for the moment when it has some of what it needs, and not all.
+    /// Starts the empty node, and waits until it has received at least one shard.
     fn half_filled(&mut self, context: &FaultContext<'_>) -> Result<()> {
         let source = *self.others.first().context("no other node")?;
         let goal = context.applied(source)?;

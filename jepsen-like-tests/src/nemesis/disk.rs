@@ -20,14 +20,14 @@ const AFTERMATH: Duration = Duration::from_secs(3);
 /// A disk without space.
 pub(super) struct Full {
     victim: u64,
-    /// Free bytes that are left. Below the reserve a node refuses writes; with none it can't write its log,
-    /// and ends.
+    /// How many bytes are left free. Below the reserve a node refuses writes. With no free bytes it can't write its
+    /// log, and exits.
     leave_bytes: u64,
     claims: Vec<Claim>,
 }
 
 impl Full {
-    /// `reserve_bytes`: what the nodes are configured to keep free.
+    /// Creates the fault. `reserve_bytes` is what the nodes are configured to keep free.
     pub(super) fn new(context: &FaultContext<'_>, reserve_bytes: u64, rng: &mut StdRng) -> Full {
         let victim = context.some_node(rng);
         let nothing = rng.random_bool(0.5);
@@ -68,7 +68,7 @@ impl Fault for Full {
     }
 }
 
-/// A disk that takes its time, or for a while does nothing at all.
+/// A disk whose syncs are slow, or hang for a while.
 pub(super) struct SlowSync {
     victim: u64,
     fault: DiskFault,
@@ -78,7 +78,7 @@ pub(super) struct SlowSync {
 }
 
 impl SlowSync {
-    /// Every sync takes longer.
+    /// Creates a fault in which every sync takes longer.
     pub(super) fn slow(context: &FaultContext<'_>, rng: &mut StdRng) -> SlowSync {
         let victim = context.some_leader(rng);
         let ms = rng.random_range(20..=400);
@@ -91,7 +91,7 @@ impl SlowSync {
         }
     }
 
-    /// No sync ends.
+    /// Creates a fault in which no sync returns.
     pub(super) fn hung(context: &FaultContext<'_>, rng: &mut StdRng) -> SlowSync {
         let victim = context.some_leader(rng);
         let claims = [processes(&[victim], rng), vec![Claim::Disk(victim)]].concat();
@@ -137,8 +137,8 @@ impl Fault for SlowSync {
     }
 }
 
-/// A sync that fails. The kernel may have dropped what was written, so the process has to end; it must not
-/// try once more and believe the second response.
+/// A sync that fails. The kernel may have dropped what was written, so the process has to exit. It must not retry the
+/// sync and trust the second result.
 pub(super) struct SyncFails {
     victim: u64,
     claims: Vec<Claim>,

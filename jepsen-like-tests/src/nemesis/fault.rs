@@ -20,34 +20,34 @@ pub(super) trait Fault: Send {
         String::new()
     }
 
-    /// All that it breaks while it lasts. With `None`, availability is not checked in that time.
+    /// Returns everything that the fault breaks while it lasts. With `None`, availability is not checked in that time.
     fn impairments(&self, _context: &FaultContext<'_>) -> Option<Vec<Impairment>> {
         None
     }
 
-    /// What no other fault may break meanwhile.
+    /// Returns the claims on what no other fault may break meanwhile.
     fn claims(&self) -> Vec<Claim>;
 
-    /// Whether the victims are still what they were chosen for, once the claims are granted.
+    /// Whether the victims still have the role that they were chosen for, once the claims are granted.
     fn still_fits(&self, _context: &FaultContext<'_>) -> bool {
         true
     }
 
-    /// Injects it.
+    /// Injects the fault.
     fn begin(&mut self, context: &FaultContext<'_>) -> Result<()>;
 
-    /// Lets it last.
+    /// Keeps the fault in effect for the duration `hold`.
     fn during(&mut self, context: &FaultContext<'_>, hold: Duration) -> Result<()> {
         context.hold(hold, || false);
         Ok(())
     }
 
-    /// Whether it had a measurable effect. If not, it doesn't count as fired.
+    /// Whether the fault had a measurable effect. If not, it doesn't count as fired.
     fn had_effect(&self) -> bool {
         true
     }
 
-    /// Undoes it, and waits until what it broke works again. Called once, also after an error.
+    /// Undoes the fault, and waits until what it broke works again. It is called once, even after an error.
     fn end(&mut self, context: &FaultContext<'_>) -> Result<()>;
 }
 

@@ -128,7 +128,8 @@ impl Impair {
     }
 }
 
-/// Cuts between some nodes, all of one sort. Up to about a third of the links are cut, because more seldom leave a majority.
+/// Returns random cuts between `nodes`, all of one kind. Up to about a third of the links are cut, because more cuts
+/// would rarely leave a majority.
 pub fn random_cuts(nodes: &[u64], rng: &mut StdRng) -> Vec<Impairment> {
     let links = Link::among(nodes);
     let count = rng.random_range(1..=(links.len() / 3 + 1));
@@ -172,7 +173,7 @@ fn apply(impairment: Impairment, context: &FaultContext<'_>) -> Result<()> {
             let others = context.others(&[node]);
             let peers: Vec<Peer> = others.iter().copied().map(Peer::Node).collect();
             testbed.cap_rate(node, &peers, kbit_per_s)?;
-            // Only a sender can queue packets, so each gets an equal share of the way in.
+            // Only a sender can queue packets, so each sender gets an equal share of the node's inbound bandwidth.
             let share = kbit_per_s / u32::try_from(others.len().max(1))?;
             let mut others = others.into_iter();
             others.try_for_each(|other| testbed.cap_rate(other, &[Peer::Node(node)], share))

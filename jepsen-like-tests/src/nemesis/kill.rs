@@ -146,7 +146,7 @@ impl Fault for RollingRestart {
         for id in &self.ids {
             context.will_be_down(&[*id]);
             if let Err(error) = context.testbed.stop_node(*id, STOP) {
-                // Its exit status reports that, and it stops all the same.
+                // A node that couldn't answer all requests in time still stops, and reports that with exit status 1.
                 let ended = !context.testbed.is_running(*id);
                 let exit = context.testbed.exit_of(*id).unwrap_or_default();
                 ensure!(ended && exit == "exit status: 1", "{exit}: {error:#}");
@@ -209,7 +209,7 @@ impl Fault for Pause {
         if context.testbed.is_running(self.victim) {
             context.testbed.resume(self.victim)
         } else {
-            // The process monitor has recorded it.
+            // The process monitor has already recorded the node's exit.
             Ok(())
         }
     }

@@ -11,13 +11,13 @@ use super::claims::Claim;
 use super::context::FaultContext;
 use super::fault::Fault;
 
-/// Between the starts of two transfers.
+/// The time between the starts of two transfers.
 const PACE: Duration = Duration::from_millis(100);
 
 /// Ten transfers a second, of any shard to any node.
 pub(super) struct TransferStorm {
     seed: u64,
-    /// Transfers may fail, because other faults take nodes down and leaders move.
+    /// The outcome of each transfer. Transfers may fail, because other faults take nodes down and leaders move.
     outcomes: Vec<Result<()>>,
 }
 

@@ -8,7 +8,7 @@ use crate::testbed::Wire;
 /// A set of faults for one run, and the configuration of the cluster that they need.
 #[derive(Debug, Clone, Copy)]
 pub struct Mix {
-    /// For `--mixes` and for the record.
+    /// The name in `--mixes` and in the results.
     pub name: &'static str,
     /// The kinds; each has to fire at least once.
     pub kinds: &'static [FaultKind],
@@ -16,7 +16,7 @@ pub struct Mix {
     pub lanes: usize,
     /// How packets travel: only a switch can delay, lose, double and reorder them.
     pub wire: Wire,
-    /// Short flush intervals and small logs, so that what a node missed is gone from the others' logs and it
+    /// Whether flushes are frequent and logs small. What a node has missed is then gone from the others' logs, so it
     /// needs a snapshot.
     pub small_logs: bool,
     /// Longest pause between two faults of a lane.
@@ -287,7 +287,7 @@ pub const ARCHIVE: Mix = Mix {
             PartitionMinority,
             WipedDisk,
             Drain,
-            // One for each step.
+            // One crash for each step of archiving.
             CrashPoint,
             CrashPoint,
             CrashPoint,
@@ -328,7 +328,7 @@ pub const CHAOS: Mix = Mix {
     )
 };
 
-/// All mixes that can be asked for by name.
+/// Returns the mix with this name.
 pub fn by_name(name: &str) -> Option<Mix> {
     let special = [ARCHIVE, CRASH_POINTS, POWER_CUTS, CHAOS];
     ROTATION.into_iter().chain(special).find(|mix| mix.name == name)

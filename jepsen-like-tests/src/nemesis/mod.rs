@@ -76,8 +76,8 @@ pub struct Injected {
 }
 
 impl<'a> Nemesis<'a> {
-    /// A nemesis that begins no fault after `duration`, but for kinds that have had no effect yet, and none
-    /// once `stop` is set.
+    /// Creates a nemesis. After `duration` it begins only faults of kinds that have had no effect yet, and once `stop`
+    /// is set it begins none.
     pub fn new(
         context: &'a FaultContext<'a>,
         mix: Mix,
@@ -156,8 +156,8 @@ impl<'a> Nemesis<'a> {
         }
     }
 
-    /// Whether it is too late to begin a fault. The first round of a plan has every kind, and is always finished.
-    /// So are the redraws.
+    /// Whether it is too late to begin a fault. The first round of a plan, which has every kind, and the redraws run
+    /// even after the deadline.
     fn is_over_before(&self, planned: &Planned) -> bool {
         let first_round = planned.number <= self.mix.kinds.len() as u64;
         let is_required = first_round || planned.redraw.is_some();
@@ -195,7 +195,8 @@ impl<'a> Nemesis<'a> {
         trouble
     }
 
-    /// A lasting fault excludes all others of its mix, because each change would restart the time for recovery.
+    /// Returns the claims of a fault. A lasting fault excludes all others of its mix, because each change would restart
+    /// the recovery period.
     fn claims(&self, planned: &Planned, fault: &dyn Fault) -> Vec<Claim> {
         let mut claims = fault.claims();
         if planned.is_lasting {
@@ -272,7 +273,7 @@ pub fn impair(
     impair_and_restart(context, kind, impairments, None, hold, seed)
 }
 
-/// The same, and the node `restarted` is killed and started once the impairments are in place.
+/// Like `impair`, but also kills and restarts the node `restarted` once the impairments are in place.
 pub fn impair_and_restart(
     context: &FaultContext<'_>,
     kind: FaultKind,
@@ -298,13 +299,13 @@ pub fn impair_and_restart(
 /// The elections while links were slow.
 #[derive(Debug, Clone, Copy)]
 pub struct Elections {
-    /// Those within the time that a cluster has for recovery.
+    /// The number of elections within the recovery period.
     pub adapting: u64,
-    /// Those after that time.
+    /// The number of elections after the recovery period.
     pub adapted: u64,
 }
 
-/// Slows links for the time of recovery, and then for the time `counted`.
+/// Slows links for the recovery period and then for the duration `counted`, and counts the elections in each.
 pub fn count_elections(
     context: &FaultContext<'_>,
     links: Vec<Impairment>,

@@ -16,7 +16,7 @@ use crate::wait;
 const MOVED: Duration = Duration::from_secs(100);
 const POLL: Duration = Duration::from_millis(200);
 
-/// A node is drained and undrained. Every node has every group, so the replication factor is lower meanwhile.
+/// A node is drained and undrained. Every node has every group, so the replication factor is lowered meanwhile.
 pub(super) struct Drain {
     victim: u64,
     ids: Vec<u64>,
@@ -36,7 +36,7 @@ impl Fault for Drain {
         vec![self.victim]
     }
 
-    /// No group can do without a node while it has fewer replicas.
+    /// Claims all processes, because no group can do without a node while it has fewer replicas.
     fn claims(&self) -> Vec<Claim> {
         let processes = self.ids.iter().map(|id| Claim::Process(*id));
         processes.chain([Claim::Data, Claim::Cuts]).collect()

@@ -1,4 +1,4 @@
-//! Packets that don't arrive: partitions of every shape, and a link that comes and goes.
+//! Faults that drop packets: partitions of every shape, and a flapping link.
 
 use std::time::{Duration, Instant};
 
@@ -20,17 +20,17 @@ const FLAP_MS: std::ops::RangeInclusive<u64> = 50..=500;
 pub(super) struct Partition {
     victims: Vec<u64>,
     what: String,
-    /// From whom to whom nothing arrives.
+    /// The senders and receivers between which nothing arrives.
     pairs: Vec<(Peer, Peer)>,
 }
 
 impl Partition {
-    /// A node that leads is alone; the others are the majority. Clients may reach it, or not.
+    /// Isolates a leader from the other nodes, which form the majority. Clients may or may not reach it.
     pub(super) fn leader_alone(context: &FaultContext<'_>, rng: &mut StdRng) -> Partition {
         Self::alone(context, context.some_leader(rng), "leader alone", rng)
     }
 
-    /// A node that leads little is alone, so that the leaders of most shards are in the majority.
+    /// Isolates the node that leads the fewest shards, so that the leaders of most shards are in the majority.
     pub(super) fn follower_alone(context: &FaultContext<'_>, rng: &mut StdRng) -> Partition {
         let mut ids = context.ids();
         ids.shuffle(rng);
@@ -55,7 +55,7 @@ impl Partition {
         }
     }
 
-    /// What a node that leads sends does not arrive, or nothing arrives there; the other way works.
+    /// Cuts either the outbound or the inbound links of a leader. The other direction works.
     pub(super) fn one_way(context: &FaultContext<'_>, rng: &mut StdRng) -> Partition {
         let victim = context.some_leader(rng);
         let mut others = context.others(&[victim]);

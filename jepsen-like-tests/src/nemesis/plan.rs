@@ -20,19 +20,19 @@ pub const MAX_REDRAWS: u64 = 3;
 /// A fault to come.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Planned {
-    /// Counts from 1.
+    /// The fault's number in the plan, counted from 1.
     pub number: u64,
     /// The kind of fault.
     pub kind: FaultKind,
-    /// The pause before it, in its lane.
+    /// The pause in the lane before the fault.
     pub gap: Duration,
-    /// How long it lasts.
+    /// How long the fault lasts.
     pub hold: Duration,
-    /// Whether it runs alone, and long enough for availability to be checked.
+    /// Whether the fault runs alone, and long enough for availability to be checked.
     pub is_lasting: bool,
-    /// The seed of its other random choices: victims, sides and sizes.
+    /// The seed of the fault's other random choices: victims, sides and sizes.
     pub seed: u64,
-    /// If it makes up for faults without effect, how often its kind has been drawn again, from 1.
+    /// If the fault replaces faults without effect, the number of this redraw of its kind, counted from 1.
     pub redraw: Option<u64>,
 }
 
@@ -70,14 +70,16 @@ impl Plan {
         }
     }
 
-    /// Another fault of a kind that is missing in `fired`. `None` once each of them has had [`MAX_REDRAWS`].
+    /// Draws another fault of a kind that is missing in `fired`. Returns `None` once each such kind has had
+    /// [`MAX_REDRAWS`].
     pub fn redraw(&mut self, fired: &BTreeMap<FaultKind, u64>) -> Option<Planned> {
         let has_redraws_left = |kind| self.redraws.get(kind).is_none_or(|count| *count < MAX_REDRAWS);
         let mut kinds = self.mix.kinds.iter();
         let kind = *kinds.find(|kind| !fired.contains_key(kind) && has_redraws_left(*kind))?;
         let redraw = self.redraws.entry(kind).or_default();
         *redraw += 1;
-        // The state of `self.rng` depends on how many faults had time, so it would not repeat with the seed.
+        // A new generator is used, because the state of `self.rng` depends on how many faults fit into the run's time,
+        // and so wouldn't repeat with the seed.
         let of_kind = u64::from(crc32c::crc32c(kind.name().as_bytes())) << 32;
         let mut rng = StdRng::seed_from_u64(self.seed ^ of_kind ^ *redraw);
         self.number += 1;
@@ -127,8 +129,8 @@ fn draw(number: u64, kind: FaultKind, is_lasting: bool, max_gap: Duration, rng: 
     }
 }
 
-/// How long a fault of a kind lasts, in milliseconds. Long against elections (250 to 375 ms) where the rest of
-/// the cluster has to cope without the victim; short where nothing can be acknowledged meanwhile.
+/// Returns how long a fault of a kind lasts, in milliseconds. The time is long compared with elections (250 to 375 ms)
+/// if the rest of the cluster has to cope without the victim. It is short if nothing can be acknowledged meanwhile.
 fn hold_ms(kind: FaultKind) -> RangeInclusive<u64> {
     match kind {
         FaultKind::KillAll | FaultKind::PowerCutAll => 0..=500,
@@ -139,7 +141,7 @@ fn hold_ms(kind: FaultKind) -> RangeInclusive<u64> {
         FaultKind::InterruptedSnapshot | FaultKind::RollingRestart | FaultKind::CrashPoint => 0..=500,
         // Two checks a second apart have to see the clock, or the free space, in any case.
         FaultKind::ClockForward | FaultKind::ClockBack | FaultKind::DiskFull => 1_500..=8_000,
-        // The store is silent for two thirds of it, which is longer than a request may take.
+        // The store is silent for two thirds of this time, which is longer than a request may take.
         FaultKind::StoreAway => 18_000..=24_000,
         FaultKind::SlowStore | FaultKind::LostResponses => 4_000..=12_000,
         _ => 1_000..=8_000,

@@ -1,5 +1,6 @@
-//! Power cuts: what was not synced is gone. A kill never shows that, because the kernel keeps what a dead
-//! process wrote; and while only one node loses power, the others hide it. So all voters lose it together.
+//! Power cuts, which lose what was not synced. A kill never shows such a loss, because the kernel keeps what a dead
+//! process wrote. If only one node loses power, the others hide its loss. So there is also a power cut of all voters at
+//! once.
 
 use anyhow::Result;
 use rand::rngs::StdRng;
@@ -38,7 +39,7 @@ impl Fault for PowerCut {
     }
 
     fn claims(&self) -> Vec<Claim> {
-        // It claims the disk too, because a disk that hangs can't be unmounted.
+        // The fault claims the disks too, because a disk that hangs can't be unmounted.
         let disks = self.ids.iter().map(|id| Claim::Disk(*id));
         self.claims.iter().copied().chain(disks).collect()
     }

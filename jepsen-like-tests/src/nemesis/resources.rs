@@ -10,7 +10,7 @@ use super::claims::Claim;
 use super::context::FaultContext;
 use super::fault::{Fault, processes};
 
-/// A flush that failed for want of something ends the process within this time.
+/// A flush that failed for lack of a resource ends the process within this time.
 const AFTERMATH: Duration = Duration::from_secs(3);
 
 /// No more files or connections can be opened.
@@ -49,7 +49,7 @@ impl Fault for NoFiles {
     }
 
     fn begin(&mut self, context: &FaultContext<'_>) -> Result<()> {
-        // It may not be able to open a file that it needs to flush, and end.
+        // The node may exit if it can't open a file that it needs for a flush.
         context.will_be_down(&[self.victim]);
         let open = context.testbed.open_files(self.victim)?;
         context.testbed.limit_files(self.victim, open + self.spare)
@@ -63,7 +63,7 @@ impl Fault for NoFiles {
     }
 }
 
-/// No more memory can be had.
+/// A process can't allocate more memory.
 pub(super) struct NoMemory {
     victim: u64,
     headroom_bytes: u64,

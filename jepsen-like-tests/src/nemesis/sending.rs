@@ -12,7 +12,8 @@ use super::fault::Fault;
 use crate::history::{Impairment, Link};
 use crate::testbed::Peer;
 
-/// From less than the load, which leaves a node behind, to some times more.
+/// The bandwidths of a slow link. They range from less than the load, which leaves a node behind, to several times the
+/// load.
 const KBIT_PER_S: std::ops::RangeInclusive<u32> = 1_000..=20_000;
 /// How long connections are reset, and how long they may live, in milliseconds.
 const RESET_MS: std::ops::RangeInclusive<u64> = 10..=100;

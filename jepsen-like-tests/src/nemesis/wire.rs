@@ -15,7 +15,7 @@ pub(super) struct Disturb {
     victims: Vec<u64>,
     disturbance: Disturbance,
     what: String,
-    /// The switch's counter that shows its effect.
+    /// Reads the counter of the switch that shows the disturbance's effect.
     figure: fn(&Switched) -> u64,
     frames: u64,
 }

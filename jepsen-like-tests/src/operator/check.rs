@@ -18,7 +18,7 @@ const REFUSAL: &str = "exit status: 1";
 const ONLY_COPY: &str = "acknowledged writes: node";
 /// The message of a new cluster that serves nothing until the node with an old disk is stopped.
 const SECOND_CLUSTER: &str = "has founded a second cluster";
-/// Characters of a report that are kept.
+/// How many characters of a report are kept.
 const REPORT_CHARS: usize = 300;
 
 /// Checks a mistake and repairs it. An error means that there is no verdict.
@@ -45,7 +45,7 @@ pub(super) fn check_and_repair(
         && !result.reports.is_empty()
         && !ended.contains(&node)
     {
-        // A node that goes on has given up nothing of which it had the only copy.
+        // If the node with the only copy keeps running, nothing of that copy may be lost.
         span.from_us = kept_us;
     }
     check(stage, &readings, allowance, result);
@@ -61,7 +61,8 @@ pub(super) fn check_and_repair(
         ended.contains(id) || has_yielded(&waiting) || (!serving.is_empty() && !serving.contains(id))
     };
     let mut out: Vec<u64> = mistake.may_stop.iter().copied().filter(is_out).collect();
-    // Two old nodes may find each other a moment before the newest starts. It can't work with them even if accepted.
+    // Two old nodes may find each other a moment before the node with the newest data starts. That node can't work with
+    // them even if its data is accepted, so it is sorted last and gets the empty disk.
     out.sort_by_key(|id| stage.logged(*id).is_ok_and(|log| log.contains(ONLY_COPY)));
     if out.len() > 1 && !mistake.is_rollback {
         // A majority has lost files. The nodes have said so, and only a backup helps.
@@ -190,7 +191,8 @@ fn repair(stage: &mut Stage, out: &[u64]) -> Result<()> {
     stage.write_for_a_while()
 }
 
-/// A node stores again that it has yielded until it has stopped hearing from the nodes that are `out`.
+/// Removes the `YIELDED` files of the remaining nodes, so that the second cluster serves. This is repeated, because a
+/// node writes its file again as long as it has recently had contact with the nodes that are `out`.
 fn keep_second_cluster(stage: &Stage, out: &[u64]) -> Result<()> {
     wait::until("the nodes to stop yielding", WAIT_LIMIT, || {
         for id in NODES
@@ -209,11 +211,11 @@ fn keep_second_cluster(stage: &Stage, out: &[u64]) -> Result<()> {
     })
 }
 
-/// A repaired cluster is whole, and loses nothing more.
+/// Checks that a repaired cluster is complete and loses nothing more.
 fn check_repaired(stage: &mut Stage, mut allowance: Allowance, result: &mut ScenarioResult) -> Result<()> {
     let until_us = stage.recorder.now_us();
     allowance.if_reported = allowance.if_reported.map(|span| Span { until_us, ..span });
-    // That was checked before the repair.
+    // The report was already checked before the repair.
     allowance.needs_report = false;
     stage.note("repaired");
     NODES

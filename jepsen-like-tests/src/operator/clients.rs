@@ -15,7 +15,8 @@ use crate::workload::{conclude, series_of};
 
 /// How long one read or write may take.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The pause between the first readings of one node. It doubles after every eighth, because each is checked for each sample.
+/// The pause between the first readings of one node. It doubles after every eighth reading, because each reading is
+/// checked against each sample.
 const PAUSE: Duration = Duration::from_millis(400);
 
 /// Reads a few series from every node again and again, so that even a node that stops soon is caught if it first
@@ -26,7 +27,7 @@ pub(super) struct Readers {
 }
 
 impl Readers {
-    /// Starts them on the runtime of the caller.
+    /// Starts the readers on the caller's runtime.
     pub(super) fn start(nodes: &[Node], recorder: &Recorder) -> Readers {
         let (stop, stopped) = watch::channel(false);
         let mut tasks = JoinSet::new();
@@ -50,7 +51,7 @@ impl Readers {
         Readers { stop, tasks }
     }
 
-    /// Stops them, and returns all that was answered.
+    /// Stops the readers, and returns all their successful readings.
     pub(super) async fn stop(self) -> Vec<Reading> {
         self.stop.send_replace(true);
         self.tasks.join_all().await.concat()

@@ -32,7 +32,8 @@ pub(super) fn clean_up(data: &Path, what: CleanUp, rng: &mut StdRng) -> Result<S
         CleanUp::SegmentCut => return cut_segment(data, rng),
         CleanUp::LogsDeleted | CleanUp::LogsEmptied => {
             let mut logs = segments(data)?;
-            // RocksDB misses its own log at once, which would hide whether the journal misses a segment.
+            // RocksDB's own log is removed only sometimes. RocksDB notices that at once, which would hide whether the
+            // journal notices a missing segment.
             if rng.random_ratio(1, 3) {
                 logs.extend(listed(&data.join("db"), |path| {
                     path.extension().is_some_and(|end| end == "log")
@@ -55,7 +56,7 @@ pub(super) fn clean_up(data: &Path, what: CleanUp, rng: &mut StdRng) -> Result<S
     Ok(format!("{what:?}: {names:?}"))
 }
 
-/// Takes between a half and three quarters of the records of the largest segment. A cut of only the last records
+/// Cuts off between a half and three quarters of the records of the largest segment. A cut of only the last records
 /// would look like a power cut.
 fn cut_segment(data: &Path, rng: &mut StdRng) -> Result<String> {
     let (path, ends) = largest_segment(data)?;
@@ -91,7 +92,7 @@ pub(super) fn cut(path: &Path, length: usize) -> Result<()> {
         .with_context(|| path.display().to_string())
 }
 
-/// The segments of the journal, whatever their ending.
+/// Returns the segments of the journal, whatever their file extension.
 pub(super) fn segments(data: &Path) -> Result<Vec<PathBuf>> {
     let is_segment = |path: &Path| {
         let stem = path.file_stem().and_then(|stem| stem.to_str());
@@ -137,7 +138,7 @@ mod tests {
     #[test]
     fn records_end_where_they_were_written() {
         let (mut segment, mut ends) = (Vec::new(), Vec::new());
-        // The second leaves less than a header of its block, and the third spans several.
+        // The second record leaves less than a header's space in its block, and the third spans several blocks.
         for bytes in [10, BLOCK - 27, 3 * BLOCK, 1] {
             segment.extend(framed(segment.len() as u64, bytes));
             ends.push(segment.len());

@@ -12,12 +12,13 @@ use crate::checker::{Allowance, Span};
 use crate::testbed::Peer;
 use crate::wait;
 
-/// After this time, nodes have stored that a peer went on from its image. They need 2 s, and more on a busy machine.
+/// After this time, nodes have stored that a peer has advanced beyond its image. They need 2 s, and more on a busy
+/// machine.
 const KNOWN_AFTER: Duration = Duration::from_secs(6);
-/// More entries than openraft lets a replica lag that is to become a voter.
+/// The length of a long log. It exceeds the lag that openraft allows a replica that is to become a voter.
 const LONG_LOG: u64 = 5_500;
-/// What each node may send to one with an empty disk. Over this link, a long log of small entries takes seconds, as
-/// one of gigabytes does over a real one.
+/// The bandwidth from each node to a node with an empty disk. Over this link, a long log of small entries takes
+/// seconds, as a log of gigabytes does over a real one.
 const REFILL_KBIT_PER_S: u32 = 2_000;
 
 /// A mistake that was made. All nodes have been started since.
@@ -26,7 +27,8 @@ pub(super) struct Mistake {
     pub(super) allowance: Allowance,
     /// The nodes that may stop, those with the newest data first.
     pub(super) may_stop: Vec<u64>,
-    /// A node with the only copy of samples, which has all that was acknowledged before a moment.
+    /// The node that has the only copy of some samples, and the time before which it has everything that was
+    /// acknowledged.
     pub(super) only_copy: Option<(u64, u64)>,
     /// Whether the disks are sound and only old, so that the operator can accept them.
     pub(super) is_rollback: bool,
@@ -48,7 +50,8 @@ pub(super) fn make(stage: &mut Stage, scenario: Scenario) -> Result<Mistake> {
     }
 }
 
-/// Copies nodes at one moment. `away` goes down before they go on, so it knows nothing newer of them.
+/// Takes images of the nodes `ids` at one moment. The node `away` goes down before they resume, so it knows no newer
+/// state of them.
 fn take_images(stage: &mut Stage, ids: &[u64], taken: Taken, away: Option<u64>) -> Result<()> {
     match taken {
         Taken::Stopped => stage.take_down(ids)?,
@@ -63,8 +66,8 @@ fn take_images(stage: &mut Stage, ids: &[u64], taken: Taken, away: Option<u64>) 
     ids.iter().try_for_each(|id| stage.await_ready(*id))
 }
 
-/// Goes on until the nodes that run know that the images are old. Now and then a leader changes first, so that the
-/// terms of the history that will be lost lie before, at and behind those of the one that replaces it.
+/// Waits until the running nodes know that the images are old. Sometimes a leader changes first, so that the terms of
+/// the history that will be lost can be lower than, equal to or higher than those of the history that replaces it.
 fn age_images(stage: &mut Stage, leader: u64) -> Result<()> {
     let since = Instant::now();
     if stage.rng.random() {
@@ -92,13 +95,14 @@ fn write_unless_refused(stage: &mut Stage, running: &[u64]) {
     }
 }
 
-/// Takes a node down, and waits until the others go on without it. Then they have all that was acknowledged.
+/// Takes a node down, and waits until the others take writes without it. They then have all that was acknowledged.
 fn take_out(stage: &mut Stage, id: u64) -> Result<()> {
     stage.take_down(&[id])?;
     stage.write_for_a_while()
 }
 
-/// A loss since `from_us` is allowed, and the nodes have to report the images even without one.
+/// Describes a rollback. Writes since `from_us` may be lost, and the nodes have to report the images even if nothing
+/// is.
 fn rollback(from_us: u64, only_copy: (u64, u64), restored: &[u64]) -> Mistake {
     Mistake {
         allowance: Allowance {
@@ -112,7 +116,7 @@ fn rollback(from_us: u64, only_copy: (u64, u64), restored: &[u64]) -> Mistake {
     }
 }
 
-/// One node has a disk that the others have to refuse. Nothing may be lost.
+/// Describes a mistake in which the other nodes have to refuse the disk of node `id`. Nothing may be lost.
 fn refused(id: u64) -> Mistake {
     Mistake {
         allowance: Allowance {
@@ -164,7 +168,7 @@ fn two_images(stage: &mut Stage, images: Images) -> Result<Mistake> {
     Ok(rollback(from_us, (newest, kept_us), &[newer, older]))
 }
 
-/// Returns the moment up to which `newest` has everything.
+/// Restores the images of two nodes and starts them. Returns the moment up to which `newest` has everything.
 fn restore_two(stage: &mut Stage, restored: [u64; 2], newest: u64, place: Newest) -> Result<u64> {
     let kept_us = stage.caught_up(&[newest])?;
     match place {
@@ -182,8 +186,8 @@ fn restore_two(stage: &mut Stage, restored: [u64; 2], newest: u64, place: Newest
     Ok(kept_us)
 }
 
-/// The images are too young for the third node to know them as old. It can notice only that a new leader contradicts
-/// what it has committed, and that takes entries of different terms.
+/// Restores two images that are too young for the third node to recognize them as old. That node can only notice that a
+/// new leader contradicts what it has committed, which requires entries of different terms.
 fn young_images(stage: &mut Stage) -> Result<Mistake> {
     let [first, second, newest] = stage.shuffled();
     let terms = |stage: &Stage| {
@@ -280,7 +284,8 @@ fn clean_up(stage: &mut Stage, id: u64, what: CleanUp) -> Result<()> {
     Ok(())
 }
 
-/// What a clean-up may cost that takes entries from a majority. Without `IDENTITY` all entries are still there.
+/// Returns what may be lost in a clean-up that removes entries from a majority. If only `IDENTITY` is removed, all
+/// entries are still there.
 fn allowance_of(what: CleanUp, from_us: u64) -> Allowance {
     Allowance {
         if_reported: (what != CleanUp::Identity).then_some(Span::since(from_us)),
@@ -318,7 +323,8 @@ fn clean_up_one(stage: &mut Stage, what: CleanUp, place: Newest) -> Result<Mista
 
 fn clean_up_all(stage: &mut Stage, what: CleanUp) -> Result<Mistake> {
     if what == CleanUp::Identity {
-        // A second bootstrap gives out the first replica ids again. That harms only where the ids have changed since.
+        // A second bootstrap assigns the first replica ids again. That does harm only if the ids have changed since, so
+        // two disks are replaced first.
         for id in stage.shuffled().into_iter().take(2) {
             stage.take_down(&[id])?;
             stage.replace_disk(id)?;
@@ -337,7 +343,8 @@ fn clean_up_all(stage: &mut Stage, what: CleanUp) -> Result<Mistake> {
     })
 }
 
-/// The logs that are left fit together, so no node contradicts another. Only their synced lengths show the loss.
+/// Cuts the logs of all nodes back to the same moment. The remaining logs are consistent, so no node contradicts
+/// another, and only their synced lengths reveal the loss.
 fn cut_all_to_one_moment(stage: &mut Stage) -> Result<Mistake> {
     stage.write_for_a_while()?;
     NODES.into_iter().try_for_each(|id| stage.testbed.pause(id))?;
@@ -361,7 +368,8 @@ fn cut_all_to_one_moment(stage: &mut Stage) -> Result<Mistake> {
     })
 }
 
-/// The history begins anew with the second cluster, so nobody in it has sent a sample of the first.
+/// Bootstraps the cluster again, and gives one node its old disk back. The history restarts with the second cluster, so
+/// a sample of the first counts as one that nobody has sent.
 fn found_again(stage: &mut Stage, place: Newest) -> Result<Mistake> {
     let [old, other, newest] = stage.shuffled();
     stage.write_for_a_while()?;

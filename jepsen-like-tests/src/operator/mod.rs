@@ -1,8 +1,9 @@
 //! The mix `operator`: old disk images, disks replaced too early, clean-ups, and a cluster that is bootstrapped again.
 //!
 //! Many of these mistakes destroy data on purpose, so they don't share one history as other faults do. Each is a
-//! [`Scenario`] on a fresh cluster under the usual workload. [`crate::checker::check_mistake`] has the rules.
-//! The scenarios with an archive are sequences of steps, and have rules of their own. So have those of the mix [`full`].
+//! [`Scenario`] on a fresh cluster under the usual workload. [`crate::checker::check_mistake`] has the rules. The
+//! scenarios with an archive are sequences of steps, and have rules of their own, as do the scenarios of the mix
+//! [`full`].
 
 mod archive;
 mod check;
@@ -28,13 +29,13 @@ use stage::{NODES, Stage};
 
 /// The name of the mix.
 pub const NAME: &str = "operator";
-/// Scenarios that are played side by side. Most of a scenario's time goes into waiting.
+/// How many scenarios are played side by side. Most of a scenario's time goes into waiting.
 const LANES: usize = 2;
 
 /// How a scenario is played.
 #[derive(Debug, Clone)]
 pub struct ScenarioOptions {
-    /// It chooses the nodes, the leaders, how nodes are stopped and how much is written between the steps.
+    /// The seed that chooses the nodes, the leaders, how nodes are stopped and how much is written between the steps.
     pub seed: u64,
     /// The `quorate` under test.
     pub binary: PathBuf,
@@ -53,11 +54,11 @@ pub struct ScenarioOptions {
 pub struct ScenarioResult {
     /// The scenario.
     pub scenario: Scenario,
-    /// The seed that repeats it.
+    /// The seed that repeats the scenario.
     pub seed: u64,
-    /// Where its steps, its history and the nodes' logs are.
+    /// The directory with the scenario's steps, its history and the nodes' logs.
     pub out_dir: PathBuf,
-    /// From the making of the testbed to the verdict.
+    /// The time from the creation of the testbed to the verdict.
     pub took: Duration,
     /// Samples that were acknowledged.
     pub acked: u64,
@@ -76,7 +77,7 @@ pub struct ScenarioResult {
 }
 
 impl ScenarioResult {
-    /// Whether it got to its end and nothing was wrong.
+    /// Whether the scenario ran to its end without a violation.
     pub fn is_good(&self) -> bool {
         self.violations.is_empty() && self.trouble.is_none()
     }
@@ -85,7 +86,8 @@ impl ScenarioResult {
         self.blame_times(checker, 1, what);
     }
 
-    /// A later check sees the same samples again, so the highest count stays.
+    /// Records that a rule was broken `times` times. The highest count is kept, because a later check sees the same
+    /// samples again.
     fn blame_times(&mut self, checker: &'static str, times: u64, first: impl fmt::Display) {
         let (max, _) = self
             .violations
@@ -95,7 +97,7 @@ impl ScenarioResult {
     }
 }
 
-/// A line, and for a failure more lines with the details.
+/// Formats the result as one line, followed by lines with the details if it is a failure.
 impl fmt::Display for ScenarioResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (scenario, seed, seconds) = (self.scenario, self.seed, self.took.as_secs());
@@ -191,8 +193,8 @@ fn play_into(options: &ScenarioOptions, result: &mut ScenarioResult) -> Result<(
     checked.and(stage.recorder.finish())
 }
 
-/// Plays scenarios until there is none left, and calls `done` for each as it ends. Their seeds count up from that of
-/// `options`, and each has a directory below that of `options`.
+/// Plays scenarios until there is none left, and calls `done` for each as it ends. Their seeds count up from
+/// `options.seed`, and each has a directory below `options.out_dir`.
 pub fn play_all(
     scenarios: impl Iterator<Item = Scenario> + Send,
     options: &ScenarioOptions,

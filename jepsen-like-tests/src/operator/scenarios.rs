@@ -17,23 +17,23 @@ pub enum Scenario {
     YoungImages,
     /// Each node gets an empty disk as soon as the one before says that it is ready.
     DisksInTurn,
-    /// A clean-up takes files.
+    /// A clean-up deletes or shortens files.
     CleanUp(CleanUp, Reach),
     /// All disks are emptied and the cluster is bootstrapped again with the same certificates. Then one node gets its
     /// disk of the first cluster back.
     BootstrappedAgain(Newest),
     /// An operator takes one step after another on a cluster with an archive.
     Archive(Script),
-    /// A resource fills up, and the operator follows its runbook. These form the mix `full`.
+    /// A resource fills up, and the operator follows its runbook. Such scenarios form the mix `full`.
     Full(Full),
 }
 
 /// The steps on a cluster with an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Script {
-    /// The seed chooses them.
+    /// The seed chooses the steps.
     Random,
-    /// The same, with the stores in this place.
+    /// Like `Random`, but with the stores in the given place.
     RandomIn(Place),
     /// The first backup with a local retention fails at its manifest.
     ManifestRefused,
@@ -70,9 +70,9 @@ pub struct Images {
 /// The state of a node whose disk is copied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Taken {
-    /// It is stopped, and started again afterwards.
+    /// The node is stopped, and started again afterwards.
     Stopped,
-    /// It is paused, as for the snapshot of a virtual machine. No start lies between the image and its use.
+    /// The node is paused, as for the snapshot of a virtual machine. It doesn't restart between the image and its use.
     Paused,
 }
 
@@ -88,31 +88,31 @@ pub enum Moments {
 /// Where the node with the newest data is when old disks start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Newest {
-    /// It runs.
+    /// The node is running.
     Up,
-    /// It comes back later. The other two are a majority meanwhile, and both lack acknowledged samples.
+    /// The node comes back later. The other two are a majority meanwhile, and both lack acknowledged samples.
     Away,
 }
 
 /// What a clean-up does to a data directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CleanUp {
-    /// It deletes `IDENTITY`.
+    /// The clean-up deletes `IDENTITY`.
     Identity,
-    /// It deletes `*.log` and the journal's segments.
+    /// The clean-up deletes `*.log` and the journal's segments.
     LogsDeleted,
-    /// It empties them.
+    /// The clean-up empties `*.log` and the journal's segments.
     LogsEmptied,
-    /// It cuts a segment of the journal at the end of a record.
+    /// The clean-up cuts a segment of the journal at the end of a record.
     SegmentCut,
 }
 
 /// Which nodes a clean-up reaches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reach {
-    /// One.
+    /// One node.
     One(Newest),
-    /// All.
+    /// All nodes.
     All,
 }
 
@@ -124,7 +124,8 @@ impl Scenario {
             for taken in [Taken::Stopped, Taken::Paused] {
                 for moments in [Moments::One, Moments::Different] {
                     for newest in [Newest::Up, Newest::Away] {
-                        // One image has one moment, and of three images of one moment none is the newest.
+                        // A single image can't have different moments, and among three images of the same moment none
+                        // is the newest.
                         if !matches!(
                             (nodes, moments, newest),
                             (1, Moments::Different, _) | (3, Moments::One, Newest::Away)
@@ -175,7 +176,7 @@ impl Scenario {
         Scenario::in_turn(Scenario::by_kind(), seed)
     }
 
-    /// The same for the mix `full`.
+    /// Like `round`, but for the mix `full`.
     pub fn round_of_full(seed: u64) -> Vec<Scenario> {
         let kinds = Full::by_kind().map(|kind| kind.into_iter().map(Scenario::Full).collect());
         Scenario::in_turn(kinds, seed)
@@ -203,7 +204,7 @@ impl Scenario {
     }
 }
 
-/// Its name, such as `images-2-paused-apart-away`.
+/// Formats the scenario's name, such as `images-2-paused-apart-away`.
 impl fmt::Display for Scenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let away = |newest| match newest {

@@ -32,9 +32,9 @@ pub(super) const NODES: [u64; 3] = [1, 2, 3];
 pub(super) const WAIT_LIMIT: Duration = Duration::from_secs(90);
 /// Samples a second. What matters is the number of entries, not their size.
 const RATE: u64 = 1_200;
-/// The first writers of a scenario's own. Those of the workload have lower numbers.
+/// The first writer number of a scenario's own writers. The workload's writers have lower numbers.
 const FIRST_OWN_WRITER: u32 = 10;
-/// Series of each such writer: enough to reach every shard.
+/// The number of series of each of a scenario's own writers, which is enough to reach every shard.
 const OWN_SERIES: u32 = 20;
 /// Concurrent writers that make a log long.
 const FILLERS: u32 = 3;
@@ -116,10 +116,10 @@ impl Stage {
         workload.map_or(Ok(()), |workload| self.runtime.block_on(workload.stop()))
     }
 
-    /// Adds a line to `steps.log`, with the time as the nodes' logs and as the history have it.
+    /// Adds a line to `steps.log`, with the time both as in the nodes' logs and as in the history.
     pub(super) fn note(&self, step: impl std::fmt::Display) {
         let (now, now_us) = (jiff::Timestamp::now(), self.recorder.now_us());
-        // The steps only help to read a failure.
+        // A failed write is ignored, because the log only helps to understand a failure.
         let _unwritten = writeln!(&self.steps, "{now:.3} {now_us:>10} {step}");
     }
 
@@ -199,7 +199,7 @@ impl Stage {
         files::copy(&self.data(id)?, &self.image(id))
     }
 
-    /// Puts that copy back while the node is down.
+    /// Restores the image of a node while the node is down.
     pub(super) fn restore(&self, id: u64) -> Result<()> {
         self.note(format_args!("restore {id}"));
         self.wipe(id)?;
@@ -247,7 +247,7 @@ impl Stage {
         self.write_unless(|stage| !stage.ended().is_empty())
     }
 
-    /// As [`Stage::write_for_a_while`], with another reason to give up.
+    /// Like [`Stage::write_for_a_while`], but gives up when `gives_up` returns true.
     pub(super) fn write_unless(&mut self, gives_up: impl Fn(&Stage) -> bool) -> Result<()> {
         let batch = Batch {
             writer: Kind::Whole.writer(FIRST_OWN_WRITER + self.own_batches.len() as u32),
@@ -384,14 +384,15 @@ impl Stage {
         Ok(now_us)
     }
 
-    /// Lets the workload go on until `age` has passed since a moment.
+    /// Keeps the workload running until `age` has passed since the moment `since`.
     pub(super) fn let_age(&mut self, since: Instant, age: Duration) -> Result<()> {
         self.write_for_a_while()?;
         std::thread::sleep(age.saturating_sub(since.elapsed()));
         Ok(())
     }
 
-    /// The mistake takes effect now. From here on, all nodes are read again and again, and their logs count.
+    /// Marks the moment at which the mistake takes effect. From here on, all nodes are read repeatedly, and what they
+    /// log counts as a report.
     pub(super) fn observe(&mut self) -> Result<()> {
         for id in NODES {
             self.logged_before
@@ -409,7 +410,8 @@ impl Stage {
         Ok(String::from_utf8_lossy(log.get(from..).unwrap_or_default()).into_owned())
     }
 
-    /// The first error in it. Those of libraries don't count: they also come when nothing is wrong.
+    /// Returns the first error that a node has logged since `observe`. Errors of libraries don't count, because they
+    /// also occur when nothing is wrong.
     pub(super) fn first_error(&self, id: u64) -> Option<String> {
         let log = self.logged(id).ok()?;
         log.lines()

@@ -1,5 +1,5 @@
-//! Remote write at a set pace, as agents send it: each writer one request after another, the same again until it is
-//! answered 2xx.
+//! Remote write at a set pace, as agents send it. Each writer sends one request after another, and retries each until
+//! it gets a 2xx.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,13 +16,13 @@ use crate::workload::now_ms;
 
 /// How long a writer waits for a response.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// How long it waits before it sends again what was not taken.
+/// How long a writer waits before it retries a request.
 const AGAIN: Duration = Duration::from_millis(50);
 
 /// How much load.
 #[derive(Debug, Clone, Copy)]
 pub struct LoadOptions {
-    /// Of all writers together, in samples a second.
+    /// The rate of all writers together, in samples a second.
     pub samples_per_second: u64,
     /// Concurrent writers, each with series of its own.
     pub writers: u32,
@@ -30,7 +30,7 @@ pub struct LoadOptions {
     pub series: u32,
 }
 
-/// Writers between and during loads: their series go on after a strike, as those of real agents do.
+/// The writers, which outlive a single load. Their series continue after a strike, as those of real agents do.
 #[derive(Debug)]
 pub struct Writers {
     options: LoadOptions,
@@ -46,9 +46,9 @@ struct Writer {
 /// A batch that was sent at least once.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Sent {
-    /// What it holds.
+    /// The batch.
     pub batch: Batch,
-    /// When it was answered 2xx. None if it never was: it may be stored or not.
+    /// When the batch got a 2xx. `None` if it never did, in which case it may or may not be stored.
     pub acked_at: Option<Instant>,
 }
 
@@ -88,12 +88,12 @@ impl Writers {
         }
     }
 
-    /// Their ids.
+    /// Returns the ids of the writers.
     pub fn ids(&self) -> Vec<u32> {
         (FIRST_PROBE..).take(self.options.writers as usize).collect()
     }
 
-    /// Starts writing. A writer stays with one address while that takes what it sends.
+    /// Starts writing. A writer keeps using one address as long as that accepts its requests.
     pub fn start(&mut self, addresses: &[String]) -> Result<Load> {
         ensure!(
             self.idle.len() == self.options.writers as usize,
@@ -145,7 +145,7 @@ impl Load {
 
 impl Drop for Load {
     fn drop(&mut self) {
-        // Writers of a load that nobody stops, since something failed, end as well.
+        // This also ends the writers of a load that isn't stopped because something has failed.
         self.stop.store(true, Ordering::Relaxed);
     }
 }
@@ -166,7 +166,7 @@ fn write(
     let mut due = Instant::now();
     while !stop.load(Ordering::Relaxed) {
         std::thread::sleep(due.saturating_duration_since(Instant::now()));
-        // What was missed is not made up for.
+        // A writer that is behind doesn't catch up.
         due = (due + writer.interval).max(Instant::now());
         let mut batch = writer.next;
         batch.timestamp_ms = now_ms().max(batch.timestamp_ms + 1);
@@ -185,8 +185,8 @@ fn write(
     (writer, Ok(sent))
 }
 
-/// Sends a batch until it is acknowledged, or the load ends. A server that refuses it is one that this load does not
-/// suit, and nothing is learned from going on.
+/// Sends a batch until it is acknowledged, or the load ends. Fails if the server refuses it, because the load then
+/// doesn't suit that server, and continuing would show nothing.
 fn deliver<'a>(
     batch: Batch,
     servers: &mut std::iter::Peekable<impl Iterator<Item = &'a Http>>,

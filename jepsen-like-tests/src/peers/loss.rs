@@ -20,7 +20,7 @@ type Key = (SeriesId, i64);
 pub struct Verdict {
     /// Acknowledged samples that are missing for the first time, on one node at least.
     pub lost: u64,
-    /// When the oldest of them was acknowledged.
+    /// When the oldest of the lost samples was acknowledged.
     pub oldest_lost: Option<Instant>,
     /// Samples that nobody sent, or with other values than were sent.
     pub wrong: u64,
@@ -126,7 +126,7 @@ mod tests {
         let lost = checker.check(vec![stored([0, 1, 2, 5])]);
         assert_eq!((lost.lost, lost.wrong), (10, 0));
         assert_eq!(lost.oldest_lost, Some(began + Duration::from_secs(3)));
-        // The next strike takes what the first one left, and only that is its fault.
+        // The next strike loses what the first one left, and only that is counted for it.
         let more = checker.check(vec![stored([1, 2])]);
         assert_eq!(more.lost, 4);
         assert_eq!(more.oldest_lost, Some(began));

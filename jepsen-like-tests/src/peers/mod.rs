@@ -47,7 +47,7 @@ pub enum Strike {
 }
 
 impl Strike {
-    /// Its name in the table.
+    /// Returns the strike's name in the table.
     pub fn name(self) -> &'static str {
         match self {
             Strike::PowerCut => "power cut",
@@ -60,15 +60,16 @@ impl Strike {
 /// What is done to a server.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// How it is struck.
+    /// How the server is struck.
     pub strike: Strike,
-    /// How often.
+    /// The number of strikes.
     pub strikes: usize,
     /// The load.
     pub load: LoadOptions,
-    /// How long it is loaded before each strike, in seconds. The moment is random, and the same for all.
+    /// The range of the time under load before each strike, in seconds. The time is random, and the same for all
+    /// servers.
     pub loaded_s: RangeInclusive<f64>,
-    /// Where its disks are.
+    /// Where the server's disks are.
     pub medium: Medium,
     /// The seed of the times of strikes.
     pub seed: u64,
@@ -81,9 +82,9 @@ pub struct Struck {
     pub acked: u64,
     /// Acknowledged samples that were there before and are gone now, or that never were there.
     pub lost: u64,
-    /// How long before the strike the oldest of them was acknowledged, in seconds; 0 if none is lost.
+    /// How long before the strike the oldest lost sample was acknowledged, in seconds, or 0 if none is lost.
     pub reach_s: f64,
-    /// From the start after the strike until it was ready, in seconds.
+    /// The time from the restart after the strike until the server was ready, in seconds.
     pub ready_s: f64,
     /// Samples that nobody sent, or with other values than were sent.
     pub wrong: u64,

@@ -12,7 +12,7 @@ use crate::values::{Entry, SeriesId};
 
 /// How long a response may take.
 const TIMEOUT: Duration = Duration::from_secs(120);
-/// Added on both sides of the window, so that it does not matter which of its ends an API counts in.
+/// A margin on both sides of the window, so that it doesn't matter which of its ends an API includes.
 const MARGIN_MS: i64 = 2_000;
 
 /// All samples of the writers in a window, the ends included.
@@ -58,7 +58,8 @@ fn range_selector(http: &Http, selector: &str, from_ms: i64, to_ms: i64) -> Resu
     Ok(entries)
 }
 
-/// VictoriaMetrics's own way to raw samples: its query API would fill gaps and cut off what is newest.
+/// Reads raw samples through the export API of VictoriaMetrics. Its query API would fill gaps and cut off the newest
+/// samples.
 fn export(http: &Http, selector: &str, from_ms: i64, to_ms: i64) -> Result<Vec<Entry>> {
     let seconds = |ms: i64| format!("{}.{:03}", ms / 1_000, ms % 1_000);
     let parameters = form_urlencoded::Serializer::new(String::new())

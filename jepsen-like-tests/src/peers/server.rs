@@ -13,13 +13,13 @@ use crate::prometheus::PROMETHEUS;
 use crate::testbed::{Medium, Testbed, TestbedOptions};
 use crate::{process, wait};
 
-/// Where Debian's package puts it.
+/// Where Debian's package puts the VictoriaMetrics program.
 const VICTORIA_METRICS: &str = "/usr/bin/victoria-metrics";
 /// How long a server may take until it is ready, its log replayed.
 const READY: Duration = Duration::from_secs(120);
 /// How long a graceful shutdown may take.
 const STOP: Duration = Duration::from_secs(60);
-/// Room for the files that peers allocate ahead.
+/// The size of each disk, which leaves room for the files that the compared servers preallocate.
 const DISK_MIB: u64 = 2_048;
 
 /// What is compared.
@@ -29,7 +29,7 @@ pub enum Subject {
     Prometheus,
     /// Debian's VictoriaMetrics, single node.
     VictoriaMetrics,
-    /// Three nodes of ours, three copies.
+    /// Three Quorate nodes with three copies.
     Quorate,
 }
 
@@ -37,7 +37,7 @@ impl Subject {
     /// Everything that is compared.
     pub const ALL: [Subject; 3] = [Subject::Prometheus, Subject::VictoriaMetrics, Subject::Quorate];
 
-    /// Its name in the table.
+    /// Returns the server's name in the table.
     pub fn name(self) -> &'static str {
         match self {
             Subject::Prometheus => "Prometheus",
@@ -46,12 +46,12 @@ impl Subject {
         }
     }
 
-    /// Nodes, each with a disk of its own.
+    /// Returns the number of nodes, each of which has a disk of its own.
     pub fn nodes(self) -> usize {
         if self == Subject::Quorate { 3 } else { 1 }
     }
 
-    /// Why it can't be run here; `None` if it can.
+    /// Returns why the server can't be run here, or `None` if it can.
     pub fn missing(self) -> Option<String> {
         let (path, package) = match self {
             Subject::Prometheus => (PROMETHEUS, "prometheus"),
@@ -61,7 +61,7 @@ impl Subject {
         (!Path::new(path).exists()).then(|| format!("{path} not found: apt-get install {package}"))
     }
 
-    /// Its version: Debian's, or our own.
+    /// Returns the server's version, from Debian's package or from `quorate --version`.
     pub fn version(self) -> Result<String> {
         let mut command = match self {
             Subject::Quorate => Command::new(process::quorate_binary()?),
@@ -82,7 +82,7 @@ impl Subject {
         Ok(text.trim().trim_start_matches("quorate ").to_owned())
     }
 
-    /// Its flags, besides its address and its data directory.
+    /// Returns the server's flags, besides its address and its data directory.
     pub fn flags(self) -> &'static str {
         match self {
             Subject::Prometheus => "--web.enable-remote-write-receiver",
@@ -120,8 +120,8 @@ impl Subject {
         })
     }
 
-    /// The path of its readiness check. Prometheus is ready after the replay of its log. VictoriaMetrics is once its
-    /// storage is open, and doesn't listen earlier.
+    /// Returns the path of the server's readiness check. Prometheus is ready after the replay of its log.
+    /// VictoriaMetrics is ready once its storage is open, and doesn't listen earlier.
     fn ready_path(self) -> &'static str {
         match self {
             Subject::Prometheus | Subject::Quorate => "/-/ready",
@@ -138,7 +138,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts it on empty disks and waits until it is ready.
+    /// Starts the server on empty disks and waits until it is ready.
     pub fn start(subject: Subject, medium: Medium) -> Result<Server> {
         let options = TestbedOptions {
             nodes: subject.nodes(),
@@ -157,7 +157,7 @@ impl Server {
         Ok(server)
     }
 
-    /// What it is.
+    /// Returns which kind of server this is.
     pub fn subject(&self) -> Subject {
         self.subject
     }
@@ -191,7 +191,7 @@ impl Server {
         Ok(())
     }
 
-    /// An error if a node has ended by itself.
+    /// Fails if a node has ended by itself.
     pub fn ensure_running(&self) -> Result<()> {
         for id in self.testbed.ids() {
             let ended = || self.testbed.exit_of(id).unwrap_or_default();
@@ -228,12 +228,12 @@ impl Server {
         })
     }
 
-    /// The ends of its logs.
+    /// Returns the ends of the nodes' logs.
     pub fn logs(&self) -> String {
         self.testbed.logs()
     }
 
-    /// Stops it and removes everything. Its exit status doesn't matter here.
+    /// Stops the server and removes everything. Its exit status doesn't matter here.
     pub fn stop(self) -> Result<()> {
         self.testbed.kill_all()?;
         self.testbed.stop()

@@ -9,9 +9,9 @@ use crate::report::quantile;
 pub struct Row {
     /// Which server.
     pub subject: Subject,
-    /// Its version.
+    /// The server's version.
     pub version: String,
-    /// Strike by strike.
+    /// The result of each strike.
     pub struck: Vec<Struck>,
 }
 

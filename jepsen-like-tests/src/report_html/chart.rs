@@ -29,7 +29,7 @@ struct Chart<'a> {
 
 /// Draws everything that happened over time.
 pub(crate) fn draw(markup: &mut Markup, timeline: &Timeline) {
-    // Drawn first to learn the height, which the element's head must name.
+    // The panels are drawn first, because the `svg` element's attributes need their height.
     let mut panels = Markup::default();
     let mut chart = Chart { timeline, y: 22.0 };
     chart.faults(&mut panels);
@@ -209,7 +209,8 @@ impl Chart<'_> {
         self.hover(markup, top);
     }
 
-    /// A line through what is known, with a dot where a bucket stands alone.
+    /// Returns the SVG path of a line through the buckets that have a value. A bucket whose neighbours have none
+    /// becomes a dot.
     fn broken_line(&self, y: impl Fn(&Bucket) -> Option<f64>) -> String {
         let mut path = String::new();
         let mut alone = false;

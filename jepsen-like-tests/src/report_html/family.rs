@@ -42,7 +42,7 @@ impl Family {
         }
     }
 
-    /// Its name on the page.
+    /// Returns the family's name on the page.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Family::Power => "power",

@@ -17,13 +17,13 @@ const BARS: usize = 31;
 struct Bars {
     width_ms: f64,
     counts: Vec<u64>,
-    /// Beyond the last bar.
+    /// The number of times that are beyond the last bar.
     longer: u64,
 }
 
 impl Bars {
     fn of(sorted_ms: &[f64]) -> Bars {
-        // A few that took very long must not press all others into one bar.
+        // The scale ignores a few very long times, which would squeeze all others into one bar.
         let typical_ms = quantile(sorted_ms, 0.98).unwrap_or(0.0).max(1_000.0);
         let width_ms = [50.0, 100.0, 200.0, 250.0, 500.0, 1_000.0, 2_000.0, 5_000.0]
             .into_iter()

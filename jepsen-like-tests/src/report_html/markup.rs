@@ -38,7 +38,7 @@ impl Markup {
         push_escaped(&mut self.out, text);
     }
 
-    /// The style sheet: ours, and therefore not escaped, which would break it.
+    /// Adds the style sheet. It is not escaped, because that would break it, and it comes from this crate.
     pub(crate) fn style(&mut self, css: &'static str) {
         self.out.push_str("<style>");
         self.out.push_str(css);
@@ -85,7 +85,7 @@ fn push_escaped(out: &mut String, text: impl Display) {
                     '"' => self.0.push_str("&quot;"),
                     '\'' => self.0.push_str("&#39;"),
                     '\n' | '\t' => self.0.push(letter),
-                    // Not allowed in a page, escaped or not.
+                    // Control characters are not allowed in a page, escaped or not.
                     control if control.is_control() => self.0.push('\u{fffd}'),
                     letter => self.0.push(letter),
                 }
@@ -93,7 +93,7 @@ fn push_escaped(out: &mut String, text: impl Display) {
             Ok(())
         }
     }
-    // Writing to a string does not fail; a Display that does has written what it could.
+    // Writing to a string doesn't fail. If a `Display` fails, what it has written so far is kept.
     let _incomplete = write!(Escaping(out), "{text}");
 }
 
@@ -109,7 +109,7 @@ impl Display for Px {
     }
 }
 
-/// A number with its thousands apart by narrow spaces.
+/// Formats a number with narrow spaces between its thousands.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Grouped(pub(crate) u64);
 
@@ -126,7 +126,7 @@ impl Display for Grouped {
     }
 }
 
-/// Seconds since the start, as people read a clock.
+/// Formats seconds since the start as `m:ss` or `h:mm:ss`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Clock(pub(crate) f64);
 

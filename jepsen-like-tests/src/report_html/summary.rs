@@ -12,7 +12,7 @@ use crate::history::FaultKind;
 pub struct RunSummary {
     /// The mix of faults, or whatever distinguishes this run from others.
     pub name: String,
-    /// When it began, as text.
+    /// When the run began, as text.
     pub began: String,
     /// From the first write to the last, in milliseconds.
     pub duration_ms: u64,
@@ -28,17 +28,18 @@ pub struct RunSummary {
     pub acked: u64,
     /// Samples with an unknown outcome that are there.
     pub unknown_stored: u64,
-    /// Samples with an unknown outcome that are not.
+    /// Samples with an unknown outcome that are absent.
     pub unknown_absent: u64,
     /// What each checker found.
     pub checkers: Vec<CheckerResult>,
     /// Which faults were planned, and which happened.
     pub coverage: Vec<Coverage>,
-    /// For each shard that lost its leader: until it acknowledged again, in milliseconds, in any order.
+    /// For each shard that lost its leader, the time until it acknowledged a write again, in milliseconds and in any
+    /// order.
     pub failovers_ms: Vec<f64>,
     /// Shards that lost their leader and never acknowledged again.
     pub failovers_unfinished: u64,
-    /// What was kept: what it is, and where.
+    /// The files that were kept, each with a description.
     pub kept: Vec<(String, PathBuf)>,
 }
 
@@ -62,17 +63,17 @@ pub enum Outcome {
 /// The verdict of one checker.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckerResult {
-    /// Its name, as in `Violation::checker()`.
+    /// The checker's name, as in `Violation::checker()`.
     pub name: String,
-    /// How often its rule was broken.
+    /// How often the checker's rule was broken.
     pub violations: u64,
-    /// The first few times, in words.
+    /// Descriptions of the first few violations.
     pub examples: Vec<String>,
 }
 
 impl CheckerResult {
-    /// Results of every checker known and of every one that found something. `shown` is a checker's name with what it
-    /// saw, as often as there is something to show.
+    /// Returns the results of all known checkers, and of any other checker that found something. `shown` has a
+    /// checker's name and a description for each violation to show.
     pub fn all(violations: &BTreeMap<String, u64>, shown: &[(String, String)]) -> Vec<CheckerResult> {
         let known: BTreeSet<&str> = CHECKERS.iter().map(|(name, _)| *name).collect();
         let found = violations.keys().map(String::as_str);
@@ -96,9 +97,9 @@ impl CheckerResult {
 pub struct Coverage {
     /// The kind.
     pub kind: FaultKind,
-    /// How often the plan had it.
+    /// How often the plan had this kind.
     pub wished: u64,
-    /// How often it was injected.
+    /// How often this kind was injected.
     pub fired: u64,
 }
 

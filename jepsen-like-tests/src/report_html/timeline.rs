@@ -1,5 +1,5 @@
-//! What the page draws, computed from a history: throughput and latency a bucket of time, the windows of faults,
-//! and who led which shard when.
+//! Computes from a history what the page draws: the throughput and latency in each bucket of time, the windows of
+//! faults, and which node led which shard when.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -7,7 +7,7 @@ use crate::history::{Action, FaultKind, Operation, Phase, Stage};
 use crate::report::quantile;
 use crate::values::Batch;
 
-/// More buckets than this are wider than a second: a long run is no larger a page than a short one.
+/// The largest number of buckets. In a longer run each bucket is wider than a second, so that the page doesn't grow.
 const MAX_BUCKETS: u64 = 600;
 /// Leaders are polled about once a second. A longer gap than this is drawn as unknown.
 const MAX_SILENCE_S: f64 = 5.0;
@@ -27,7 +27,7 @@ pub(crate) struct Timeline {
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(crate) struct Bucket {
     pub(crate) samples_per_s: f64,
-    /// From the first attempt to the first acknowledgement. None if nothing was acknowledged.
+    /// The median time from the first attempt to the first acknowledgement. `None` if nothing was acknowledged.
     pub(crate) p50_ms: Option<f64>,
     pub(crate) p99_ms: Option<f64>,
 }
@@ -74,7 +74,7 @@ fn seconds(operation: &Operation) -> f64 {
 fn buckets(history: &[Operation], end_s: f64, bucket_s: f64) -> Vec<Bucket> {
     let count = (end_s / bucket_s).floor() as usize + 1;
     let mut acked = vec![(0_u64, Vec::new()); count];
-    // Of batches without an acknowledgement so far: when they were first sent.
+    // When each batch that isn't acknowledged yet was first sent.
     let mut waiting: HashMap<Batch, u64> = HashMap::new();
     let mut done: HashMap<u32, Done> = HashMap::new();
     for operation in history {
@@ -192,7 +192,7 @@ mod tests {
 
     use serde_json::{Value, json};
 
-    /// A history of these lines, at milliseconds.
+    /// Builds a history from lines that each have a time in milliseconds, a stage and an action.
     fn history(lines: Vec<(u64, &str, Value)>) -> Vec<Operation> {
         let operation = |(index, (ms, stage, mut action)): (usize, (u64, &str, Value))| {
             action["index"] = index.into();

@@ -1,4 +1,5 @@
-//! What the nodes did with the archive during a run. Their logs say it, because each kill resets their metrics.
+//! Collects what the nodes did with the archive during a run. It is taken from their logs, because each kill resets
+//! their metrics.
 
 use std::fmt;
 use std::time::Duration;
@@ -36,7 +37,7 @@ pub(super) fn await_first_items(testbed: &Testbed) -> Result<()> {
 pub struct Items {
     /// The items that backups have listed.
     pub listed: u64,
-    /// Those of them that replaced earlier items.
+    /// How many of the listed items replaced earlier items.
     pub rewritten: u64,
 }
 

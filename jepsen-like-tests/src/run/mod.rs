@@ -1,8 +1,9 @@
 //! One run: a cluster, load, faults that overlap, healing, and a check of everything that is left.
 //!
-//! [`run`] starts a testbed, waits for leaders, puts load on it, lets a nemesis at it, heals it, has every shard
-//! acknowledge writes again, reads all of it back from every node, restarts all nodes, and reads once more.
-//! A run in which some kind of its mix had no effect, even when it was drawn again, proves nothing, and is an error.
+//! [`run`] starts a testbed, waits for leaders, puts load on it and runs a nemesis. Then it heals the cluster, waits
+//! until every shard acknowledges writes again, reads everything back from every node, restarts all nodes, and reads
+//! once more. A run in which some kind of its mix had no effect, even when it was drawn again, proves nothing, and is
+//! an error.
 
 mod archived;
 mod monitor;
@@ -40,15 +41,17 @@ use crate::workload::{
     self, ARCHIVE_SETTINGS, MONTHS_SETTINGS, RetentionWorkload, Workload, WorkloadOptions,
 };
 
-/// Of each node, in MiB: far more than a run writes, so that a full disk is always the nemesis's doing.
+/// The size of each node's disk. It is far more than a run writes, so that only the nemesis can fill a disk.
 const DISK_MIB: u64 = 1_024;
 
-/// Between two requests of a client of records. Together they send about 50 spans and 50 lines a second.
+/// The pause between two requests of a client of records. Together the clients send about 50 spans and 50 lines a
+/// second.
 const RECORD_PAUSE: Duration = Duration::from_millis(400);
 
 /// With an archive, the light load is slower by this factor. The processors go to backups instead.
 const ARCHIVE_DIVISOR: u32 = 8;
-/// A lower rate slows the clients of the mix `archive` down, for machines on which they would starve the backups.
+/// The rate at which the clients of the mix `archive` run at full speed. A lower rate slows them down, for machines on
+/// which they would starve the backups.
 const FULL_RATE: u64 = 20_000;
 
 /// What to run.
@@ -56,7 +59,7 @@ const FULL_RATE: u64 = 20_000;
 pub struct RunOptions {
     /// The seed of all random choices. The machine's timing still varies.
     pub seed: u64,
-    /// How long faults are begun. Healing and checking take their own time.
+    /// For how long new faults begin. Healing and checking take additional time.
     pub duration: Duration,
     /// Which faults.
     pub mix: Mix,
@@ -80,9 +83,9 @@ impl RunOptions {
     }
 }
 
-/// The variable that tells nodes which file names the place where to crash.
+/// The environment variable with the path of the file that names the crash point.
 pub const CRASH_FILE: &str = "QUORATE_CRASH_FILE";
-/// Everything that happened, in the directory of the run.
+/// The name of the history file in the directory of the run.
 pub const HISTORY: &str = "history.jsonl.zst";
 
 /// Runs and checks. An error means that the run proves nothing: the machine or the harness failed, or a kind of fault
@@ -132,7 +135,7 @@ pub fn run(options: &RunOptions) -> Result<RunResult> {
     Ok(result)
 }
 
-/// No checker sees a run that ends early, so its error says whether the machine was too busy.
+/// Adds to an error whether the machine was too busy. No checker reports that for a run that ends early.
 fn with_starvation(error: anyhow::Error, recorder: &Recorder) -> anyhow::Error {
     let Some(starvation) = describe_starvation(&recorder.operations()) else {
         return error;
@@ -143,7 +146,7 @@ fn with_starvation(error: anyhow::Error, recorder: &Recorder) -> anyhow::Error {
 
 fn testbed_options(options: &RunOptions) -> TestbedOptions {
     let mut settings = vec![("disk_reserve_bytes".to_owned(), RESERVE_BYTES.to_string())];
-    // They enable the admin API, which deletions of series need too.
+    // These settings also enable the admin API, which deletions of series need.
     settings.extend(records::SETTINGS.map(|(key, value)| (key.to_owned(), value.to_owned())));
     if options.mix.small_logs {
         settings.push(("flush.interval".to_owned(), "4s".to_owned()));
@@ -212,7 +215,7 @@ fn inject_and_check(
     }
     let (over, injected, mut troubles) = run_faults(options, &context);
     let mut result = RunResult::new(options, &injected);
-    // Whatever went wrong, the cluster has to come together now.
+    // Whatever went wrong, the cluster has to recover now.
     let healed = over.and_then(|()| verify::heal(testbed, &context).context("after healing"));
     let is_whole = healed.is_ok();
     let writes = healed.and_then(|()| {
@@ -295,7 +298,7 @@ fn check_cluster(
     let in_order = options.seed.is_multiple_of(2);
     let restarted = match (&context.store, &mut result.archived) {
         (Some(store), Some(archived)) => {
-            // A request that is refused so is not retried.
+            // A node doesn't retry a request that the store refuses with 403.
             store.set(Condition::Refuses(403));
             let restarted = verify::restart_all(context, in_order).context("without their store");
             let needed = restarted

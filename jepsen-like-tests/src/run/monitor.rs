@@ -13,7 +13,7 @@ use crate::nemesis::context::FaultContext;
 const LEADERS: Duration = Duration::from_secs(1);
 /// The interval at which processes are polled.
 const PROCESSES: Duration = Duration::from_millis(100);
-/// How long other tasks may take to let go of a node that has died.
+/// How long faults may take to release their claim on a node that has died.
 const WAIT_LIMIT: Duration = Duration::from_secs(300);
 
 /// Records the leaders until it is stopped.
@@ -67,7 +67,8 @@ pub(super) fn processes(context: &FaultContext<'_>, stop: &AtomicBool) -> Vec<St
     troubles
 }
 
-/// The order matters: a fault marks a node as down before it stops the process.
+/// Whether a node has ended by itself. The order of the two checks matters, because a fault marks a node as down before
+/// it stops the process.
 fn has_ended(context: &FaultContext<'_>, id: u64) -> bool {
     !context.testbed.is_running(id) && !context.is_down_on_purpose(id)
 }

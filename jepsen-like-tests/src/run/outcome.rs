@@ -18,9 +18,9 @@ use crate::report_html::{CheckerResult, Coverage, Outcome, RunSummary};
 /// The result of a run.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct RunResult {
-    /// The seed that repeats it.
+    /// The seed that repeats the run.
     pub seed: u64,
-    /// When it was checked, as text.
+    /// When the run was checked, as text.
     pub began: String,
     /// Name of the mix.
     pub mix: String,
@@ -39,7 +39,7 @@ pub struct RunResult {
     pub lines: u64,
     /// Samples of unknown outcome that are there.
     pub unknown_stored: u64,
-    /// Samples of unknown outcome that are not.
+    /// Samples of unknown outcome that are absent.
     pub unknown_absent: u64,
     /// Faults that lasted long enough for availability to be checked.
     pub lasting_faults: u64,
@@ -49,15 +49,16 @@ pub struct RunResult {
     pub loaded_s: f64,
     /// Violations, by the name of the rule that found them.
     pub violations: BTreeMap<String, u64>,
-    /// The first of them: the rule and what it saw.
+    /// The first violations, each with its rule and what was seen.
     pub shown: Vec<(String, String)>,
     /// The first time bounds that were missed while the nodes were starved. They make the run void.
     pub starved: Option<String>,
-    /// What kept the run from its end: a fault that could not be injected or undone, a cluster that did not heal.
+    /// What kept the run from finishing, such as a fault that could not be injected or undone, or a cluster that did
+    /// not heal.
     pub troubles: Vec<String>,
-    /// From a killed leader's end to the first acknowledgement of each shard that it led, in milliseconds.
+    /// For each shard of a killed leader, the time from the kill to the first acknowledgement, in milliseconds.
     pub failover_ms: Vec<f64>,
-    /// Such shards without an acknowledgement.
+    /// How many shards of killed leaders never acknowledged a write again.
     pub failover_unfinished: usize,
     /// How often a shard stood still although its leader stayed.
     pub stalls: usize,
@@ -77,7 +78,7 @@ impl RunResult {
         }
     }
 
-    /// Whether it got to its end and nothing was wrong.
+    /// Whether the run finished without a violation.
     pub fn is_good(&self) -> bool {
         self.violations.is_empty() && self.troubles.is_empty()
     }
@@ -116,7 +117,7 @@ impl RunResult {
         Ok(())
     }
 
-    /// An error that says what is wrong, if anything is.
+    /// Fails with a description of what is wrong, if anything is.
     pub fn into_result(self) -> Result<RunResult> {
         ensure!(self.is_good(), "{self}\n{:#?}\n{:#?}", self.troubles, self.shown);
         Ok(self)
@@ -125,7 +126,7 @@ impl RunResult {
     pub(super) fn add_reading(&mut self, when: &str, reading: Result<Verdict>) {
         let verdict = match reading {
             Ok(verdict) => verdict,
-            // It says nothing about what is stored.
+            // A failed reading says nothing about what is stored, so it is no violation.
             Err(error) => return self.troubles.push(format!("{when}, can't be checked: {error:#}")),
         };
         self.acked = self.acked.max(verdict.acked);
@@ -147,7 +148,7 @@ impl RunResult {
                 self.starved = Some(shown.join(" "));
                 continue;
             }
-            // A later reading checks the same history again, and more.
+            // A later reading checks the same history again, and more, so its count replaces the earlier one.
             self.violations.remove(*checker);
             self.blame(checker, *count, format!("{when}: {}", shown.join(" ")));
         }
@@ -160,7 +161,7 @@ impl RunResult {
 
     /// Adds what the history itself says.
     pub(super) fn measure(&mut self, history: &[Operation]) {
-        // The checkers count crashes too, if it came to that.
+        // If the checkers have run, they have already counted the crashes.
         let checked = self.violations.contains_key("crashed");
         for operation in history.iter().filter(|_| !checked) {
             if let Action::Crash { node, detail } = &operation.action {

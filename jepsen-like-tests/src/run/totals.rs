@@ -28,9 +28,9 @@ pub struct Totals {
     pub unfinished: u64,
     /// First acknowledgements after a leader's SIGKILL in runs with no other faults, in milliseconds.
     pub clean_failover_ms: Vec<f64>,
-    /// The same in runs in which other faults overlapped.
+    /// Like `clean_failover_ms`, but for runs in which other faults overlapped.
     pub failover_ms: Vec<f64>,
-    /// How often a shard stood still although its leader stayed, in runs with no other faults than such kills.
+    /// How often a shard stalled although its leader stayed, in runs whose only faults were kills of leaders.
     pub clean_stalls: usize,
     /// How often each scenario of an operator's mistake was played. Each counts as a run.
     pub scenarios: BTreeMap<String, u64>,

@@ -1,5 +1,5 @@
-//! The end of a run: everything is healed, the cluster has to come together again, and what it holds is read
-//! in every way there is; once more after all nodes were restarted.
+//! The end of a run. All faults are healed, the cluster has to recover, and its data is read in every possible way.
+//! After a restart of all nodes, it is read once more.
 
 use std::time::Duration;
 
@@ -119,7 +119,8 @@ pub(super) async fn needs_store(store: &Store, nodes: &[Node], recorder: &Record
     Ok(is_needed)
 }
 
-/// Ends all processes, in order or not, starts them, and reads each replica again.
+/// Stops all nodes, gracefully if `in_order` is set and otherwise by SIGKILL. Then starts them, and waits until all
+/// replicas have caught up.
 pub(super) fn restart_all(context: &FaultContext<'_>, in_order: bool) -> Result<()> {
     let ids = context.ids();
     context.will_be_down(&ids);

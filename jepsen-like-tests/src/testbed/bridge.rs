@@ -64,7 +64,7 @@ impl Bridge {
     }
 
     pub(super) fn heal(&self, pairs: &[(Peer, Peer)]) -> Result<()> {
-        // Deleting what isn't there would be refused.
+        // The pairs are added first, because nft refuses to delete an element that isn't there.
         self.change("add", pairs)?;
         self.change("delete", pairs)
     }
@@ -87,7 +87,8 @@ impl Bridge {
         if up { self.await_carrier(node) } else { Ok(()) }
     }
 
-    /// The kernel may notice a carrier a second late, at each end by itself, and drops what is sent until then.
+    /// Waits until both ends of a node's link are up. The kernel may notice a carrier a second late, separately at each
+    /// end, and drops what is sent until then.
     fn await_carrier(&self, node: u64) -> Result<()> {
         wait::until("a link to carry", CARRIER_WITHIN, || {
             let outer = command::run("ip", &["link", "show", &self.names.port(node)])?;

@@ -19,7 +19,7 @@ const TOOLS: [(&str, &str); 10] = [
     ("cc", "gcc"),
 ];
 const DEVICES: [&str; 3] = ["/dev/loop-control", "/dev/net/tun", "/dev/shm"];
-/// Everything that a testbed's network consists of, in a namespace that ends with this shell.
+/// A script that tries out every part of a testbed's network, in a namespace that ends with the shell.
 const TRIAL: &str = "ip link add name bed type bridge && \
      ip link add name port type veth peer name other && \
      ip link set port master bed && \

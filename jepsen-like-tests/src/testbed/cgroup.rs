@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 
 /// Where the hierarchies of the CPU controller are mounted: version 1, version 2.
 pub(super) const ROOTS: [&str; 2] = ["/sys/fs/cgroup/cpu", "/sys/fs/cgroup"];
-/// In microseconds.
+/// The period of the CPU quota, in microseconds.
 const PERIOD: u64 = 100_000;
 
 /// The control group of a node, which exists once the node was starved.

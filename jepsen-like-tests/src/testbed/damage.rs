@@ -12,12 +12,12 @@ use super::{Rot, Tear, Wal};
 
 /// Bytes that a disk writes at once.
 const SECTOR: u64 = 512;
-/// Bytes of a block of a log, and those before each part of a record.
+/// The size of a log's block. `HEADER` is the size of the header before each part of a record.
 pub(crate) const BLOCK: usize = 32 << 10;
 pub(crate) const HEADER: usize = 7;
 /// The size of a record that gets a hole: several sectors.
 const HOLED_BYTES: u64 = 8 << 10;
-/// Bits that rot flips.
+/// How many bits rot flips.
 const FLIPS: usize = 8;
 
 /// Appends a record to the newest log of the database in `data`, removes a part of it, and describes what was done.
@@ -46,11 +46,11 @@ pub(super) fn tear_log_tail(data: &Path, wal: Wal, tear: Tear) -> Result<String>
     Ok(format!("{}: bytes {lost:?} of {end} never came", name(&path)))
 }
 
-/// A record as RocksDB writes it at the place `at` of a log. Logs have blocks of 32 KiB, and before each part of a
-/// record 7 bytes: a checksum, the length in two bytes, and whether it is all of a record, its first part, another,
-/// or its last.
+/// Returns a record as RocksDB writes it at the offset `at` of a log. Logs have blocks of 32 KiB. Each part of a record
+/// has a header of 7 bytes: a checksum, the length in two bytes, and whether the part is a whole record, its first
+/// part, a middle part or its last.
 pub(crate) fn framed(at: u64, payload_bytes: usize) -> Vec<u8> {
-    // No zeros, which would be missing bytes.
+    // The payload has no zeros, because zeros stand for lost bytes.
     let payload: Vec<u8> = (0..payload_bytes).map(|place| (place % 251) as u8 + 1).collect();
     let (mut rest, mut record, mut begun) = (&payload[..], Vec::new(), false);
     while !rest.is_empty() {
@@ -124,7 +124,8 @@ fn database(data: &Path) -> PathBuf {
     data.join("db")
 }
 
-/// Logs are numbered; the newest may not be written to yet, and all may be flushed.
+/// Returns the newest log that isn't empty, and its length, or the newest log if all are empty. The newest may not have
+/// been written to yet, and all may have been flushed.
 fn newest_log(data: &Path, wal: Wal) -> Result<(PathBuf, u64)> {
     let journal = database(data).join("journal");
     let folder = if wal == Wal::Journal && journal.is_dir() {
@@ -207,7 +208,7 @@ mod tests {
         let record = framed((BLOCK - room) as u64, BLOCK);
         let kinds = [record[6], record[room + 6]];
         assert_eq!((kinds, record.len()), ([2, 4], BLOCK + 2 * HEADER));
-        // Too little room for a header stays empty.
+        // The end of a block stays empty if it is too small for a header.
         assert_eq!(framed((BLOCK - 3) as u64, 1)[..3], [0; 3]);
     }
 

@@ -14,9 +14,9 @@ use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 use super::Medium;
 use crate::{command, wait};
 
-/// Without `noauto_da_alloc`, ext4 forgives programs that rename a file without having synced it.
+/// The mount options. Without `noauto_da_alloc`, ext4 protects programs that rename a file without having synced it.
 const OPTIONS: &CStr = c"noauto_da_alloc";
-/// A process that was just killed may hold its files for a moment.
+/// How long an unmount may take. A process that was just killed may hold its files for a moment.
 const UNMOUNT: Duration = Duration::from_secs(20);
 const FILLER: &str = "filler";
 /// Major number of loop devices.

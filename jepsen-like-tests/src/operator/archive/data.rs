@@ -10,7 +10,7 @@ use crate::http::{Http, Response};
 use crate::retention::DAY_MS;
 use crate::workload::now_ms;
 
-/// Enough for each shard to get some.
+/// The number of series in a batch, which is enough for each shard to get some.
 const SERIES: u64 = 8;
 /// Each series has a sample of each age. All are beyond a local retention of a day.
 const AGES_DAYS: [i64; 2] = [3, 6];
@@ -39,7 +39,7 @@ impl Kind {
         }
     }
 
-    /// Its local retention with the shortest value.
+    /// Returns the name of the kind's local retention, and its shortest value.
     pub(super) fn local_retention(self) -> (&'static str, &'static str) {
         match self {
             Kind::Samples => ("local_retention", "1d"),

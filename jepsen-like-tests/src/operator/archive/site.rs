@@ -26,7 +26,7 @@ pub(super) struct Site {
     running: BTreeMap<u64, Process>,
     /// The members of the cluster.
     servers: Vec<Server>,
-    /// The flags with which they were bootstrapped.
+    /// The flags with which the members were bootstrapped.
     flags: Vec<String>,
     /// The number of the store in `store.url`.
     pub(super) own: usize,
@@ -41,7 +41,7 @@ pub(super) struct Site {
 }
 
 impl Site {
-    /// No node runs yet.
+    /// Creates a site on which no node runs yet.
     pub(super) fn new(options: &ScenarioOptions, place: Place) -> Result<Site> {
         let runtime = Runtime::new()?;
         let mut store = runtime.block_on(Store::start("127.0.0.1", options.seed))?;
@@ -63,9 +63,9 @@ impl Site {
         })
     }
 
-    /// Adds a line to `steps.log`, with the time as the nodes' logs have it.
+    /// Adds a line to `steps.log`, with the time in the format of the nodes' logs.
     pub(super) fn note(&self, what: impl std::fmt::Display) {
-        // The steps only help to read a failure.
+        // A failed write is ignored, because the log only helps to understand a failure.
         let _unwritten = writeln!(&self.steps, "{:.3} {what}", jiff::Timestamp::now());
     }
 
@@ -95,7 +95,7 @@ impl Site {
         Ok(files)
     }
 
-    /// Makes an empty place for a store, unless it has one.
+    /// Creates an empty directory for a store, unless it has one.
     pub(super) fn provide(&self, store: usize) -> Result<()> {
         Ok(fs::create_dir_all(self.directory(store))?)
     }
@@ -138,7 +138,7 @@ impl Site {
         self.await_ready()
     }
 
-    /// The same without waiting for them.
+    /// Like `restart_all`, but doesn't wait until the nodes are ready.
     pub(super) fn start_all(&mut self, once: &[String]) -> Result<()> {
         self.starts += 1;
         let (starts, nodes) = (self.starts, self.members());
@@ -205,7 +205,7 @@ impl Site {
         Ok(())
     }
 
-    /// Kills the first node, and returns one that runs on.
+    /// Kills the first node, and returns one that keeps running.
     pub(super) fn kill_first(&mut self) -> Server {
         self.running.remove(&FIRST);
         self.servers[1].clone()
@@ -217,7 +217,7 @@ impl Site {
         self.servers.drain(1..).map(|server| server.id).collect()
     }
 
-    /// An error if a node has ended.
+    /// Fails if a node has ended.
     pub(super) fn check_running(&mut self) -> Result<()> {
         self.running.values_mut().try_for_each(Process::check_running)
     }
@@ -231,7 +231,7 @@ impl Site {
         self.store_flags_with(store, None)
     }
 
-    /// The same, with another value for one key.
+    /// Like `store_flags`, but with another value for one setting.
     pub(super) fn store_flags_with(&self, store: usize, difference: Option<(&str, String)>) -> Vec<String> {
         let mut settings = self.store.settings(&self.url(store));
         if let Some((key, value)) = difference
@@ -242,17 +242,17 @@ impl Site {
         settings.iter().map(flag).collect()
     }
 
-    /// Runs a command of `quorate` against the cluster. Its refusal is the error.
+    /// Runs a `quorate` command against the cluster, and returns its output. Fails if the command is refused.
     pub(super) fn run(&self, line: &str) -> Result<String> {
         self.run_at(&self.servers[0], line)
     }
 
-    /// The same at any node.
+    /// Like `run`, but against the given node.
     pub(super) fn run_at(&self, server: &Server, line: &str) -> Result<String> {
         self.run_with(line, &[format!("--endpoint={}", server.grpc)])
     }
 
-    /// The same for a command that works on a store.
+    /// Like `run`, but for a command that works directly on a store.
     pub(super) fn run_on(&self, store: usize, line: &str) -> Result<String> {
         let mut arguments = self.store_flags(store);
         // Commands take `store.url` as an argument.

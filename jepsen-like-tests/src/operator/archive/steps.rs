@@ -8,9 +8,9 @@ use crate::operator::scenarios::{Place, Script};
 /// Why a backup fails. Only the mock bucket has such faults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Obstacle {
-    /// The bucket takes no data.
+    /// The bucket refuses the data objects.
     Objects,
-    /// It takes all but the manifest.
+    /// The bucket accepts everything but the manifest.
     Manifest,
 }
 
@@ -30,7 +30,8 @@ pub(super) struct Request {
     pub(super) obstacle: Option<Obstacle>,
 }
 
-/// Steps name stores by number, modulo those that exist and an empty one.
+/// One step of an operator. Steps name stores by a number, which is taken modulo the number of existing stores plus one
+/// empty location.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Step {
     /// Imports samples into old days, and writes spans and lines.
@@ -77,13 +78,13 @@ pub(super) enum Step {
     },
     /// All nodes but the first are lost.
     Recover,
-    /// The same, after the others have archived data while the first was down.
+    /// Like `Recover`, but the other nodes have first archived data while the first node was down.
     RecoverStale,
     /// A second cluster with a newer key is restored from the store, and tries to make a backup there.
     Rehearse,
     /// Backups are made while one node lacks the new key that the others have.
     MixKeys,
-    /// Data becomes due while the first node uses the store, and the others use a copy of it.
+    /// Data becomes due for archiving while the first node uses the store, and the others use a copy of it.
     SplitStores,
     /// A copy of a data directory is read as the manual says, and then gets the cluster's `store.url`.
     ReadOldDirectory,
@@ -137,7 +138,8 @@ impl Sequence {
                 Step::Write,
                 SET_ALL,
                 Step::Archive,
-                // The backup that archives a day still has it as local data. This one is restored.
+                // The backup that archives a day still has that day as local data. So this next backup is the one that
+                // is restored.
                 Step::BackUp(TAKE_OVER),
                 Step::Delete { backs_up: false },
                 Step::BackUp(TAKE_OVER),
@@ -172,7 +174,8 @@ impl Sequence {
         }
     }
 
-    /// It begins with an archive. In the end the collector runs, and the store alone has to be enough for a restore.
+    /// Returns a random sequence. It begins by archiving data. In the end the collector runs, and the store alone has
+    /// to be enough for a restore.
     fn random(seed: u64) -> Sequence {
         let mut rng = StdRng::seed_from_u64(seed);
         let nodes = if rng.random_ratio(1, 3) { 3 } else { 1 };

@@ -15,21 +15,21 @@ const RUNBOOK: &str = include_str!("../../../../docs/operate/runbooks/QuorateDis
 const FLOOD_REQUESTS: usize = 40;
 /// The disks are this far below their reserve.
 const DEFICIT_BYTES: u64 = 4 * MIB;
-/// Less than the flood takes of any group.
+/// Free space that is less than the flood's data in any group, so that no flush fits.
 const TOO_LITTLE_TO_FLUSH_BYTES: u64 = 6 * MIB;
-/// Several times the disk limit of a signal.
+/// A headroom that is several times the disk limit of a signal.
 const SMALL_HEADROOM_BYTES: u64 = 96 * MIB;
-/// More than a full node still takes.
+/// More requests than a full node still accepts.
 const REQUESTS_TO_FALL_BEHIND: usize = 16;
 /// More entries than a leader keeps for a follower.
 const ENTRIES_TO_PURGE: usize = 700;
-/// Half of the floor.
+/// Free space that is half of the disk floor.
 const BELOW_FLOOR_BYTES: u64 = RESERVE_BYTES / 8;
 /// A node with a low disk trims its logs every second, so it has nothing left if it has freed nothing for this long.
 const TRIMMED_AFTER: Duration = Duration::from_secs(4);
 const POLL: Duration = Duration::from_millis(500);
 
-/// Has the flood store requests through a node. While leaders move or heads are flushed, some are repeated.
+/// Stores requests of the flood through a node. Some have to be retried while leaders move or heads are flushed.
 fn store(site: &Site, flood: &mut Flood, through: u64, requests: usize, items: usize) -> Result<()> {
     let http = site.http(through)?;
     for _ in 0..requests {
@@ -42,7 +42,8 @@ fn store(site: &Site, flood: &mut Flood, through: u64, requests: usize, items: u
     Ok(())
 }
 
-/// Lets another program take all space of the nodes `full` but `left_bytes`. A flush frees some, so this is repeated.
+/// Fills the disks of the nodes `full` up to `left_bytes`, as another program would. A flush frees some space, so
+/// callers repeat this.
 fn fill(site: &Site, full: &[u64], left_bytes: u64) -> Result<()> {
     for id in full {
         site.testbed.fill_disk(*id, left_bytes)?;
@@ -50,7 +51,7 @@ fn fill(site: &Site, full: &[u64], left_bytes: u64) -> Result<()> {
     Ok(())
 }
 
-/// Takes all space of a node but `left_bytes`, until the node has no more to give back by trimming its logs.
+/// Fills a node's disk up to `left_bytes`, repeatedly, until the node can't free any more by trimming its logs.
 fn fill_for_good(site: &Site, id: u64, left_bytes: u64) -> Result<()> {
     let mut filled_at = Instant::now();
     wait::until_every(POLL, "a disk that stays full", LIMIT, || {
@@ -72,7 +73,7 @@ fn keep_full(site: &Site, full: &[u64]) -> Result<Vec<u64>> {
     Ok(full.to_vec())
 }
 
-/// Stores the flood, and has the disks of the nodes `full` reach their reserve while it goes on.
+/// Stores the flood, and makes the disks of the nodes `full` reach their reserve while it continues.
 fn flood_disks(site: &Site, flood: &mut Flood, full: &[u64]) -> Result<()> {
     store(site, flood, 1, FLOOD_REQUESTS, LARGE_REQUEST_ITEMS)?;
     fill(site, full, RESERVE_BYTES + DEFICIT_BYTES)?;
@@ -97,7 +98,7 @@ fn flood_disks(site: &Site, flood: &mut Flood, full: &[u64]) -> Result<()> {
     Ok(())
 }
 
-/// Has the flood go on until the full node 3 refuses its entries.
+/// Continues the flood until the full node 3 refuses its entries.
 fn leave_behind(site: &Site, flood: &mut Flood) -> Result<()> {
     for _ in 0..REQUESTS_TO_FALL_BEHIND {
         keep_full(site, &[3])?;
@@ -113,7 +114,7 @@ fn leave_behind_for_good(site: &Site, flood: &mut Flood) -> Result<()> {
     fill_for_good(site, 3, RESERVE_BYTES - DEFICIT_BYTES)
 }
 
-/// The other nodes purge entries that the full node 3 lacks, as they would if it were dead.
+/// Checks that the other nodes purge entries that the full node 3 lacks, as they would if it were dead.
 fn check_purges(site: &Site, flood: &mut Flood) -> Result<()> {
     let group = match flood.signal {
         Signal::Samples => 1,
@@ -140,7 +141,7 @@ fn check_purges(site: &Site, flood: &mut Flood) -> Result<()> {
     })
 }
 
-/// The full node 3 becomes ready after a restart, although it refuses the entries that it lacks.
+/// Checks that the full node 3 becomes ready after a restart, although it refuses the entries that it lacks.
 fn check_restart(site: &Site) -> Result<()> {
     site.testbed.kill(3)?;
     site.testbed.start_node(3)?;
@@ -162,7 +163,7 @@ fn follow_runbook(judge: &mut Judge<'_>) -> bool {
     judge.expect("remedy_refused", followed)
 }
 
-/// The last `count` nodes are full.
+/// Plays the scenario in which the disks of the last `count` nodes are full.
 pub(super) fn some_are_full(judge: &mut Judge<'_>, flood: &mut Flood, count: u64) -> Result<()> {
     let site = judge.site;
     let full: Vec<u64> = NODES.into_iter().filter(|id| *id + count > 3).collect();
@@ -179,7 +180,8 @@ pub(super) fn some_are_full(judge: &mut Judge<'_>, flood: &mut Flood, count: u64
     Ok(())
 }
 
-/// Node 3 is full, and its leaders still have the few entries that it lacks. It has to get the deletion without a snapshot.
+/// Plays the scenario in which node 3 is full, and its leaders still have the few entries that it lacks. It has to get
+/// the deletion without a snapshot.
 pub(super) fn one_is_a_little_behind(judge: &mut Judge<'_>, flood: &mut Flood) -> Result<()> {
     let site = judge.site;
     flood_disks(site, flood, &[3])?;
@@ -214,7 +216,7 @@ pub(super) fn one_is_at_its_floor_and_one_dies(judge: &mut Judge<'_>, flood: &mu
     site.testbed.kill(1)?;
     site.testbed.kill(2)?;
     fill_for_good(site, 3, BELOW_FLOOR_BYTES)?;
-    // A leader that has committed in its term would still answer queries.
+    // Node 2 is restarted because a leader that has committed in its term would still answer queries.
     site.testbed.start_node(2)?;
     let refused = wait::until_every(
         POLL,
@@ -250,8 +252,8 @@ pub(super) fn one_is_at_its_floor_and_one_dies(judge: &mut Judge<'_>, flood: &mu
     judge.check_recovery(&DISK)
 }
 
-/// The flood is in the logs when another program takes nearly all space of node 3. That node must outlive the flushes that its
-/// full disk and a deletion call for.
+/// Plays the scenario in which another program takes nearly all space of node 3 while the flood is still in the logs.
+/// The node must survive the flushes that its full disk and a deletion trigger.
 pub(super) fn one_has_no_space_to_flush(judge: &mut Judge<'_>, flood: &mut Flood) -> Result<()> {
     let site = judge.site;
     store(site, flood, 1, FLOOD_REQUESTS, LARGE_REQUEST_ITEMS)?;
@@ -270,7 +272,8 @@ pub(super) fn one_has_no_space_to_flush(judge: &mut Judge<'_>, flood: &mut Flood
     judge.check_recovery(&DISK)
 }
 
-/// The flood stores more than the disks have left. Its entries must leave the logs in time, so that the quiet tenant goes on.
+/// Plays the scenario in which the flood stores more than the disks have left. Its entries must be trimmed from the
+/// logs in time, so that the quiet tenant is still served.
 pub(super) fn logs_grow(judge: &mut Judge<'_>, flood: &mut Flood) -> Result<()> {
     let site = judge.site;
     fill(site, &NODES, RESERVE_BYTES + SMALL_HEADROOM_BYTES)?;

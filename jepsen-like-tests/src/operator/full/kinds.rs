@@ -34,7 +34,7 @@ pub enum Full {
     LittleBehind(Signal),
     /// A node with a full disk falls behind, and then another node dies.
     DiskAndDeath(Signal),
-    /// The same, but another program has left the full node so little space that it can't catch up.
+    /// Like `DiskAndDeath`, but another program has left the full node so little space that it can't catch up.
     FloorAndDeath,
     /// Another program leaves a node less space than the flush of its log needs.
     NoSpaceToFlush(Signal),
@@ -72,7 +72,7 @@ impl Full {
     }
 }
 
-/// Its name, such as `disks-2-lines`.
+/// Formats the scenario's name, such as `disks-2-lines`.
 impl fmt::Display for Full {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {

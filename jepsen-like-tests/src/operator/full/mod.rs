@@ -114,14 +114,14 @@ fn play_on(judge: &mut Judge<'_>, full: Full, store: &Store, seed: u64) -> Resul
     }
 }
 
-/// The last `count` nodes have a small budget.
+/// Plays the scenario in which the last `count` nodes have a small memory budget and exceed it.
 fn memory_runs_out(judge: &mut Judge<'_>, flood: &mut Flood, count: u64) -> Result<()> {
     let site = judge.site;
     let small: Vec<u64> = NODES.into_iter().filter(|id| *id + count > 3).collect();
-    // Writes stop once most nodes are short, so the last of three may never be.
+    // Writes stop once a majority is short of memory, so the third node may never get there.
     let expected = small.len().min(2);
     let http = site.http(1)?;
-    // A flush gives memory back, so the flood goes on whenever it can.
+    // A flush frees memory, so the flood continues whenever it can.
     let mut keep_full = || {
         wait::until("nodes that are short of memory", LIMIT, || {
             let full = MEMORY.full_nodes(site)?;

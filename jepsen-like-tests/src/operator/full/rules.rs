@@ -11,7 +11,8 @@ use super::tenants::{Quiet, is_stored};
 use crate::operator::ScenarioResult;
 use crate::{readback, wait};
 
-/// Readiness follows a change within 10 s. The rest is for the requests of the check itself.
+/// How long a check may take to pass. Readiness follows a change within 10 s, and the rest is for the check's own
+/// requests.
 const SETTLED_WITHIN: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(500);
 
@@ -38,7 +39,7 @@ pub(super) const MEMORY: Resource = Resource {
 };
 
 impl Resource {
-    /// The running nodes that say that it is full.
+    /// Returns the running nodes that report this resource as full.
     pub(super) fn full_nodes(&self, site: &Site) -> Result<Vec<u64>> {
         let mut full = Vec::new();
         for id in site.running() {
@@ -58,7 +59,7 @@ pub(super) struct Judge<'a> {
 }
 
 impl Judge<'_> {
-    /// Blames `rule` if `outcome` is an error. Returns whether the rule holds.
+    /// Records a violation of `rule` if `outcome` is an error. Returns whether the rule holds.
     pub(super) fn expect(&mut self, rule: &'static str, outcome: Result<()>) -> bool {
         if let Err(error) = &outcome {
             self.site.note(format_args!("{rule}: {error:#}"));
@@ -123,7 +124,7 @@ impl Judge<'_> {
         self.expect("two_decisions", can_stop);
     }
 
-    /// Every node refuses every signal, and names a full node and its resource.
+    /// Checks that every node refuses every signal, and names a full node and its resource.
     pub(super) fn check_refusals(&mut self, resource: &Resource, full: &[u64]) -> Result<()> {
         for id in self.site.running() {
             for signal in Signal::ALL {
@@ -141,7 +142,7 @@ impl Judge<'_> {
         Ok(())
     }
 
-    /// Service returns on all nodes, without a restart, and the quiet tenant has lost nothing.
+    /// Checks that service returns on all nodes without a restart, and that the quiet tenant has lost nothing.
     pub(super) fn check_recovery(&mut self, resource: &Resource) -> Result<()> {
         let site = self.site;
         let recovered = wait::until_every(POLL, "room on all nodes", LIMIT, || {
@@ -156,7 +157,7 @@ impl Judge<'_> {
         Ok(())
     }
 
-    /// No node has ended, each returns all data of the quiet tenant, and the replicas agree.
+    /// Checks that no node has ended, that each returns all data of the quiet tenant, and that the replicas agree.
     pub(super) fn check_data(&mut self) -> Result<()> {
         let site = self.site;
         for id in NODES {
@@ -180,7 +181,8 @@ impl Judge<'_> {
     }
 }
 
-/// Each running node is ready exactly if writes are taken, and stays reachable for a load balancer that asks for less.
+/// Checks that each running node is ready exactly if `takes_writes` is true, and that it is always ready for a load
+/// balancer that excludes the quorum from the check.
 pub(super) fn check_readiness(site: &Site, takes_writes: bool) -> Result<()> {
     for id in site.running() {
         let http = site.http(id)?;
@@ -210,7 +212,7 @@ fn check_health(site: &Site, resource: &Resource, full: &[u64]) -> Result<()> {
     let of_resource = problems
         .iter()
         .filter(|problem| problem["kind"] == resource.problem);
-    // A node that only refuses spans and lines is a warning of the same kind.
+    // A node that refuses only spans and lines causes a warning of the same kind, which doesn't count here.
     let of_resource =
         of_resource.filter(|problem| !problem["summary"].to_string().contains("spans and log lines"));
     let named: Vec<u64> = of_resource
@@ -223,7 +225,8 @@ fn check_health(site: &Site, resource: &Resource, full: &[u64]) -> Result<()> {
     Ok(())
 }
 
-/// The expression of the standard alert finds the full nodes, through each node. So linearizable queries work too.
+/// Checks that the expression of the standard alert finds the full nodes, through each node. That also shows that
+/// linearizable queries work.
 fn check_alert(site: &Site, resource: &Resource, full: &[u64]) -> Result<()> {
     let query = format!("{} == 1", resource.gauge);
     for id in site.running() {

@@ -23,9 +23,10 @@ pub(super) const LIMIT: Duration = Duration::from_secs(150);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// The address of the node in the examples of the manual.
 const EXAMPLE_ADDRESS: &str = "127.0.0.1:7400";
-/// The data directory in those examples.
+/// The data directory in the examples of the manual.
 const EXAMPLE_DIRECTORY: &str = "/var/lib/quorate";
-/// The shell's variables stand in for the configuration file of those examples.
+/// The flag for the configuration file in the examples of the manual. It is removed, and the shell's variables replace
+/// the file.
 const EXAMPLE_CONFIG: &str = " --config /etc/quorate/quorate.yaml";
 
 const SETTINGS: [(&str, &str); 6] = [
@@ -46,7 +47,7 @@ pub(super) struct Site {
 }
 
 impl Site {
-    /// No node runs yet.
+    /// Creates a site on which no node runs yet.
     pub(super) fn new(options: &ScenarioOptions) -> Result<Site> {
         let mut settings = Vec::from_iter(SETTINGS.map(|(key, value)| (key.to_owned(), value.to_owned())));
         settings.push(("disk_reserve_bytes".to_owned(), RESERVE_BYTES.to_string()));
@@ -67,9 +68,9 @@ impl Site {
         })
     }
 
-    /// Adds a line to `steps.log`, with the time as the nodes' logs have it.
+    /// Adds a line to `steps.log`, with the time in the format of the nodes' logs.
     pub(super) fn note(&self, what: impl std::fmt::Display) {
-        // The steps only help to read a failure.
+        // A failed write is ignored, because the log only helps to understand a failure.
         let _unwritten = writeln!(&self.steps, "{:.3} {what}", jiff::Timestamp::now());
     }
 
@@ -125,7 +126,7 @@ impl Site {
         Ok((status.success(), std::fs::read_to_string(printed)?))
     }
 
-    /// The same for a line that has to succeed.
+    /// Like `try_run`, but fails if the line does.
     pub(super) fn run(&self, line: &str) -> Result<String> {
         let (has_succeeded, printed) = self.try_run(line)?;
         ensure!(has_succeeded, "{line}: {}", printed.trim());

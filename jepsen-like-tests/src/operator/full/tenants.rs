@@ -158,7 +158,7 @@ impl Quiet {
         Ok(response)
     }
 
-    /// Sends one item that is as old as that of a sender with a backlog. It is not read back.
+    /// Sends one item with an old time, as a sender with a backlog would. The item is not read back.
     pub(super) fn write_late(http: &Http, signal: Signal, at_ms: i64) -> Result<Response> {
         let item = Item {
             number: u64::MAX,
@@ -167,13 +167,13 @@ impl Quiet {
         send(http, (QUIET, QUIET), signal, &[item], at_ms)
     }
 
-    /// Asks for its series, linearizably.
+    /// Queries the quiet tenant's series at the linearizable level.
     pub(super) fn query(http: &Http) -> Result<Response> {
         let path = "/api/v1/query?query=last_over_time(item%5B1h%5D)&read=linearizable";
         http.get_with(path, &[(TENANT_HEADER, QUIET)])
     }
 
-    /// What was acknowledged, and the node doesn't return.
+    /// Returns the acknowledged items that the node doesn't return.
     pub(super) fn missing(&self, http: &Http) -> Result<Vec<(Signal, u64)>> {
         let headers = [(TENANT_HEADER, QUIET)];
         let mut missing = self.acknowledged.clone();

@@ -19,7 +19,8 @@ impl Player<'_> {
         self.recover_from_loss_of(&lost).map(|()| true)
     }
 
-    /// The survivor has every write, but neither knows the last backups nor what they have archived.
+    /// Recovers the cluster from a survivor that has every write, but knows neither the last backups nor what they have
+    /// archived.
     pub(super) fn recover_stale(&mut self) -> Result<bool> {
         if self.site.members() == 1 || !self.back_up(Request::default()) {
             return Ok(false);
@@ -39,8 +40,8 @@ impl Player<'_> {
         self.recover_from_loss_of(&lost).map(|()| true)
     }
 
-    /// Gives every node all writes, of which a majority is enough to acknowledge one. A node that has started is ready only
-    /// once it has caught up (IDS-6).
+    /// Restarts all nodes so that each has all writes, because an acknowledgement needs only a majority. A node that
+    /// has started is ready only once it has caught up (IDS-6).
     fn catch_up(&mut self) -> Result<()> {
         self.site.restart_all(&[])
     }
@@ -48,12 +49,13 @@ impl Player<'_> {
     fn recover_from_loss_of(&mut self, lost: &[u64]) -> Result<()> {
         let lost = Vec::from_iter(lost.iter().map(u64::to_string));
         let line = format!("cluster recover --lost={} --yes", lost.join(","));
-        // It is refused until the survivor misses the others.
+        // The recovery is refused until the survivor has noticed that the others are gone.
         wait::until_every(POLL, "a recovery", LIMIT, || self.site.run(&line))?;
         self.site.await_ready()
     }
 
-    /// While an object is damaged, each read has to be whole or to fail, and a copy has to take every backup (ARC-11).
+    /// Damages an object. While it is damaged, each read has to be complete or to fail, and a copy of the store has to
+    /// include every backup (ARC-11).
     pub(super) fn damage(&mut self, number: usize) -> Result<bool> {
         if !self.back_up(Request::default()) {
             return Ok(false);

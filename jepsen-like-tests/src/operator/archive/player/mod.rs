@@ -20,7 +20,7 @@ use crate::wait;
 use crate::workload::now_ms;
 
 const FIRST_SHARDS: u32 = 2;
-/// A deletion leaves the other batches of a write in its items.
+/// A write has several batches, so that the archived items still hold other batches after one is deleted.
 const BATCHES_PER_WRITE: u64 = 3;
 /// How long a ready node may fail to read, as during an election.
 const READABLE: Duration = Duration::from_secs(20);
@@ -142,7 +142,7 @@ impl<'a> Player<'a> {
     }
 }
 
-/// The rules.
+/// The checks of the rules.
 impl Player<'_> {
     fn check(&mut self, when: &str) {
         self.check_at(&self.site.http(), when);
@@ -227,7 +227,8 @@ impl Player<'_> {
         Ok(())
     }
 
-    /// The backup before a deletion may be refused, and then the deletion is too.
+    /// Deletes the oldest batch of each kind. Returns false if the backup before a deletion is refused, which refuses
+    /// the deletion too.
     fn delete(&mut self, backs_up: bool) -> Result<bool> {
         let http = self.site.http();
         for kind in Kind::ALL {
@@ -249,7 +250,8 @@ impl Player<'_> {
         Ok(true)
     }
 
-    /// Nodes accept it only with a schedule. The store is away meanwhile, so that every backup is a step of the sequence.
+    /// Sets or unsets the local retentions. Nodes accept them only with a backup schedule. The store is unavailable
+    /// meanwhile, so that the schedule makes no backup and every backup is a step of the sequence.
     fn set_local(&mut self, are_set: [bool; 3]) -> Result<bool> {
         let changes = Kind::ALL.map(|kind| {
             let (limit, shortest) = kind.local_retention();
@@ -266,20 +268,20 @@ impl Player<'_> {
 
 /// Backups and stores.
 impl Player<'_> {
-    /// The backups of a store that can be restored, the oldest first. A place without a store has none.
+    /// Returns the backups of a store that can be restored, the oldest first. A location without a store has none.
     fn list(&self, store: usize) -> Vec<Listed> {
         let text = self.site.run_on(store, "backup list --json").unwrap_or_default();
         serde_json::from_str(&text).unwrap_or_default()
     }
 
-    /// The new backups of a store have the present content.
+    /// Records the current content for each backup of a store that isn't known yet.
     fn note_backups(&mut self, store: usize) {
         for Listed { backup, .. } in self.list(store) {
             self.backups.entry(backup).or_insert_with(|| self.content.clone());
         }
     }
 
-    /// One of the other stores, or an empty place.
+    /// Returns one of the other stores, or an empty location.
     fn other_store(&mut self, number: usize) -> Result<usize> {
         let others = Vec::from_iter((0..=self.stores).filter(|store| *store != self.site.own));
         let store = others[number % others.len()];
@@ -305,7 +307,7 @@ impl Player<'_> {
             None => "backup create",
             Some(Overruling::Flag) => "backup create --take-over",
             Some(Overruling::Commands) => {
-                // An empty place can't be taken over, and needn't be.
+                // The take-over may fail, because an empty location can't be taken over, and needn't be.
                 self.create(self.site.own, "backup take-over --yes");
                 "backup accept-store --yes"
             }
@@ -336,12 +338,13 @@ impl Player<'_> {
         self.site.run_on(from, &line).is_ok()
     }
 
-    /// An empty place that no step has used.
+    /// Returns an empty location that no step has used.
     fn new_store(&mut self) -> Result<usize> {
         self.other_store(self.stores - 1)
     }
 
-    /// A sequence in which nothing was archived would prove nothing.
+    /// Makes backups until each signal has archived data, because a sequence in which nothing was archived would prove
+    /// nothing.
     fn archive(&mut self) -> Result<()> {
         // A restart sets the removal time back, so no record would get old enough between restarts.
         wait::until_every(POLL, "archived data of each signal", LIMIT, || {
@@ -392,7 +395,8 @@ impl Player<'_> {
         Ok(true)
     }
 
-    /// The collector runs after a backup, also after one that has failed. The next one begins when it is done.
+    /// Lets days pass, with a backup in each. The collector runs after each backup, even a failed one, and the next
+    /// backup begins when it is done.
     fn pass_days(&mut self, request: Request) -> Result<bool> {
         let (url, mut is_made) = (self.site.url(self.site.own), false);
         for _ in 0..=COLLECTING_DAYS {
@@ -402,7 +406,8 @@ impl Player<'_> {
         Ok(is_made)
     }
 
-    /// A store is the cluster's once a backup has accepted it. Otherwise the former one must still have everything.
+    /// Changes `store.url`. The new store belongs to the cluster once a backup has accepted it. Otherwise the former
+    /// store must still have everything.
     fn change_store(
         &mut self,
         to: usize,
@@ -422,7 +427,7 @@ impl Player<'_> {
         self.site.own = new;
         self.site.restart_all(&[])?;
         self.read_whole_or_nothing(read_all(&self.site), "with another store.url");
-        // If they were archived in a store that lacks the older items, neither store would have everything.
+        // If these new writes were archived in a store that lacks the older items, neither store would have everything.
         self.write()?;
         if self.back_up(request) || (!goes_back && self.copy(former, new) && self.back_up(request)) {
             return Ok(true);
@@ -435,7 +440,7 @@ impl Player<'_> {
         self.site.restart_all(&[]).map(|()| false)
     }
 
-    /// The old key is removed only if each store has been written to with the new one.
+    /// Adds a new key. The old key is removed only if each store has been written to with the new one.
     fn rotate_key(&mut self) -> Result<bool> {
         self.keys.insert(0, self.keys[0] + 1);
         self.site.store.set_keys(&self.keys)?;
@@ -445,7 +450,7 @@ impl Player<'_> {
             if self.list(other).is_empty() {
                 continue;
             }
-            // A copy leaves the key of a store with an owner as it is.
+            // A copy doesn't change the key of a store that has an owner.
             is_rotated &= if self.has_owner(other)? {
                 self.back_up_to(other)
             } else {
@@ -459,7 +464,7 @@ impl Player<'_> {
         Ok(is_rotated)
     }
 
-    /// Every backup that a store lists has to be enough, without any other store.
+    /// Restores a backup. Every backup that a store lists has to be restorable without any other store.
     fn restore(&mut self, from: Option<usize>, age: usize, doubles_shards: bool) -> Result<bool> {
         let other = from.map(|number| number % self.stores);
         let store = other.filter(|store| !self.list(*store).is_empty());

@@ -8,17 +8,18 @@ use crate::operator::archive::site::LIMIT;
 use crate::operator::archive::steps::Request;
 use crate::wait;
 
-/// No rotation of a sequence gets to this key.
+/// A key number that no rotation in a sequence reaches.
 const STRANGE_KEY: u32 = u32::MAX;
 
 impl Player<'_> {
-    /// A key file with a new key above those of the cluster.
+    /// Writes a key file with a new key above the cluster's keys, and returns the setting that names it.
     fn newer_keys(&self) -> Result<(&'static str, String)> {
         let keys = [&[STRANGE_KEY], &self.keys[..]].concat();
         Ok(("store.key_file", self.site.store.write_keys("newer-keys", &keys)?))
     }
 
-    /// The cluster first makes a backup, so that it owns the store.
+    /// Restores a second cluster from the store with a newer key. The first cluster makes a backup before that, so that
+    /// it owns the store.
     pub(super) fn rehearse(&mut self) -> Result<bool> {
         if !self.back_up(Request::default()) {
             return Ok(false);
@@ -38,7 +39,8 @@ impl Player<'_> {
         Ok(true)
     }
 
-    /// Two nodes lack the key in turn, so that the coordinator has it at least once, unless leadership moves.
+    /// Makes backups while one node lacks the new key. Two nodes lack it in turn, so that the coordinator has it at
+    /// least once, unless leadership moves.
     pub(super) fn mix_keys(&mut self) -> Result<bool> {
         let members = self.site.members() as u64;
         if members == 1 {
@@ -62,7 +64,8 @@ impl Player<'_> {
         }
     }
 
-    /// Afterwards, each of the two stores has to be enough for all nodes.
+    /// Makes backups while all nodes but the first use a copy of the store. Afterwards, each of the two stores has to
+    /// be enough for all nodes.
     pub(super) fn split_stores(&mut self) -> Result<bool> {
         let members = self.site.members() as u64;
         if members == 1 || !self.back_up(Request::default()) {
@@ -90,7 +93,8 @@ impl Player<'_> {
         Ok(true)
     }
 
-    /// The first node has just been read, so it has all data. The cluster is off meanwhile, so that the copy can't reach it.
+    /// Starts a copy of the first node's data directory, and reads it. That node has just been read, so it has all
+    /// data. The cluster is off meanwhile, so that the copy can't reach it.
     pub(super) fn read_old_directory(&mut self) -> Result<bool> {
         let members = self.site.members() as u64;
         if members == 1 || !self.back_up(Request::default()) {
