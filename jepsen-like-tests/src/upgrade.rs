@@ -35,7 +35,7 @@ pub struct Options {
     pub to: PathBuf,
     /// How long the cluster is left alone before the first node is replaced, and after each.
     pub pause: Duration,
-    /// Samples a second, about.
+    /// The approximate number of samples a second.
     pub samples_per_second: u64,
     /// The seed of all random choices.
     pub seed: u64,
@@ -124,15 +124,15 @@ pub(crate) async fn finalize(nodes: &[Node]) -> Result<()> {
     Ok(())
 }
 
-/// Returns the time from the signal to the old program until the new one was ready.
+/// Restarts a node with `program`. Returns the time from the signal to the old program until the new one was ready.
 async fn replace(server: &Server, process: &mut Process, program: &Path) -> Result<Range<Instant>> {
     let before = server.client()?.status().await?.version;
     process.check_running()?;
     let began = Instant::now();
     process.signal(Signal::TERM)?;
     let status = process.wait(STOP)?;
-    // A node that had no time to finish says so and fails, and has lost nothing. The first release can panic after that,
-    // when a query is still at work.
+    // A node that had no time to finish its requests says so and exits with an error, but has lost nothing. The first
+    // release can panic after that if a query is still running.
     let closed = std::fs::read_to_string(&server.log)?.contains("server::shutdown: stopped");
     ensure!(
         closed,
@@ -233,7 +233,8 @@ impl Elections {
                     .map(|status| status.groups)
                     .unwrap_or_default();
                 for group in groups {
-                    // Nodes learn of it one after the other: only what is newer than all that was seen is a change.
+                    // Nodes learn of a change one after another, so only a state that is newer than all earlier ones
+                    // counts as a change.
                     let now = (group.term, group.leader_node);
                     let known = leaders.entry(group.group).or_insert(now);
                     if now > *known {
@@ -302,7 +303,7 @@ mod tests {
     fn time_in_which_a_node_restarts_is_not_calm() {
         let began = Instant::now();
         let at = |seconds: u64| began + Duration::from_secs(seconds);
-        // The change alone leaves the seconds 5 to 25 and 35 to 55.
+        // Without the restarts, the seconds 5 to 25 and 35 to 55 would be calm.
         let restarts = BTreeMap::from([(1, at(22)..at(31)), (2, at(40)..at(42))]);
         assert_eq!(calm(began..at(60), &[at(30)], &restarts), Duration::from_secs(35));
     }

@@ -1,15 +1,15 @@
-//! Which sample a writer sends: pure functions of writer, batch and position, so that a history need not
-//! hold samples, and a sample that nobody sent names the writer it resembles.
+//! Defines the samples that a writer sends. They are pure functions of writer, batch and position, so that a history
+//! needn't hold samples, and the bits of an unexpected sample show which writer it resembles.
 
 use serde::{Deserialize, Serialize};
 
-/// Writers from here on send one sample at a time, see [`crate::probes`].
+/// The first writer number of the probes, which send one sample at a time. See [`crate::probes`].
 pub const FIRST_PROBE: u32 = 1_000;
 /// Metric of probes.
 pub const PROBE_METRIC: &str = "probe_value";
 /// Metrics over which the series of a writer are spread.
 const METRICS: u32 = 10;
-/// Batches that a series lives for, where series come and go.
+/// For how many batches a series lives, in a writer whose series come and go.
 pub const LIFE: u64 = 6;
 /// One of this many samples has a value that careless code alters.
 const SPECIAL_EVERY: u64 = 61;
@@ -33,15 +33,15 @@ const SPECIAL_BITS: [u64; 10] = [
 pub enum Kind {
     /// Appends to the same series, in order.
     Load,
-    /// As load, one sample at a time; the value is the batch's number.
+    /// Like `Load`, but with one sample at a time, whose value is the batch's number.
     Probe,
-    /// As load; values are whole numbers that grow, so that sums can be predicted.
+    /// Like `Load`, but the values are growing whole numbers, so that sums can be predicted.
     Whole,
     /// Several batches for the same timestamps. Only one may win.
     Overwrite,
     /// In any order, up to many minutes late.
     Late,
-    /// The same batch to all nodes at once.
+    /// Sends each batch to all nodes at once.
     Storm,
     /// New series all the time.
     Churn,
@@ -64,13 +64,13 @@ impl Kind {
         known.map_or(Kind::Load, |(_, kind)| *kind)
     }
 
-    /// The number of its writer `at`, from 0.
+    /// Returns the writer number of this kind's writer `at`, counted from 0.
     pub fn writer(self, at: u32) -> u32 {
         let first = Kind::ALL.iter().find(|(_, kind)| *kind == self);
         first.map_or(0, |(first, _)| first + at)
     }
 
-    /// The label `job` of its series, and the beginning of their metrics.
+    /// Returns the label `job` of this kind's series, which is also the prefix of their metric names.
     pub fn job(self) -> &'static str {
         match self {
             Kind::Load => "load",
@@ -102,7 +102,7 @@ pub struct Batch {
 pub struct SeriesId {
     /// The writer.
     pub writer: u32,
-    /// From 0.
+    /// The number of the series within its writer, from 0.
     pub number: u32,
 }
 
@@ -118,7 +118,7 @@ pub struct Entry {
 }
 
 impl Batch {
-    /// The samples it writes.
+    /// Returns the samples that the batch writes.
     pub fn entries(self) -> impl Iterator<Item = Entry> {
         let (writer, first) = (self.writer, self.first_series());
         (0..self.series).map(move |at| Entry {
@@ -131,7 +131,7 @@ impl Batch {
         })
     }
 
-    /// The lowest number of its series. The others follow consecutively.
+    /// Returns the lowest number of the batch's series. The others follow consecutively.
     pub fn first_series(self) -> u32 {
         match Kind::of(self.writer) {
             Kind::Churn => {
@@ -141,13 +141,13 @@ impl Batch {
         }
     }
 
-    /// The bits that it writes to a series, if it writes to it.
+    /// Returns the bits that the batch writes to `series`, or `None` if it doesn't write to that series.
     pub fn bits_of(self, series: u32) -> Option<u64> {
         let at = series.checked_sub(self.first_series())?;
         (at < self.series).then(|| self.bits(at))
     }
 
-    /// The bits of its sample `at`.
+    /// Returns the bits of the batch's sample at index `at`.
     fn bits(self, at: u32) -> u64 {
         let sequence = self
             .number
@@ -157,12 +157,12 @@ impl Batch {
             Kind::Probe => (self.number as f64).to_bits(),
             // Unique over all writers, and a hundred of them add up below 2^53.
             Kind::Whole => (((u64::from(self.writer % 1_000) + 1) << 36 | sequence) as f64).to_bits(),
-            // Contenders for one timestamp must be distinguishable.
+            // Overwrites get no special values, because contenders for one timestamp must be distinguishable.
             kind if kind != Kind::Overwrite && sequence % SPECIAL_EVERY == 0 => {
                 let kind = (sequence / SPECIAL_EVERY) % SPECIAL_BITS.len() as u64;
                 SPECIAL_BITS.get(kind as usize).copied().unwrap_or_default()
             }
-            // A finite number whose bits spell writer and sequence.
+            // A finite number whose bits encode the writer and the sequence number.
             _ => 0x4 << 60 | u64::from(self.writer & 0xffff) << 44 | sequence & 0xfff_ffff_ffff,
         }
     }
@@ -193,7 +193,7 @@ impl SeriesId {
         labels
     }
 
-    /// The series of these labels, if they are exactly those of one.
+    /// Returns the series that has exactly these labels, if there is one.
     pub fn from_labels<'a>(labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> Option<SeriesId> {
         let mut labels: Vec<(&str, &str)> = labels.into_iter().collect();
         labels.sort_unstable();
@@ -216,7 +216,7 @@ impl SeriesId {
         same.then_some(id)
     }
 
-    /// As [`SeriesId::from_labels`], where PromQL has dropped the metric's name.
+    /// Like [`SeriesId::from_labels`], but for labels from which PromQL has dropped the metric's name.
     pub fn from_labels_without_name<'a>(
         labels: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Option<SeriesId> {

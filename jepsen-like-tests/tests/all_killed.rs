@@ -12,9 +12,9 @@ use quorate_jepsen_like_tests::workload::{Load, LoadOptions};
 use quorate_jepsen_like_tests::{readback, turn, wait};
 use rand::RngExt as _;
 
-/// How often. `QUORATE_TEST_ROUNDS` sets another number.
+/// How often all nodes are killed. `QUORATE_TEST_ROUNDS` overrides it.
 const ROUNDS: u64 = 2;
-/// Load. `QUORATE_TEST_RATE` sets another.
+/// The load. `QUORATE_TEST_RATE` overrides it.
 const SAMPLES_PER_SECOND: u64 = 50_000;
 const HEAL: Duration = Duration::from_secs(120);
 /// Acknowledged batches that each round has to see before the next kill.

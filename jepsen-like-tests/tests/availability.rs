@@ -43,7 +43,7 @@ fn two_nodes_go_on_when_they_cannot_dial_the_third() -> Result<()> {
     check("undialled node", |options| {
         let report = availability::cuts(options, &["refused:2-1,3-1".parse()?], MIN_HOLD)?;
         let history = read_file(&report.directory.join(HISTORY))?.operations;
-        // It can still forward writes, but it would learn of no revoked token.
+        // Node 1 can still forward writes, but it wouldn't learn of a revoked token, so it must not be ready.
         let says_cut_off = |operation: &Operation| {
             matches!(
                 &operation.action,
@@ -59,7 +59,8 @@ fn two_nodes_go_on_when_they_cannot_dial_the_third() -> Result<()> {
     })
 }
 
-/// The checker allows errors in the first seconds of a cut. But on a link that flaps, those seconds can come at any time.
+/// No request may give up while a relay is being set up. The checker allows errors in the first seconds of a cut, but
+/// on a link that flaps, those seconds can come at any time.
 #[test]
 #[ignore = "long: make test-long"]
 fn requests_wait_for_the_relay_of_a_broken_link() -> Result<()> {
@@ -104,7 +105,7 @@ fn three_nodes_serve_under_directed_cuts() -> Result<()> {
 fn five_nodes_serve_under_directed_cuts() -> Result<()> {
     check("cuts of five", |options| {
         let mut rng = StdRng::seed_from_u64(options.seed);
-        // Node 5 is alone, and node 1 reaches only node 2, which must not keep its vote for it.
+        // Node 5 is isolated. Node 1 reaches only node 2, which must not keep voting for node 1.
         let first = "lost:5-1,5-2,5-3,5-4,1-3,1-4".parse()?;
         let cuts = [first, Cut::of_five(&mut rng), Cut::of_five(&mut rng)];
         availability::cuts(options, &cuts, MIN_HOLD)

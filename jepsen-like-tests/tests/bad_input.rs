@@ -16,7 +16,7 @@ use quorate_proto::v1;
 const STALE_MARKER: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
 const MINUTE_MS: i64 = 60_000;
 
-/// A cluster with the means to talk to its first node, and a name for each case's series.
+/// The clients of a cluster's first node. Each case marks its series with its name.
 struct Tester {
     node: String,
     http: Http,
@@ -54,7 +54,7 @@ impl Tester {
             .figure(&format!("quorate_rejected_samples_total{{reason=\"{reason}\"}}"))
     }
 
-    /// Answers of this status to writes so far.
+    /// Returns how many writes have got a response with this status so far.
     fn answered(&self, status: u16) -> Result<f64> {
         let text = self.http.get("/metrics")?.text();
         let is_counted = |line: &&str| {
@@ -88,9 +88,9 @@ struct Unreadable {
 struct Refused {
     name: &'static str,
     bad: TimeSeries,
-    /// The label of the counter, and part of the response.
+    /// The reason, which is the label of the counter of rejected samples and also appears in the response.
     reason: &'static str,
-    /// Its samples, for the counter.
+    /// The number of samples in the bad series, by which that counter has to grow.
     samples: u64,
 }
 
@@ -156,7 +156,7 @@ fn good(case: &str, at_ms: i64) -> TimeSeries {
 fn unreadable(now_ms: i64) -> Result<Vec<Unreadable>> {
     let body = remote_write::encode(vec![good("unreadable", now_ms)])?;
     let truncated = body.get(..body.len() - 3).unwrap_or_default().to_vec();
-    // A snappy block that declares 4 GiB less one byte, and one of 100 MiB that is what it says.
+    // Two snappy blocks: one only claims to hold 4 GiB less one byte, and the other really holds 100 MiB.
     let lying_bomb = vec![0xff, 0xff, 0xff, 0xff, 0x0f, 0x00, 0x61];
     let true_bomb = remote_write::compress(&vec![0; 100 << 20])?;
     let raw = WriteRequest {
@@ -248,7 +248,7 @@ fn unreadable(now_ms: i64) -> Result<Vec<Unreadable>> {
     ])
 }
 
-/// The request is refused, says why, is counted, stores nothing, and a retry changes nothing.
+/// Checks that the request is refused with a reason, is counted and stores nothing, and that a retry changes nothing.
 fn refuse_whole(tester: &Tester, case: &Unreadable) -> Result<()> {
     for attempt in 1..=2 {
         let before = tester.answered(case.status)?;
@@ -352,7 +352,8 @@ fn refused(now_ms: i64) -> Vec<Refused> {
     ]
 }
 
-/// The bad series is refused and counted; the good one beside it is stored, once, whatever is retried.
+/// Checks that the bad series is refused and counted, and that the good one beside it is stored once, even after a
+/// retry.
 fn refuse_part(tester: &Tester, case: &Refused, now_ms: i64) -> Result<()> {
     for attempt in 1..=2 {
         let before = tester.rejected(case.reason)?;
@@ -389,7 +390,7 @@ fn refuse_part(tester: &Tester, case: &Refused, now_ms: i64) -> Result<()> {
     Ok(())
 }
 
-/// The same over gRPC.
+/// Like `refuse_part`, but over gRPC.
 fn refuse_part_by_grpc(tester: &Tester, case: &Refused, now_ms: i64) -> Result<()> {
     let name = format!("{} by gRPC", case.name);
     let mut bad = case.bad.clone();
@@ -458,7 +459,7 @@ async fn write_raw(client: &Client, request: RawWrite) -> Result<v1::WriteRespon
 
 type Check = fn(&Tester, i64) -> Result<()>;
 
-/// What takes more than one request, or is no mistake.
+/// The cases that need more than one request, or that are valid.
 const SEQUENCES: [(&str, Check); 8] = [
     ("an empty request", empty),
     ("special values keep their bits", special_values),
@@ -526,14 +527,14 @@ fn special_values(tester: &Tester, now_ms: i64) -> Result<()> {
         "{:x?}",
         tester.stored("special")?
     );
-    // Equal is what has the same bits: NaN too.
+    // A retry is accepted, because values with the same bits are equal, even NaN.
     expect(&tester.send(vec![series])?, 204)?;
     ensure!(
         tester.stored("special")? == expected,
         "after a retry: {:x?}",
         tester.stored("special")?
     );
-    // Another NaN is another value, and so is the other zero.
+    // A NaN with other bits is a different value, and so is a zero with the other sign.
     let others = [(now_ms, f64::from_bits(0x7ff8_0000_0000_0001)), (now_ms + 3, 0.0)];
     let response = tester.send(vec![TimeSeries::new(labels("special", "special"), others)])?;
     expect(&response, 400)?;
@@ -583,7 +584,8 @@ fn out_of_order(tester: &Tester, now_ms: i64) -> Result<()> {
         )])
     };
     let before = tester.rejected("out_of_order")?;
-    // In order at any age; then late within the window of 30 minutes, at its edge and beyond it.
+    // Samples that are in order are accepted at any age. Late ones follow: within the window of 30 minutes, at its edge
+    // and beyond it.
     for (minutes, status) in [
         (600, 204),
         (60, 204),
@@ -649,7 +651,7 @@ fn too_large(tester: &Tester, now_ms: i64) -> Result<()> {
 fn slow_sender(tester: &Tester, now_ms: i64) -> Result<()> {
     let body = remote_write::encode(vec![good("slow", now_ms)])?;
     let bytes = body.iter().map(|byte| vec![*byte]).cycle();
-    // A byte now and then of a body that never ends; the node waits ten seconds for all of it.
+    // The sender trickles the bytes of a body that never ends. The node waits ten seconds for all of it.
     let started = std::time::Instant::now();
     let until = Duration::from_secs(25);
     let pieces = bytes.take_while(|_| started.elapsed() < until);
@@ -662,7 +664,7 @@ fn slow_sender(tester: &Tester, now_ms: i64) -> Result<()> {
         Duration::from_millis(100),
         until,
     )?;
-    // On a 4xx the sender would drop what only came too slowly.
+    // The status must not be a 4xx, or the sender would drop samples that were only too slow.
     expect(&response, 503)?;
     ensure!(response.text().contains("ms"), "{}", response.text());
     ensure!(

@@ -57,7 +57,8 @@ fn start(
     Ok((servers, processes))
 }
 
-/// Asks one node for one shard's series again and again, and returns what each node's replica answered of it.
+/// Queries one node repeatedly for a series of one shard, and returns how many of those queries each node's replica
+/// answered.
 async fn spread(policy: &str, weights: [u32; 3]) -> Result<Vec<f64>> {
     let directory = tempfile::tempdir()?;
     let (servers, _processes) = start(directory.path(), policy, weights)?;

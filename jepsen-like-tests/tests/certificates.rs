@@ -20,7 +20,7 @@ use quorate_proto::{NODE_ID_HEADER, code_of};
 use tempfile::TempDir;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Identity};
 
-/// Load. `QUORATE_TEST_RATE` sets another.
+/// The load. `QUORATE_TEST_RATE` overrides it.
 const SAMPLES_PER_SECOND: u64 = 50_000;
 const WAIT_LIMIT: Duration = Duration::from_secs(120);
 const INIT: [&str; 5] = [
@@ -31,7 +31,7 @@ const INIT: [&str; 5] = [
     "00112233445566778899aabbccddeeff",
 ];
 
-/// Nodes that take nothing without encryption. Their certificates are in the folder `live`.
+/// Nodes that accept only encrypted connections. Their certificates are in the folder `live`.
 struct Secured {
     servers: Vec<Server>,
     _processes: Vec<Process>,
@@ -74,13 +74,13 @@ impl Secured {
         Ok(fs::read_to_string(self.path(name))?)
     }
 
-    /// At once, since a node may read the file.
+    /// Replaces a file atomically, because a node may be reading it.
     fn replace(&self, name: &str, text: &str) -> Result<()> {
         fs::write(self.path("aside"), text)?;
         Ok(fs::rename(self.path("aside"), self.path(name))?)
     }
 
-    /// The nodes, for a client with this folder.
+    /// Returns the nodes with the login of the client whose certificates are in `folder`.
     fn seen_by(&self, folder: &str) -> Result<Vec<Node>> {
         let login = Login::read(&self.path(folder))?;
         let node = |server: &Server| Node {
@@ -119,7 +119,8 @@ async fn certificates_and_authority_are_replaced_under_load() -> Result<()> {
     let trust = |authorities: &str| {
         (1..=3).try_for_each(|id| cluster.replace(&format!("live/node-{id}/ca.crt"), authorities))
     };
-    // The senders have their new certificate already. The old administrator shows how far the nodes are.
+    // The senders already have their new certificate. Whether the old administrator can connect shows which files the
+    // nodes have read.
     cluster.replace("new/admin/ca.crt", &both)?;
     cluster.replace("live/admin/ca.crt", &new)?;
     trust(&both)?;
@@ -152,7 +153,7 @@ async fn certificates_and_authority_are_replaced_under_load() -> Result<()> {
         }
     }
     cluster.await_taken("live/admin", true)?;
-    // With this, all connections between the nodes end.
+    // Trusting only the new authority ends all connections between the nodes.
     trust(&new)?;
     cluster.await_taken("live/admin", false)?;
     await_writes()?;
@@ -188,7 +189,7 @@ async fn terms(nodes: &[Node]) -> Result<u64> {
     Ok(status.groups.iter().map(|group| group.term).sum())
 }
 
-/// The calls that a node allows and must refuse.
+/// Returns the calls that a node allows although it must refuse them.
 async fn holes(program: &Path, mutant: Option<&str>) -> Result<Vec<&'static str>> {
     let cluster = Secured::start(program, 1, mutant)?;
     let mut found = Vec::new();

@@ -13,7 +13,7 @@ use quorate_jepsen_like_tests::run::{CRASH_FILE, RunOptions, RunResult, run};
 use quorate_jepsen_like_tests::testbed::{Medium, Testbed};
 use quorate_jepsen_like_tests::turn;
 
-/// Load in samples per second. `QUORATE_TEST_RATE` sets another.
+/// The load, in samples per second. `QUORATE_TEST_RATE` overrides it.
 const RATE: u64 = 15_000;
 
 #[test]
@@ -50,7 +50,8 @@ fn nothing_archived_is_lost_and_service_goes_on_without_the_store() -> Result<()
     run_faults(ARCHIVE, 15).map(drop)
 }
 
-/// Begins faults for this many seconds, or as many as `QUORATE_TEST_SECONDS` says. `None` if the machine can't.
+/// Runs a mix in which faults begin for `seconds`, or as long as `QUORATE_TEST_SECONDS` says. Returns `None` if the
+/// machine can't run a testbed.
 fn run_faults(mix: Mix, seconds: u64) -> Result<Option<RunResult>> {
     let name = mix.name;
     if let Some(missing) = Testbed::missing() {

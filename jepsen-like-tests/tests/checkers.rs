@@ -1,5 +1,5 @@
-//! All workloads and all checkers against real nodes, one of which is killed: nothing is blamed, everything is
-//! exercised, and the file says the same as the run.
+//! Runs all workloads and all checkers against real nodes, one of which is killed. No violation may be reported, every
+//! workload has to be exercised, and the history file has to give the same verdict as the run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -14,7 +14,8 @@ use quorate_jepsen_like_tests::values::Kind;
 use quorate_jepsen_like_tests::workload::{self, WorkloadOptions};
 use quorate_jepsen_like_tests::{readback, turn};
 
-/// Seconds of load before the kill, with a node less, and after. `QUORATE_TEST_SECONDS` sets another number.
+/// The seconds of load in each phase: before the kill, with one node down, and afterwards. `QUORATE_TEST_SECONDS`
+/// overrides it.
 const SECONDS: u64 = 6;
 const HEAL: Duration = Duration::from_secs(120);
 
@@ -66,7 +67,7 @@ async fn all_workloads_pass_all_checks_and_exercise_them() -> Result<()> {
     cluster.stop()
 }
 
-/// What was done and answered, or an error that says what was not.
+/// Returns a summary of the operations that were answered. Fails if some kind of operation never was.
 fn exercised(history: &[Operation]) -> Result<String> {
     let mut acked: BTreeMap<&str, u64> = BTreeMap::new();
     let mut refused = 0;

@@ -22,14 +22,14 @@ const DEADLINE: Duration = Duration::from_secs(90);
 /// The clients' timeout.
 const LONG_TIMEOUT: Duration = Duration::from_secs(100);
 const SERIES: u64 = 64;
-/// What a sender gets when all is stored.
+/// The HTTP status of a write that was stored completely.
 const STORED: u16 = 204;
 
 fn http(node: &Node) -> Http {
     Http::new(&node.http, LONG_TIMEOUT)
 }
 
-/// One sample each of many series, so that every shard gets some, as an agent sends them.
+/// Writes one sample to each of many series by remote write, so that every shard gets some.
 fn write(node: &Node, round: u64) -> Result<Response> {
     let at_ms = now_ms();
     let series = (0..SERIES).map(|number| {
@@ -52,7 +52,7 @@ fn read(node: &Node, level: &str) -> Result<Response> {
     ))
 }
 
-/// Waits for a write by way of `node` to be stored.
+/// Waits until a write through `node` is stored.
 fn stores_again(what: &str, node: &Node, round: u64) -> Result<()> {
     wait::until(what, HEAL, || {
         let response = write(node, round)?;
@@ -84,8 +84,8 @@ fn ready(node: &Node) -> Result<Response> {
     http(node).get("/-/ready")
 }
 
-/// A leader that loses its majority stays leader, and its followers go on naming it. Unless a node notices, every
-/// request waits until its own deadline for as long as the majority is away.
+/// A leader that loses its majority stays leader, and its followers keep naming it. Unless a node notices that, every
+/// request waits until its own deadline for as long as the majority is down.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lone_survivor_says_that_its_majority_is_gone() -> Result<()> {
     let _turn = turn::take()?;
@@ -97,7 +97,8 @@ async fn a_lone_survivor_says_that_its_majority_is_gone() -> Result<()> {
     let mut processes = start_all(&servers, HEAL)?;
     let survivor = servers.first().context("no node")?.as_node();
     ensure!(write(&survivor, 1)?.status == STORED, "a healthy cluster refused");
-    // A majority has what was acknowledged. The survivor may be the third.
+    // Only a majority is sure to have what was acknowledged, and the survivor may not be part of it. So wait until all
+    // replicas are equal.
     let nodes: Vec<Node> = servers.iter().map(Server::as_node).collect();
     readback::compare_replicas(&nodes, HEAL).await?;
 
@@ -155,7 +156,7 @@ async fn a_lone_survivor_says_that_its_majority_is_gone() -> Result<()> {
     cluster::await_ready(&survivor.http, HEAL)?;
     stores_again("writes after the return of a majority", &survivor, 4)?;
     let all = count(&read(&survivor, "linearizable")?)?;
-    // What was refused may be stored: its outcome was unknown. What was acknowledged is.
+    // A refused write may be stored, because its outcome was unknown. An acknowledged one must be.
     ensure!(all >= 2 * SERIES, "{all} series of at least {}", 2 * SERIES);
     say(format_args!(
         "degraded: not ready {unready:.1?} after the loss of the majority, a 503 takes {slowest:.0?}"
@@ -188,7 +189,7 @@ async fn a_node_below_its_disk_reserve_reads_on_and_recovers() -> Result<()> {
     let first = nodes.first().context("no node")?;
     ensure!(write(first, 1)?.status == STORED, "a healthy cluster refused");
 
-    // One node: the others take its leaders, and its clients notice nothing for long.
+    // First one node is full. The others take over its leaderships, and its clients are affected only briefly.
     testbed.fill_disk(first.id, 64 << 20)?;
     let low = |node: &Node| http(node).figure("quorate_disk_reserve_reached");
     wait::until("the reserve to be reached", SOON, || {
@@ -204,11 +205,11 @@ async fn a_node_below_its_disk_reserve_reads_on_and_recovers() -> Result<()> {
         write(first, 2)?.status == STORED,
         "the others have space and were not asked"
     );
-    // The full one takes no entries, so it is behind, and has to ask another for what it misses.
+    // The full node accepts no entries, so it is behind, and has to ask another node for what it lacks.
     let found = count(&read(first, "linearizable")?)?;
     ensure!(found == 2 * SERIES, "{found} series");
 
-    // All nodes: no writes, but reads of what they have.
+    // Then all nodes are full. They refuse writes, but still answer reads.
     for node in nodes.iter().skip(1) {
         testbed.fill_disk(node.id, 64 << 20)?;
         wait::until("the reserve to be reached", SOON, || {
@@ -229,7 +230,8 @@ async fn a_node_below_its_disk_reserve_reads_on_and_recovers() -> Result<()> {
         let found = count(&read(node, "local")?)?;
         ensure!(found >= SERIES, "node {}: {found}", node.id);
     }
-    // Also with leaders that were elected without space: what begins their term has to pass.
+    // Reads also have to work with leaders that were elected without space, so the entry that begins their term has to
+    // be accepted.
     let leader = nodes.get(1).context("no second node")?;
     testbed.kill(leader.id)?;
     testbed.start_node(leader.id)?;
@@ -247,8 +249,8 @@ async fn a_node_below_its_disk_reserve_reads_on_and_recovers() -> Result<()> {
     testbed.stop()
 }
 
-/// Followers commit what a leader with a hung disk can't store. So it would lead on, and hold up all that is sent
-/// to it, until it has to store a vote.
+/// Followers commit what a leader with a hung disk can't store. So unless it hands over, that leader would keep leading
+/// and block all requests to it, until it has to store a vote.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long"]
 async fn a_node_whose_disk_hangs_hands_over_and_recovers() -> Result<()> {
@@ -307,7 +309,7 @@ async fn a_node_whose_disk_hangs_hands_over_and_recovers() -> Result<()> {
     })
     .await?;
     let moved = hung.elapsed();
-    // Everything works but the one node, by way of which writes work, too.
+    // Writes work through every node, even through the one whose disk hangs.
     for node in [other, victim] {
         stores_again("writes by way of every node", node, 4)?;
     }
@@ -327,8 +329,8 @@ async fn a_node_whose_disk_hangs_hands_over_and_recovers() -> Result<()> {
     testbed.stop()
 }
 
-/// A leader's clock that jumps a year ahead must not stamp one entry: it would hide everything its shards hold
-/// behind the retention.
+/// A leader whose clock jumps a year ahead must not stamp any entry with that time. Everything in its shards would then
+/// be beyond the retention, and hidden.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long"]
 async fn a_clock_that_jumps_does_not_hide_what_is_stored() -> Result<()> {
@@ -360,7 +362,7 @@ async fn a_clock_that_jumps_does_not_hide_what_is_stored() -> Result<()> {
             offset_ms: 365 * 86_400_000,
             ..Clock::TRUE
         };
-        // Written all the while, so that a batch falls into the moment of the jump.
+        // Keep writing, so that a batch coincides with the jump.
         for round in 0..20 {
             if round == 5 {
                 testbed.clock(victim.id, year)?;

@@ -55,7 +55,7 @@ fn forget(model: &mut Model, metric: &str, series: impl Fn(u64) -> bool, from_ms
     }
 }
 
-/// Every node returns exactly what the model holds.
+/// Checks that every node returns exactly what the model holds.
 async fn check(servers: &[Server], model: &Model, when: &str) -> Result<()> {
     let expected: Model = model
         .iter()
@@ -126,7 +126,7 @@ async fn deleted_samples_are_gone_everywhere_and_stay_so() -> Result<()> {
     for server in &mut servers {
         server.settings.push(("flush.interval".into(), "1s".into()));
     }
-    // The third keeps the default.
+    // The third node keeps the default, which disables the admin API.
     for server in servers.iter_mut().take(2) {
         server.settings.push(("enable_admin_api".into(), "true".into()));
     }
@@ -144,7 +144,7 @@ async fn deleted_samples_are_gone_everywhere_and_stay_so() -> Result<()> {
         write(&client, &mut model, metric, early.clone(), value).await?;
     }
     flushed(&servers).await?;
-    // Some lies in tables now, some only in memory and the log.
+    // After this, some samples are in tables, and others only in memory and the log.
     for metric in ["gone", "kept", "holed"] {
         write(&client, &mut model, metric, late.clone(), value).await?;
     }
@@ -190,7 +190,7 @@ async fn deleted_samples_are_gone_everywhere_and_stay_so() -> Result<()> {
     let (status, text) = post(second, "clean_tombstones", &[])?;
     ensure!(status == 204, "{status} {text}");
 
-    // All at once, so that what is not flushed comes from the log alone.
+    // Kill all nodes at once, so that what is not flushed has to come from the log alone.
     for process in &mut processes {
         process.kill()?;
     }

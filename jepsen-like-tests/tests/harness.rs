@@ -1,5 +1,5 @@
-//! The harness itself: it finds nothing wrong with a server that keeps its promises, and finds the right thing
-//! with servers that break one each.
+//! Tests of the harness itself. It must find nothing wrong with a correct fake server, and must find the right
+//! violation with fake servers that each break one guarantee.
 
 use std::collections::BTreeMap;
 use std::net::TcpListener;
@@ -29,11 +29,12 @@ const ONE_IN: u64 = 997;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fault {
     None,
-    /// Acknowledges a sample and forgets it; not of a probe, whose reads would be found stale too.
+    /// Acknowledges a sample and forgets it. Samples of probes are spared, because their reads would be reported as
+    /// stale too.
     Forgets,
     /// Returns a sample that was never sent.
     Invents,
-    /// Keeps that something is not a number, and not its bits.
+    /// Stores every NaN with the same bits.
     OneNan,
     /// Loses the sign of zero.
     OneZero,
@@ -43,7 +44,7 @@ enum Fault {
     ListsUnknownSeries,
     /// Answers queries without the newest sample.
     Stale,
-    /// Says of one commit that two leaders made it.
+    /// Reports one commit as made by two different leaders.
     SplitBrain,
 }
 
@@ -63,7 +64,7 @@ struct State {
 }
 
 impl Server {
-    /// Stores a request and says where.
+    /// Stores a request, and responds with where it was committed.
     fn store(&self, request: WriteRequest) -> WriteResponse {
         let mut state = self.state.lock().unwrap();
         let mut receipts: BTreeMap<u32, u64> = BTreeMap::new();
@@ -175,7 +176,7 @@ type Messages<T> = tokio_stream::Iter<std::vec::IntoIter<Result<T, Status>>>;
 
 #[tonic::async_trait]
 impl Query for Service {
-    /// Only ever asked for the probes.
+    /// Answers an instant query. The harness sends those only for the probes.
     async fn instant(&self, request: Request<InstantRequest>) -> Result<Response<InstantResponse>, Status> {
         let metric = request.into_inner().query;
         let state = self.0.state.lock().unwrap();
@@ -250,7 +251,7 @@ impl Query for Service {
 
     type ReadStream = Messages<ReadResponse>;
 
-    /// Selectors are `{instance="..."}` always.
+    /// Answers a raw read. The harness always sends a selector of the form `{instance="..."}`.
     async fn read(&self, request: Request<ReadRequest>) -> Result<Response<Self::ReadStream>, Status> {
         let selector = request.into_inner().r#match;
         let instance = selector
@@ -317,7 +318,7 @@ async fn verdict(fault: Fault) -> Result<Verdict> {
     }];
     let recorder = Recorder::default();
     let probes = Probes::start(&nodes, SHARDS, &recorder).await?;
-    // Two writers speak gRPC only.
+    // With only two writers, the load uses only gRPC.
     let options = LoadOptions {
         samples_per_second: 20_000,
         writers: 2,
@@ -333,7 +334,7 @@ async fn verdict(fault: Fault) -> Result<Verdict> {
             samples > 10_000 && commits > 200,
             "{samples} samples in {commits} commits"
         );
-        // Enough of them that some began after a probe's second batch was acknowledged.
+        // Wait for enough responses that some began after a probe's second batch was acknowledged.
         let saw_any =
             |operation: &&Operation| matches!(&operation.action, Action::Query { newest, .. } if !newest.is_empty());
         let operations = recorder.operations();

@@ -17,7 +17,7 @@ use rand::rngs::StdRng;
 
 /// How often a leader is killed. `QUORATE_TEST_KILLS` sets another number.
 const KILLS: u64 = 3;
-/// Load. `QUORATE_TEST_RATE` sets another.
+/// The load. `QUORATE_TEST_RATE` overrides it.
 const SAMPLES_PER_SECOND: u64 = 50_000;
 /// An outage that lasts this long is a failure. The test prints the real time, which is about a second on an idle
 /// machine.

@@ -105,14 +105,14 @@ async fn nodes_start_in_any_order_stop_in_order_and_find_their_data() -> Result<
     let [first, second, third] = servers.as_slice() else {
         unreachable!()
     };
-    // Alone, the last one is alive, not ready, and says what for.
+    // The last node starts alone. It is healthy but not ready, and says what it waits for.
     let process_3 = third.start()?;
     let http = Http::new(&third.http, Duration::from_secs(5));
     wait::until("a node to say what it waits for", HEAL, || {
         ensure!(http.get("/-/healthy")?.status == 200, "not healthy");
         let response = http.get("/-/ready")?;
         ensure!(response.status == 503, "{}", response.status);
-        // At first it has only begun to start.
+        // At first the response says only that the node is starting.
         let waits = response.text();
         ensure!(
             waits.contains("wait") || waits.contains('1'),
@@ -239,7 +239,7 @@ async fn a_wiped_node_rejoins_under_new_replica_ids() -> Result<()> {
         "lifecycle: a wiped node was back with all data after {:.1?}",
         started.elapsed()
     ));
-    // It counts for majorities: with another node down, writes go on.
+    // The wiped node counts for majorities again: with another node down, writes continue.
     processes.first_mut().context("no node")?.kill()?;
     write_some(victim, "after")
         .await
@@ -260,7 +260,7 @@ async fn wiped_nodes_do_not_found_a_second_cluster() -> Result<()> {
     write_some(first, "first").await?;
     let id = status(first).await?.cluster_id;
     processes.iter_mut().try_for_each(Process::kill)?;
-    // A majority of empty nodes, while the one that remembers is away.
+    // A majority of the nodes is empty, while the only node that knows the cluster is down.
     for server in [second, third] {
         std::fs::remove_dir_all(&server.data_dir)?;
     }
@@ -270,7 +270,7 @@ async fn wiped_nodes_do_not_found_a_second_cluster() -> Result<()> {
         async || cluster_of(second).await.is_some() || cluster_of(third).await.is_some(),
     )
     .await?;
-    // It comes back: it alone can't tell what the others knew, so nothing may be decided anew.
+    // That node comes back. It alone can't tell what the others knew, so no new cluster may be bootstrapped.
     let _first = first.start()?;
     never("a second cluster", async || {
         let other = async |server: &Server| cluster_of(server).await.is_some_and(|other| other != id);
@@ -297,7 +297,7 @@ async fn a_node_of_another_cluster_is_kept_out() -> Result<()> {
     );
     ensure!(id != other, "two clusters have one id");
     foreign.first_mut().context("no node")?.terminate(SHUTDOWN)?;
-    // It takes the place of our third node, data and all.
+    // The other cluster's node, with its data, takes the place of our third node.
     processes.pop().context("no third node")?.kill()?;
     let place = ours.last().context("no third node")?;
     let intruder = Server {
@@ -325,7 +325,7 @@ async fn a_node_of_another_cluster_is_kept_out() -> Result<()> {
         );
     }
     drop(intruder);
-    // The right one is still welcome.
+    // The real third node can still rejoin.
     processes.push(place.start()?);
     await_ready(&place.http, HEAL)?;
     readback::compare_replicas(&as_nodes(&ours), HEAL).await?;

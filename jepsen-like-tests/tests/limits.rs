@@ -1,5 +1,5 @@
-//! What one tenant may send: series in the whole cluster, samples a second, labels; and what a node may
-//! hold in memory.
+//! Tests of the limits on a tenant's series in the whole cluster, on its samples a second and on its labels, and of a
+//! node's memory budget.
 
 use std::time::Duration;
 
@@ -41,7 +41,7 @@ async fn set(server: &Server, tenant: Option<&str>, name: &str, value: u64) -> R
     Ok(())
 }
 
-/// Sends new series through all nodes at once until nothing more is taken; how many are stored.
+/// Sends new series through all nodes at once until no more are accepted, and returns how many are stored.
 async fn fill(servers: &[Server], tenant: &str, from: u64, at_ms: i64) -> Result<u64> {
     let mut tasks = Vec::new();
     for (place, server) in (0u64..).zip(servers) {
@@ -52,7 +52,7 @@ async fn fill(servers: &[Server], tenant: &str, from: u64, at_ms: i64) -> Result
             for batch in 0..2 * MAX_SERIES / BATCH {
                 let range = first + batch * BATCH..first + (batch + 1) * BATCH;
                 let result = write(&client, range, at_ms).await?;
-                // What the client has sent again after a refusal for the moment is there already.
+                // Samples that the client has resent after a temporary refusal count as duplicates.
                 let all = result.samples_stored + result.samples_duplicate + result.samples_rejected();
                 ensure!(all == BATCH, "{result:?}");
                 refused = result.rejections.first().cloned().or(refused);
@@ -92,7 +92,7 @@ async fn a_tenants_series_never_exceed_its_limit_and_others_are_free() -> Result
         (MAX_SERIES * 95 / 100..=MAX_SERIES).contains(&stored),
         "{stored} series of {MAX_SERIES}"
     );
-    // Known series go on, as do other tenants.
+    // Known series still get samples, and other tenants are unaffected.
     let again = write(&client(third, "acme")?, 0..500, at_ms + 1_000).await?;
     ensure!(again.samples_stored == 500, "{again:?}");
     let other = write(&client(first, "other")?, 0..2 * MAX_SERIES, at_ms).await?;
@@ -100,7 +100,7 @@ async fn a_tenants_series_never_exceed_its_limit_and_others_are_free() -> Result
     let http = Http::new(&first.http, LIMIT);
     ensure!(http.figure("quorate_limited_samples_total{limit=\"max_series\"}")? > 0.0);
 
-    // Raised while the cluster runs, and kept through a crash of all nodes.
+    // The limit is raised while the cluster runs, and survives a crash of all nodes.
     set(third, Some("acme"), "max_series", 2 * MAX_SERIES).await?;
     drop(processes);
     let _processes = start_all(&servers, LIMIT)?;
@@ -138,7 +138,7 @@ async fn rates_and_labels_are_limited_as_set_at_run_time() -> Result<()> {
     set(server, Some("acme"), "max_labels", 10).await?;
     set(server, Some("acme"), "max_samples_per_second", 100).await?;
 
-    // Ten seconds' worth may come at once, and the request that goes beyond is taken as a whole.
+    // Ten seconds' worth may come at once, and the request that exceeds that is still accepted as a whole.
     let (mut taken, mut step) = (0, 0);
     let body = |step: i64| remote_write(at_ms + step);
     let http = Http::new(&server.http, LIMIT);
@@ -167,7 +167,7 @@ async fn rates_and_labels_are_limited_as_set_at_run_time() -> Result<()> {
     ensure!(taken >= 1_000, "{taken} samples");
     let limited = http.figure("quorate_limited_samples_total{limit=\"max_samples_per_second\"}")?;
     ensure!(limited >= 100.0, "{limited}");
-    // Nobody else is held up, and what was refused is taken later.
+    // Other tenants aren't throttled, and what was refused is accepted later.
     let other = write(&client(server, "other")?, 0..5_000, at_ms).await?;
     ensure!(other.samples_stored == 5_000, "{:?}", other.rejections);
     wait::until("the rate to allow more", LIMIT, || {
@@ -193,7 +193,8 @@ fn remote_write(at_ms: i64) -> Result<Vec<u8>> {
         }],
         ..TimeSeries::default()
     };
-    // Field 1 of Prometheus's message are the series, which have its numbers.
+    // Field 1 of Prometheus's `WriteRequest` holds the series, and our `TimeSeries` has the same field numbers as
+    // Prometheus's.
     let message = WriteRequest {
         timeseries: (0..100).map(series).collect(),
         ..WriteRequest::default()

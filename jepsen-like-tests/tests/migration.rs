@@ -23,7 +23,7 @@ const SPAN_MS: i64 = 5 * 3_600_000;
 /// Bits by metric, instance and time.
 type Samples = BTreeMap<(String, String), BTreeMap<i64, u64>>;
 
-/// Values of many kinds: counters, prices, noise, constants, and all that is odd.
+/// Returns a value of one of many kinds: counters, prices, noise, constants and special floats.
 fn value(series: u64, step: i64, rng: &mut StdRng) -> f64 {
     match (series % 6, step % 97) {
         (_, 13) if series % 7 == 3 => f64::INFINITY,
@@ -108,9 +108,9 @@ fn create_blocks(text: &Path, blocks: &Path) -> Result<()> {
     run(&mut command).map(drop)
 }
 
-/// Every sample in the blocks, as Prometheus's tool prints them, in an order of their own.
+/// Returns every sample in the blocks as `promtool` prints it, with the lines sorted.
 fn dump(blocks: &Path) -> Result<Vec<String>> {
-    // The tool wants a log, be it empty.
+    // `promtool` needs a `wal` directory, even an empty one.
     std::fs::create_dir_all(blocks.join("wal"))?;
     let text = run(Command::new("promtool").args(["tsdb", "dump"]).arg(blocks))?;
     let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
@@ -178,7 +178,7 @@ async fn a_prometheus_block_comes_in_and_goes_out_bit_for_bit() -> Result<()> {
         stored(second, "moved").await? == samples,
         "imported blocks differ"
     );
-    // Again: nothing changes, and nothing is refused, although all of it is older than the newest.
+    // A second import changes nothing. Nothing is refused either, although the samples are older than the newest.
     let said = quorate(second, "moved", &["import", "--prometheus-tsdb", &blocks])?;
     let again = format!("0 new samples were stored, {count} already existed");
     ensure!(said.trim() == again, "{said}");
@@ -196,7 +196,7 @@ async fn a_prometheus_block_comes_in_and_goes_out_bit_for_bit() -> Result<()> {
     );
     ensure!(stored(third, "text").await? == samples, "imported text differs");
 
-    // By remote write, to the default tenant; a part of it by selector and window.
+    // Export by remote write to the default tenant, and then export a part by selector and window.
     let url = format!("http://{}/api/v1/write", second.http);
     quorate(first, "moved", &["export", "--remote-write", &url])?;
     ensure!(

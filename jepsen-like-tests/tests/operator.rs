@@ -1,4 +1,5 @@
-//! One mistake of each kind that operators make, others with every seed. All of them: `make jepsen ARGS="--mixes operator"`.
+//! Plays one mistake of each kind that operators make. The seed chooses which. To play all of them, run `make jepsen
+//! ARGS="--mixes operator"`.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -41,7 +42,7 @@ fn conda_no_step_loses_an_archive_in_minio() -> Result<()> {
     play_sequences(Script::RandomIn(Place::Minio), 2)
 }
 
-/// `QUORATE_TEST_ROUNDS` replaces the `usual` number of sequences.
+/// Plays `usual` sequences of `script`, or as many as `QUORATE_TEST_ROUNDS` says.
 fn play_sequences(script: Script, usual: u64) -> Result<()> {
     let sequences = number_from_env("QUORATE_TEST_ROUNDS", usual);
     let scenarios = (0..sequences).map(|_| Scenario::Archive(script));

@@ -41,7 +41,7 @@ fn prometheus_loses_to_a_power_cut_and_nothing_to_a_kill() {
         return;
     }
     let _turn = turn::take().unwrap();
-    // It writes its log before it responds, and syncs it much later.
+    // Prometheus writes its log before it responds, and syncs it much later.
     for killed in struck(Subject::Prometheus, Strike::Kill) {
         assert_eq!((killed.lost, killed.wrong, killed.reach_s), (0, 0, 0.0));
     }

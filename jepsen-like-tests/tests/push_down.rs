@@ -18,7 +18,7 @@ const MODES: [&str; 3] = ["idle", "user", "system"];
 const STEP_MS: i64 = 15_000;
 const SCRAPES: i64 = 80;
 const HEAL: Duration = Duration::from_secs(60);
-/// Between results, relative: sums are added up in another order.
+/// The relative tolerance between results. It is needed because sums are added up in another order.
 const TOLERANCE: f64 = 1e-12;
 /// Counts the bytes that nodes sent each other for queries.
 const RECEIVED: &str = "quorate_read_received_bytes_total";
@@ -46,7 +46,7 @@ type SamplesByLabels = BTreeMap<String, Vec<(i64, f64)>>;
 #[tokio::test(flavor = "multi_thread")]
 async fn an_answer_does_not_depend_on_where_it_is_worked_out() -> Result<()> {
     let _turn = turn::take()?;
-    // Every shard has a leader then. No single node knows all of them.
+    // `Cluster::start` returns once every shard has a leader. No single node knows all leaders.
     let cluster = Cluster::start(5)?;
     let end_ms = now_ms() / STEP_MS * STEP_MS;
     fill(&cluster, end_ms).await?;

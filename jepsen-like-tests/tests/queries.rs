@@ -31,7 +31,7 @@ const STEP_MS: i64 = 15_000;
 const SCRAPES: i64 = 80;
 const HEAL: Duration = Duration::from_secs(60);
 
-/// Each is evaluated at one time and over a range.
+/// The queries. Each is evaluated as an instant query and as a range query.
 const QUERIES: [&str; 22] = [
     "q_cpu_seconds_total",
     "q_cpu_seconds_total{mode=\"user\"}",
@@ -64,10 +64,10 @@ const LEVELS: [(ReadLevel, &str); 3] = [
     (ReadLevel::Local, "local"),
 ];
 
-/// A response without regard to how it came: labels, then times with the values' bits.
+/// A result that doesn't depend on the protocol. It maps labels to times with the values' bits.
 type QueryResult = BTreeMap<Labels, Vec<(i64, u64)>>;
 
-/// One way to ask.
+/// One way to send a query: a node and a read level, with clients for both protocols.
 struct Way<'a> {
     node: &'a Node,
     client: Client,
@@ -307,7 +307,7 @@ impl Way<'_> {
         Ok(response.series.into_iter().map(columns).collect())
     }
 
-    /// The response reports the requested read level, and the replicas that were read.
+    /// Checks that a response reports the requested read level, and the replicas that were read.
     fn check_report(&self, report: &ReadReport) -> Result<()> {
         ensure!(
             report.level == self.level.1,
@@ -384,7 +384,7 @@ fn from_json(data: &Value) -> Result<QueryResult> {
     series.collect()
 }
 
-/// Numbers are printed so that they read back as the same bits.
+/// Parses a point of the HTTP API. Its number is printed so that it parses back to the same bits.
 fn point(pair: &Value) -> Result<(i64, u64)> {
     let ms = (pair[0].as_f64().context("no time")? * 1_000.0).round() as i64;
     let value: f64 = pair[1].as_str().context("no value")?.parse()?;
@@ -407,7 +407,7 @@ fn same(expected: &QueryResult, found: &QueryResult) -> Result<()> {
     Ok(())
 }
 
-/// Series, label names and label values are the same over both protocols, and complete.
+/// Checks that series, label names and label values are the same over both protocols, and complete.
 async fn labels_agree(way: &Way<'_>, end_ms: i64) -> Result<()> {
     let (start_ms, selector) = (end_ms - 3_600_000, "{__name__=~\"q_.*\"}");
     let options = LabelOptions {
@@ -463,7 +463,7 @@ async fn labels_agree(way: &Way<'_>, end_ms: i64) -> Result<()> {
     Ok(())
 }
 
-/// An invalid query is a client error, over both protocols.
+/// Checks that an invalid query is a client error over both protocols.
 async fn errors_are_clear(node: &Node) -> Result<()> {
     let (http, client) = (Http::new(&node.http, Duration::from_secs(30)), client_of(node)?);
     for (query, says) in [

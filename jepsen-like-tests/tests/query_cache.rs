@@ -15,7 +15,7 @@ use serde_json::Value;
 
 const LIMIT: Duration = Duration::from_secs(120);
 const STEP_MS: i64 = 15_000;
-/// An hour.
+/// The number of steps of the query, which cover an hour.
 const STEPS: i64 = 240;
 const HOSTS: i64 = 12;
 const ROUNDS: i64 = 24;
@@ -55,7 +55,7 @@ fn request(server: &Server, end_ms: i64) -> Result<Counts> {
     points.iter().map(point).collect()
 }
 
-/// Counts a series at the steps that see a sample of it at this time.
+/// Adds one series to the count of each step whose lookback includes `sample_ms`.
 fn count(counts: &mut Counts, sample_ms: i64) {
     let sees = |step_ms: i64| (sample_ms..sample_ms + LOOKBACK_MS).contains(&step_ms);
     let seen = counts.iter_mut().filter(|(step_ms, _)| sees(**step_ms));
@@ -67,7 +67,7 @@ async fn late_samples_and_deletions_show_at_once() -> Result<()> {
     show_at_once(3).await
 }
 
-/// No node has all shards: others are asked what has changed in theirs.
+/// No node has all shards, so a node has to ask the others what has changed in theirs.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long"]
 async fn late_samples_and_deletions_show_for_shards_on_other_nodes() -> Result<()> {

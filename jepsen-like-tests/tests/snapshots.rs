@@ -13,7 +13,7 @@ use quorate_jepsen_like_tests::workload::now_ms;
 use quorate_jepsen_like_tests::{readback, turn, wait};
 
 const HEAL: Duration = Duration::from_secs(120);
-/// Each makes one entry in every shard. A node keeps some hundred entries behind its flush.
+/// The number of batches. Each makes one entry in every shard, and a node keeps a few hundred flushed entries.
 const BATCHES: u64 = 900;
 const SERIES: u64 = 64;
 
@@ -107,7 +107,7 @@ async fn a_wiped_node_is_filled_by_snapshots_also_when_killed_midway() -> Result
     written += write_batches(first, BATCHES..BATCHES + 20).await?;
     let started = Instant::now();
     *victims = victim.start()?;
-    // Killed while some groups are there and others not, if it is slow enough; in any case once one is.
+    // Kill the node once it has its first new replica. If it is slow enough, it then has some groups and lacks others.
     let midway = wait::until_async("the first new replica", HEAL, async || {
         let replaced = replaced(first, victim, &before).await?;
         ensure!(replaced > 0, "none yet");
@@ -144,7 +144,7 @@ async fn a_wiped_node_is_filled_by_snapshots_also_when_killed_midway() -> Result
         shards.len() + 1,
         started.elapsed()
     ));
-    // It counts for majorities: with another node down, writes go on.
+    // The wiped node counts for majorities again: with another node down, writes continue.
     processes.first_mut().context("no node")?.kill()?;
     write_batches(third, BATCHES + 40..BATCHES + 41)
         .await

@@ -32,7 +32,7 @@ async fn every_cycle_is_stored_once_while_nodes_die() -> Result<()> {
         let over = sleep(round);
         cluster.kill(victim)?;
         sleep(round / 2).await;
-        // Its shards come back to it from nodes that live on: two nodes scrape for one cycle then.
+        // The restarted node gets its shards back from nodes that are still running, so two nodes scrape for one cycle.
         cluster.restart(&[victim])?;
         cluster.await_ready(HEAL)?;
         over.await;

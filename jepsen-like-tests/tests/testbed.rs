@@ -107,7 +107,7 @@ async fn a_node_that_is_cut_off_or_paused_promises_nothing() -> Result<()> {
     write(&testbed, "before").await?;
     testbed.cut(&cut_off(1, &testbed))?;
     write(&testbed, "while cut").await?;
-    // Clients reach it, but it has no majority to ask.
+    // Clients reach the node, but it has no majority to ask.
     let response = count(&testbed, 1, "while cut", Duration::from_secs(1)).await;
     ensure!(response.is_err(), "a node without a majority read {response:?}");
     testbed.heal_network()?;
@@ -160,7 +160,7 @@ async fn power_cuts_show_whether_nodes_sync() -> Result<()> {
         "synced samples are lost"
     );
 
-    // Now the same with disks that only pretend, as a node that forgot to sync would.
+    // Now repeat that with disks that only pretend to sync, which looks like a node that forgot to sync.
     for id in testbed.ids() {
         testbed.disk_fault(id, DiskFault::FsyncLies)?;
     }
@@ -231,7 +231,7 @@ async fn failing_disks_are_seen_by_nodes() -> Result<()> {
     let exit = testbed.await_exit(1, HEAL).context("a node went on after EIO")?;
     ensure!(exit.contains("SIGABRT"), "a node answered EIO with: {exit}");
     ensure!(testbed.faked(1)?.syncs_failed == 1, "{:?}", testbed.faked(1)?);
-    // Only one failed: it can be started without healing.
+    // Only one sync was to fail, so the node can be started without healing its disk.
     start_all(&testbed)?;
     ensure!(
         count(&testbed, 1, "eio", HEAL).await? == 100,
@@ -284,7 +284,7 @@ async fn failing_disks_are_seen_by_nodes() -> Result<()> {
             Ok(())
         })?;
         let slow = matches!(fault, DiskFault::SlowWrites { .. });
-        // A log that has a hole can't go on.
+        // A node whose log has a hole can't continue, and exits.
         let exit = (!slow)
             .then(|| testbed.await_exit(3, HEAL))
             .transpose()
@@ -370,7 +370,7 @@ async fn clocks_and_resources_of_a_node_alone_change() -> Result<()> {
         Ok(time - now_ms() as f64 / 1e3)
     };
     let year_s = 365.0 * 86_400.0;
-    // Asking takes its time, too.
+    // The tolerance allows for the time that the query takes.
     let error_s = HEAL.as_secs_f64();
     for offset_s in [year_s, -year_s, 0.0] {
         let offset_ms = (offset_s * 1e3) as i64;
@@ -398,7 +398,7 @@ async fn clocks_and_resources_of_a_node_alone_change() -> Result<()> {
     })?;
     testbed.restore_cpu(1)?;
 
-    // All small numbers are taken.
+    // All file descriptors below 8 are already in use.
     testbed.limit_files(2, 8)?;
     let refused = Http::new(&http(&testbed, 2)?, NEVER).get("/-/ready");
     ensure!(refused.is_err(), "a node without files accepted a connection");
@@ -462,7 +462,7 @@ async fn a_cluster_works_over_a_bad_network() -> Result<()> {
     testbed.cut(&cut_off(1, &testbed))?;
     write(&testbed, "cut").await?;
     testbed.heal_network()?;
-    // Until it hears from the others it says that it can't tell.
+    // The node fails reads until it has contact with the others again.
     wait::until_async("the healed node to read", HEAL, async || {
         ensure!(
             count(&testbed, 1, "cut", HEAL).await? == 100,
@@ -557,7 +557,8 @@ fn a_killed_orchestrator_leaves_nothing_behind() -> Result<()> {
         .and_then(|name| name.to_str())
         .context("no name")?;
     let before = remains(base)?;
-    // Namespaces, links, a table, loops, mounts, groups, directories, nodes: or this test sees nothing.
+    // The list must have the namespaces, links, table, loop devices, mounts, control groups, directories and nodes.
+    // Otherwise this test would prove nothing.
     ensure!(before.len() >= 20, "only {before:#?}");
     orchestrator.kill()?;
     let began = Instant::now();

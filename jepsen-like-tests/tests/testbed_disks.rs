@@ -17,8 +17,8 @@ use crate::testbed_wire::testbed;
 /// Power cuts of each medium. `QUORATE_TEST_ROUNDS` sets another number.
 const CUTS: u64 = 3;
 
-/// Run in a node's place: appends numbers to `WRITER_FILE` until it is killed, each synced before it counts, or
-/// not, and keeps how many count in `WRITER_COUNT`, which is on another disk.
+/// Runs in a node's place, and appends numbers to `WRITER_FILE` until it is killed. With `WRITER_SYNC`, each number is
+/// synced before it is counted. The count is kept in `WRITER_COUNT`, which is on another disk.
 #[test]
 #[ignore = "a child of other tests"]
 fn child_writer() -> Result<()> {
@@ -62,7 +62,7 @@ impl Writer {
         Ok(writer)
     }
 
-    /// Records that count.
+    /// Returns how many records the writer has counted as written.
     fn counted(&self) -> Result<u64> {
         let bytes = std::fs::read(&self.count)?;
         Ok(u64::from_le_bytes(
@@ -70,7 +70,7 @@ impl Writer {
         ))
     }
 
-    /// The records there are, as far as they are right.
+    /// Returns how many correct records the file has before the first wrong or missing one.
     fn stored(&self) -> Result<u64> {
         let bytes = std::fs::read(&self.file)?;
         let right = bytes.chunks(8).zip(0_u64..);
@@ -80,7 +80,7 @@ impl Writer {
     }
 }
 
-/// What was synced survives a power cut and what was not is gone: so a missing sync is seen.
+/// Checks that synced data survives a power cut and unsynced data doesn't, so that a missing sync can be detected.
 fn check_power_cut(medium: Medium) -> Result<()> {
     let options = TestbedOptions {
         nodes: 2,
@@ -133,8 +133,8 @@ fn power_cuts_lose_what_was_not_synced_on_disk() -> Result<()> {
     check_power_cut(Medium::Disk)
 }
 
-/// A process that has a copy of the mounts, as many tools have for a moment, keeps a file system that was shut down in
-/// the kernel. Mounting the device again would return that same file system.
+/// If a process has a copy of the mounts, as many tools have for a moment, the kernel keeps a file system that was shut
+/// down. Mounting the device again would return that same file system.
 #[test]
 #[ignore = "long: make test-long"]
 fn a_power_cut_waits_until_nobody_holds_the_disk() -> Result<()> {

@@ -198,7 +198,7 @@ fn check_cuts(network: Wire) -> Result<()> {
     check_established(&testbed)
 }
 
-/// A cut stops connections that exist, silently, and healing lets them go on.
+/// Checks that a cut silently stalls existing connections, and that they continue after the healing.
 fn check_established(testbed: &Testbed) -> Result<()> {
     let listener = inside(testbed, A, || Ok(TcpListener::bind(address(testbed, A)?)?))?;
     let mut from = inside(testbed, B, || Ok(TcpStream::connect(address(testbed, A)?)?))?;
@@ -215,7 +215,7 @@ fn check_established(testbed: &Testbed) -> Result<()> {
         .context("a byte came through the cut")?;
     ensure!(error.kind() == ErrorKind::WouldBlock, "{error}");
     testbed.heal_network()?;
-    // Repeated after the kernel's own time-out, which doubles.
+    // TCP retransmits the byte after its own timeout, which doubles with each attempt.
     to.set_read_timeout(Some(Duration::from_secs(10)))?;
     to.read_exact(&mut bytes)?;
     ensure!(&bytes == b"2", "{bytes:?}");
@@ -234,7 +234,7 @@ fn a_switch_is_cut_one_way_or_both_and_healed() -> Result<()> {
     check_cuts(Wire::Switch)
 }
 
-/// A slow link delays only the chosen peers, and a reset ends a connection.
+/// Checks that a slow link delays only the chosen peers, and that a reset ends a connection.
 fn check_sending(network: Wire) -> Result<()> {
     const BYTES: usize = 400_000;
     let options = TestbedOptions {
@@ -373,7 +373,7 @@ fn a_switch_delays_by_link_and_direction() -> Result<()> {
             ensure!(ends.receive(A, 1, SOON)? == [number], "lost");
             times_ms.push(began.elapsed().as_secs_f64() * 1e3);
         }
-        // The fastest: on a busy machine, others waited for a processor as well.
+        // Take the fastest round trip, because on a busy machine the others also waited for a processor.
         Ok(times_ms.into_iter().fold(f64::INFINITY, f64::min))
     };
     let calm_ms = round_trip(B)?;

@@ -102,7 +102,7 @@ fn kill_in_turn(servers: &[Server], nodes: &mut [Process], traffic: &Traffic) ->
 
 #[derive(Default)]
 struct Traffic {
-    /// One for each request that was answered.
+    /// The trace id of each request that was answered.
     trace_ids: Mutex<Vec<String>>,
     is_over: AtomicBool,
 }
@@ -168,7 +168,7 @@ fn start_examples(directory: &Path, of_proxy: &Server, of_sdks: &Server) -> Resu
         .env("PORT", shop.to_string())
         .env("STOCK_URL", format!("http://{}", local(stock)));
     python.env("OTEL_EXPORTER_OTLP_ENDPOINT", format!("http://{}", of_sdks.grpc));
-    // Python's SDK takes seconds.
+    // Python's SDK reads this timeout in seconds.
     python.env("OTEL_EXPORTER_OTLP_TIMEOUT", "30");
 
     let routes = [("127.0.0.1:8081", local(shop)), ("127.0.0.1:8082", local(stock))];
@@ -295,7 +295,7 @@ fn await_metrics(server: &Server, requests: usize) -> Result<()> {
     })
 }
 
-/// An attribute that the shop's own code has set finds all requests.
+/// Checks that a search for an attribute that the shop's own code has set finds all requests.
 fn check_search(server: &Server, ids: &[String]) -> Result<()> {
     let query = form_urlencoded::Serializer::new(String::new())
         .append_pair("q", r#"{ span.shop.item = "tea" }"#)

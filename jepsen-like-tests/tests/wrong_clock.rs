@@ -14,7 +14,7 @@ use serde_json::json;
 
 const LIMIT: Duration = Duration::from_secs(90);
 const YEAR_MS: i64 = 365 * 86_400_000;
-/// Enough to reach every shard.
+/// The number of series, which is enough to reach every shard.
 const SERIES: usize = 32;
 const JSON: &[(&str, &str)] = &[("content-type", "application/json")];
 const RULES: &str = "groups: [{name: g, interval: 10s, rules: [{record: recorded, expr: vector(1)}, {alert: Always, expr: vector(1), for: 1s}]}]";
@@ -96,7 +96,7 @@ impl Story {
         self.await_ready()
     }
 
-    /// Retries as a sender does: only what is not refused for good.
+    /// Posts a request, and retries as a sender does: on a 5xx or a lost connection, but not after a permanent refusal.
     fn post(&self, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Result<()> {
         let response = wait::until(path, LIMIT, || {
             let response = self.http.post(path, headers, body)?;
@@ -157,7 +157,7 @@ impl Story {
         })
     }
 
-    /// Removes from the disks all that the cluster takes for expired.
+    /// Removes from the disks everything that the cluster considers expired.
     fn clean(&self) -> Result<()> {
         self.post("/api/v1/admin/tsdb/clean_tombstones", &[], b"")
     }

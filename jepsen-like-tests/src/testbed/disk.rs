@@ -50,7 +50,7 @@ impl Disk {
             .with_context(|| image.display().to_string())?;
         let direct = match medium {
             Medium::Memory => "--direct-io=off",
-            // Without it, what the node syncs would stop in the page cache of the file behind the device.
+            // Without direct I/O, what the node syncs would stay in the page cache of the file behind the device.
             Medium::Disk => "--direct-io=on",
         };
         let image = image.to_str().context("the image's path is not text")?;
@@ -70,19 +70,19 @@ impl Disk {
         &self.mountpoint
     }
 
-    /// The number of its device, as `stat` shows it for every file on it.
+    /// Returns the disk's device number, as `stat` shows it for every file on the disk.
     pub(super) fn number(&self) -> Result<u64> {
         Ok(std::fs::metadata(&self.mountpoint)?.dev())
     }
 
-    /// Replaces everything on it by an empty file system.
+    /// Replaces everything on the disk with an empty file system.
     pub(super) fn wipe(&self) -> Result<()> {
         self.unmount()?;
         self.format()?;
         self.mount()
     }
 
-    /// Mounts it with ext4's default options from now on.
+    /// Remounts the disk with ext4's default options, which it keeps from now on.
     pub(super) fn mount_by_default(&mut self) -> Result<()> {
         self.unmount()?;
         self.options = c"";
@@ -110,7 +110,7 @@ impl Disk {
         let mut piece = u64::MAX;
         loop {
             let free = self.free_bytes()?;
-            // Blocks that list blocks take space as well, so the last pieces are found by trying.
+            // The file's own metadata blocks take space too, so the sizes of the last pieces are found by trial.
             piece = piece.min(free.saturating_sub(leave_bytes)) / BLOCK * BLOCK;
             if piece == 0 {
                 return Ok(());
@@ -142,13 +142,13 @@ impl Disk {
 
     fn format(&self) -> Result<()> {
         let device = self.device.to_str().context("the device's path is not text")?;
-        // Nothing is left to kernel threads that would write later, and nothing is kept for root.
+        // The file system is initialized at once, so that no kernel thread writes later. No space is reserved for root.
         let eagerly = "lazy_itable_init=0,lazy_journal_init=0,nodiscard";
         command::run("mkfs.ext4", &["-q", "-F", "-m", "0", "-E", eagerly, device]).map(|_| ())
     }
 
-    /// Waits while the device is busy: a process that another thread is starting has a copy of the file by which
-    /// [`Disk::unmount`] looked at it, until it runs its program.
+    /// Mounts the disk, and retries while the device is busy. A process that another thread is starting can hold a copy
+    /// of the file descriptor with which [`Disk::unmount`] checked the device, until it executes its program.
     fn mount(&self) -> Result<()> {
         let what = format!(
             "{} to be mounted at {}",
@@ -165,8 +165,9 @@ impl Disk {
         mounted.with_context(|| format!("can't get {what}"))
     }
 
-    /// Returns when the kernel has released the file system. It doesn't while any process has a copy of the mount, as
-    /// in a mount namespace made meanwhile. Mounted again at that point, it would still be shut down.
+    /// Unmounts the disk, and returns when the kernel has released the file system. That doesn't happen while any
+    /// process has a copy of the mount, as in a mount namespace made meanwhile. If the disk were mounted again before
+    /// that, it would still be shut down.
     fn unmount(&self) -> Result<()> {
         let what = format!("{} to be unmounted", self.mountpoint.display());
         wait::until(&what, UNMOUNT, || {
@@ -183,8 +184,8 @@ impl Disk {
     }
 }
 
-/// Shuts the file system at `mountpoint` down without writing anything back. Refuses all but mounted loop
-/// devices: done to the root file system, this would end the machine.
+/// Shuts the file system at `mountpoint` down without writing anything back. Fails unless a loop device is mounted
+/// there, because doing this to the root file system would bring the machine down.
 pub fn power_off(mountpoint: &Path) -> Result<()> {
     let own = std::fs::metadata(mountpoint)?.dev();
     let parent = mountpoint

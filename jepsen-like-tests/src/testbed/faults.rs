@@ -48,7 +48,8 @@ impl Testbed {
 
     /// The bytes that the node has sent to other hosts, with the headers of their packets.
     pub fn sent_bytes(&self, id: u64) -> Result<u64> {
-        /// A device's line has its name, and eight columns on what it has received.
+        /// The index of the column with the sent bytes. Before it, a device's line has its name and eight columns on
+        /// what it has received.
         const SENT_BYTES_COLUMN: usize = 9;
         let pid = self.host(id)?.lock().running_pid(id)?;
         let devices = std::fs::read_to_string(format!("/proc/{pid}/net/dev"))?;
@@ -178,7 +179,7 @@ impl Testbed {
         self.network()?.set_link(self.host(id)?.id, false)
     }
 
-    /// Plugs it in again. Its cuts stay.
+    /// Plugs a node in again. Its cuts stay.
     pub fn link_up(&self, id: u64) -> Result<()> {
         self.network()?.set_link(self.host(id)?.id, true)
     }

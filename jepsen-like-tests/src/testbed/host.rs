@@ -31,7 +31,7 @@ pub(super) struct Host {
     state: Mutex<State>,
 }
 
-/// How its process is started.
+/// How a node's process is started.
 #[derive(Debug, Clone)]
 pub(super) struct Launch {
     pub(super) namespace: PathBuf,
@@ -39,7 +39,7 @@ pub(super) struct Launch {
     pub(super) environment: Vec<(String, String)>,
 }
 
-/// Its mutable state.
+/// The mutable state of a node.
 #[derive(Debug)]
 pub(super) struct State {
     pub(super) disk: Disk,
@@ -107,12 +107,12 @@ impl Host {
         state.await_entry(&self.launch.namespace)?;
         match state.running_pid(self.id) {
             Ok(pid) => state.cpu.join(pid),
-            // It has ended already. The caller can ask for its exit.
+            // The process has already ended. The caller can ask for its exit status.
             Err(_) => Ok(()),
         }
     }
 
-    /// SIGTERM; the process must end with status 0 within `limit`.
+    /// Sends SIGTERM. Fails unless the process ends with status 0 within `limit`.
     pub(super) fn stop(&self, limit: Duration) -> Result<()> {
         self.lock().signal(self.id, Signal::TERM)?;
         let status = self.await_end(limit)?;
@@ -146,8 +146,8 @@ impl State {
         }
     }
 
-    /// Waits until the process has become the program, in its namespace. Stopped before, it would not be found there
-    /// by the reaper, and no fault would hit what it is meant for.
+    /// Waits until the process has entered its namespace and executed the program. If it were stopped earlier, the
+    /// reaper wouldn't find it in the namespace, and a fault wouldn't hit the program that it is meant for.
     fn await_entry(&mut self, namespace: &Path) -> Result<()> {
         let inside = std::fs::metadata(namespace)?.ino();
         let process = PathBuf::from(format!("/proc/{}", self.pid));

@@ -29,7 +29,8 @@ pub(super) fn set_up_inner_end(names: &Names, node: u64, nodes: &[u64]) -> Resul
 
 /// Runs commands for `ip -batch` in a node's namespace, and returns what they print.
 pub(super) fn ip_inside(names: &Names, node: u64, batch: &str) -> Result<String> {
-    // Not `ip -netns`: it would have copies of all mounts for a moment, and keep disks from being unmounted.
+    // `ip -netns` isn't used, because it would hold copies of all mounts for a moment, and keep disks from being
+    // unmounted.
     let namespace = format!("--net={}", names.namespace_path(node).display());
     command::feed("nsenter", &[&namespace, "--", "ip", "-batch", "-"], batch)
 }

@@ -76,7 +76,7 @@ impl Testbed {
         Ok(testbed)
     }
 
-    /// As [`Testbed::start`], but starts no node.
+    /// Like [`Testbed::start`], but starts no node.
     pub fn prepare(options: &TestbedOptions) -> Result<Testbed> {
         options.check()?;
         let binary = if options.binary.as_os_str().is_empty() {
@@ -240,7 +240,7 @@ impl Testbed {
         self.start_node_with(id, &[])
     }
 
-    /// As [`Testbed::start_node`], with more environment for this time only.
+    /// Like [`Testbed::start_node`], with more environment variables for this start only.
     pub fn start_node_with(&self, id: u64, environment: &[(String, String)]) -> Result<()> {
         self.host(id)?.start(&self.binary, environment)
     }
@@ -250,12 +250,12 @@ impl Testbed {
         self.host(id)?.start_program(program, arguments)
     }
 
-    /// SIGTERM; the process must end with status 0 within `limit`.
+    /// Sends SIGTERM to a node. Fails unless its process ends with status 0 within `limit`.
     pub fn stop_node(&self, id: u64, limit: Duration) -> Result<()> {
         self.host(id)?.stop(limit)
     }
 
-    /// Whether its process has not ended; it may be paused.
+    /// Whether a node's process has not ended. It may be paused.
     pub fn is_running(&self, id: u64) -> bool {
         self.host(id)
             .is_ok_and(|host| host.lock().running_pid(id).is_ok())
@@ -273,12 +273,12 @@ impl Testbed {
         Ok(host::describe(self.host(id)?.await_end(limit)?))
     }
 
-    /// SIGSTOP. Returns when none of its threads runs.
+    /// Sends SIGSTOP to a node, and returns when none of its threads runs.
     pub fn pause(&self, id: u64) -> Result<()> {
         self.host(id)?.lock().pause(id)
     }
 
-    /// SIGCONT.
+    /// Sends SIGCONT to a node.
     pub fn resume(&self, id: u64) -> Result<()> {
         self.host(id)?.lock().signal(id, Signal::CONT)
     }
@@ -311,7 +311,7 @@ fn host(
     let mut environment = options.environment.clone();
     environment.push(("LD_PRELOAD".to_owned(), library.display().to_string()));
     environment.push(("QUORATE_SHIM_NETWORK".to_owned(), names.network()));
-    // Checkers know every series and sample that is stored.
+    // Nodes store no metrics of their own, because checkers have to know every stored series and sample.
     environment.push(("QUORATE_OWN_METRICS_INTERVAL".to_owned(), "0".to_owned()));
     environment.push((
         "QUORATE_SHIM_CONTROL".to_owned(),
@@ -371,14 +371,14 @@ fn arguments(id: u64, ids: &[u64], names: &Names, options: &TestbedOptions) -> V
         ("insecure".to_owned(), (!options.certificates).to_string()),
     ];
     let given = |key: &str| options.settings.iter().any(|(name, _)| name == key);
-    // So that the few targets of a test reach every shard.
+    // With this spread, the few targets of a test reach every shard.
     if !given("spread") {
         settings.push(("spread".to_owned(), "8".to_owned()));
     }
     if !given("replication_factor") {
         settings.push(("replication_factor".to_owned(), ids.len().min(3).to_string()));
     }
-    // The default is as much as a whole disk of ours.
+    // The default reserve is as large as a whole disk of the testbed.
     if !given("disk_reserve_bytes") {
         settings.push((
             "disk_reserve_bytes".to_owned(),

@@ -46,7 +46,7 @@ impl Names {
         )
     }
 
-    /// `qb` and the number: the bridge, or the orchestrator's end of the switch.
+    /// Returns the name of the bridge, or of the orchestrator's end of the switch. It is `qb` and the testbed's number.
     pub(super) fn bridge(&self) -> String {
         format!("qb{:04x}", self.number)
     }
@@ -86,7 +86,7 @@ impl Names {
         self.address(u64::from(CLIENTS))
     }
 
-    /// Hardware addresses say to whom a frame goes; `None` is the orchestrator's.
+    /// Returns the hardware address of a node, or that of the orchestrator for `None`.
     pub(super) fn hardware_address(&self, node: Option<u64>) -> [u8; 6] {
         let [high, low] = self.number.to_be_bytes();
         let last = node.and_then(|node| u8::try_from(node).ok()).unwrap_or(CLIENTS);

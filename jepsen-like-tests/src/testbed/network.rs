@@ -63,7 +63,7 @@ impl Network {
         }
     }
 
-    /// Ends what the orchestrator runs for it.
+    /// Stops the switch's thread, if the network has a switch.
     pub(super) fn stop(&self) {
         if let Network::Switch(switch) = self {
             switch.stop();

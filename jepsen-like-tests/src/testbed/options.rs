@@ -9,13 +9,14 @@ use anyhow::{Result, ensure};
 pub struct TestbedOptions {
     /// Number of nodes, 1 to 9.
     pub nodes: usize,
-    /// What connects them.
+    /// What connects the nodes.
     pub network: Wire,
-    /// Where their disks are.
+    /// Where the nodes' disks are.
     pub medium: Medium,
     /// Size of each disk. It takes space as it fills.
     pub disk_mib: u64,
-    /// The `quorate` binary; empty: the one that other tests run, see [`crate::process::quorate_binary`].
+    /// The `quorate` binary. If this is empty, it is the one that other tests run, see
+    /// [`crate::process::quorate_binary`].
     pub binary: PathBuf,
     /// Configuration by key, as in `("flush.interval", "5s")`.
     pub settings: Vec<(String, String)>,
@@ -92,12 +93,12 @@ pub enum Peer {
     Clients,
 }
 
-/// Disturbances of frames on a link. Those of one link replace those of all links.
+/// Disturbances of frames on a link. A disturbance of one link overrides a disturbance of all links.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct Disturbance {
     /// The delay in this direction.
     pub delay_ms: u64,
-    /// The most random delay on top of that. It doesn't reorder frames.
+    /// The largest random delay on top of `delay_ms`. It doesn't reorder frames.
     pub jitter_ms: u64,
     /// Share of frames that never arrive.
     pub loss_percent: f64,
@@ -138,14 +139,14 @@ pub struct Switched {
 pub struct Clock {
     /// How far the wall clock is ahead of the true one from now on; negative: behind.
     pub offset_ms: i64,
-    /// How fast it runs, 1.0 being right.
+    /// How fast the clock runs, where 1.0 is correct.
     pub rate: f64,
     /// Whether the monotonic clock runs at that rate, too. It never jumps.
     pub monotonic_too: bool,
 }
 
 impl Clock {
-    /// The true time. A monotonic clock that has drifted goes on from where it is, at the right rate.
+    /// The true time. A monotonic clock that has drifted continues from its current value, at the correct rate.
     pub const TRUE: Clock = Clock {
         offset_ms: 0,
         rate: 1.0,
@@ -193,24 +194,24 @@ pub struct Faked {
     pub writes_failed: u64,
     /// Writes that were made slow.
     pub writes_delayed: u64,
-    /// Syncs that did nothing and said that they had.
+    /// Syncs that were skipped, but reported as successful.
     pub syncs_skipped: u64,
 }
 
 /// What a power cut leaves of the record that was being written to a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tear {
-    /// Its end is missing, and the file ends before.
+    /// The record's end is missing, and the file is shorter by that much.
     Short {
         /// How much is missing.
         bytes: u64,
     },
-    /// The file has its length, and zeros at its end.
+    /// The file has its full length, but zeros at its end.
     Zeros {
         /// How much is missing.
         bytes: u64,
     },
-    /// It has its end, and a hole before: pages reach a disk in any order.
+    /// The record has its end, but a hole before that, because pages reach a disk in any order.
     Hole,
 }
 
@@ -219,7 +220,7 @@ pub enum Tear {
 pub enum Wal {
     /// The log of entries and votes. Until the journal begins, that is the database's log.
     Journal,
-    /// RocksDB's own, which takes the rows of flushes.
+    /// RocksDB's own log, which gets the rows of flushes.
     Database,
 }
 
@@ -230,6 +231,6 @@ pub enum Rot {
     Wal(Wal),
     /// One of the tables of RocksDB.
     Sst,
-    /// Its list of files.
+    /// RocksDB's manifest, which lists its files.
     Manifest,
 }

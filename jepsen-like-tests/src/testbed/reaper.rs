@@ -11,7 +11,8 @@ use anyhow::{Context as _, Result, ensure};
 use super::disk::Image;
 use super::names::Names;
 
-/// Waits for the end of its input, whatever signals a terminal may send to all that belongs to it.
+/// A script that waits for the end of its input and then runs the clean-up. It ignores the signals that a terminal may
+/// send to all its processes.
 const WAIT: &str = r#"trap '' HUP INT TERM; word=$(cat); exec sh "$0" "$word""#;
 
 /// The waiting shell.
@@ -51,7 +52,7 @@ impl Reaper {
     }
 }
 
-/// The script removes what exists and skips what doesn't. Its status is 0 if nothing is left.
+/// Returns the clean-up script. It removes what exists and skips what doesn't, and exits with 0 if nothing is left.
 fn cleanup(names: &Names, nodes: &[u64], images: &Path, keep: bool) -> String {
     let mut script = String::from(PREAMBLE);
     let mut line = |text: String| {

@@ -25,7 +25,8 @@ fn address(names: &Names, peer: Peer) -> String {
     }
 }
 
-/// Lets a node send these peers `kbit_per_s` together. What is more waits in a queue, which drops what doesn't fit.
+/// Limits what a node sends to these peers together to `kbit_per_s`. The excess waits in a queue, which drops what
+/// doesn't fit.
 pub(super) fn cap(names: &Names, node: u64, to: &[Peer], kbit_per_s: u32) -> Result<()> {
     // Traffic to other peers has no limit.
     let mut batch = format!(
@@ -72,9 +73,9 @@ pub(super) fn reset(names: &Names, node: u64, to: &[Peer]) -> Result<()> {
     inside(names, node, &["nft", "-f", "-"], &rules).map(drop)
 }
 
-/// Ends [`reset`], and says how many packets were answered so.
+/// Ends [`reset`], and returns how many packets were answered with a reset.
 pub(super) fn connect(names: &Names, node: u64) -> Result<u64> {
-    // Made if it isn't there, since listing or deleting nothing would be refused.
+    // The table is created first, because nft refuses to list or delete one that doesn't exist.
     inside(names, node, &["nft", "add", "table", TABLE], "")?;
     let table = inside(names, node, &["nft", "list", "table", TABLE], "")?;
     inside(names, node, &["nft", "delete", "table", TABLE], "")?;

@@ -12,20 +12,21 @@ use crate::command;
 use crate::history::ResolverFault;
 
 const SOURCE: &str = include_str!("../../shim/faults.c");
-/// The file takes a page, of which most is unused.
+/// The size of the control file. It is one page, of which most is unused.
 const BYTES: u64 = 4096;
 
-/// Where things are in the file, in bytes. All are 8 bytes long, in the machine's order.
+/// The offsets of the values in the control file, in bytes. Every value is 8 bytes long, in native byte order.
 mod at {
     pub(super) const SEQUENCE: u64 = 0;
     pub(super) const REAL: u64 = 8;
     pub(super) const MONOTONIC: u64 = 32;
-    /// From here: kind of sync fault, its delay, kind of write fault, its delay.
+    /// The offset of four values: the kind of sync fault, its delay, the kind of write fault, and its delay.
     pub(super) const FAULTS: u64 = 56;
     pub(super) const DEVICE: u64 = 88;
     pub(super) const GENERATION: u64 = 96;
     pub(super) const RESOLVER: u64 = 120;
-    /// Written by the shim: syncs failed and delayed, writes failed and delayed, syncs skipped.
+    /// The offset of the counters that the shim writes: syncs failed and delayed, writes failed and delayed, and syncs
+    /// skipped.
     pub(super) const COUNTS: u64 = 136;
 }
 
@@ -42,7 +43,7 @@ pub(super) fn compile(directory: &Path) -> Result<PathBuf> {
     Ok(library)
 }
 
-/// The file of one node.
+/// The control file of one node.
 #[derive(Debug)]
 pub(super) struct Control {
     file: File,
@@ -99,12 +100,13 @@ impl Control {
         Ok(control)
     }
 
-    /// Says which disk's files are meant.
+    /// Sets the device whose files the disk faults apply to.
     pub(super) fn set_device(&mut self, device: u64) -> Result<()> {
         self.write(at::DEVICE, &device.to_ne_bytes())
     }
 
-    /// Sets the wall clock, and has the monotonic one run on at another rate or its own.
+    /// Sets the wall clock. The monotonic clock continues at the same rate if `monotonic_too` is set, and otherwise at
+    /// the true rate.
     pub(super) fn set_clock(&mut self, clock: Clock) -> Result<()> {
         ensure!(
             clock.rate.is_finite() && clock.rate > 0.0,
@@ -125,7 +127,7 @@ impl Control {
                 rate: clock.rate,
             }
         };
-        // What the monotonic clock has gained it keeps: it never goes back, nor jumps.
+        // The monotonic clock keeps what it has gained, so it never goes back or jumps.
         let rate = if clock.monotonic_too { clock.rate } else { 1.0 };
         if rate != self.monotonic.rate {
             let from_ns = now_ns(ClockId::Monotonic);
@@ -191,7 +193,7 @@ impl Control {
         })
     }
 
-    /// A reader that sees the sequence odd, or changed, reads again.
+    /// Writes both clocks under a sequence lock. A reader that finds the sequence number odd or changed reads again.
     fn set_clocks(&mut self, real: Shown, monotonic: Shown) -> Result<()> {
         self.next_sequence()?;
         self.write(at::REAL, &real.bytes())?;
@@ -262,7 +264,8 @@ mod tests {
         );
     }
 
-    /// Start, elapsed real, elapsed monotonic, elapsed truly, all in s; waits for 500 ms.
+    /// Runs the child with `clock`. Returns its start time and the elapsed wall, monotonic and true time, all in
+    /// seconds, and the number of its waits of 500 ms.
     fn child(clock: Clock) -> [f64; 5] {
         let directory = tempfile::tempdir().unwrap();
         let library = compile(directory.path()).unwrap();

@@ -154,7 +154,7 @@ impl Switch {
         }
     }
 
-    /// Ends the thread; its ports go with it.
+    /// Ends the forwarding thread, which also removes its ports.
     pub(super) fn stop(&self) {
         self.rules.ended.store(true, Relaxed);
         let thread = self.thread.lock().unwrap_or_else(PoisonError::into_inner).take();
@@ -174,7 +174,7 @@ struct Port {
     peer: Peer,
     hardware_address: [u8; 6],
     tap: File,
-    /// False once its device is gone.
+    /// False once the port's device is gone.
     alive: bool,
 }
 
@@ -198,11 +198,11 @@ struct Forwarding {
     ports: Vec<Port>,
     by_address: HashMap<[u8; 6], usize>,
     rules: Arc<Rules>,
-    /// One for each link, so that traffic on one doesn't change what happens on another.
+    /// A generator for each link, so that traffic on one doesn't change what happens on another.
     random: HashMap<(usize, usize), StdRng>,
     seed: u64,
     held: BinaryHeap<Reverse<Held>>,
-    /// When the last frame in order on a link is due: jitter doesn't reorder.
+    /// When the last in-order frame of each link is due. This keeps jitter from reordering frames.
     last_due: HashMap<(usize, usize), Instant>,
     sequence: u64,
 }
@@ -250,7 +250,7 @@ impl Forwarding {
         }
     }
 
-    /// Waits for frames, for one that is due, or a moment, and says which ports have some.
+    /// Waits until a frame arrives or a held one is due, but at most for `LOOK`. Returns the ports that have frames.
     fn readable(&self) -> Vec<usize> {
         let due = self
             .held
@@ -280,7 +280,7 @@ impl Forwarding {
         match port.tap.read(buffer) {
             Ok(length) => Some(length),
             Err(error) => {
-                // Down for now is reported as EIO; a device that is gone, as EBADFD.
+                // A device that is only down reports EIO, and one that is gone reports EBADFD.
                 port.alive = matches!(
                     error.kind(),
                     std::io::ErrorKind::WouldBlock | std::io::ErrorKind::Interrupted
@@ -369,7 +369,7 @@ impl Forwarding {
         }
     }
 
-    /// Cuts also end what is on its way.
+    /// Delivers a frame, unless its link was cut while the frame was held.
     fn deliver(&self, from: usize, to: usize, frame: &[u8]) {
         let (Some(sender), Some(receiver)) = (self.ports.get(from), self.ports.get(to)) else {
             return;

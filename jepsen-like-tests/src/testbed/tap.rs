@@ -15,7 +15,7 @@ struct Request {
 }
 
 const IFF_TAP: i16 = 0x0002;
-/// Frames alone, with nothing before them.
+/// The flag for bare frames, without a header of packet information.
 const IFF_NO_PI: i16 = 0x1000;
 
 /// Makes a device that carries Ethernet frames and is gone when the file is closed. Reads don't block.

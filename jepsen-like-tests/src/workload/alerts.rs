@@ -19,7 +19,7 @@ use crate::report::say;
 use crate::wait;
 
 const RULES: &str = "groups: [{name: g, interval: 1s, rules: [{alert: Broken, expr: broken == 1}]}]";
-/// How long a write or a notification may take. A sample is looked back on for longer.
+/// How long a write or a notification may take. The lookback for a sample is longer.
 const LIMIT: Duration = Duration::from_secs(120);
 const POLL: Duration = Duration::from_millis(100);
 const MAX_BODY_BYTES: usize = 1 << 20;
@@ -126,7 +126,7 @@ async fn cause(
 }
 
 async fn receive(incoming: Incoming, events: Events) -> Response {
-    // The connections of a killed node break, which is no news.
+    // A read can fail because the connections of a killed node break. That is expected.
     let Some(request) = incoming.read().await else {
         return Response::hang_up();
     };

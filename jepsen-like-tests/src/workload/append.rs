@@ -14,23 +14,23 @@ use crate::history::Recorder;
 
 /// The writers of [`Load::start_many`]. Their numbers are above those of other loads.
 const MANY_WRITERS: Range<u32> = 100..340;
-/// A low rate means fewer requests, not tiny ones.
+/// The smallest number of series in a batch, so that a low rate means fewer requests and not tiny ones.
 const MIN_BATCH_SERIES: u32 = 100;
-/// They share this many clients: two of each protocol.
+/// How many clients the writers of `start_many` share. There are two for each protocol.
 const SHARED_CLIENTS: u32 = 6;
 
 /// How much load.
 #[derive(Debug, Clone, Copy)]
 pub struct LoadOptions {
-    /// Of all writers together, in samples per second.
+    /// The rate of all writers together, in samples per second.
     pub samples_per_second: u64,
-    /// Concurrent writers; they take turns in the protocol they speak.
+    /// The number of concurrent writers. They are assigned the protocols in turn.
     pub writers: u32,
     /// Series of each writer; a batch has a sample of each.
     pub series: u32,
 }
 
-/// A running load. Stop it, or it goes on while the runtime lives.
+/// A running load. Unless it is stopped, it continues as long as the runtime lives.
 #[derive(Debug)]
 pub struct Load {
     stop: watch::Sender<bool>,
@@ -70,7 +70,7 @@ impl Load {
         for (writer, target) in MANY_WRITERS.zip(targets.into_iter().cycle()) {
             let (recorder, mut stopped) = (recorder.clone(), stopped.clone());
             writers.spawn(async move {
-                // Otherwise they would all send at the same moment.
+                // The writers are staggered, because they would otherwise all send at the same moment.
                 tokio::select! {
                     () = tokio::time::sleep(interval * (writer - MANY_WRITERS.start) / count) => {}
                     _ = stopped.changed() => return,

@@ -21,7 +21,7 @@ const POLL: Duration = Duration::from_millis(200);
 const FINISHED: Duration = Duration::from_secs(60);
 /// One in this many backups comes before a deletion. It archives nothing, but the collector runs after it.
 const BEFORE_DELETION: u64 = 5;
-/// The backups that are not deleted.
+/// How many of the newest backups are not deleted.
 const KEPT: usize = 2;
 
 /// The running requests.
@@ -33,7 +33,7 @@ pub struct Backups {
 }
 
 impl Backups {
-    /// Makes a first backup, which must succeed, and goes on in the background.
+    /// Makes a first backup, which must succeed, and continues in the background.
     pub async fn start(nodes: &[Node], store: Arc<Store>) -> Result<Backups> {
         let client = client_of_all(nodes).timeout(FINISHED);
         let client = client.attempt_timeout(Duration::from_secs(3)).connect()?;

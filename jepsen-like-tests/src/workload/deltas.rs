@@ -16,13 +16,13 @@ use crate::cluster::Node;
 use crate::http::Http;
 use crate::wait;
 
-/// Each counter is a target of its own, so that they are in several shards.
+/// The number of counters. Each is a target of its own, so that they are in several shards.
 const COUNTERS: u32 = 16;
 const INTERVAL: Duration = Duration::from_millis(500);
 /// How long it may take until a delta is acknowledged.
 const LIMIT: Duration = Duration::from_secs(120);
 
-/// A running sender. Stop it, or it goes on while the cluster lives.
+/// A running sender. Unless it is stopped, it continues as long as the cluster lives.
 #[derive(Debug)]
 pub struct Deltas {
     stop: Arc<AtomicBool>,
@@ -84,7 +84,7 @@ fn send(node: &Http, tenant: &str, body: &str) -> Result<()> {
     Ok(())
 }
 
-/// The same delta for every counter.
+/// Returns an OTLP request with the same delta for every counter.
 fn request(delta: u64, time_ms: i64) -> Value {
     let point = json!({"timeUnixNano": format!("{time_ms}000000"), "asInt": delta.to_string()});
     let sum = json!({"aggregationTemporality": 1, "isMonotonic": true, "dataPoints": [point]});

@@ -10,7 +10,7 @@ use quorate_client::{
 use crate::history::{BOUND_US, Form, Level, Query, QueryResult, SeriesPoints, ShardRead};
 use crate::values::SeriesId;
 
-/// The level as the client has it.
+/// Converts a level of the history to the client's type.
 pub fn read_level(level: Level) -> ReadLevel {
     match level {
         Level::Linearizable => ReadLevel::Linearizable,

@@ -54,7 +54,7 @@ const LIGHT_LOAD: LoadOptions = LoadOptions {
 /// How much of everything.
 #[derive(Debug, Clone, Copy)]
 pub struct WorkloadOptions {
-    /// Samples a second of all writers together, about.
+    /// The approximate rate of all writers together, in samples a second.
     pub samples_per_second: u64,
     /// Data shards of the cluster.
     pub shards: u32,
@@ -68,11 +68,11 @@ struct Side {
     kind: Kind,
     writers: u32,
     series: u32,
-    /// Of each writer.
+    /// The rate of each writer.
     batches_per_second: u32,
 }
 
-/// Those that send each batch by itself.
+/// The small writers that send each batch on its own.
 const SIDES: [Side; 3] = [
     Side {
         kind: Kind::Whole,
@@ -94,7 +94,7 @@ const SIDES: [Side; 3] = [
     },
 ];
 
-/// All workloads, running. Stop it, or it goes on while the runtime lives.
+/// All running workloads. Unless they are stopped, they continue as long as the runtime lives.
 #[derive(Debug)]
 pub struct Workload {
     load: Load,
@@ -103,7 +103,8 @@ pub struct Workload {
     tasks: JoinSet<()>,
 }
 
-/// Starts every kind of writer and reader. The cluster must take writes: a series is looked for in each shard.
+/// Starts every kind of writer and reader. The cluster must accept writes, because the probes first look for a series
+/// in each shard.
 pub async fn start_all(nodes: &[Node], options: WorkloadOptions, recorder: &Recorder) -> Result<Workload> {
     let probes = Some(Probes::start(nodes, options.shards, recorder).await?);
     let others = start_without_probes(nodes, options, recorder)?;
@@ -157,7 +158,7 @@ pub fn start_appends(
     })
 }
 
-/// As [`start_all`], for runs that measure no outages. Probes send most of the requests.
+/// Like [`start_all`], but without the probes, which send most of the requests. It is for runs that measure no outages.
 pub fn start_without_probes(
     nodes: &[Node],
     options: WorkloadOptions,

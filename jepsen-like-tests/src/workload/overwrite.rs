@@ -1,7 +1,8 @@
-//! Attempts to overwrite: several batches with other values for the same series and timestamp, at once through
-//! different nodes, or long after. Whichever comes first in the shard's log stays; the others are refused.
+//! Attempts to overwrite samples. Several batches have different values for the same series and timestamp, and are sent
+//! at once through different nodes, or long after each other. Whichever comes first in the shard's log stays, and the
+//! others are refused.
 //!
-//! Acknowledged means here: all of the batch's values are the ones that stay.
+//! Here, a batch counts as acknowledged if all of its values are the ones that stay.
 
 use std::time::Duration;
 
@@ -20,7 +21,7 @@ use crate::values::Batch;
 
 /// Series of a writer. One batch may win in some of them and lose in others.
 pub(super) const SERIES: u32 = 4;
-/// Between rounds.
+/// The time between two rounds.
 const INTERVAL: Duration = Duration::from_millis(400);
 
 pub(super) fn start(

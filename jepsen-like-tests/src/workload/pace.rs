@@ -14,7 +14,7 @@ use super::send::{MAX_IN_FLIGHT, Target, send};
 use crate::history::Recorder;
 use crate::values::{Batch, Kind};
 
-/// How late a late sample is at most. The cluster takes half an hour, counted from the series' newest sample.
+/// How late a late sample is at most. The cluster accepts up to half an hour, counted from the series' newest sample.
 const LATEST_MS: i64 = 20 * 60 * 1_000;
 
 /// A writer's batches, one after another.
@@ -22,7 +22,7 @@ const LATEST_MS: i64 = 20 * 60 * 1_000;
 pub(super) struct Batches {
     next: Batch,
     rng: StdRng,
-    /// Timestamps used, where they don't just grow.
+    /// The timestamps that were used, for a writer whose timestamps don't simply increase.
     used: BTreeSet<i64>,
 }
 
@@ -44,7 +44,7 @@ impl Batches {
     pub(super) fn next(&mut self, now_ms: i64) -> Batch {
         let next = &mut self.next;
         next.timestamp_ms = match Kind::of(next.writer) {
-            // The first gives the series a newest sample; then one in four is in order.
+            // The first batch gives the series a newest sample. After that, one batch in four is in order.
             Kind::Late if next.number > 0 && !self.rng.random_ratio(1, 4) => {
                 now_ms - self.rng.random_range(1..LATEST_MS)
             }
@@ -81,7 +81,7 @@ impl Pace {
         }
     }
 
-    /// The next permit at its time; none when it is time to stop.
+    /// Waits until the next request is due, and returns its permit. Returns `None` when it is time to stop.
     pub(super) async fn next(&mut self) -> Option<OwnedSemaphorePermit> {
         let permits = self.permits.clone();
         let (due, interval) = (self.due, self.interval);
@@ -96,12 +96,12 @@ impl Pace {
             permit = permit => permit,
             _ = self.stopped.changed() => None,
         };
-        // What was missed while the cluster stood still is not made up for.
+        // Requests that were missed while the cluster stalled are not sent later.
         self.due = (due + interval).max(Instant::now());
         permit
     }
 
-    /// One permit more, at once if there is one.
+    /// Returns one more permit as soon as one is free, without waiting for the pace.
     pub(super) async fn another(&self) -> Option<OwnedSemaphorePermit> {
         self.permits.clone().acquire_owned().await.ok()
     }

@@ -19,18 +19,21 @@ use crate::values::{Batch, FIRST_PROBE, PROBE_METRIC, SeriesId};
 /// The interval of writes, which is the precision with which outages are measured.
 const WRITE_INTERVAL: Duration = Duration::from_millis(25);
 const QUERY_INTERVAL: Duration = Duration::from_millis(100);
-/// Requests of one probe that wait for their response at most: the shard may stand still for a while.
+/// The largest number of requests of one probe that wait for their response. It is high because a shard may stall for a
+/// while.
 const MAX_IN_FLIGHT: usize = 200;
-/// Probes tried to find one in each shard.
+/// How many writers are tried to find one for each shard.
 const MAX_CANDIDATES: u32 = 2_000;
-/// How old the newest sample of a probe may be: older than any run. Some are written once, to find a shard.
+/// How old the newest sample of a probe may be. It is longer than any run, because some probes are written only once,
+/// to find their shard.
 const LOOKBACK: Duration = Duration::from_secs(24 * 3_600);
-/// How far ahead of now the newest sample of a probe may be: each is later than the last.
+/// How far in the future the newest sample of a probe may be. Timestamps can run ahead because each is later than the
+/// previous one.
 const NEWEST_AHEAD_MS: i64 = 1_000;
 /// After this time a query has failed.
 pub const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Running probes. Stop them, or they go on while the runtime lives.
+/// Running probes. Unless they are stopped, they continue as long as the runtime lives.
 #[derive(Debug)]
 pub struct Probes {
     stop: watch::Sender<bool>,
@@ -43,7 +46,7 @@ impl Probes {
         Probes::start_slower(nodes, shards, 1, recorder).await
     }
 
-    /// As [`Probes::start`], with intervals that are `factor` times as long.
+    /// Like [`Probes::start`], with intervals that are `factor` times as long.
     pub async fn start_slower(
         nodes: &[Node],
         shards: u32,
@@ -109,7 +112,8 @@ impl Probes {
     }
 }
 
-/// The first batch of a writer for each shard; more writers than needed have written one.
+/// Finds a writer for each shard, and returns its first batch. The writers that are tried and not needed have also
+/// written one batch.
 async fn one_in_each_shard(client: &Client, shards: u32, recorder: &Recorder) -> Result<Vec<Batch>> {
     let mut found: BTreeMap<u32, Batch> = BTreeMap::new();
     for writer in FIRST_PROBE..FIRST_PROBE + MAX_CANDIDATES {
@@ -226,7 +230,7 @@ async fn query_steadily(
 
 /// The newest value of each probe, which is its batch number.
 pub(crate) async fn newest(client: &Client, level: Level) -> Result<Vec<(u32, u64)>, ClientError> {
-    // At a time of this process, which gave the samples theirs, and not the server's, whose clock may be wrong.
+    // The query's time comes from this process, like the samples' timestamps, because the server's clock may be wrong.
     let response = client
         .instant(
             PROBE_METRIC,

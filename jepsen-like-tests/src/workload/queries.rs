@@ -10,7 +10,7 @@ use crate::values::{Kind, SeriesId};
 /// Windows of queries about the bulk of the load are short, or responses get large.
 const LOAD_WINDOW_MS: i64 = 3_000;
 const WINDOW_MS: i64 = 20_000;
-/// Windows of numbers about few series.
+/// The window of queries that compute numbers from a few series.
 const WIDE_WINDOW_MS: i64 = 25 * 60 * 1_000;
 
 /// Which series there are to ask for.
@@ -47,8 +47,8 @@ impl QueryGenerator {
         }
     }
 
-    /// A query about samples from `began_ms` to `now_ms`, mostly about the newest; none if there is no writer. Now and then it
-    /// is the last range query once more, moved by some steps, as dashboards ask.
+    /// Returns a query about samples from `began_ms` to `now_ms`, mostly about the newest, or `None` if there is no
+    /// writer. Now and then it repeats the last range query, moved by some steps, as dashboards do.
     pub(super) fn next(&mut self, began_ms: i64, now_ms: i64) -> Option<Query> {
         if self.rng.random_bool(0.2)
             && let Some(steps) = &self.steps
@@ -111,7 +111,7 @@ impl QueryGenerator {
     fn matchers(&mut self, form: Form, writer: u32, series: u32) -> Vec<Matcher> {
         let kind = Kind::of(writer);
         let number = match kind {
-            // They come and go: any number may be there or not.
+            // These series come and go, so any number may or may not exist.
             Kind::Churn => self.rng.random_range(0..series * 40),
             _ => self.rng.random_range(0..series),
         };
@@ -121,7 +121,7 @@ impl QueryGenerator {
         let job = || is("job", kind.job().to_owned());
         let shape = match (form, kind) {
             (Form::Sum, _) => self.rng.random_range(0..3),
-            // The others select too much of it.
+            // The other shapes would select too many series of the load.
             (_, Kind::Load) => self.rng.random_range(3..6),
             _ => self.rng.random_range(0..10),
         };

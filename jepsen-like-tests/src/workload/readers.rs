@@ -15,9 +15,9 @@ use crate::cluster::Node;
 use crate::history::{Action, Level, Outcomes, Read, Recorder, Stage};
 use crate::values::Kind;
 
-/// Between queries of a session.
+/// The time between two queries of a session.
 pub(super) const INTERVAL: Duration = Duration::from_millis(400);
-/// After this time there is no response.
+/// The timeout of a query.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a response may take when all is healed.
 const LAST_TIMEOUT: Duration = Duration::from_secs(60);
@@ -84,7 +84,7 @@ pub async fn query_in_the_end(nodes: &[Node], recorder: &Recorder) -> Result<()>
     };
     let began_ms = times().map(|known| known.batch.timestamp_ms).min();
     let Some(began_ms) = began_ms else { return Ok(()) };
-    // Sessions of their own: all nodes may have been restarted since others began.
+    // These queries get new sessions, because all nodes may have been restarted since the earlier sessions began.
     let first_session = recorder.len() as u64;
     for (at, (node, level)) in nodes
         .iter()

@@ -16,9 +16,10 @@ use crate::checker::Violation;
 use crate::checker::scrapes::{History, INTERVAL_MS, Span, check, is_steady, turn_of};
 use crate::wait;
 
-/// Pages are slow, so that many are under way when a shard changes its leader.
+/// How long a page takes to load. Pages are slow, so that many are in flight when a shard changes its leader.
 const PAGE_TAKES: Duration = Duration::from_millis(1_500);
-/// A scrape waits for others only in the first third of its cycle.
+/// How long a steady target's page takes to load. It is shorter, because a scrape waits for others only in the first
+/// third of its cycle.
 const STEADY_PAGE_TAKES: Duration = Duration::from_millis(1_000);
 const STALE_NAN_BITS: u64 = 0x7ff0_0000_0000_0002;
 /// How long it may take until all targets are scraped, or none is.

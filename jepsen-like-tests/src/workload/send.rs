@@ -17,7 +17,7 @@ use crate::values::{Batch, Entry};
 pub(super) const MAX_IN_FLIGHT: usize = 8;
 /// How long a client tries one batch.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long it waits for one node.
+/// How long a client waits for one node.
 pub(super) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
 /// How often a remote write is sent again, to another node each time, while its outcome is unknown. Every
 /// third batch is never sent again, so that some outcomes stay unknown.
@@ -26,16 +26,16 @@ const RESENDS: usize = 2;
 /// How a writer reaches the cluster.
 #[derive(Clone)]
 pub(super) enum Target {
-    /// One call a batch.
+    /// One gRPC call for each batch.
     Unary(Client),
-    /// One stream for all.
+    /// One gRPC stream for all batches.
     Stream(Arc<WriteStream>),
     /// Remote write to this node first, then to the ones after it.
     Http(Arc<Vec<Http>>, usize),
 }
 
 impl Target {
-    /// All nodes, by a protocol that depends on the writer.
+    /// Creates a target that uses all nodes, with a protocol that depends on the writer.
     pub(super) fn new(nodes: &[Node], writer: u32) -> Result<Target> {
         let client = || {
             client_of_all(nodes)
@@ -53,7 +53,7 @@ impl Target {
         })
     }
 
-    /// One node by gRPC and one by HTTP.
+    /// Returns two targets for one node: one by gRPC and one by HTTP.
     pub(super) fn of_node(node: &Node) -> Result<[Target; 2]> {
         let client = node
             .client()
@@ -169,8 +169,8 @@ fn receipt(receipt: &quorate_client::Receipt) -> Receipt {
     }
 }
 
-/// The outcome of a response with refusals. It doesn't say which samples were refused, so nothing is known of any
-/// unless all were.
+/// Returns the outcome of a response from its refusals. The response doesn't say which samples were refused, so the
+/// outcome is unknown unless none or all were.
 fn stage_of(batch: Batch, refused: &[(String, u64)]) -> Stage {
     let samples: u64 = refused.iter().map(|(_, samples)| samples).sum();
     match samples {

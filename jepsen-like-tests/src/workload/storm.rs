@@ -14,7 +14,7 @@ use crate::history::Recorder;
 
 /// Series of a writer.
 pub(super) const SERIES: u32 = 16;
-/// Between batches.
+/// The time between two batches.
 const INTERVAL: Duration = Duration::from_millis(500);
 
 pub(super) fn start(
@@ -36,7 +36,8 @@ pub(super) fn start(
             let batch = batches.next(now_ms());
             let mut permit = Some(permit);
             for target in &targets {
-                // More targets than permits only means that the last ones come while the first are under way.
+                // If there are more targets than permits, the last requests wait for a permit, and still overlap
+                // earlier ones.
                 let Some(own) = (match permit.take() {
                     Some(permit) => Some(permit),
                     None => pace.another().await,

@@ -31,8 +31,8 @@ receivers:
   - {to: me@example.org, send_resolved: true, headers: {Subject: '{{ .Status }} {{ .GroupLabels.round }}'}}
 ";
 
-/// `QUORATE_TEST_KILLS` alerts begin and end, each time with a kill. `QUORATE_TEST_INTERVAL` is that of the rule, in
-/// seconds.
+/// Alerts begin and end, each time with a kill. `QUORATE_TEST_KILLS` sets the number of alerts, and
+/// `QUORATE_TEST_INTERVAL` the rule's interval in seconds.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long"]
 async fn alerts_survive_the_node_that_evaluates_them() -> Result<()> {
@@ -51,7 +51,8 @@ async fn alerts_survive_the_node_that_evaluates_them() -> Result<()> {
     let mut longest_ms = 0;
     for round in (1..=rounds).map(|round| format!("{round:04}")) {
         for (status, value) in [("firing", 1.0), ("resolved", 0.0)] {
-            // The worst moment: just after a tick. Half a second is left to write it before the next one.
+            // The alert's condition changes at the worst moment, just after a tick. Half a second is left to write the
+            // sample before the next tick.
             let crossed_ms = any_tick_ms + (now_ms()? + 500 - any_tick_ms) / interval_ms * interval_ms + 1;
             client
                 .write(vec![
@@ -61,7 +62,7 @@ async fn alerts_survive_the_node_that_evaluates_them() -> Result<()> {
                 ])
                 .await?;
             let victim = evaluating(&cluster)?;
-            // At any step between the next tick and the record.
+            // The kill lands at any step between the next tick and the record of the notification.
             let wait_ms = crossed_ms + interval_ms + rng.random_range(-10..100) - now_ms()?;
             tokio::time::sleep(Duration::from_millis(wait_ms.max(0).unsigned_abs())).await;
             cluster.kill(victim)?;

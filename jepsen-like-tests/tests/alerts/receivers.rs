@@ -13,7 +13,7 @@ use tempfile::TempDir;
 
 use super::HEAL;
 
-/// The one that finds the system's packages.
+/// The Python interpreter that finds the system's packages.
 const PYTHON: &str = "/usr/bin/python3";
 const GLOBAL: &str = "
 global:
@@ -41,7 +41,7 @@ pub(crate) struct Receivers {
 }
 
 impl Receivers {
-    /// `None`: the test is skipped.
+    /// Starts the receivers. Returns `None` if the test has to be skipped.
     pub(crate) fn start() -> Result<Option<Receivers>> {
         let import = Command::new(PYTHON).args(["-c", "import aiosmtpd"]).output();
         if !import.is_ok_and(|output| output.status.success()) {
@@ -97,7 +97,7 @@ impl Receivers {
         Ok(received)
     }
 
-    /// Waits for the first notification whose subject begins so.
+    /// Waits for the first notification whose subject begins with `subject`.
     pub(crate) fn first(&self, way: &str, subject: &str) -> Result<Notification> {
         wait::until(format_args!("{subject:?} at {way}"), HEAL, || {
             let mut received = self.notifications(way)?.into_iter();

@@ -1,4 +1,4 @@
-//! A load balancer for one sender. It passes on what the nodes respond, and lets its sender meet each fault.
+//! A load balancer for one sender. It forwards the nodes' responses, and exposes its sender to each fault.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,7 +11,8 @@ use quorate_mocks::{Request, Response};
 use super::LIMIT;
 use super::lines::numbers_in;
 
-/// These are about one connection, or would make the node compress its response.
+/// The request headers that are not forwarded. They apply to a single connection, or would make the node compress its
+/// response.
 const OWN_HEADERS: &[&str] = &[
     "accept-encoding",
     "connection",
@@ -36,9 +37,9 @@ pub(super) enum Fault {
 #[derive(Default)]
 struct State {
     fault: Option<Fault>,
-    /// How many writes have yet to meet the fault. After them, the second node gets the requests.
+    /// How many more writes have to hit the fault. After them, the second node gets the requests.
     failures_due: usize,
-    /// Whether a write has succeeded since the last of them.
+    /// Whether a write has succeeded since the last one that hit the fault.
     has_recovered: bool,
     /// The lines in the acknowledged requests that weren't compressed.
     acknowledged: BTreeSet<usize>,
@@ -47,7 +48,7 @@ struct State {
 }
 
 pub(super) struct Balancer {
-    /// Its `host:port`.
+    /// The balancer's address, as `host:port`.
     pub(super) address: String,
     state: Arc<Mutex<State>>,
 }
@@ -73,7 +74,7 @@ impl Balancer {
         (state.fault, state.failures_due, state.has_recovered) = (Some(fault), failures, false);
     }
 
-    /// Fails until the sender has met the expected fault, if there is one, and has written since.
+    /// Fails until the sender has hit the expected fault, if there is one, and has written successfully since.
     pub(super) fn check_recovered(&self) -> Result<()> {
         let state = self.state.lock();
         ensure!(state.failures_due == 0, "it has not met the fault");

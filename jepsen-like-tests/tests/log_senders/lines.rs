@@ -26,7 +26,7 @@ pub(super) fn stored(node: &Http, sender: &str) -> Result<BTreeMap<usize, usize>
     newest(node, sender, MAX_LINES)
 }
 
-/// The same for its newest lines.
+/// Like `stored`, but only for the sender's newest `limit` lines.
 pub(super) fn newest(node: &Http, sender: &str, limit: usize) -> Result<BTreeMap<usize, usize>> {
     let query = format!(r#"{{service_name="shop"}} |= "sender={sender} ""#);
     let parameters = [("query", query.as_str()), ("limit", &limit.to_string())];

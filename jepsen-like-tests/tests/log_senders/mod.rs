@@ -1,5 +1,6 @@
-//! All senders of `examples/logs` write to three nodes at once. Each loses a response, meets a killed node, and gets a node's
-//! own 503. Afterwards the cluster has to have the lines that `docs/reference/log-senders.md` promises for it.
+//! All senders of `examples/logs` write to three nodes at once. Each loses a response, finds a node killed, and gets a
+//! node's own 503. Afterwards the cluster has to have the lines that `docs/reference/log-senders.md` promises for each
+//! sender.
 
 mod balancer;
 mod lines;
@@ -30,14 +31,14 @@ const PACE: Duration = Duration::from_millis(100);
 const POLL: Duration = Duration::from_millis(250);
 /// `max_line_bytes_per_second`. It is several times what all senders write.
 const RATE_BYTES: usize = 100_000;
-/// A node takes this many seconds of the rate at once.
+/// A node accepts a burst of this many seconds' worth of the rate.
 const BURST_SECONDS: usize = 10;
 
 /// A sender that runs.
 struct Running {
     sender: &'static Sender,
     site: Site,
-    /// Only senders of HTTP have one.
+    /// The sender's balancer. Only senders that use HTTP have one.
     balancer: Option<Balancer>,
 }
 
@@ -213,7 +214,7 @@ impl Scene<'_> {
         self.await_new_lines("lines after the restart")?;
         let at_restart = self.written.load(Ordering::SeqCst);
 
-        // Each node counts the rate alone, so only the first one responds with 503.
+        // Each node enforces the rate on its own, so only the first one responds with 503.
         let (flooded, retries) = (Http::new(&first.http, LIMIT), self.grpc_retries());
         write_filler(&flooded, BURST_SECONDS)?;
         let flood = || write_filler(&flooded, 1).map(drop);
@@ -304,7 +305,7 @@ impl Running {
         }
     }
 
-    /// Prints its row, and fails if it has repeated a line that it shouldn't.
+    /// Prints the sender's row of the table. Fails if the sender has repeated a line although it promises not to.
     fn count(&self, reader: &Http, written: usize) -> Result<()> {
         let name = self.sender.name;
         let mut stored: BTreeMap<usize, usize> = lines::stored(reader, name).context(name)?;

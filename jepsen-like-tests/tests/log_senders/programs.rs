@@ -23,7 +23,7 @@ pub(super) enum Program {
     Python,
     Node,
     NodeBehindNginx,
-    /// `rebuilt.py` imitates it.
+    /// A sender that `rebuilt.py` imitates.
     Rebuilt,
     FluentBit,
     Fluentd,
@@ -31,11 +31,11 @@ pub(super) enum Program {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Way {
-    /// Through a balancer.
+    /// HTTP, through a balancer.
     Http,
-    /// Straight to the node that fails.
+    /// gRPC, directly to the node that fails.
     Grpc,
-    /// The same.
+    /// Syslog, directly to the node that fails.
     Syslog,
 }
 
@@ -44,9 +44,9 @@ pub(super) enum Way {
 pub(super) enum Promise {
     Once,
     AtLeastOnce,
-    /// Those of the requests that were acknowledged.
+    /// The lines of the requests that were acknowledged.
     Acknowledged,
-    /// Syslog has no acknowledgement, so only those that were written after the killed node was back.
+    /// Only the lines that were written after the killed node was back, because syslog has no acknowledgement.
     SinceRestart,
 }
 
@@ -158,7 +158,7 @@ impl Site {
         Ok(path)
     }
 
-    /// The recipe of a shipper whose address is one text.
+    /// Returns the recipe of a shipper that takes its address as a single string, with this site's address.
     fn with_address(&self, file: &str) -> Result<String> {
         recipe(file, &[(HTTP, &self.address)])
     }
@@ -177,7 +177,7 @@ impl Site {
 }
 
 impl Sender {
-    /// Creates its empty input, and starts its processes.
+    /// Creates the sender's empty input file, and starts its processes.
     pub(super) fn start(&self, site: &Site) -> Result<Vec<Process>> {
         std::fs::create_dir(&site.directory)?;
         File::create(site.input())?;
@@ -318,7 +318,7 @@ fn unpacked(program: &str) -> Result<Command> {
     Ok(command)
 }
 
-/// Each of its three servers is the sender's balancer.
+/// Starts nginx at `address`. All three of its upstream servers are the sender's balancer.
 fn nginx(site: &Site, address: &str) -> Result<Process> {
     let nodes = ["10.0.0.1:7400", "10.0.0.2:7400", "10.0.0.3:7400"];
     let nodes = nodes.map(|node| (node, site.address.as_str()));

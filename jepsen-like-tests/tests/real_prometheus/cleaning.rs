@@ -16,7 +16,7 @@ const PAIR: &str =
     "pairs: {failover_timeout: 3s}\nrelabel_configs: [{action: keep_metrics, regex: node_time_seconds}]";
 const AGGREGATION: &str =
     "aggregation: {delay: 3s, rules: [{interval: 2s, without: [instance], outputs: [total, count_samples]}]}";
-/// Several, since one node aggregates for each.
+/// The number of tenants with aggregation. There are several, because a single node aggregates for each tenant.
 const TENANTS: usize = 6;
 const INSTANCES: u32 = 4;
 
@@ -109,7 +109,7 @@ async fn apply(cluster: &Cluster, tenant: &str, yaml: &str) -> Result<Client> {
     Ok(client)
 }
 
-/// Of the only series that is selected, without stale markers.
+/// Returns the samples of the only series that `selector` selects, without stale markers.
 async fn samples(client: &Client, selector: &str) -> Result<Vec<(i64, f64)>> {
     let all = client
         .read(selector, 0, now_ms(), ReadLevel::Linearizable)
@@ -135,7 +135,7 @@ async fn stored_past(client: &Client, after_ms: i64) -> Result<Vec<(i64, f64)>> 
     .await
 }
 
-/// `scraped` is what the surviving server has.
+/// Checks the stored samples of the pair against `scraped`, which is what the surviving server has.
 fn check_pair(stored: &[(i64, f64)], scraped: &[(i64, f64)]) -> Result<()> {
     ensure!(
         stored.is_sorted_by_key(|(_, value)| *value),
@@ -155,7 +155,7 @@ fn check_pair(stored: &[(i64, f64)], scraped: &[(i64, f64)]) -> Result<()> {
         .windows(2)
         .filter(|two| scraped.contains(&two[0]) != scraped.contains(&two[1]))
         .count();
-    // One, and two more if the cluster stalled just before the kill.
+    // One switch is expected, and two more if the cluster stalled just before the kill.
     ensure!(switches <= 3, "both servers are stored: {stored:?}");
     let longest_ms = stored
         .windows(2)
@@ -169,7 +169,7 @@ fn check_pair(stored: &[(i64, f64)], scraped: &[(i64, f64)]) -> Result<()> {
     Ok(())
 }
 
-/// Sends counters, each request twice and to changing nodes. Then checks what they came to.
+/// Sends counters, each request twice and to changing nodes. Then checks their aggregates.
 async fn aggregate(client: Client, stop: watch::Receiver<bool>) -> Result<()> {
     let (mut rounds, mut acknowledged, mut time_ms) = (0, 0, 0);
     while acknowledged == 0 || !*stop.borrow() {

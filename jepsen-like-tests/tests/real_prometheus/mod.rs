@@ -22,7 +22,7 @@ const SECONDS: u64 = 20;
 /// How long remote write may take to send the rest, and nodes to have it.
 const DRAIN: Duration = Duration::from_secs(90);
 
-/// What distinguishes the two.
+/// The values of the external label that distinguishes the two servers.
 const REPLICAS: [&str; 2] = ["a", "b"];
 
 #[tokio::test(flavor = "multi_thread")]
@@ -215,7 +215,7 @@ fn matrix_series(series: &Value) -> Result<(Labels, Vec<(i64, String)>)> {
     Ok((labels, samples.collect::<Result<_>>()?))
 }
 
-/// External labels are added by remote write, and not shown by Prometheus's own query API.
+/// Adds the external labels to each series. Remote write adds them, but Prometheus's own query API doesn't show them.
 fn with_external_label<V: Clone>(samples: &BTreeMap<Labels, V>, replica: &str) -> BTreeMap<Labels, V> {
     let add = |(labels, values): (&Labels, &V)| {
         let mut labels = labels.clone();
@@ -230,7 +230,7 @@ fn with_external_label<V: Clone>(samples: &BTreeMap<Labels, V>, replica: &str) -
     samples.iter().map(add).collect()
 }
 
-/// Equal series with equal samples; the error shows the first difference.
+/// Checks that both sides have the same series with the same samples. The error shows the first difference.
 fn compare<V: PartialEq + std::fmt::Debug>(
     expected: &BTreeMap<Labels, Vec<(i64, V)>>,
     found: &BTreeMap<Labels, Vec<(i64, V)>>,

@@ -24,7 +24,7 @@ const ALL: &str = r#"{writer=~".+"}"#;
 pub(super) struct Returned {
     time_ns: u64,
     text: String,
-    /// Its labels and its structured metadata.
+    /// The line's labels and structured metadata.
     fields: BTreeMap<String, String>,
 }
 
@@ -90,7 +90,8 @@ fn pages(
         ("direction", direction.to_owned()),
     ];
     let (mut lines, mut cursor) = (Vec::new(), None);
-    // Many more pages than the lines can fill show a cursor that doesn't advance. The checker reports what they repeat.
+    // The number of pages is limited to far more than the lines can fill, in case a cursor doesn't advance. The checker
+    // then reports the repeated lines.
     let max_pages = 4 * (rounds.len() * usize::from(TRACES * SPANS)).div_ceil(paging.limit);
     for _ in 0..max_pages {
         let parameters = Vec::from_iter(first.iter().cloned().chain(cursor.take()));
@@ -123,7 +124,8 @@ fn returned(fields: &Value, value: &Value) -> Result<Returned> {
     })
 }
 
-/// Compares lines with what was sent of some traces. A line of another trace is a stranger of the first one.
+/// Compares lines with what was sent for `traces`. A line of any other trace is listed among the `strangers` of the
+/// first trace.
 pub(super) fn compare(traces: impl IntoIterator<Item = TraceKey>, lines: Vec<Returned>) -> Vec<FoundTrace> {
     let mut all = BTreeMap::from_iter(traces.into_iter().map(|trace| (trace, FoundTrace::empty(trace))));
     let mut strangers = Vec::new();

@@ -37,7 +37,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the follower of lines may take to begin, and to catch up in the end.
 const FOLLOWER_LIMIT: Duration = Duration::from_secs(60);
 
-/// Running writers and readers. They end soon after it is dropped.
+/// Running writers and readers. They end soon after this is dropped.
 #[derive(Debug)]
 pub struct Records {
     shared: Arc<Shared>,

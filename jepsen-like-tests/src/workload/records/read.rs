@@ -20,9 +20,10 @@ use crate::wait;
 
 /// The rounds that a search covers while faults go on.
 const RECENT_ROUNDS: u32 = 8;
-/// The traces of this many rounds are fewer than a search returns.
+/// How many rounds one search covers. Their traces are fewer than the limit of a search's results.
 const SEARCHED_ROUNDS: u32 = 200;
-/// Lines of one stream and time come in even numbers, so pages of this size end among them.
+/// The page size of the final reads. Lines with the same stream and time come in even numbers, so pages of this odd
+/// size end among them.
 const SETTLED_PAGE_LINES: usize = 47;
 
 /// Reads the trace or an earlier one, or searches the rounds up to it.
@@ -90,7 +91,7 @@ fn read_all(reader: &Reader, traces: &[TraceKey], limit: Duration) -> Result<u64
         ensure!(*found == stored, "they differ");
         Ok(())
     });
-    // The checker says what a replica lacks that never catches up.
+    // If a replica never catches up, its last result is recorded anyway, and the checker reports what it lacks.
     let Some(local) = local else {
         return caught_up.map(|()| counted);
     };

@@ -41,7 +41,8 @@ impl Reader {
             .record(Stage::Ok, Action::Records(Box::new(operation)));
     }
 
-    /// `Null` stands for the status 404. A response that calls itself incomplete is an error.
+    /// Gets a path and returns its JSON, or `Null` for the status 404. Fails if the response says that it is
+    /// incomplete.
     pub(super) fn get(
         &self,
         tenant: &str,

@@ -33,7 +33,7 @@ pub(super) fn search(
 ) -> Result<()> {
     let query = part.map_or_else(|| "{}".to_owned(), |part| format!("{{ span.part = {part} }}"));
     let mut parameters = vec![("q", query), ("limit", SEARCH_LIMIT.to_string())];
-    // Without a bound at either end, invented spans of any time are found.
+    // The first and the last range are left open, so that invented spans of any time are found.
     if rounds.start > 0 {
         parameters.push(("start", time_before_s(rounds.start).to_string()));
     }
@@ -62,7 +62,7 @@ pub(super) fn search(
     Ok(())
 }
 
-/// The order of attributes has no meaning.
+/// Returns a copy of `object` with its attributes sorted by key, because their order has no meaning.
 fn with_sorted_attributes(object: &Value) -> Value {
     let mut object = object.clone();
     if let Some(attributes) = object.get_mut("attributes").and_then(Value::as_array_mut) {
@@ -106,7 +106,7 @@ pub(super) async fn read_counts(reader: &Reader, node: &Node, stored: u64, limit
         Ok(())
     })
     .await;
-    // The checker says what is missing from counts that never get there.
+    // If the counts never reach `stored`, they are recorded anyway, and the checker reports what is missing.
     let Some(calls) = newest else { return counted };
     reader.record(began_us, RecordCall::Calls(calls));
     Ok(())

@@ -16,7 +16,7 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY: Duration = Duration::from_millis(100);
 /// How long a change may stay unacknowledged once the writer is stopping.
 const LAST_CHANGE: Duration = Duration::from_secs(60);
-/// A deletion hits a round that is at least this much older than the newest, and a resend one that is younger.
+/// A deletion hits a round that is at least this many rounds older than the newest. A resend hits a more recent one.
 const RESENT_ROUNDS: u32 = 3;
 
 pub(super) struct Writer {
@@ -95,8 +95,9 @@ impl Writer {
             ("content-type", content_type),
             ("x-scope-orgid", tenant_of(request.writer)),
         ];
-        // As with `_bulk` and ids, no fingerprint guards these, so an attempt that comes late would undo a deletion. Only
-        // the first request of a round can be one, because the others have lines that equal its own.
+        // Some requests are sent with `only_missing`. As with `_bulk` and ids, no fingerprint guards those, so a late
+        // attempt would undo a deletion. Only the first request of a round can use it, because the others have lines
+        // that equal those of the first.
         let is_first = u32::from(request.part) == request.round % u32::from(PARTS);
         let is_compared = self.signal == Signal::Lines && is_first && tenant_of(request.writer) != DELETED;
         let path = format!("{path}{}", if is_compared { "?only_missing=true" } else { "" });

@@ -16,9 +16,9 @@ pub const ARCHIVE_SETTINGS: [(&str, &str); 4] = [
     ("limits.retention", "15d"),
     ("backup.interval", "1d"),
 ];
-/// The first samples that expire have been archived by then.
+/// How long after their write the first samples expire. They have been archived by then.
 const EXPIRES_IN_MS: i64 = 15_000;
-/// No sample of this age is imported after the start, so only deletions have its day rewritten.
+/// No sample of this age is imported after the start, so only deletions cause that day to be rewritten.
 const QUIET_AGE_MS: i64 = 8 * DAY_MS;
 /// Each local retention with the values that it gets, beginning with the first. With 0, nothing more is archived.
 const LOCAL_RETENTIONS_MS: [(&str, [i64; 4]); 3] = [
@@ -27,7 +27,8 @@ const LOCAL_RETENTIONS_MS: [(&str, [i64; 4]); 3] = [
     ("line_local_retention", [2_000, 5_000, 10_000, 0]),
 ];
 
-/// A day that gets samples during a backup is not archived by it, so imports are rarer than in `months`.
+/// The requests of this workload. Imports are rarer than in `months`, because a backup doesn't archive a day that gets
+/// samples meanwhile.
 pub(super) const DUTIES: [Duty; 9] = [
     (500, steady::next_page),
     (3_000, steady::next_deletion),
@@ -37,7 +38,7 @@ pub(super) const DUTIES: [Duty; 9] = [
     (500, months::next_read),
     (12_000, |_, _| Some(Order::Clean)),
     (15_000, next_local_retention),
-    // Otherwise a short run might archive nothing of a signal.
+    // This sets a local retention back to its first value. Otherwise a short run might archive nothing of a signal.
     (7_000, |_, rng| {
         let (limit, values_ms) = LOCAL_RETENTIONS_MS.choose(rng)?;
         Some(local_retention(limit, values_ms[0]))

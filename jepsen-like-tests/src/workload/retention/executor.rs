@@ -23,7 +23,7 @@ pub(super) struct Executor {
     nodes: Vec<Node>,
     client: Client,
     recorder: Recorder,
-    /// Numbers requests and pages.
+    /// The next number for a request or a page.
     next: AtomicU64,
     /// The next unused pod of [`LIMITED`].
     next_pod: AtomicU32,
@@ -43,11 +43,11 @@ pub(super) struct Memory {
     pub(super) inactive: Vec<u32>,
     /// Pods of [`LIMITED`] that have been seen active and were not deleted since.
     pub(super) active: Vec<u32>,
-    /// Samples that are about to expire. No retention of them changes until they have.
+    /// Samples that are about to expire. No retention that applies to them changes until they have expired.
     pub(super) expiring: Option<Deletion>,
-    /// Retentions of all that are set before random ones, from the last to the first.
+    /// Default retentions that are set before any random ones, from the last to the first.
     pub(super) first_retentions_ms: Vec<i64>,
-    /// Until when a change of a retention that met trouble may still take effect.
+    /// Until when a change of a retention that failed or was slow may still take effect.
     pub(super) unsettled_until: Option<Instant>,
 }
 
@@ -64,7 +64,7 @@ impl Executor {
         })
     }
 
-    /// Its deletions and shorter retentions don't wait for a backup.
+    /// Returns an executor whose deletions and shorter retentions don't wait for a backup.
     pub(super) fn without_backups(self) -> Executor {
         Executor {
             client: self.client.without_backup(),

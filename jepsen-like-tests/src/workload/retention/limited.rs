@@ -14,7 +14,8 @@ const LATER_LIMITS: Range<u64> = 100..800;
 /// Series of a pod.
 pub(super) const POD_SERIES: u32 = 20;
 
-/// A new pod, a pod with old samples, which takes no quota, or a current sample for such a pod.
+/// Returns a write of a new pod, of a pod with old samples, which takes no quota, or of a current sample for such an
+/// old pod.
 pub(super) fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     let inactive = &mut executor.memory.lock().inactive;
     let (pod, age_ms) = match rng.random_range(0..4) {
@@ -31,7 +32,7 @@ pub(super) fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> 
     Some(Order::Write(executor.page(series, now_ms() - age_ms)))
 }
 
-/// A pod that takes quota is deleted whole.
+/// Returns a deletion of a whole pod that takes quota.
 pub(super) fn next_deletion(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     let active = &mut executor.memory.lock().active;
     let at = (!active.is_empty()).then(|| rng.random_range(0..active.len()))?;

@@ -58,13 +58,13 @@ enum Ending {
 }
 
 impl RetentionWorkload {
-    /// Sets the first limits, and starts. The nodes have to have `enable_admin_api`.
+    /// Sets the first limits, and starts the workload. The nodes need `enable_admin_api`.
     pub async fn start(nodes: &[Node], seed: u64, recorder: &Recorder) -> Result<RetentionWorkload> {
         RetentionWorkload::start_with(nodes, &[(5_000, limited::next_limit)], seed, recorder).await
     }
 
-    /// As [`RetentionWorkload::start`], but the limit of series stays. After each change of it, the new series of every tenant
-    /// take a second write, so a failover can tear a scrape.
+    /// Like [`RetentionWorkload::start`], but the limit of series never changes. After each change of that limit, the
+    /// new series of every tenant need a second write, so a failover could tear a scrape.
     pub async fn start_with_fixed_limit(
         nodes: &[Node],
         seed: u64,
@@ -90,8 +90,8 @@ impl RetentionWorkload {
         ))
     }
 
-    /// As [`RetentionWorkload::start`], and also backfills and deletes months of short-lived series while their retention
-    /// changes. The nodes also need [`MONTHS_SETTINGS`].
+    /// Like [`RetentionWorkload::start`], but also backfills and deletes months of short-lived series while their
+    /// retention changes. The nodes also need [`MONTHS_SETTINGS`].
     pub async fn start_months(nodes: &[Node], seed: u64, recorder: &Recorder) -> Result<RetentionWorkload> {
         let executor = Arc::new(Executor::new(nodes, recorder)?);
         months::prepare(&executor, months::EXPIRES_IN_MS)
@@ -101,8 +101,8 @@ impl RetentionWorkload {
         Ok(RetentionWorkload::run(executor, &duties, Ending::Months, seed))
     }
 
-    /// As [`RetentionWorkload::start_months`], with local retentions and without the limited tenant. The nodes need a store and
-    /// [`ARCHIVE_SETTINGS`]. The times between requests are multiplied by `slowdown`.
+    /// Like [`RetentionWorkload::start_months`], but with local retentions and without the limited tenant. The nodes
+    /// need a store and [`ARCHIVE_SETTINGS`]. The times between requests are multiplied by `slowdown`.
     pub async fn start_archive(
         nodes: &[Node],
         slowdown: u32,
@@ -129,7 +129,7 @@ impl RetentionWorkload {
                     };
                     let executor = executor.clone();
                     tokio::spawn(async move {
-                        // Its outcome is in the history.
+                        // The order's outcome is recorded in the history.
                         let _ = executor.carry_out(order).await;
                         drop(permit);
                     });

@@ -25,15 +25,16 @@ pub const MONTHS_SETTINGS: [(&str, &str); 3] = [
     ("limits.max_series_per_shard", "200"),
     ("limits.retention", "15d"),
 ];
-/// As in [`MONTHS_SETTINGS`].
+/// The retention that [`MONTHS_SETTINGS`] configures.
 const FIRST_RETENTION_MS: i64 = 15 * DAY_MS;
 /// Later retentions of all tenants and of one.
 const RETENTIONS_MS: [i64; 4] = [MIN_MONTHS_RETENTION_MS, 20 * DAY_MS, 60 * DAY_MS, 60 * DAY_MS];
-/// Longer than all of them, so that a shard shows that it has this one by taking older samples.
+/// The final retention. It is longer than all earlier ones, so a shard that accepts older samples proves that it has
+/// this one.
 const LAST_RETENTION_MS: i64 = 62 * DAY_MS;
 /// The ages of samples. None is within a day of a retention, so none expires by chance during a run.
 const AGES_MS: [i64; 5] = [INACTIVE_MS, 3 * DAY_MS, 13 * DAY_MS, 25 * DAY_MS, 45 * DAY_MS];
-/// Timestamps are whole minutes, of which each age has only a few, so that writes meet stored samples.
+/// How many timestamps each age has. They are only a few whole minutes, so that writes hit stored samples.
 const MINUTES: i64 = 6;
 const MINUTE_MS: i64 = 60_000;
 /// Series of a short-lived pod.
@@ -71,8 +72,9 @@ pub(super) async fn prepare(executor: &Executor, expires_in_ms: i64) -> Result<(
     let series = ARCHIVE_PODS.flat_map(|pod| series_of_pod(pod, 2));
     let page = backfill_of(executor, series, now_ms() - FIRST_RETENTION_MS + expires_in_ms);
     executor.carry_out(Order::Write(page.clone())).await?;
-    // A restart sets a node's removal time back, and a raise shows again what a shard has only hidden. So each shard has
-    // to learn of a removal time after the expiry before the faults begin. It does with any change of its limits.
+    // A restart sets a node's removal time back, and a raised retention reveals again what a shard has only hidden. So
+    // before the faults begin, each shard has to learn of a removal time after the expiry. Any change of its limits
+    // makes it do so.
     wait::until_async("the removal time", WAIT_LIMIT, async || {
         let early_ms = page.timestamp_ms + FIRST_RETENTION_MS - executor.removal_ms().await?;
         ensure!(early_ms < 0, "it is {early_ms} ms before the expiry");
@@ -81,7 +83,7 @@ pub(super) async fn prepare(executor: &Executor, expires_in_ms: i64) -> Result<(
     .await?;
     until_done(executor, Order::MaxSeries(MAX_SERIES)).await?;
     let mut memory = executor.memory.lock();
-    // If these samples were sent again after a raise, they would be there by right.
+    // These samples must not be sent again, because after a raised retention they would legitimately be stored.
     memory.pages.retain(|stored| *stored != page);
     memory.expiring = Some(Deletion {
         series: page.series,
@@ -157,7 +159,8 @@ pub(super) fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> 
     Some(Order::Write(page))
 }
 
-/// Some series of a pod: whole, up to a time, from a time on, or for a few minutes.
+/// Returns a deletion of some series of a pod. It covers all times, all up to a time, all from a time on, or a few
+/// minutes.
 pub(super) fn next_deletion(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     let page = stored_page(executor, rng)?;
     let count = rng.random_range(1..5);
@@ -254,7 +257,7 @@ async fn refill(executor: &Executor) -> Result<()> {
         Ok(())
     });
     let _checked_later = refilled.await;
-    // The limit is used up, so series that come back from the past find no room. Some may have ended in between.
+    // The limit is used up, so series that become active again must be refused. Some may have ended in between.
     for _ in 0..3 {
         let series = series_of_pod(executor.new_pod(), POD_SERIES);
         for age_ms in [INACTIVE_MS, 0] {

@@ -8,10 +8,10 @@ use super::executor::{Executor, Memory};
 use crate::retention::{Deletion, KEPT, LATE, MIN_RETENTION_MS, Order, SERIES, tenant_of};
 use crate::workload::now_ms;
 
-/// How old samples are when they are written: young against the shortest retention, by more than a run lasts.
+/// How old samples are when they are written. It is less than the shortest retention by more than the length of a run.
 const AGE_MS: i64 = 30 * 60_000;
 
-/// Mostly the next time for all series; now and then one whose samples were deleted.
+/// Returns a write of the next timestamp for all series, or now and then of a timestamp whose samples were deleted.
 pub(super) fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     let mut memory = executor.memory.lock();
     if rng.random_ratio(1, 6)
@@ -39,12 +39,12 @@ fn settled_deletion(memory: &Memory, rng: &mut StdRng) -> Option<Deletion> {
     settled.choose(rng).map(|(_, deletion)| deletion.clone())
 }
 
-/// A few series, for a few pages.
+/// Returns a deletion of a few series over a few pages.
 pub(super) fn next_deletion(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     let times = &executor.memory.lock().times;
     let first = rng.random_range(0..times.len().max(1));
     let last = first + rng.random_range(0..20);
-    // Now and then up to what is being written.
+    // Sometimes the range extends to the samples that are being written.
     let end_ms = times.get(last).copied().unwrap_or(now_ms() - AGE_MS);
     let series = rng.random_range(1..4);
     Some(Order::Delete(Deletion {

@@ -38,7 +38,7 @@ const EVALUATED: &str = "evaluated";
 const SCRAPED: &str = "scraped";
 const CONSUMED: &str = "consumed";
 
-/// With this many, every node most likely owns a target.
+/// The number of scraped targets. With this many, every node most likely owns one.
 const TARGETS: u32 = 16;
 const TASK_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval of each kind of request at each node.
@@ -181,7 +181,7 @@ async fn start_scraping(client: &Client, host: &str) -> Result<JoinSet<()>> {
     Ok(servers)
 }
 
-/// Converts a time of this machine's wall clock.
+/// Converts a time of this machine's wall clock to a time of the history.
 fn history_time_us(recorder: &Recorder, at_ms: i64) -> u64 {
     let age_us = (now_ms() - at_ms).max(0).unsigned_abs() * 1_000;
     recorder.now_us().saturating_sub(age_us)

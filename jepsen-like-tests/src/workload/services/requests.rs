@@ -22,7 +22,7 @@ use crate::workload::now_ms;
 
 /// With this many series, a write reaches each of eight shards.
 const SERIES: u32 = 64;
-/// It is so long that a command which hangs outlasts the bound of the checker.
+/// The timeout of a command. It is so long that a command that hangs outlasts the checker's bound.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 const READINESS_INTERVAL: Duration = Duration::from_millis(250);
 /// A node that takes longer counts as not ready, as it does for a load balancer.
@@ -36,7 +36,7 @@ pub(super) type Newest = Arc<Mutex<BTreeMap<Task, i64>>>;
 pub(super) struct Prober {
     node: u64,
     client: Client,
-    /// It repeats a call that has failed.
+    /// The client for commands. Unlike `client`, it retries a call that has failed.
     operator: Client,
     http: Http,
     readiness: Http,
