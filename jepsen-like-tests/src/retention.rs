@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 pub const KEPT: &str = "kept";
 /// The tenant with months of short-lived series. Its retention changes.
 pub const ARCHIVE: &str = "archive";
-/// As [`ARCHIVE`], but it also calls `clean_tombstones`, after which a shorter retention can't be undone.
+/// A tenant like [`ARCHIVE`] that also calls `clean_tombstones`, after which a shorter retention can't be undone.
 pub const CLEANED: &str = "cleaned";
 /// The tenant with a limit of series.
 pub const LIMITED: &str = "limited";

@@ -39,7 +39,7 @@ pub enum Kind {
     Whole,
     /// Several batches for the same timestamps. Only one may win.
     Overwrite,
-    /// In any order, up to many minutes late.
+    /// Sends samples in any order, up to many minutes late.
     Late,
     /// Sends each batch to all nodes at once.
     Storm,

@@ -106,7 +106,8 @@ impl Secured {
     }
 }
 
-/// As `docs/operate/security.md` says: trust both authorities, then new certificates, then trust the new one alone.
+/// Follows the steps in `docs/operate/security.md`: trust both authorities, install new certificates, and then trust
+/// only the new authority.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long"]
 async fn certificates_and_authority_are_replaced_under_load() -> Result<()> {

@@ -1,4 +1,4 @@
-//! The same query gets the same result at every node, over HTTP and gRPC, at every read level.
+//! Checks that a query gets the same result at every node, over HTTP and gRPC, at every read level.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

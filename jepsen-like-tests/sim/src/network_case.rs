@@ -30,7 +30,7 @@ pub enum Trouble {
     ClosedPort,
     /// No node can make a new connection, as without a name server or with a full table of connections. Open ones live on.
     NoNewConnections,
-    /// These nodes are in a second site, at this round trip from the others.
+    /// The listed nodes are in a second site, which is the given round trip away from the others.
     Sites(Vec<Address>, Duration),
     /// The leader has this round trip to all others.
     Distant(Duration),

@@ -88,7 +88,7 @@ impl Script {
         self.answered(batch, receipts, counts(stored, 0));
     }
 
-    /// Records a read that begins now and ends with the next line.
+    /// Records a read that begins now and is answered a millisecond later.
     pub(super) fn read(&mut self, read: Read) {
         let began_us = self.now_us + 1;
         self.add(Stage::Ok, Action::Read(Box::new(Read { began_us, ..read })));

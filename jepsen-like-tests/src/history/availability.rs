@@ -219,7 +219,7 @@ impl Impairment {
         Vec::from_iter(all.iter().map(Impairment::to_string)).join("; ")
     }
 
-    /// The same latency on all these links.
+    /// Returns impairments that give each of `links` the same latency.
     pub fn slow(links: impl IntoIterator<Item = Link>, latency: Latency) -> Vec<Impairment> {
         let slow = |link| Impairment::Slow(link, latency);
         links.into_iter().map(slow).collect()

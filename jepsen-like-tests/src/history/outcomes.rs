@@ -49,7 +49,7 @@ pub struct BatchOutcome {
 /// All batches of a writer.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct WriterOutcomes {
-    /// In the order of their numbers.
+    /// The batches, in the order of their numbers.
     batches: Vec<BatchOutcome>,
     /// Positions in `batches`, in the order of timestamps.
     by_time: Vec<u32>,

@@ -20,7 +20,7 @@ pub(super) const POLL: Duration = Duration::from_millis(200);
 /// A change of the members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Change {
-    /// This many nodes join at once.
+    /// The given number of nodes join at once.
     Join(usize),
     Drain(u64),
     Undrain(u64),

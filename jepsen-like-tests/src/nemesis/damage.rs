@@ -211,7 +211,8 @@ impl InterruptedSnapshot {
         }
     }
 
-    /// Starts the empty node, and waits until it has received at least one shard.
+    /// Starts the empty node, and waits until it has received some shard. The aim is a moment at which it has only a
+    /// part of what it needs, but all shards may have arrived by then.
     fn half_filled(&mut self, context: &FaultContext<'_>) -> Result<()> {
         let source = *self.others.first().context("no other node")?;
         let goal = context.applied(source)?;

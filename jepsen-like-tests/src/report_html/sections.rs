@@ -8,7 +8,8 @@ use super::summary::{CheckerResult, Outcome, RunSummary, watches};
 use super::timeline::Timeline;
 use crate::report::quantile;
 
-/// With fewer trials, a bound on the rate of losses would mean nothing.
+/// The smallest number of trials for which the page states a bound on the rate of losses. With fewer, the bound would
+/// mean nothing.
 const MIN_TRIALS: usize = 10;
 
 /// The verdict, the figures that matter, and how to repeat the run.

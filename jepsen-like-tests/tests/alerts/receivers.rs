@@ -30,7 +30,7 @@ pub(crate) struct Notification {
     /// The path of the webhook, or the address of the mail.
     pub(crate) way: String,
     pub(crate) id: String,
-    /// For a request, the status and the values of the group's labels.
+    /// The subject of a mail. For a webhook request, it is the status and the values of the group's labels.
     pub(crate) subject: String,
     pub(crate) at_ms: i64,
 }

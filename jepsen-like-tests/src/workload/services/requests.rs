@@ -20,7 +20,7 @@ use crate::lines;
 use crate::spans::RequestKey;
 use crate::workload::now_ms;
 
-/// With this many series, a write reaches each of eight shards.
+/// The number of series in a write. With this many, a write reaches each of eight shards.
 const SERIES: u32 = 64;
 /// The timeout of a command. It is so long that a command that hangs outlasts the checker's bound.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
