@@ -1,7 +1,7 @@
 //! The settings of glibc's allocator. They do nothing with another C library.
 
-/// By itself, glibc makes up to eight heaps for each core. Each keeps the free memory at its end, which only its own threads
-/// can use again, and few threads run at once.
+/// The number of heaps allowed per core. By default, glibc makes up to eight. Each heap keeps the free memory at its
+/// end, which only its own threads can reuse, and few threads run at once.
 const HEAPS_PER_CORE: usize = 2;
 const MIN_HEAPS: usize = 4;
 
@@ -11,7 +11,8 @@ enum Parameter {
     MmapThreshold,
 }
 
-/// Bounds the number of heaps, unless `MALLOC_ARENA_MAX` does. glibc fixes that number once a few threads have allocated.
+/// Limits the number of heaps, unless `MALLOC_ARENA_MAX` is set. Call this early, because glibc fixes the number once a
+/// few threads have allocated.
 pub fn limit_heaps() {
     if std::env::var_os("MALLOC_ARENA_MAX").is_none() {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -23,7 +24,7 @@ pub fn limit_heaps() {
 /// with every large buffer that is freed, up to 64 MiB.
 pub(crate) fn limit_kept_memory(bytes: u64) {
     set(Parameter::TrimThreshold, bytes);
-    // With one threshold set, the other would stay at its first value of 128 KiB.
+    // Once the trim threshold is set, the mmap threshold would stay at its initial 128 KiB unless it is set too.
     set(Parameter::MmapThreshold, bytes);
 }
 

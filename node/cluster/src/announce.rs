@@ -1,4 +1,4 @@
-//! Updates the meta state when it has other addresses, another zone or another weight for this node.
+//! Updates the meta state when its addresses, zone or weight for this node differ from the actual ones.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,8 +11,9 @@ use super::{CurrentView, MetaReplica, Peers};
 
 const TICK: Duration = Duration::from_secs(1);
 
-/// Runs until cancelled: the meta state may fall behind at any time, by an announcement of an earlier
-/// run of this node that was under way when it stopped.
+/// Announces this node's addresses, zone and weight whenever the meta state has others. Runs until cancelled, because
+/// the meta state can become outdated at any time: an announcement of this node's previous process may still have been
+/// in flight when that stopped.
 pub async fn announce(
     view: Arc<CurrentView>,
     meta: MetaReplica,

@@ -23,7 +23,7 @@ use super::gather::{Frames, Gather};
 use super::links::{Link, Links, failed, opened_soon};
 use super::peers::{MAX_MESSAGE_BYTES, Peers, Purpose};
 
-/// Bytes of a stream that may be pending before the next request is taken.
+/// A stream sends no further request while this many of its bytes await a response.
 const WINDOW_BYTES: usize = 4 << 20;
 
 type AppendResponse = Result<Bytes, NetworkError>;
@@ -31,7 +31,8 @@ type AppendResponse = Result<Bytes, NetworkError>;
 /// The links to all peers.
 pub(super) struct AppendLinks(Links<mpsc::UnboundedSender<Frames>, Open>);
 
-/// New streams join the link, and open ones wait for their responses.
+/// The link to one peer. New streams are added through its sender, and open streams are registered to receive their
+/// responses.
 type AppendLink = Link<mpsc::UnboundedSender<Frames>, Open>;
 
 struct Open {
@@ -41,7 +42,7 @@ struct Open {
 
 /// The requests of one stream.
 struct Requests {
-    /// `None` once they have ended, or nobody waits for the responses.
+    /// The source of the requests. `None` once they have ended or nobody waits for the responses.
     source: Mutex<Option<BoxStream<'static, Bytes>>>,
     pending: Mutex<Pending>,
     waker: AtomicWaker,
@@ -117,7 +118,7 @@ fn link(peers: Arc<Peers>, node: u64, channel: Channel) -> Arc<AppendLink> {
 }
 
 fn answered(link: &AppendLink, frame: AppendFrame) {
-    // A receiver that is gone closes the stream.
+    // Send errors are ignored, because dropping the receiver closes the stream anyway.
     if !frame.end {
         link.look_up(frame.stream, |stream| {
             stream.requests.answered();
@@ -210,7 +211,8 @@ impl Stream for ResponseStream {
 impl Drop for ResponseStream {
     fn drop(&mut self) {
         self.link.forget(self.id);
-        // This can't wait for the connection, because openraft's next stream needs what this one holds.
+        // The source is dropped now and not when the connection next polls it, because openraft's next stream needs
+        // what this one holds.
         let source = self.requests.source.lock().take();
         drop(source);
         self.requests.waker.wake();

@@ -28,7 +28,8 @@ impl Audit {
     /// Records a change that another group is about to make. Call it first, so that no change lacks its record.
     pub async fn record(&self, change: Change) -> Result<(), ApiError> {
         let command = Command::Record(logged(change));
-        // The first release can't store records. Then only the log output of this node has it.
+        // The first release can't store records. At its format level, the change only appears in this node's log
+        // output.
         if self.view.known()?.level > level::FIRST {
             self.meta.command(&self.peers, &command).await?;
         }

@@ -17,13 +17,13 @@ use super::level;
 use super::meta::FIRST_RESTORED_REPLICA;
 use super::pending_join::PendingJoin;
 
-/// What a cluster may begin with that this node bootstraps.
+/// Which kind of bootstrap this node may take part in.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Bootstrap {
-    /// Nothing.
+    /// The new cluster begins empty.
     #[default]
     Empty,
-    /// A backup.
+    /// The new cluster is restored from a backup.
     Restore,
     /// The node takes part in no bootstrap.
     Forbidden,
@@ -36,15 +36,17 @@ pub struct Binding {
     identity: Mutex<Option<Identity>>,
     incarnations: Arc<Incarnations>,
     own: u64,
-    /// The identity of a directory that has been replaced by another one. The node counts as empty until it has rejoined.
+    /// The previous identity, if this directory has been replaced by another one. The node counts as empty until it has
+    /// rejoined.
     former: Option<Identity>,
     bootstrap: Mutex<Bootstrap>,
-    /// Whether this process has begun to rejoin a cluster. It would take that cluster's members into a new one.
+    /// Whether this process has begun to rejoin a cluster. It must not bootstrap then, because it would carry that
+    /// cluster's members into the new one.
     is_rejoining: AtomicBool,
 }
 
 impl Binding {
-    /// Reads the identity and the starts of a locked data directory.
+    /// Reads the identity and the recorded starts from a locked data directory.
     pub fn open(dir: DataDir, own: u64) -> Result<Arc<Binding>, StartError> {
         let dir = Arc::new(dir);
         let mut identity = dir.identity(own)?;
@@ -64,12 +66,12 @@ impl Binding {
         }))
     }
 
-    /// Sets in which bootstraps this node takes part. It must come before peers can call.
+    /// Sets in which bootstraps this node takes part. Must be called before peers can call the node.
     pub fn set_bootstrap(&self, bootstrap: Bootstrap) {
         *self.bootstrap.lock() = bootstrap;
     }
 
-    /// From now on this process takes part in no bootstrap.
+    /// Records that this process is rejoining a cluster. From now on it takes part in no bootstrap.
     pub(crate) fn begin_to_rejoin(&self) {
         self.is_rejoining.store(true, Ordering::Relaxed);
     }
@@ -78,7 +80,8 @@ impl Binding {
         *self.bootstrap.lock() == Bootstrap::Restore
     }
 
-    /// The terms of a node that belongs to no cluster. `is_claimed`: a member of one looks for it.
+    /// Returns the conditions under which this unbound node takes part in a bootstrap. `is_claimed` says that a member
+    /// of an existing cluster is looking for the node.
     pub(crate) fn bootstrap_terms(&self, is_claimed: bool) -> BootstrapTerms {
         let objection = if self.former.is_some() || self.dir.check_empty().is_err() {
             BootstrapObjection::HasData
@@ -105,7 +108,7 @@ impl Binding {
         &self.incarnations
     }
 
-    /// What the node is bound to.
+    /// Returns the identity of the node, or `None` if it isn't bound to a cluster.
     pub fn identity(&self) -> Option<Identity> {
         self.identity.lock().clone()
     }
@@ -186,7 +189,7 @@ impl Binding {
         Ok(())
     }
 
-    /// `Err` when the database should be in `dir` and is not.
+    /// Fails if the identity says that the database was created, but `dir` doesn't contain it.
     pub fn database_expected(&self, dir: &Path) -> Result<(), IdentityError> {
         let expected = self.identity.lock().as_ref().is_some_and(|i| i.database);
         let found = std::fs::metadata(dir.join("CURRENT")).is_ok();
@@ -200,9 +203,11 @@ impl Binding {
         }
     }
 
-    /// Notes that the database exists, before anything in it counts. `stored` are the replicas that it has logs of.
+    /// Records in the identity that the database exists. Must be called before anything in the database is relied on.
+    /// `stored` are the replicas for which the database has logs.
     pub fn database_created(&self, stored: &[LogKey]) -> Result<(), IdentityError> {
-        // A node that has just joined gets ids from its meta replica's upwards. Its own cluster gave it only lower ones.
+        // A node that has just joined gets replica ids from that of its meta replica upwards. This cluster gave it only
+        // lower ids before, so a log with such an id comes from another database.
         let joined = self
             .identity()
             .filter(|i| !i.database)
@@ -227,7 +232,8 @@ impl Binding {
         Ok(())
     }
 
-    /// `Err` if the directory has data and is still not bound. The bootstrapping node may have bound it since it was asked.
+    /// Fails if the directory has data and is still not bound. The binding is checked again, because the bootstrapping
+    /// node may have bound the directory in the meantime.
     pub(crate) fn check_empty(&self) -> Result<(), IdentityError> {
         match *self.identity.lock() {
             Some(_) => Ok(()),
@@ -235,7 +241,8 @@ impl Binding {
         }
     }
 
-    /// Binds unless the bootstrapping node was faster. Returns the identity that is in force now.
+    /// Binds the directory to `new`, unless the bootstrapping node has bound it first. Returns the identity that is in
+    /// force now.
     pub(crate) fn bind_if_empty(&self, mut new: Identity) -> Result<Identity, IdentityError> {
         let mut identity = self.identity.lock();
         if let Some(bound) = identity.as_ref() {

@@ -19,21 +19,21 @@ use super::{Peers, Purpose};
 
 /// How long a node may take to say whether a pass is its own.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// How often a node is asked, because the first connection may still lead to its previous process.
+/// How many times a node is asked, because the first connection may still lead to its previous process.
 const ATTEMPTS: u32 = 2;
 /// How long a node of the first release, which has no pass, is accepted as such without asking again.
 const FIRST_RELEASE_FOR: Duration = Duration::from_secs(10);
 
-/// The passes of other nodes, as far as they were checked.
+/// The passes of other nodes that have been verified.
 pub struct Callers {
     peers: Arc<Peers>,
     known: RwLock<HashMap<u64, Known>>,
-    /// One check of a node at a time, so that a thousand calls ask it once.
+    /// A lock for each node, so that a thousand concurrent calls cause only one check of its pass.
     checks: Mutex<HashMap<u64, Arc<tokio::sync::Mutex<()>>>>,
 }
 
 struct Known {
-    /// `None`: a node of the first release.
+    /// The verified pass, or `None` for a node of the first release.
     pass: Option<u128>,
     since: Instant,
 }

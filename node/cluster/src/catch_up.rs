@@ -1,4 +1,4 @@
-//! Keeps a node that has started from being ready until the next one may be taken down (IDS-6).
+//! Keeps a restarted node unready until it is safe to take the next node down (IDS-6).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,14 +17,14 @@ use crate::meta_replica::MetaReplica;
 
 const SUBJECT: &str = "replicas";
 const POLL: Duration = Duration::from_millis(50);
-/// A replica has caught up if it applies within this time what its leader has committed.
+/// A replica counts as caught up if, within this time, it applies everything that its leader has committed.
 const MAX_LAG: Duration = Duration::from_secs(5);
-/// Leaders compare their clocks and set their logs' time back within this time.
+/// The time within which leaders compare their clocks and set the time of their logs back.
 const SET_BACK_TIMEOUT: Duration = Duration::from_secs(5);
-/// A reason names at most this number of groups.
+/// The maximum number of groups that are named in a reason for being unready.
 const NAMED_GROUPS: usize = 8;
 
-/// What a replica lacks.
+/// What a replica is still waiting for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 enum Lack {
     #[error("a vote")]
@@ -35,9 +35,11 @@ enum Lack {
     Entries,
 }
 
-/// Makes the node unready at once. The future makes it ready when each of its voters has had its vote and the
-/// leader's entries, and its meta replica those entries in any role. It also waits for shards whose time is ahead.
-/// From then on, [`Availability`](crate::groups::Availability) decides.
+/// Makes the node unready at once, and returns a future that makes it ready again.
+///
+/// The future waits until each of the node's voters has had its vote and the leader's entries. The meta replica needs
+/// those entries in any role. The future also waits for shards whose time is ahead of the clock. From then on,
+/// [`Availability`](crate::groups::Availability) decides.
 pub fn await_replicas(
     host: GroupHost,
     meta: MetaReplica,
@@ -115,7 +117,8 @@ async fn await_corrected_time(replicas: &Replicas, readiness: &Readiness) {
     }
 }
 
-/// Whether the node is ready without a replica, because damage keeps it closed or has left its group no quorum.
+/// Whether the node may become ready without this replica, because damage keeps the replica closed or has left its
+/// group without a quorum.
 fn is_given_up(host: &GroupHost, key @ LogKey { group, replica }: LogKey) -> bool {
     let lacks_quorum = || {
         let view = host.view.get()?;
@@ -128,7 +131,7 @@ fn is_given_up(host: &GroupHost, key @ LogKey { group, replica }: LogKey) -> boo
         || host.replicas.is_dispensable(group) && lacks_quorum() == Some(true)
 }
 
-/// Whether a replica should be a voter. A meta replica that its own state doesn't name yet is taken for one.
+/// Whether a replica should be a voter. A meta replica that its own state doesn't name yet is assumed to be one.
 fn needs_vote(state: &MetaState, LogKey { group, replica }: LogKey) -> bool {
     let info = state.cluster.as_ref().and_then(|c| c.groups.get(&group));
     match info.and_then(|info| info.members().find(|(held, _)| held.replica == replica)) {
@@ -153,7 +156,7 @@ fn reason(lack: Lack, groups: &[GroupId], replicas: &Replicas) -> String {
     }
 }
 
-/// The ids of the first groups, and how many more there are.
+/// Formats the ids of the first groups, followed by how many more there are.
 pub fn list_groups(groups: &[GroupId]) -> String {
     let named: Vec<String> = groups.iter().take(NAMED_GROUPS).map(u32::to_string).collect();
     match groups.len() - named.len() {

@@ -1,9 +1,9 @@
-//! Whether this node's wall clock may stamp entries (CLK-1).
+//! Decides whether this node's wall clock may stamp entries (CLK-1).
 //!
-//! The time of a log entry moves its shard's retention cut and its bounds of what is too old and too new, on
-//! every replica (STO-6). One entry of a clock that jumped a year ahead would hide all that the shard holds until
-//! the next. Comparing clocks with the other nodes every second or two finds a wrong clock that much
-//! late, so between comparisons the wall clock is checked against the monotonic one.
+//! The time of a log entry moves its shard's retention cut and its bounds of what is too old and too new, on every
+//! replica (STO-6). A single entry from a clock that jumped a year ahead would hide all of the shard's data until the
+//! next entry. Clocks are compared with the other nodes only every second or two, which finds a wrong clock too late.
+//! So between comparisons, the wall clock is checked against the monotonic one.
 
 use std::time::{Duration, Instant};
 
@@ -23,7 +23,7 @@ pub(super) struct Reading {
     pub(super) at: Instant,
 }
 
-/// What one comparison found. This node's own clock is included if it is a voter.
+/// The result of one comparison of clocks. The counts include this node if it is a voter.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Comparison {
     /// The voters of the meta group.
@@ -47,8 +47,8 @@ struct Anchor {
 pub(super) struct ClockAnchor(Mutex<Option<Anchor>>);
 
 impl ClockAnchor {
-    /// Records the result of a comparison. If no majority responded, the clock is trusted as long as it runs evenly
-    /// since a majority last agreed with it. So a node that is down does not stop the others.
+    /// Records the result of a comparison. If no majority responded, the clock stays trusted as long as it hasn't
+    /// jumped since a majority last agreed with it. So a node that is down does not stop the others.
     pub(super) fn compared(&self, reading: Reading, found: Comparison) {
         let majority = |count: usize| 2 * count > found.nodes;
         let mut anchor = self.0.lock();
@@ -66,7 +66,7 @@ impl ClockAnchor {
         }
     }
 
-    /// Why a reading can't be trusted, if so.
+    /// Returns why a reading can't be trusted, or `None` if it can.
     pub(super) fn distrusts(&self, reading: Reading) -> Option<String> {
         let Some(anchor) = *self.0.lock() else {
             return Some("no majority of the nodes agrees with this node's clock; check NTP".into());
@@ -92,7 +92,7 @@ mod tests {
 
     const YEAR_MS: i64 = 365 * 86_400_000;
 
-    /// Both clocks of a node, `passed_ms` after the start, the wall clock `ahead_ms` ahead.
+    /// Returns a reading `passed_ms` after `start`, with the wall clock ahead by `ahead_ms`.
     fn at(start: Instant, passed_ms: u64, ahead_ms: i64) -> Reading {
         Reading {
             wall_ms: 1_700_000_000_000 + passed_ms as i64 + ahead_ms,
@@ -118,7 +118,7 @@ mod tests {
         for ahead_ms in [MAX_CLOCK_SKEW_MS + 1, YEAR_MS, -YEAR_MS, i64::MAX / 2] {
             assert!(anchor.distrusts(at(start, 500, ahead_ms)).is_some(), "{ahead_ms}");
         }
-        // The others say so too, and it jumps back.
+        // The other nodes disagree with the clock too, and then it jumps back.
         anchor.compared(at(start, 1_000, YEAR_MS), of_three(3, 1));
         assert!(anchor.distrusts(at(start, 1_000, 0)).is_some());
         anchor.compared(at(start, 2_000, 0), of_three(3, 3));
@@ -134,7 +134,7 @@ mod tests {
             anchor.compared(at(start, 1_000 * second, YEAR_MS), of_three(2, 1));
             assert!(anchor.distrusts(at(start, 1_000 * second, YEAR_MS)).is_some());
         }
-        // And the other one's did not.
+        // The other node sees the same disagreement, but its clock did not jump, so it stays trusted.
         let anchor = ClockAnchor::default();
         anchor.compared(at(start, 0, 0), of_three(3, 3));
         for second in 1..=20 {
@@ -168,7 +168,7 @@ mod tests {
         let (start, anchor) = (Instant::now(), ClockAnchor::default());
         anchor.compared(at(start, 0, 0), of_three(3, 3));
         assert!(anchor.distrusts(at(start, YEAR_MS as u64, 0)).is_some());
-        // Alone it can't tell whether a year has passed.
+        // On its own, the node can't tell whether a year has really passed.
         anchor.compared(at(start, YEAR_MS as u64, 0), of_three(1, 1));
         assert!(anchor.distrusts(at(start, YEAR_MS as u64, 0)).is_some());
         anchor.compared(at(start, YEAR_MS as u64, 0), of_three(3, 3));

@@ -1,5 +1,5 @@
-//! Carries heartbeats, votes and other small messages of all groups to a peer over one gRPC stream: as calls
-//! of their own they would cost several times as much, and they are most of what an idle cluster does.
+//! Carries heartbeats, votes and other small messages of all groups to a peer over one gRPC stream. They are most of
+//! what an idle cluster does, and would cost several times as much as separate calls.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,9 +17,9 @@ use super::exchange::Exchanges;
 use super::links::{failed, opened_soon};
 use super::peers::{Peers, Purpose};
 
-/// Messages that wait for a peer's connection; more are refused as unreachable.
+/// The maximum number of messages that wait for a peer's connection. Further ones fail as unreachable.
 const QUEUE: usize = 1_024;
-/// Messages in one gRPC message.
+/// The maximum number of control messages in one gRPC message.
 const MAX_BUNDLED_MESSAGES: usize = 256;
 
 /// The links to all peers.
@@ -88,7 +88,8 @@ mod tests {
     use super::*;
     use crate::meta::test_cluster;
 
-    /// Sends each payload back, the last of a message first. Hangs up at an empty one.
+    /// A mock server that echoes the payloads of each message in reverse order. It closes the stream at an empty
+    /// payload.
     struct Echo;
 
     #[tonic::async_trait]

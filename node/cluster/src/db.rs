@@ -28,7 +28,8 @@ impl BlockCache {
         &self.cache
     }
 
-    /// Evicts all blocks that no reader holds. RocksDB can't read past its cache, or evict the blocks of one file.
+    /// Evicts all blocks that no reader holds. This is needed because RocksDB can neither bypass its cache for a read
+    /// nor evict the blocks of one file.
     pub(crate) fn clear(&self) {
         let mut cache = self.cache.clone();
         cache.set_capacity(0);

@@ -20,8 +20,9 @@ pub type Exchange<Q, A> = Link<mpsc::Sender<Q>, oneshot::Sender<A>>;
 pub type Exchanges<Q, A> = Links<mpsc::Sender<Q>, oneshot::Sender<A>>;
 
 impl<Q: Send + 'static, A: Send + 'static> Exchanges<Q, A> {
-    /// The exchange with `node`. If none is open, `open` starts a stream that sends the requests, of which at most
-    /// `queue` wait, and `responses` finds the responses and their numbers in each message of the peer.
+    /// Returns the exchange with `node`, and opens one if there is none. `open` starts a stream that sends the
+    /// requests, of which at most `queue` may wait. `responses` extracts the responses and their sequence numbers from
+    /// each message of the peer.
     pub fn with<M, F, I>(
         &self,
         node: u64,
@@ -52,7 +53,7 @@ impl<Q: Send + 'static, A: Send + 'static> Exchanges<Q, A> {
     }
 }
 
-/// Takes a request out of the table however the wait for its response ends.
+/// A guard that removes a request from the table, however the wait for its response ends.
 struct Forget<'a, Q, A>(&'a Exchange<Q, A>, u64);
 
 impl<Q, A> Drop for Forget<'_, Q, A> {
@@ -62,13 +63,14 @@ impl<Q, A> Drop for Forget<'_, Q, A> {
 }
 
 impl<Q, A> Exchange<Q, A> {
-    /// Asks once there is room in the queue. The request has to carry the number that it is made with.
+    /// Waits for room in the queue, sends a request, and returns its response. `request` gets a sequence number, which
+    /// the request has to carry.
     pub async fn request(&self, request: impl FnOnce(u64) -> Q) -> Result<A, NetworkError> {
         let room = self.out.reserve().await.map_err(|_| self.broken())?;
         self.send_and_wait(room, request).await
     }
 
-    /// Asks, or fails if there is no room in the queue.
+    /// Like `request`, but fails at once if the queue is full.
     pub async fn try_request(&self, request: impl FnOnce(u64) -> Q) -> Result<A, NetworkError> {
         let room = self.out.try_reserve().map_err(|e| match e {
             TrySendError::Full(()) => {
@@ -93,7 +95,7 @@ impl<Q, A> Exchange<Q, A> {
 
     fn answered(&self, number: u64, response: A) {
         if let Some(waiter) = self.forget(number) {
-            // It may have given up at this moment.
+            // The waiter may have just given up.
             let _ = waiter.send(response);
         }
     }

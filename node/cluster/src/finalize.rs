@@ -17,7 +17,7 @@ use super::peers::unknown_version;
 use super::{CurrentView, MetaReplica, Peers};
 
 const TICK: Duration = Duration::from_secs(1);
-/// How long this node may take to hear of the new level.
+/// How long this node may take to learn of the new level.
 const LEARNED_WITHIN: Duration = Duration::from_secs(5);
 
 /// Raises the level of the cluster.
@@ -33,8 +33,8 @@ impl LevelKeeper {
         LevelKeeper { view, peers, meta }
     }
 
-    /// Raises the level to the highest that every node knows, and returns it. An error says which node keeps it
-    /// from rising.
+    /// Raises the level to the highest that every node supports, and returns it. An error says which node keeps it from
+    /// rising.
     pub async fn finalize(&self) -> Result<u32, ApiError> {
         let level = self.level()?;
         if level == HIGHEST {
@@ -63,8 +63,8 @@ impl LevelKeeper {
         Ok(self.view.known()?.level)
     }
 
-    /// Raises the level once every node has known a higher one for `after`, which leaves time to go back to the
-    /// version before. With zero, it never raises the level.
+    /// Raises the level once every node has supported a higher one for `after`, which leaves time for a downgrade. If
+    /// `after` is zero, it never raises the level.
     pub async fn run(self: Arc<Self>, after: Duration, stop: CancellationToken) {
         let mut due = Due::default();
         loop {
@@ -83,8 +83,8 @@ impl LevelKeeper {
     }
 }
 
-/// The highest level that every node knows at this moment. A node may have been rolled back since its last probe, and a
-/// higher level would lock it out.
+/// Asks all nodes, and returns the highest level that every one supports at this moment. A node may have been rolled
+/// back since its last probe, and a higher level would lock it out.
 async fn current_common_level(peers: &Peers) -> Result<u32, String> {
     let requests = peers.others().into_iter().map(async |node| {
         let has_responded = hello(peers, node)
@@ -96,12 +96,13 @@ async fn current_common_level(peers: &Peers) -> Result<u32, String> {
     peers.common_level()
 }
 
-/// Since when all nodes have known a higher level.
+/// The time since which all nodes have supported a higher level.
 #[derive(Default)]
 struct Due(Option<Instant>);
 
 impl Due {
-    /// `common`: what all nodes know; `None` while one doesn't respond.
+    /// Returns whether all nodes have supported a level above `level` for `after`. `common` is the highest level that
+    /// all support, or `None` while one doesn't respond.
     fn check(&mut self, level: u32, common: Option<u32>, after: Duration) -> bool {
         match common {
             Some(common) if common > level => self.0.get_or_insert_with(Instant::now).elapsed() >= after,

@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// `magic[4] version[1] crc32c(body)[4 LE] body(postcard)`.
+/// Encodes `value` as `magic[4] version[1] crc32c(body)[4 LE] body(postcard)`.
 pub fn encode<T: Serialize>(magic: &[u8; 4], version: u8, value: &T) -> Result<Vec<u8>, String> {
     let body = postcard::to_allocvec(value).map_err(|e| e.to_string())?;
     let mut out = Vec::with_capacity(body.len() + 9);
@@ -14,7 +14,7 @@ pub fn encode<T: Serialize>(magic: &[u8; 4], version: u8, value: &T) -> Result<V
     Ok(out)
 }
 
-/// The value, or what does not fit.
+/// Decodes a frame of exactly this version. The error says what is wrong with it.
 pub fn decode<T: DeserializeOwned>(magic: &[u8; 4], version: u8, bytes: &[u8]) -> Result<T, String> {
     let (found, body) = open(magic, bytes)?;
     if found != version {
@@ -23,7 +23,7 @@ pub fn decode<T: DeserializeOwned>(magic: &[u8; 4], version: u8, bytes: &[u8]) -
     postcard::from_bytes(body).map_err(|e| e.to_string())
 }
 
-/// The version and the body, whose checksum is right.
+/// Verifies the magic and the checksum, and returns the version and the body.
 pub(crate) fn open<'a>(magic: &[u8; 4], bytes: &'a [u8]) -> Result<(u8, &'a [u8]), String> {
     let rest = bytes.strip_prefix(magic.as_slice()).ok_or("wrong magic")?;
     let (&found, rest) = rest.split_first().ok_or("too short")?;

@@ -1,7 +1,7 @@
 //! Gathers what many streams have ready at the same moment into one message.
 //!
-//! A message costs both ends tens of microseconds, whatever is in it: tasks woken, HTTP/2 frames, system
-//! calls. The groups of a node tend to have something to say at the same time.
+//! A message costs both ends tens of microseconds, whatever is in it: tasks woken, HTTP/2 frames, system calls. The
+//! groups of a node tend to have frames to send at the same time.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -13,26 +13,27 @@ use tokio::sync::mpsc;
 
 /// A message is sent once it holds this number of bytes, whatever else is ready.
 const MESSAGE_BYTES: usize = 1 << 20;
-/// Or once it has waited this often for more frames, so that a busy node holds none back for long.
+/// A message is sent once it has waited this many times for more frames, so that a busy node doesn't delay frames for
+/// long.
 const MAX_WAITS: u32 = 32;
 
 /// The frames of one stream.
 pub type Frames = BoxStream<'static, AppendFrame>;
 
-/// A stream of messages, each of what is ready in any of many streams, which may join at any time. Ends when
-/// none is left and none can join.
+/// Merges many streams of frames into one stream of messages. Each message holds the frames that are ready. Streams may
+/// be added at any time, and this one ends when none is left and none can be added.
 pub struct Gather {
     joining: mpsc::UnboundedReceiver<Frames>,
     closed: bool,
     streams: SelectAll<Frames>,
     ready: Vec<AppendFrame>,
     bytes: usize,
-    /// How often other tasks had a turn since the first of `ready` came.
+    /// How often this task has yielded since the first frame of `ready` arrived.
     waits: u32,
 }
 
 impl Gather {
-    /// Without streams; they join through the sender.
+    /// Returns an empty `Gather`, and the sender through which streams are added to it.
     pub fn new() -> (mpsc::UnboundedSender<Frames>, Gather) {
         let (join, joining) = mpsc::unbounded_channel();
         let gather = Gather {

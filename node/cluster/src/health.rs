@@ -24,12 +24,12 @@ use super::peers::Peers;
 use crate::room::Room;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// A peer that has responded within this time, between two probes, gets Raft's heartbeats.
+/// A peer that has responded within this time, between two probes, is being kept in touch by Raft's heartbeats.
 const IN_TOUCH: Duration = Duration::from_millis(500);
 /// The shortest time between two probes.
 const MIN_PAUSE: Duration = Duration::from_millis(50);
 
-/// Why this node takes no writes at the moment, if so.
+/// Decides whether this node accepts writes at the moment, and says why if it doesn't.
 pub struct Gate {
     clock: Arc<dyn Clock>,
     anchor: ClockAnchor,
@@ -42,7 +42,7 @@ pub struct Gate {
 }
 
 impl Gate {
-    /// The gate is closed until this node's clock has been compared with those of its peers.
+    /// Creates a gate that is closed until this node's clock has been compared with those of its peers.
     pub fn new(clock: Arc<dyn Clock>) -> Gate {
         Gate {
             clock,
@@ -55,7 +55,7 @@ impl Gate {
         }
     }
 
-    /// Decides for which data there is room.
+    /// Returns the `Room`, which decides for which data the node has room.
     pub fn room(&self) -> &Arc<Room> {
         &self.room
     }
@@ -65,7 +65,7 @@ impl Gate {
         self.stamp().is_ok() && !self.room.is_exhausted()
     }
 
-    /// Counts as one round of [`probe_peers`] in which all clocks agree. It is for tests whose nodes share a clock.
+    /// Acts as one round of [`probe_peers`] in which all clocks agree. This is for tests whose nodes share a clock.
     pub fn assume_clocks_agree(&self) {
         let all = Comparison {
             nodes: 1,
@@ -75,9 +75,9 @@ impl Gate {
         self.anchor.compared(self.read_clock(), all);
     }
 
-    /// The time for an entry that is proposed now, in ms since the Unix epoch. It is the reading that was
-    /// checked: another one could have jumped. A lack of [room](Gate::room) is no reason to refuse it, because deletions and
-    /// expiry need the time too (FUL-1).
+    /// Returns the time for an entry that is proposed now, in ms since the Unix epoch, or why the node takes no writes.
+    /// It returns the very reading that was checked, because the clock could jump before a second one. A lack of
+    /// [room](Gate::room) doesn't make it fail, because deletions and expiry need the time too (FUL-1).
     pub fn stamp(&self) -> Result<i64, ApiError> {
         let refuse = |code, what: String| Err(ApiError::new(code, what));
         if self.stopping.load(Ordering::Relaxed) {
@@ -107,7 +107,7 @@ impl Gate {
 
     /// The message for the operator while this node's cluster yields to another one.
     pub fn second_cluster(&self) -> Option<String> {
-        // The lock exists only after a claim, so that other nodes' writes don't take it.
+        // The lock is created only once there is a claim, so that writes on nodes without one don't have to take it.
         self.second_cluster.get()?.lock().clone()
     }
 
@@ -152,7 +152,7 @@ impl Gate {
         }
     }
 
-    /// From now on the gate is closed while `stalled` says that the log's device does not respond.
+    /// Keeps the gate closed whenever `stalled` says that the log's device does not respond.
     pub fn follow_log(&self, stalled: watch::Receiver<bool>) {
         // Set once: a node opens one log.
         let _ = self.log_stalled.set(stalled);
@@ -168,7 +168,7 @@ impl Gate {
         self.skew_ms.load(Ordering::Relaxed)
     }
 
-    /// No further writes are proposed here.
+    /// Closes the gate for good, so that this node proposes no further writes.
     pub fn stop(&self) {
         self.stopping.store(true, Ordering::Relaxed);
     }
@@ -207,7 +207,7 @@ async fn keep_probing(
     let mut last_batches = 0;
     loop {
         gate.follow_claim(&peers, incarnations.yield_file(&identity.member_of()));
-        // The probes carry both to the peers.
+        // The probes tell the peers whether this node is fit, and what it is short of.
         let is_fit = gate.is_fit();
         let shortage = gate.room.own_shortage();
         peers.set_fit(is_fit);
@@ -267,8 +267,8 @@ async fn keep_probing(
     }
 }
 
-/// The meta group's voters. Otherwise new nodes that are down, or nodes that are lost for good, could keep a working
-/// majority from taking writes.
+/// Returns the nodes whose clocks count, which are the meta group's voters. If all nodes counted, new nodes that are
+/// down or nodes that are lost for good could keep a working majority from taking writes.
 fn clocks_that_count(peers: &Peers) -> Vec<u64> {
     if mutant!("dead_nodes_count_for_clock") {
         return peers.nodes().iter().map(|node| node.id).collect();
@@ -276,7 +276,8 @@ fn clocks_that_count(peers: &Peers) -> Vec<u64> {
     peers.meta_voters()
 }
 
-/// How far this clock is ahead of those of the `voters`.
+/// Compares this node's clock with those of the `voters`. Returns the counts, and the median of how far this clock is
+/// ahead.
 fn compare_clocks(voters: &[u64], ahead_ms: &BTreeMap<u64, i64>) -> (Comparison, i64) {
     let mut ahead_ms: Vec<i64> = voters
         .iter()
@@ -293,7 +294,7 @@ fn compare_clocks(voters: &[u64], ahead_ms: &BTreeMap<u64, i64>) -> (Comparison,
     (found, median(&mut ahead_ms))
 }
 
-/// The median; with an even count, the one of the middle two that suspects this node less.
+/// Returns the median. With an even count, it returns the one of the middle two that is closer to zero.
 fn median(ahead_ms: &mut [i64]) -> i64 {
     ahead_ms.sort_unstable();
     let middle = ahead_ms.len().saturating_sub(1) / 2;

@@ -16,7 +16,7 @@ use super::member_list::MemberList;
 use super::peers::{Peers, Purpose, now, response_within};
 use super::room::{shortage_from_proto, shortage_to_proto};
 
-/// The time for a call that a peer responds without its disk.
+/// The timeout of a call that a peer answers without touching its disk.
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -32,7 +32,7 @@ pub async fn announce_shutdown(peers: &Arc<Peers>) {
 
 /// Asks one peer who it is.
 pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Status> {
-    // A node that is too old for all other calls gets this one, so that its upgrade is noticed.
+    // A node that is too old for all other calls still gets this one, so that its upgrade is noticed.
     let channel = peers.dial(node, Purpose::Read)?;
     let own = peers.own_address();
     let is_padded = peers.connectivity().take_need_for_padding(node, now());

@@ -12,34 +12,36 @@ use super::framed;
 use super::instance::ClusterInstance;
 
 const IDENTITY_FILE: &str = "IDENTITY";
-/// RocksDB has a file `IDENTITY` of its own there.
+/// The copy of the identity in the database's directory. It has another name, because RocksDB has a file `IDENTITY` of
+/// its own there.
 const COPY_FILE: &str = "db/NODE";
 const DATABASE: &str = "db";
 const LOCK_FILE: &str = "LOCK";
 const MAGIC: &[u8; 4] = b"QIDN";
-/// Older versions read this one, so an identity without an origin keeps it.
+/// The format version of an identity without an origin. Such an identity keeps this version, because older releases can
+/// read it.
 const WITHOUT_ORIGIN: u8 = 1;
 const WITH_ORIGIN: u8 = 2;
-/// How a node whose data is damaged comes back, without losing what only it has.
+/// The advice for bringing back a node whose data is damaged, without losing data that only this node has.
 pub const REJOIN: &str = "Remove nothing yet. If the other nodes are healthy and hold all shards of this one, they \
      can fill it again: at one of them, `quorate cluster status` has to show a leader and all other replicas for every \
      group, and `quorate cluster checksums` that these are equal. If so, move the whole data directory of this node away, \
      without deleting it, and start the node: it rejoins under new replica ids. If not, bring the others back first, and \
      copy this directory: `quorate raft-log verify DIR` and `quorate storage verify DIR` say what in it can be read";
-/// Far above any real file. What is longer fails its checksum.
+/// The most bytes that are read from a small file, far more than any real one has. A longer file fails its checksum.
 const MAX_FILE_BYTES: u64 = 64 << 20;
 
 /// Why a data directory can't be used.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
-    /// The file system refused.
+    /// A file system operation failed.
     #[error("data directory {dir}: {what}: {cause}; check that it exists, is writable and has space")]
     Io {
         /// The data directory.
         dir: PathBuf,
         /// The step that failed.
         what: String,
-        /// Not the error's `source`, because a chain of errors would print it a second time.
+        /// The I/O error. It isn't the error's `source`, because a chain of errors would print it a second time.
         cause: std::io::Error,
     },
     /// Another process holds the lock.
@@ -56,7 +58,7 @@ pub enum IdentityError {
     Corrupt {
         /// The data directory.
         dir: PathBuf,
-        /// What does not fit.
+        /// What is wrong with the file.
         what: String,
     },
     /// The identity is there, the database is not.
@@ -120,27 +122,29 @@ pub enum IdentityError {
 pub struct Identity {
     /// The cluster id that the certificates name, or a random one.
     pub cluster_id: String,
-    /// Random, made once by the bootstrapping node: the same certificates may bootstrap a cluster again. It is empty if an older
-    /// version took part in the bootstrap, and stored behind the other fields otherwise.
+    /// A random value that the bootstrapping node makes once. It tells apart clusters that were bootstrapped with the
+    /// same certificates. It is empty if an older version took part in the bootstrap, and is otherwise stored after the
+    /// other fields.
     #[serde(skip)]
     pub origin: String,
-    /// From the configuration, or allotted when the node joined; never changes.
+    /// The id of the node, which comes from the configuration or was assigned when the node joined. It never changes.
     pub node_id: u64,
     /// This node's replica of the meta group; absent between binding and the response to a join.
     pub meta_replica: Option<ReplicaId>,
-    /// Replicas of the meta group by node when the cluster was bootstrapped or joined, to find peers
-    /// before the first meta entry is applied.
+    /// The meta group's replicas as pairs of node and replica id, at the time of the bootstrap or the join. They serve
+    /// to find peers before the first meta entry is applied.
     pub meta_replicas: Vec<(u64, ReplicaId)>,
-    /// The bootstrapping node's record: the cluster is not complete until every initial node is bound.
+    /// The progress of the bootstrap, on the bootstrapping node only. The cluster is not complete until every initial
+    /// node is bound.
     pub founding: Option<BootstrapProgress>,
-    /// The database was created: from then on its absence means that data was lost, and a replica
-    /// that forgot its votes must not go on under its old ids.
+    /// Whether the database was created. From then on its absence means that data was lost, and a replica that forgot
+    /// its votes must not continue under its old ids.
     pub database: bool,
 }
 
 impl Identity {
-    /// What a data directory is bound to, by its identity or else by the copy. It needs no lock, and changes nothing.
-    /// With a `configured_node` of 0, it may be any node's.
+    /// Reads what a data directory is bound to, from its identity file or else from the copy. This needs no lock, and
+    /// changes nothing. With a `configured_node` of 0, the directory may belong to any node.
     pub fn read(dir: &Path, configured_node: u64) -> Result<Option<Identity>, IdentityError> {
         // A damaged copy is written again when the database is opened.
         let copy = read(dir, COPY_FILE)?.and_then(|bytes| decode(&bytes).ok());
@@ -226,8 +230,8 @@ impl DataDir {
         &self.dir
     }
 
-    /// What the directory is bound to; `None` when it is new. An identity that was deleted or emptied is restored from
-    /// its copy.
+    /// Returns what the directory is bound to, or `None` if it is new. An identity file that was deleted or emptied is
+    /// restored from its copy.
     pub fn identity(&self, configured_node: u64) -> Result<Option<Identity>, IdentityError> {
         let identity = Identity::read(&self.dir, configured_node)?;
         if let Some(identity) = &identity
@@ -248,14 +252,14 @@ impl DataDir {
         Ok(())
     }
 
-    /// Gives a directory with a database another replica of the meta group. The copy goes first, because a copy that
-    /// differs from the identity would mark the database as another node's.
+    /// Binds a directory that has a database to a new replica of the meta group. The copy is removed first, because a
+    /// copy that differs from the identity would mark the database as another node's.
     pub(crate) fn rebind(&self, identity: &Identity) -> Result<(), IdentityError> {
         self.remove(COPY_FILE)?;
         self.bind(identity)
     }
 
-    /// `Err` if a database, or a part of one, would become part of a new cluster.
+    /// Fails if the directory has a database or a part of one, which must not become part of a new cluster.
     pub(crate) fn check_empty(&self) -> Result<(), IdentityError> {
         // The root of a file system has this folder even when it is new.
         let is_data =
@@ -269,7 +273,7 @@ impl DataDir {
         Ok(())
     }
 
-    /// A small file of the directory; `None` if it doesn't exist.
+    /// Reads a small file of the directory. Returns `None` if it doesn't exist.
     pub fn read(&self, name: &str) -> Result<Option<Vec<u8>>, IdentityError> {
         read(&self.dir, name)
     }

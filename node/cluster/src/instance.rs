@@ -1,7 +1,7 @@
-//! An instance of a cluster, and which of two that meet has to give way.
+//! The instances of a cluster, and which of two has to stop serving when they find each other.
 //!
-//! Nodes that all start without their volumes can't know of their data, and bootstrap a second cluster. It has to stop
-//! passing for the first one as soon as a member of that appears (IDS-9).
+//! Nodes that all start without their volumes can't know of their data, and bootstrap a second cluster. That cluster
+//! has to stop posing as the first one as soon as a member of the first appears (IDS-9).
 
 use std::fmt;
 
@@ -21,13 +21,13 @@ pub struct ClusterInstance {
 }
 
 impl ClusterInstance {
-    /// A cluster that begins without data, at `now_ms`.
+    /// Returns the instance of a cluster that begins without data at `now_ms`.
     pub fn empty(cluster_id: String, nonce: u64, now_ms: i64) -> ClusterInstance {
         let origin = format!("{nonce:016x}-{now_ms}");
         ClusterInstance { cluster_id, origin }
     }
 
-    /// A cluster that begins with a backup.
+    /// Returns the instance of a cluster that is restored from a backup.
     pub fn restored(cluster_id: String, nonce: u64) -> ClusterInstance {
         let origin = format!("{nonce:016x}");
         ClusterInstance { cluster_id, origin }
@@ -41,7 +41,7 @@ impl ClusterInstance {
         })
     }
 
-    /// Whether one has come from the other by recoveries.
+    /// Whether one of the two instances descends from the other through recoveries.
     pub fn differs_by_recovery(&self, other: &ClusterInstance) -> bool {
         let (own, other) = (self.to_string(), other.to_string());
         is_recovered_from(&own, &other) || is_recovered_from(&other, &own)
@@ -61,7 +61,8 @@ impl ClusterInstance {
             && !self.differs_by_recovery(other)
     }
 
-    /// `None` also after a recovery, which appends to the origin: an operator has chosen that cluster.
+    /// Returns when the cluster was bootstrapped, if it began empty. Also returns `None` after a recovery, which
+    /// appends to the origin, because an operator has then chosen this cluster.
     pub(crate) fn began_empty_ms(&self) -> Option<i64> {
         self.origin.split_once('-')?.1.parse().ok()
     }
@@ -73,7 +74,8 @@ impl fmt::Display for ClusterInstance {
     }
 }
 
-/// The name of one instance of a cluster. An older version refuses another origin too, because it compares the whole name.
+/// Returns the name of one instance of a cluster. The name includes the origin, so an older version, which compares
+/// whole names, also refuses another origin.
 pub fn instance_name(cluster_id: &str, origin: &str) -> String {
     match origin {
         "" => cluster_id.to_owned(),
@@ -81,8 +83,8 @@ pub fn instance_name(cluster_id: &str, origin: &str) -> String {
     }
 }
 
-/// Whether the [instance](instance_name) `later` has come from `earlier` by recoveries. Each appends a dot and a random
-/// number to the origin.
+/// Whether the [instance](instance_name) `later` descends from `earlier` through recoveries. Each recovery appends a
+/// dot and a random number to the origin.
 pub fn is_recovered_from(later: &str, earlier: &str) -> bool {
     let rest = later.strip_prefix(earlier);
     rest.is_some_and(|rest| rest.starts_with('.') || rest.starts_with("/."))

@@ -14,16 +14,16 @@ use tokio::time::Instant;
 /// The pauses between two attempts. They have no jitter, because a leader isn't overwhelmed by the requests that it
 /// would get anyway, and simulations stay repeatable.
 const PAUSES: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(100));
-/// How long a node that may take no writes has for handing leadership over.
+/// How long a node that may not take writes is given to hand its leadership over.
 const HANDED_OVER_WITHIN: Duration = Duration::from_secs(3);
-/// The redirects that one attempt follows. They may lead in a circle during an election.
+/// The maximum number of redirects that one attempt follows, because they may lead in a circle during an election.
 const MAX_REDIRECTS: u32 = 4;
 
-/// Why a node has no response, and which node may have one.
+/// Why a node couldn't serve a request, and which node may be able to.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 #[error("{error}")]
 pub struct CallError {
-    /// With [`ErrorCode::NotLeader`], the request goes on to other nodes.
+    /// The error. With [`ErrorCode::NotLeader`], other nodes are tried.
     pub error: ApiError,
     /// The leader's node, if it is known and is not the node that responds.
     pub leader: Option<u64>,
@@ -45,10 +45,11 @@ impl CallError {
 
 /// What a node knows of the leader of one group.
 pub(crate) trait Directory: Sync {
-    /// The nodes to ask in an attempt, the likeliest first, or why there are none. Attempts count from 0.
+    /// Returns the nodes to ask in an attempt, the likeliest first, or why there are none. Attempts count from 0.
     fn candidates(&self, attempt: u32) -> Result<Vec<u64>, ApiError>;
 
-    /// The error with which to give up after this attempt, although the last one would be retried.
+    /// Returns an error if the request should give up after this attempt, even though the attempt's own error is
+    /// retryable.
     fn hopeless(&self, _attempt: u32) -> Option<ApiError> {
         None
     }
@@ -60,8 +61,8 @@ pub(crate) trait Directory: Sync {
     }
 }
 
-/// Has the leader of a group carry out a request, through changes of leadership. It may be carried out more than once.
-/// At least one node is asked, and after the deadline the last error is returned.
+/// Sends a request to the leader of a group, and retries through changes of leadership. The request may be carried out
+/// more than once. At least one node is asked, and after the deadline the last error is returned.
 pub(crate) async fn call_leader<T, F: Future<Output = Result<T, CallError>>>(
     directory: &impl Directory,
     deadline: Instant,
@@ -71,7 +72,7 @@ pub(crate) async fn call_leader<T, F: Future<Output = Result<T, CallError>>>(
     retry(deadline, attempt, |attempt, _| directory.hopeless(attempt)).await
 }
 
-/// Asks each candidate once, and first those that responses name as the leader.
+/// Asks each candidate once. A node that a response names as the leader is asked next.
 async fn call_in_turn<T, F: Future<Output = Result<T, CallError>>>(
     directory: &impl Directory,
     attempt: u32,
@@ -79,7 +80,7 @@ async fn call_in_turn<T, F: Future<Output = Result<T, CallError>>>(
     ask: &impl Fn(u64) -> F,
 ) -> Result<T, ApiError> {
     let (mut nodes, mut redirects) = (VecDeque::from(directory.candidates(attempt)?), 0);
-    // The first candidate, and a node that a response names, are taken for the leader.
+    // The first candidate, and a node that a response names, are assumed to be the leader. The others are guesses.
     let (mut last, mut is_guess) = (None, false);
     while let Some(node) = nodes.pop_front() {
         let CallError { error, leader } = match ask(node).await {
@@ -101,8 +102,8 @@ async fn call_in_turn<T, F: Future<Output = Result<T, CallError>>>(
     Err(last.unwrap_or_else(|| ApiError::new(ErrorCode::NoLeader, "no other node is known")))
 }
 
-/// Repeats `attempt` while its errors are transient, until the deadline. `hopeless` gets the attempt and its error, and may
-/// end it sooner.
+/// Repeats `attempt` while its errors are transient, until the deadline. `hopeless` gets the number and the error of
+/// each attempt, and may end the retries sooner.
 pub(crate) async fn retry<T, F: Future<Output = Result<T, ApiError>>>(
     deadline: Instant,
     attempt: impl Fn(u32) -> F,
@@ -126,8 +127,8 @@ pub(crate) async fn retry<T, F: Future<Output = Result<T, ApiError>>>(
     }
 }
 
-/// Leadership moves within a second or so, also away from nodes that may not lead. Retries would only make overload
-/// worse.
+/// Whether an error is worth a retry after `elapsed`. Leadership moves within a second or so, also away from nodes that
+/// may not lead. Overload isn't retried, because that would only make it worse.
 fn is_transient(code: ErrorCode, elapsed: Duration) -> bool {
     use ErrorCode::{
         ClockSkew, DiskReserve, DiskStalled, NoLeader, NotLeader, ShuttingDown, Starting, Timeout,

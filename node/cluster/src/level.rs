@@ -1,9 +1,9 @@
 //! The format level: which formats the nodes of a cluster may write to disk, to logs and to each other.
 //!
-//! Each release reads what the ones before it wrote. The other way round it doesn't work, and during a rolling
-//! upgrade old and new nodes share logs. So a release that changes a format also adds a level, and goes on
-//! writing the old format until the meta state has reached that level. It is raised when every node knows it, by
-//! `quorate cluster finalize` or after a day. From then on, nodes that don't know it are cut off.
+//! Each release reads what earlier ones wrote, but not the reverse, and during a rolling upgrade old and new nodes
+//! share logs. So a release that changes a format also adds a level, and keeps writing the old format until the meta
+//! state has reached that level. The level is raised once every node supports it, by `quorate cluster finalize` or
+//! after a day. From then on, nodes that don't support it are cut off.
 //!
 //! | level | adds |
 //! |---|---|
@@ -92,14 +92,14 @@ pub const ON_CALL: u32 = 7;
 pub const FRAGMENTS: u32 = 7;
 /// From here on, the meta state holds the sessions of people who have signed in.
 pub const SESSIONS: u32 = 7;
-/// Nodes answer the pings that check their links.
+/// From here on, nodes answer the pings that check their links.
 pub const PINGS: u32 = 7;
 /// From here on, a shard that gives up archived days forgets the newest samples that were in them.
 pub const FORGETTING_DISCARDS: u32 = 8;
 /// From here on, span metrics wait for a span's final state, and know the current attributes for a peer.
 pub const FINAL_SPAN_STATES: u32 = 8;
 
-/// `Err` if this version can't take part in a cluster at `level`.
+/// Fails if this version can't take part in a cluster at `level`.
 pub fn check(level: u32) -> Result<(), String> {
     if level > HIGHEST {
         return Err(format!(

@@ -24,7 +24,8 @@ use crate::peers::{Peers, Purpose, now, response_within};
 
 /// How often a link that is down or suspect is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// The cause is logged after this many failed checks, and whenever their number has doubled. A quick restart causes fewer.
+/// The cause is logged after this many failed checks, and whenever their number has doubled. A quick restart of the
+/// peer causes fewer failures than this.
 const FAILURES_BEFORE_LOG: u64 = 4;
 
 /// Checks this node's links, and sets their relays if it `uses_relays`. `listener` is where it listens for gRPC.
@@ -52,16 +53,19 @@ async fn check_suspects(peers: &Peers, uses_relays: bool) {
             Some(node) = checks.next() => {
                 checked.remove(&node);
                 peers.suspects().clear(node);
-                // Not when a node is removed, because its last probes end after that.
+                // Former links are forgotten here and not when a node is removed, because its last probes end after the
+                // removal.
                 peers.forget_former_links();
             }
         }
     }
 }
 
-/// While round trips change, probes this node itself beside its peers. A busy CPU delays those probes alike.
+/// Probes this node itself while the round trips to its peers change. A busy CPU delays these probes as much as those
+/// of the peers.
 ///
-/// The probes go to the `listener`, because the address that peers use may lead over a network, as that of a proxy does.
+/// The probes go to the `listener`, because the address that peers use may lead over a network, as that of a proxy
+/// does.
 async fn measure_cpu_delay(peers: &Peers, mut listener: SocketAddr) {
     if listener.ip().is_unspecified() {
         listener.set_ip(Ipv4Addr::LOCALHOST.into());
@@ -120,7 +124,7 @@ pub enum PingError {
     /// Another node has responded.
     #[error("node {0} responds at its address")]
     OtherNode(u64),
-    /// A server has responded that lacks a method which the peer has.
+    /// A server has responded, but lacks the ping method, which the peer is known to have.
     #[error("another program responds at its address")]
     OtherProgram,
     /// Nothing has responded in time.
@@ -148,7 +152,7 @@ async fn ping_over(peers: &Peers, node: u64, channel: Channel) -> Result<(), Pin
         Ok(responder) => Err(PingError::OtherNode(responder)),
         Err(status) => match status.code() {
             Code::Unimplemented if has_method() => Err(PingError::OtherProgram),
-            // Only a server can say that it lacks the method.
+            // The peer's release has no pings, but the link works: only a server can say that it lacks the method.
             Code::Unimplemented => Ok(()),
             Code::DeadlineExceeded => Err(PingError::TimedOut),
             _ => Err(PingError::Failed(status)),

@@ -13,7 +13,7 @@ use tonic::{Code, Response, Status, Streaming};
 
 use super::peers::{Peers, Purpose};
 
-/// Opening a link must not hang: the peer responds with headers at once.
+/// The timeout for opening a link. It can be short, because the peer responds with headers at once.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The links to all peers that serve one purpose.
@@ -23,7 +23,7 @@ pub struct Links<S, W> {
     links: Mutex<HashMap<u64, Arc<Link<S, W>>>>,
 }
 
-/// A stream to a peer. `S` takes what is sent; a `W` waits for something that comes back.
+/// A stream to a peer. `S` is the sender for outgoing messages, and `W` is a waiter for what comes back.
 pub struct Link<S, W> {
     pub(super) out: S,
     /// The waiters by number, or the reason why the stream broke.
@@ -32,7 +32,7 @@ pub struct Link<S, W> {
 }
 
 impl<S, W> Links<S, W> {
-    /// No link is opened yet.
+    /// Creates the table without opening any link.
     pub fn new(peers: Arc<Peers>, purpose: Purpose) -> Links<S, W> {
         Links {
             peers,
@@ -41,7 +41,7 @@ impl<S, W> Links<S, W> {
         }
     }
 
-    /// The link to `node`; `open` makes one if there is none that works.
+    /// Returns the link to `node`. If there is none that works, `open` creates one.
     pub(super) fn to(
         &self,
         node: u64,
@@ -105,8 +105,8 @@ impl<S, W> Link<S, W> {
         waiting.unwrap_or_default()
     }
 
-    /// Opens the stream and hands out its messages until it breaks. Returns the remaining waiters, and why it
-    /// broke.
+    /// Opens the stream and passes each message to `each` until the stream breaks. Returns the remaining waiters, and
+    /// why it broke.
     pub(super) async fn run<M>(
         &self,
         peers: &Peers,

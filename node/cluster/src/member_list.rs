@@ -19,7 +19,7 @@ const VERSION: u8 = 1;
 /// The members at one index of the meta log.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct MemberList {
-    /// The index. Of two member lists, the one with the higher index counts.
+    /// The index in the meta log. Of two member lists, the one with the higher index counts.
     pub index: u64,
     /// The members by id.
     pub nodes: BTreeMap<u64, NodeInfo>,
@@ -32,7 +32,7 @@ pub struct MemberList {
 }
 
 impl MemberList {
-    /// The member list of a meta state. There is none below [`level::MEMBERS`], where the members never change.
+    /// Returns the member list of a meta state, or `None` below [`level::MEMBERS`], where the members never change.
     pub fn of(index: u64, cluster: &Cluster) -> Option<MemberList> {
         let meta = cluster.groups.get(&META_GROUP)?;
         (cluster.level >= level::MEMBERS).then(|| MemberList {
@@ -47,24 +47,25 @@ impl MemberList {
         })
     }
 
-    /// Whether they differ in nothing but the index.
+    /// Whether the two lists differ in nothing but the index.
     pub(crate) fn has_same_members(&self, other: &MemberList) -> bool {
         (&self.nodes, &self.meta_replicas) == (&other.nodes, &other.meta_replicas)
             && (&self.voters, &self.removed) == (&other.voters, &other.removed)
     }
 
-    /// The bytes for another node.
+    /// Encodes the list for another node.
     pub fn encode(&self) -> Vec<u8> {
         // Numbers, texts and maps can always be encoded.
         framed::encode(MAGIC, VERSION, self).unwrap_or_default()
     }
 
-    /// Reads what another node has sent, or says what doesn't fit.
+    /// Decodes what another node has sent. The error says what is wrong with it.
     pub fn decode(bytes: &[u8]) -> Result<MemberList, String> {
         framed::decode(MAGIC, VERSION, bytes)
     }
 
-    /// The stored member list. One that is damaged or of another cluster instance is ignored: the meta state has the members too.
+    /// Reads the stored member list. A list that is damaged or belongs to another cluster instance is ignored, because
+    /// the meta state has the members too.
     pub fn read(dir: &DataDir, identity: &Identity) -> Result<Option<MemberList>, IdentityError> {
         let Some(bytes) = dir.read(FILE)? else {
             return Ok(None);
@@ -84,7 +85,7 @@ impl MemberList {
         }
     }
 
-    /// Removes the stored member list, whose index may be ahead of a meta log that went back.
+    /// Removes the stored member list, whose index may be ahead of a meta log that was rolled back.
     pub(crate) fn forget(dir: &DataDir) -> Result<(), IdentityError> {
         dir.remove(FILE)
     }

@@ -10,7 +10,7 @@ use crate::member_list::MemberList;
 use crate::meta::{MetaMachine, MetaState};
 use crate::peers::Peers;
 
-/// When a member list that couldn't be stored is tried again.
+/// The pause before a failed write of the member list is retried.
 const RETRY: Duration = Duration::from_secs(5);
 
 /// Gives `peers` the member list of each state that `machine` applies. It never ends.

@@ -16,42 +16,48 @@ use crate::allocator::{limit_kept_memory, trim};
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// The interval while at least [`AMPLE_BYTES`] of the budget are left.
 const AMPLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// More than a node takes in [`AMPLE_CHECK_INTERVAL`].
+/// More memory than a node allocates within [`AMPLE_CHECK_INTERVAL`].
 const AMPLE_BYTES: u64 = 2 << 30;
 /// Writes are taken again below this share of the budget, so that a node does not flap.
 const RESUME_PERCENT: u64 = 90;
 /// Above this share, a node doesn't even store the writes that other nodes have room for. With the memory of queries, that
 /// is still less than twice the budget, which is the machine's memory by default.
 const EXHAUSTED_PERCENT: u64 = 125;
-/// From this share on, shards are flushed before their time.
+/// From this share of the budget on, shards are flushed early.
 const RELIEVE_PERCENT: u64 = 80;
-/// Shortest time between two returns of freed memory to the kernel. Each one walks over the whole heap.
+/// The shortest time between two trims, which return freed memory to the kernel. Each one walks over the whole heap.
 const TRIM_PAUSE: Duration = Duration::from_secs(5);
-/// Memory is returned this often in any case. A flush frees the heads of a shard, and the process doesn't grow by that.
+/// Memory is trimmed this often in any case. A flush frees the heads of a shard without growing the process, so it
+/// triggers no trim itself.
 const TRIM_INTERVAL: Duration = Duration::from_secs(30);
-/// That interval is at least this many times as long as the last return took, because allocations wait for it.
+/// The time between two periodic trims is at least this many times as long as the last trim took, because allocations
+/// wait for a trim.
 const TRIM_INTERVAL_FACTOR: u32 = 1_000;
-/// Above the budget there is no pause once queries have freed this share of it. Each thread has a heap of its own, so the
-/// next query doesn't use that memory.
+/// Above the budget, `TRIM_PAUSE` is skipped once queries have freed this share of the budget. Each thread has a heap
+/// of its own, so the next query doesn't reuse that memory.
 const URGENT_TRIM_PERCENT: u64 = 5;
-/// What a query frees below this size is soon used again.
+/// Smaller amounts that a query frees don't count toward a trim, because they are soon reused.
 const LARGE_QUERY_BYTES: u64 = 4 << 20;
-/// Memory is also returned when queries have freed this much, or the process has grown by this much and an eighth.
+/// Memory is also trimmed when queries have freed this much, or when the process has grown by this much plus an eighth
+/// of its size.
 const WORTH_A_TRIM_BYTES: u64 = 32 << 20;
 /// Queries take up to this many times what they account for, with hash tables and spare capacity.
 const QUERY_OVERHEAD: u64 = 2;
-/// Lists of rules and alerts count as queries up to this part of the budget, which is what queries may add to it.
+/// The budget divided by this is the most that lists of rules and alerts count as query memory. It is also what queries
+/// may add to the budget.
 const BUDGET_PER_LIST_BYTE: u64 = 2;
-/// For how long a list counts. By then it is serialised, and its memory is returned to the kernel.
+/// How long a list counts as query memory. By then it is serialised, and its memory is returned to the kernel.
 const LIST_LIFETIME: Duration = Duration::from_secs(2 * TRIM_PAUSE.as_secs());
-/// The free memory at the end of a thread's heap may be this part of the budget, within [`KEPT_BYTES`].
+/// The budget divided by this is the free memory that may stay at the end of a thread's heap, clamped to
+/// [`KEPT_BYTES`].
 const BUDGET_PER_KEPT_BYTE: u64 = 256;
-/// With less, the buffers of ordinary writes and queries would be mapped anew each time.
+/// The lower and upper bound of the free memory that stays at the end of a thread's heap. With less, the buffers of
+/// ordinary writes and queries would be mapped again each time.
 const KEPT_BYTES: (u64, u64) = (4 << 20, 16 << 20);
 /// The smallest budget with which a node works.
 const MIN_BYTES: u64 = 64 << 20;
 
-/// What a node may use, and what it does use.
+/// How much memory a node may use, and how much it does use.
 #[derive(Debug)]
 pub struct MemoryBudget {
     budget: u64,
@@ -59,11 +65,11 @@ pub struct MemoryBudget {
     tight: AtomicBool,
     shedding: AtomicBool,
     exhausted: AtomicBool,
-    /// What queries account for now.
+    /// The bytes that all queries account for now.
     queries: AtomicU64,
-    /// The peak of that since freed memory was last returned to the kernel.
+    /// The peak of `queries` since the last trim.
     queries_peak: AtomicU64,
-    /// What large queries have freed since then.
+    /// The bytes that large queries have freed since the last trim.
     queries_freed: AtomicU64,
     query_cache: AtomicU64,
     lists: Mutex<RecentLists>,
@@ -139,7 +145,7 @@ impl MemoryBudget {
         let bytes = bytes.min(self.budget / BUDGET_PER_LIST_BYTE);
         let now = Instant::now();
         let mut lists = self.lists.lock();
-        // The lists of one tenant vary a little in size, and have to renew the record all the same.
+        // A slightly smaller list renews the record too, because the lists of one tenant vary a little in size.
         if bytes >= lists.bytes_at(now) / 4 * 3 {
             *lists = RecentLists { bytes, since: now };
         }
@@ -161,7 +167,8 @@ impl MemoryBudget {
             .saturating_sub(cache)
     }
 
-    /// Whether freed memory should be returned to the kernel, `since` the last time, which left `left` bytes resident.
+    /// Whether freed memory should be returned to the kernel. The last trim was `since` ago, and left `left` bytes
+    /// resident.
     fn wants_trim(&self, resident: u64, since: Duration, left: u64) -> bool {
         let freed = self.queries_freed.load(Ordering::Relaxed);
         if resident > self.budget && freed >= self.budget / 100 * URGENT_TRIM_PERCENT {
@@ -186,7 +193,7 @@ impl MemoryBudget {
         self.shedding.load(Ordering::Relaxed)
     }
 
-    /// Whether memory should be given back: shards flush early.
+    /// Whether memory is close enough to the budget that shards should flush early.
     pub fn is_tight(&self) -> bool {
         self.tight.load(Ordering::Relaxed)
     }
@@ -228,7 +235,8 @@ pub async fn monitor_memory(memory: Arc<MemoryBudget>, stop: CancellationToken) 
         // What a flush or a query has freed stays resident until the allocator is made to return it.
         let is_wanted =
             resident_bytes().is_some_and(|resident| memory.wants_trim(resident, trimmed.elapsed(), left));
-        // The work that made the process grow may still have held its memory the last time.
+        // One more trim follows a wanted one, because the work that made the process grow may still have held its
+        // memory then.
         if is_wanted || (was_wanted && trimmed.elapsed() >= TRIM_PAUSE) || Instant::now() >= due {
             was_wanted = is_wanted;
             let (trimming, began) = (memory.clone(), Instant::now());
@@ -271,9 +279,9 @@ fn available() -> u64 {
     limit.map_or(machine, |limit| limit.min(machine))
 }
 
-/// The smallest limit of a process's control group and all groups around it. `groups` is the text of
-/// `/proc/self/cgroup`. Inside of a container, the group that it names may not be there, and the root is
-/// the container's own.
+/// Returns the smallest memory limit of a process's control group and its ancestors. `groups` is the text of
+/// `/proc/self/cgroup`. Inside a container, the group that it names may not exist, and the root is the container's own
+/// group.
 fn cgroup_limit(groups: &str, root: &Path) -> Option<u64> {
     let mut limits = Vec::new();
     for line in groups.lines() {

@@ -1,10 +1,11 @@
 //! Finds members that don't respond at the address in use.
 //!
-//! A node asks with `FindMember` at each address that it has for such a member, and changes to one only when the member
-//! has responded there. The call also carries the caller's address. So one working address between two nodes
-//! is enough, and it needs no majority. Without certificates, the ids of its last starts prove who the caller is.
+//! A node calls `FindMember` at each address that it has for such a member, and switches to an address only when the
+//! member has responded there. The call also carries the caller's address. So one working address between two nodes is
+//! enough, and no majority is needed. Without certificates, the ids of its last starts prove who the caller is.
 //!
-//! The same call keeps the initial nodes of a cluster that has grown from bootstrapping another when they have lost their disks.
+//! The same call protects a cluster that has grown: if its initial nodes lose their disks, it keeps them from
+//! bootstrapping another cluster.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,10 +26,10 @@ const TICK: Duration = Duration::from_millis(500);
 const BOOTSTRAP_TICK: Duration = Duration::from_millis(100);
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What is known of a caller of `FindMember`.
+/// How a caller of `FindMember` has proved who it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CallerProof {
-    /// It has shown the certificate of the node that it says it is.
+    /// The caller has shown the certificate of the node that it claims to be.
     Certificate,
     /// This node has no certificates.
     Unverified {
@@ -119,7 +120,8 @@ impl PeerDiscovery {
                     .is_ok_and(|response| response.get_ref().is_wanted)
             }
         };
-        // Any server may listen at an outdated address. It is claimed only for a missing member, and gets no start ids.
+        // Any server may listen at an outdated address, so the first call carries no start ids. Naming the caller makes
+        // a claim on that server, so the first call does that only if the member is missing.
         let is_missing = self.peers.missing().contains(&node);
         ask(is_missing, Vec::new()).await && ask(true, self.binding.incarnations().last_ids()).await
     }
@@ -133,7 +135,8 @@ impl PeerDiscovery {
         let (own, identity) = (self.peers.own(), self.binding.identity());
         let is_of_cluster =
             (identity.as_ref()).is_some_and(|own| own.is_of(&request.cluster_id, &request.origin));
-        // If all members that a removed node knew have left or moved, it makes no other call that could inform it.
+        // A removed caller is told so here. If all members that it knew have left or moved, it makes no other call that
+        // could inform it.
         if let Some(caller) = request.caller.as_ref().filter(|_| is_of_cluster) {
             self.peers.check_not_removed(caller.node_id, None)?;
         }
@@ -184,7 +187,7 @@ mod tests {
 
     const OPEN: CallerProof = CallerProof::Unverified { is_open: true };
 
-    /// Node 1 of `nodes`, in the cluster `c`.
+    /// Returns the peer discovery of node 1 out of `nodes`, in the cluster `c`.
     fn peer_discovery(dir: &std::path::Path, nodes: u64) -> PeerDiscovery {
         let identity = Identity {
             cluster_id: "c".into(),

@@ -16,12 +16,12 @@ const VERSION: u8 = 1;
 /// A join that has begun.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingJoin {
-    /// Random. It distinguishes this directory's requests from those of others with the same token.
+    /// A random value that distinguishes this directory's requests from those of others with the same token.
     pub nonce: [u8; 16],
 }
 
 impl PendingJoin {
-    /// The join that an unbound directory has begun, or else a new one.
+    /// Returns the join that an unbound directory has begun, or else begins a new one.
     pub fn open(dir: &DataDir) -> Result<PendingJoin, IdentityError> {
         dir.check_empty()?;
         // A damaged file costs a new token at most.

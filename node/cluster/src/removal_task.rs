@@ -16,7 +16,7 @@ use crate::view::CurrentView;
 
 const TICK: Duration = Duration::from_secs(1);
 
-/// Never returns.
+/// Stores the removal clock when it is due and this node leads the meta group. Never returns.
 pub async fn store_removal_clock(
     view: Arc<CurrentView>,
     documents: DocumentStore,

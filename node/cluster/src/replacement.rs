@@ -1,7 +1,7 @@
-//! Whether a member that has come back without its data may get new replicas.
+//! Decides whether a member that has come back without its data may get new replicas.
 //!
-//! New replicas take the place of the old ones for good, and only a leader can fill them. So a node that has started
-//! before its volume was mounted must not get any while a group needs one of the old ones (IDS-10).
+//! New replicas replace the old ones permanently, and only a leader can fill them. So a node that has started before
+//! its volume was mounted must not get any while a group needs one of the old ones (IDS-10).
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::meta::{Cluster, MetaState};
 use crate::meta_replica::MetaReplica;
 use crate::peers::Peers;
 
-/// It is below the timeout of a command for the meta group.
+/// The timeout for checking the quorums. It is below the timeout of a command for the meta group.
 const QUORUM_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// The groups that have to show a quorum before `node` gets new replicas for its request `nonce`.
@@ -61,7 +61,7 @@ pub async fn check_replacement(
     Err(ApiError::new(ErrorCode::NoQuorum, what))
 }
 
-/// What the operator can do for a node that the cluster can't admit.
+/// Returns the advice to the operator for a node that the cluster can't admit.
 pub(crate) fn advice(node: u64) -> String {
     format!(
         "If the node's volume isn't mounted, or it has last run with another one, restart it with that volume. If other \

@@ -46,15 +46,15 @@ static SPEC: KindSpec = KindSpec {
 pub struct ShardKind {
     /// The storage of all shards.
     pub store: Arc<Store>,
-    /// Its cached blocks, which would hide damage on the disk from a scrub.
+    /// The store's block cache. It is cleared before a scrub, because it would hide damage on the disk.
     pub block_cache: BlockCache,
-    /// A flush commits with the next batch of the log.
+    /// The log, with whose next batch a flush is committed.
     pub log: RaftLog,
     /// Where queries and compactions find the open replicas.
     pub shards: Arc<Shards>,
-    /// Has the limits.
+    /// The source of the limits.
     pub view: Arc<CurrentView>,
-    /// Has the time for entries.
+    /// The source of the time for entries.
     pub gate: Arc<Gate>,
 }
 
@@ -125,7 +125,7 @@ impl ReplicaState for OpenShard {
         self.propose_limits_and_time().boxed()
     }
 
-    /// Without limits in its log, a shard would take samples that it must refuse.
+    /// A shard is initialized once its log has limits. Before that, it would accept samples that it must refuse.
     fn is_initialized(&self) -> bool {
         self.replica.storage().limits().is_some()
     }
@@ -176,8 +176,8 @@ impl ReplicaState for OpenShard {
 }
 
 impl OpenShard {
-    /// Writes the cluster's limits into the shard's log when they differ, and the time when it is behind. Apply knows only
-    /// what is in the log. Returns false if the limits were there already.
+    /// Writes the cluster's limits into the shard's log when they differ, and the time when it is behind, because
+    /// applying an entry may depend only on the log. Returns false if the limits were there already.
     async fn propose_limits_and_time(&self) -> bool {
         let (replica, gate, shard) = (&self.replica, &self.kind.gate, self.replica.id());
         // The reconciler's view may be older than limits that a command has put into the log since.
@@ -204,7 +204,7 @@ impl OpenShard {
     }
 }
 
-/// The entry that a shard needs to follow the clock and the removal time, if any.
+/// Returns the entry that a shard needs to follow the clock and the removal time, if any.
 fn missing_time(shard: &Shard, view: &View, now_ms: i64) -> Option<Bytes> {
     if let Some(removal_ms) = shard.removal_ms()
         && (view.removal_clock(now_ms).removal_ms().saturating_sub(removal_ms) >= MAX_IDLE_MS
@@ -215,7 +215,7 @@ fn missing_time(shard: &Shard, view: &View, now_ms: i64) -> Option<Bytes> {
     is_behind(shard, now_ms).then(|| encode_write_entry(now_ms, &[]))
 }
 
-/// Until the cluster has a removal time, that of the shard stands still.
+/// Returns an entry with the time and the removal time. Until the cluster has a removal time, the shard's stands still.
 fn time_entry(view: &View, now_ms: i64) -> Bytes {
     let stored = view.stored_clock.as_ref();
     encode_time_entry(
@@ -233,8 +233,8 @@ fn is_behind(shard: &Shard, now_ms: i64) -> bool {
     stats.series > 0 || stats.generations > 0 || stats.archived_days > 0 || stats.head_samples > 0
 }
 
-/// The entries that bring a shard's log to the limits and retentions of the cluster; none when it has them.
-/// `stamp` is the time of the log, asked for when one is needed.
+/// Returns the entries that bring a shard's log to the limits and retentions of the cluster, or none if it has them.
+/// `stamp` returns the time for an entry, and is called only if one is needed.
 pub fn missing_limits<E>(
     shard: &Shard,
     view: &View,
@@ -245,14 +245,15 @@ pub fn missing_limits<E>(
     let is_newer = |limits: Limits| {
         view.tenants.is_before(limits.quota_epoch) || (limits.active_series && !wanted.active_series)
     };
-    // An earlier leader knew more than this node does.
+    // An earlier leader had newer limits than this node's view.
     if shard.limits().is_some_and(is_newer) {
         return Ok(entries);
     }
     if shard.limits() != Some(wanted) {
-        // Apply takes an entry's time before its limits, and below `level::ACTIVE_SERIES` the retention cut never goes
-        // back. So the first limits are dated back: else the default retention would rule out older samples for ever.
-        // At later levels, the removal time would begin at that date, and the shard would take samples that are too old.
+        // Applying an entry advances the time before it sets the limits, and below `level::ACTIVE_SERIES` the retention
+        // cut never goes back. So the first limits are backdated, or the default retention would rule out older samples
+        // forever. At later levels they aren't: the removal time would begin at that date, and the shard would take
+        // samples that are too old.
         let back_ms = if shard.limits().is_none() && !wanted.active_series {
             wanted.retention_ms.saturating_sub(Limits::default().retention_ms)
         } else {
@@ -267,14 +268,15 @@ pub fn missing_limits<E>(
         entries.push(encode_retentions_entry(stamp()?, &view.retentions));
     }
     if view.level >= crate::level::REMOVAL_TIME && (!entries.is_empty() || shard.removal_ms().is_none()) {
-        // A retention changes at the current removal time. Only a shard with active series can take one.
+        // The time entry goes first, so that a retention changes at the current removal time. But only a shard that
+        // counts active series accepts a time entry, so in any other it follows the limits.
         let is_ready = shard.limits().is_some_and(|limits| limits.active_series);
         entries.insert(usize::from(!is_ready), time_entry(view, stamp()?));
     }
     Ok(entries)
 }
 
-/// What shards have to know of the limits.
+/// Returns the limits that shards need to know.
 fn storage_limits(view: &View) -> Limits {
     let limits = &view.limits;
     Limits {
@@ -355,7 +357,7 @@ mod tests {
         assert_eq!(reconcile(at(0), START_MS + YEAR_MS), Some(0));
         assert_eq!(reconcile(at(MAX_IDLE_MS - 1), START_MS + YEAR_MS), Some(0));
         assert_eq!(reconcile(at(MAX_IDLE_MS), START_MS + YEAR_MS), Some(MAX_IDLE_MS));
-        // An idle shard learns of the correction too, or it would go on hiding its samples.
+        // An idle shard learns of the correction too, or it would keep hiding its samples.
         assert_eq!(
             reconcile(at(MAX_IDLE_MS), START_MS + MAX_IDLE_MS),
             Some(MAX_IDLE_MS)

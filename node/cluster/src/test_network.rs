@@ -17,7 +17,7 @@ use quorate_raft_log::{
 };
 use quorate_replica::RaftLog;
 
-/// Long enough for a loaded machine. Conditions end waits, not this.
+/// The timeout of waits, long enough for a loaded machine. A wait normally ends with its condition, long before this.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) async fn within<T>(what: &str, wait: impl Future<Output = T>) -> T {

@@ -25,7 +25,8 @@ use super::view::CurrentView;
 pub struct Transport {
     peers: Arc<Peers>,
     view: Arc<CurrentView>,
-    /// Replicas of the meta group as this node's identity names them: needed before the meta state is.
+    /// The replicas of the meta group as this node's identity names them. They are needed before the meta state is
+    /// known.
     meta_replicas: Vec<(u64, ReplicaId)>,
     appends: AppendLinks,
     low_appends: AppendLinks,
@@ -74,7 +75,8 @@ impl Transport {
 }
 
 impl Network for Transport {
-    /// Each node prefers the next one, so all have the same work. Distant nodes come last.
+    /// Ranks a target by how far its node id comes after this node's. So each node prefers the next one, and all have
+    /// the same work. Distant nodes come last.
     fn rank(&self, target: Target) -> u64 {
         self.node_of(target).map_or(u64::MAX, |node| {
             let after_own = node.wrapping_sub(self.peers.own()) & (u64::MAX >> 1);
@@ -157,7 +159,7 @@ impl Network for Transport {
     }
 }
 
-/// A named stream: through a bare boxed one the compiler can't prove that the calls' futures are `Send`.
+/// A wrapper around a boxed stream. With the bare stream, the compiler can't prove that the calls' futures are `Send`.
 struct Messages<T>(BoxStream<'static, T>);
 
 impl<T> Stream for Messages<T> {
@@ -173,7 +175,7 @@ mod tests {
     use super::*;
     use crate::meta::test_cluster;
 
-    /// It never yields, so nothing is dialled.
+    /// The test never yields, so no connection is made.
     #[tokio::test]
     async fn each_lane_has_its_own_connection_for_entries() {
         for lane in [Lane::High, Lane::Low] {

@@ -41,7 +41,7 @@ pub struct View {
     pub limits: ClusterLimits,
     /// The limits and quotas of single tenants.
     pub tenants: Tenants,
-    /// The retentions of tenants that keep samples for a shorter time than all.
+    /// The retentions of the tenants that keep samples for less time than the cluster's retention.
     pub retentions: TenantRetentions,
     /// The formats that this node may write, see [`level`](crate::level).
     pub level: u32,
@@ -85,7 +85,7 @@ impl View {
         self.tenants.quota_epoch(&self.limits)
     }
 
-    /// Whether all that a tenant may have is given out to shards.
+    /// Whether a tenant's whole limit of series has been granted to shards.
     pub fn used_up(&self, tenant: &str) -> bool {
         let limit = self.limit(&MAX_SERIES, tenant);
         limit > 0 && self.tenants.leased(tenant) >= limit
@@ -99,15 +99,15 @@ impl View {
             .is_some()
     }
 
-    /// What may be removed now, when the wall clock shows `wall_ms`. Below [`REMOVAL_TIME`](crate::level::REMOVAL_TIME),
-    /// the wall clock alone decides.
+    /// Returns the clock that decides what may be removed when the wall clock shows `wall_ms`. Below
+    /// [`REMOVAL_TIME`](crate::level::REMOVAL_TIME), the wall clock alone decides.
     pub fn removal_clock(&self, wall_ms: i64) -> RemovalClock {
         let stored = self.stored_clock.as_ref();
         stored.map_or_else(|| RemovalClock::new(wall_ms), |stored| stored.at(wall_ms))
     }
 
-    /// Whether a clock is far behind what the cluster has last stored. A clock that was set back on most nodes is so
-    /// only for a moment.
+    /// Whether the time that the cluster has last stored is far ahead of `wall_ms`. If the clock was set back on most
+    /// nodes, that holds only for a moment.
     pub fn is_ahead_of(&self, wall_ms: i64) -> bool {
         self.stored_clock
             .as_ref()
@@ -119,7 +119,7 @@ impl View {
         self.groups.keys().copied().filter(|group| is_shard(*group))
     }
 
-    /// Whether `node` has a voter of a group that is known to be damaged.
+    /// Whether the voter of `group` on `node` is known to be damaged.
     pub fn is_damaged(&self, group: GroupId, node: u64) -> bool {
         let voter = self.groups.get(&group).and_then(|info| info.on(node));
         voter.is_some_and(|voter| self.members.scrubs.is_damaged(group, voter))
@@ -144,19 +144,19 @@ impl CurrentView {
         self.view.load_full()
     }
 
-    /// The view, or the error for clients until there is one.
+    /// Returns the view. Until there is one, fails with an error for clients.
     pub fn known(&self) -> Result<Arc<View>, ApiError> {
         let forming = || ApiError::new(ErrorCode::Starting, "the cluster is still forming; retry");
         self.get().ok_or_else(forming)
     }
 
-    /// Waits until the view is as `wanted`, for `limit` at most: this node hears of a change of the meta group a moment
-    /// after it is made.
+    /// Waits until `wanted` is true of the view, for `limit` at most. This is needed because a node learns of a change
+    /// in the meta group a moment after it is made.
     pub async fn learn(&self, limit: Duration, wanted: impl Fn(&View) -> bool) {
         let _ = tokio::time::timeout(limit, self.until(wanted)).await;
     }
 
-    /// Sleeps until the view is as `wanted`, and returns it.
+    /// Waits until `wanted` is true of the view, and returns the view.
     pub async fn until(&self, wanted: impl Fn(&View) -> bool) -> Arc<View> {
         let mut changes = self.changes.subscribe();
         loop {

@@ -1,4 +1,5 @@
-//! A replica that the meta state takes from its node, up to its end: over a real log and a real database.
+//! Tests how a replica is closed and erased after the meta state takes it from its node, with a real log and a real
+//! database.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -29,7 +30,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-/// Long enough for a loaded machine; conditions end waits, not this.
+/// The timeout of waits, long enough for a loaded machine. A wait normally ends with its condition, long before this.
 const LIMIT: Duration = Duration::from_secs(60);
 const SHARD: GroupId = 1;
 
@@ -230,9 +231,9 @@ impl Node {
         }
     }
 
-    /// Lets the supervisor look at everything once more. It would do so by itself, but later.
+    /// Makes the supervisor check all replicas now. It would do so by itself, but later.
     async fn look(&self) {
-        // The second look begins when the first is over.
+        // The second check begins only when the first is over.
         for _ in 0..2 {
             let before = self.view.get();
             self.states.send_modify(|_| {});
@@ -244,7 +245,7 @@ impl Node {
         }
     }
 
-    /// Lets it look until `condition` holds.
+    /// Makes the supervisor check again and again until `condition` holds.
     async fn look_until(&self, what: &str, condition: impl Fn() -> bool) {
         let holds = async {
             while !condition() {
@@ -271,7 +272,7 @@ impl Node {
         group
     }
 
-    /// What is on the disk of the shard.
+    /// Returns the replicas of the shard that have rows or a log on the disk.
     async fn stored(&self) -> Vec<LogKey> {
         let mut stored = self.log.stored_replicas().await.unwrap();
         let with_rows = self.store.stored_replicas().unwrap();
@@ -303,7 +304,7 @@ async fn until(what: &str, condition: impl Fn() -> bool) {
     assert!(in_time.is_ok(), "not within {LIMIT:?}: {what}");
 }
 
-/// What the leader does when the meta state wants the new replica instead of the old one.
+/// Replaces the old replica by the new one, as the leader does when the meta state wants that.
 async fn replace(old: Group) {
     let changes = [
         MembershipChange::AddLearners([1_001].into()),
@@ -363,7 +364,7 @@ async fn a_restart_goes_on_where_a_replica_was_leaving() {
     node.close().await;
 }
 
-/// Its identity was lost, and so it got new replica ids, but the database is still there.
+/// The node has lost its identity, and so got new replica ids, but its database is still there.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_node_had_before_it_came_back_empty_is_erased() {
     let dir = tempfile::tempdir().unwrap();

@@ -12,14 +12,14 @@ use tokio::time::Instant;
 /// The node that a read is sent to.
 #[derive(Debug, Clone)]
 pub struct Target {
-    /// Its id.
+    /// The id of the node.
     pub node: u64,
     responded: Arc<OnceLock<Instant>>,
 }
 
 impl Target {
-    /// Says that a message of the response is here. Call it before taking memory for the message: from then on, no
-    /// other replica's response to the same read is received.
+    /// Signals that a message of the response has arrived. Call this before allocating memory for the message: from
+    /// then on, no other replica's response to the same read is received.
     pub fn responds(&self) {
         self.responded.get_or_init(Instant::now);
     }
@@ -27,7 +27,7 @@ impl Target {
 
 pub(super) struct Attempt<F> {
     pub(super) target: Target,
-    /// `None` if the balancer wasn't asked.
+    /// The balancer's pick, or `None` if the node was chosen without the balancer.
     pub(super) pick: Option<Pick<u64>>,
     pub(super) read: Pin<Box<F>>,
     started: Instant,
@@ -57,7 +57,8 @@ impl<F: Future> Attempt<F> {
         .await
     }
 
-    /// The time until the response began, which depends less on its size than the time until its end.
+    /// Returns the time until the response began. Unlike the time until its end, that depends little on the size of the
+    /// response.
     pub(super) fn latency(&self) -> Duration {
         let responded = self.target.responded.get().copied();
         responded.unwrap_or_else(Instant::now) - self.started

@@ -1,15 +1,15 @@
-//! When a slow read is sent to a second replica too, and how often that may happen.
+//! Decides when a slow read is also sent to a second replica, and limits how often that happens.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-/// Each hedge is paid for by this many reads before it, so at most 5 % of the reads are hedged.
+/// The number of reads that earn one hedge, so at most 5 % of the reads are hedged.
 const READS_PER_HEDGE: u32 = 20;
-/// The most hedges that are saved up, so that a slow cluster doesn't get a burst of additional reads.
+/// The maximum number of hedges in the budget, so that a slow cluster doesn't get a burst of additional reads.
 const MAX_SAVED_HEDGES: u32 = 10;
 /// The number of recent reads that the percentile covers.
 const WINDOW_READS: usize = 512;
-/// The percentile is computed anew after this number of reads, and is unknown before.
+/// The percentile is recomputed each time this many reads have been observed. It is unknown until the first time.
 const UPDATE_READS: u32 = 32;
 /// A second request can't gain much on a read that is faster than this.
 const MIN_DELAY: Duration = Duration::from_millis(5);
@@ -42,7 +42,7 @@ struct Latencies {
 #[derive(Debug, Default)]
 pub(super) struct Hedging {
     latencies: BTreeMap<ReadKind, Latencies>,
-    /// The reads that haven't paid for a hedge yet.
+    /// The budget for hedges, as the number of reads that haven't been spent on one yet.
     saved_reads: u32,
 }
 

@@ -5,7 +5,8 @@ use quorate_cluster::meta::{GroupInfo, Members, NodeState, ReplicaRole};
 use quorate_cluster::{Peers, View};
 use quorate_proto::ErrorCode;
 
-/// The nodes that may be asked for a group. Those of each list are asked only if none of the lists before responds.
+/// The nodes that may be asked for a group, in lists of decreasing preference. A list is used only if no node of an
+/// earlier list responds.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Holders {
     /// The active nodes with a voter.
@@ -21,7 +22,7 @@ pub struct Holders {
 }
 
 impl Holders {
-    /// The holders of a group, as this node sees them now.
+    /// Returns the nodes that hold a replica of group `id`, as this node sees them now.
     pub fn of(view: &View, id: u32, peers: &Peers) -> Result<Holders, ApiError> {
         let unplaced = || ApiError::new(ErrorCode::Internal, format!("group {id} is not placed"));
         let group = view.groups.get(&id).ok_or_else(unplaced)?;
@@ -59,7 +60,7 @@ impl Holders {
         self
     }
 
-    /// The nodes among which the next one is chosen.
+    /// Returns the first list that isn't empty, from which the next node is chosen.
     pub(super) fn best(&self) -> &[u64] {
         let lists = [&self.preferred, &self.fallback, &self.distant];
         lists
@@ -80,7 +81,7 @@ impl Holders {
         }
     }
 
-    /// Takes a node out, because it is being asked.
+    /// Removes a node from all lists, because it is being asked.
     pub fn remove(&mut self, node: u64) {
         self.retain(|other| other != node);
     }

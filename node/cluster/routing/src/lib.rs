@@ -1,4 +1,4 @@
-//! Chooses a replica for each read of a shard or record group, goes on to the next when one fails, and hedges slow reads.
+//! Chooses a replica for each read of a shard or record group, tries the next when one fails, and hedges slow reads.
 
 mod attempt;
 mod hedging;
@@ -24,19 +24,21 @@ pub use hedging::ReadKind;
 pub use holders::Holders;
 pub use holders::{is_preferred, serves};
 
-/// How long a read is retried while nodes disagree on where its shard is. They hear of a move at different times.
+/// How long a read is retried while nodes disagree on where its shard is, because they learn of a move at different
+/// times.
 const MOVE_SETTLES_WITHIN: Duration = Duration::from_secs(2);
-/// How long a read is retried if the replicas ask the leader themselves, so that an election makes all of them fail.
+/// How long a read is retried if its replicas have to ask the leader themselves. During an election, such a read fails
+/// on all of them.
 const ELECTION_ENDS_WITHIN: Duration = Duration::from_secs(3);
-/// The pauses between these retries.
+/// The backoff between retries after a move or during an election.
 const RETRY: Backoff = Backoff::new(Duration::from_millis(25), Duration::from_millis(200));
 
-/// How the replica of a read is chosen among those that are there.
+/// How the replica for a read is chosen among the available ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReplicaPolicy {
     /// This node's own replica while it satisfies the read level, else round robin.
     LocalFirst,
-    /// All replicas alike, wherever they are.
+    /// All replicas are balanced with this strategy, without a preference for the local one.
     Balanced(Strategy),
 }
 
@@ -47,7 +49,7 @@ pub struct GroupRead {
     pub group: u32,
     /// What is read.
     pub kind: ReadKind,
-    /// No replica is asked after it, except for the first.
+    /// After the deadline no further replica is asked. The first replica is always asked.
     pub deadline: Instant,
 }
 
@@ -55,11 +57,11 @@ pub struct GroupRead {
 #[derive(Default)]
 struct Failures {
     first: Option<ApiError>,
-    /// A replica only has to catch up.
+    /// Whether a replica failed only because it has to catch up.
     lagging: bool,
-    /// A node doesn't serve the shard according to its own view.
+    /// Whether a node doesn't serve the shard according to its own view.
     moved: bool,
-    /// A node has no room for the read.
+    /// Whether a node was too overloaded for the read.
     overloaded: bool,
 }
 
@@ -74,7 +76,8 @@ impl Failures {
         }
     }
 
-    /// Until when all replicas are asked again, for a read that began at `began` and first failed at `failed`.
+    /// Returns until when all replicas are retried, or `None` for no retry. The read began at `began` and first failed
+    /// at `failed`.
     fn retry_until(&self, kind: ReadKind, began: Instant, failed: Instant) -> Option<Instant> {
         if self.moved {
             return Some(failed + MOVE_SETTLES_WITHIN);
@@ -98,7 +101,7 @@ pub struct Router {
 }
 
 impl Router {
-    /// The router of node `own`. With `hedge`, it sends a slow read to a second replica too.
+    /// Creates the router of node `own`. With `hedge`, it also sends a slow read to a second replica.
     pub fn new(own: u64, policy: ReplicaPolicy, hedge: bool, seed: u64) -> Router {
         let strategy = match policy {
             ReplicaPolicy::LocalFirst => Strategy::RoundRobin,
@@ -115,8 +118,8 @@ impl Router {
         }
     }
 
-    /// A router with the same settings and metrics, for another kind of group. It measures the nodes by itself, so that
-    /// a slow search doesn't make a node look slow for samples.
+    /// Returns a router with the same settings and metrics for another kind of group. It keeps its own measurements of
+    /// the nodes, so that a slow search doesn't make a node look slow for samples.
     pub fn fork(&self) -> Router {
         Router {
             hedges: self.hedges.clone(),
@@ -139,8 +142,9 @@ impl Router {
         );
     }
 
-    /// Reads at one replica after the other until one responds. `holders` returns the current ones. All are tried again
-    /// if the group has moved meanwhile, if it may be electing a leader, or if one lags and `may_catch_up` says that it's worth it.
+    /// Tries the read on one replica after another until one responds. `holders` returns the nodes that currently hold
+    /// a replica. All are tried again if the group has moved meanwhile, if it may be electing a leader, or if a replica
+    /// lags and `may_catch_up` says that a retry is worthwhile.
     pub async fn read<T, F, C>(
         &self,
         read: GroupRead,
@@ -180,7 +184,7 @@ impl Router {
         }
     }
 
-    /// Asks each replica once. `None` if all failed in a way that a retry may mend.
+    /// Asks each replica once. Returns `None` if all of them failed with a retryable error.
     async fn try_each<T, F: Future<Output = Result<T, ApiError>>>(
         &self,
         read: GroupRead,
@@ -229,7 +233,7 @@ impl Router {
         balancer.pick_among(self.now_ms(), allowed)
     }
 
-    /// Races a slow attempt against a second one. Returns the one to go on with, and its result if it has ended.
+    /// Races a slow attempt against a second one. Returns the attempt to continue with, and its result if it has ended.
     ///
     /// The race ends with the first message of either, so a query never holds two responses in its memory.
     async fn hedged<T, F: Future<Output = Result<T, ApiError>>>(
@@ -276,7 +280,7 @@ impl Router {
                 if let Some(pick) = &loser.pick {
                     self.balancer.lock().inconclusive(pick);
                 }
-                // It hasn't failed, so it is asked again if the winner's response breaks off.
+                // The loser hasn't failed, so it is asked again if the winner's response breaks off.
                 left.preferred.push(loser.target.node);
                 (winner, ended)
             }

@@ -66,7 +66,7 @@ async fn read<F: Future<Output = Result<u64, ApiError>>>(
     found.map_err(|error| error.code)
 }
 
-/// The nodes that are asked, in order, if none responds.
+/// Returns the nodes that are asked, in order, if none responds.
 async fn asked(holders: Holders) -> Vec<u64> {
     let router = Router::new(OWN, ReplicaPolicy::LocalFirst, true, 1);
     let asked = RefCell::new(Vec::new());
@@ -173,7 +173,7 @@ async fn a_read_follows_its_shard_to_new_nodes_and_removed_ones_are_forgotten() 
             on(&[4])
         }
     };
-    // The new node hears of the move even later.
+    // The new node learns of the move even later.
     let read_at = |target: Target| {
         if target.node == 4 && Instant::now() > known_at + ms(100) {
             ready(Ok(4))

@@ -7,33 +7,33 @@ use super::table::Connectivity;
 
 /// A link is checked if a probe on its open connection takes longer than this.
 pub const SUSPECT_AFTER: Duration = Duration::from_secs(1);
-/// The relays that one check tries.
+/// The maximum number of relays that one check tries.
 const MAX_RELAYS_TRIED: usize = 2;
 
-/// The connection that a ping takes.
+/// The connection over which a ping is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Connection {
-    /// The one that carries the probes, which leads through the relay if the link has one.
+    /// The open connection that carries the probes. It leads through the relay if the link has one.
     Open,
-    /// A new and direct one.
+    /// A new direct connection.
     New,
-    /// A new one through this node.
+    /// A new connection through the relay with this node id.
     Relayed(u64),
 }
 
-/// What a check needs of its node. A simulation replaces it.
+/// What a check needs from the node that runs it. The simulation has its own implementation.
 pub trait Prober: Sync {
     /// Why a ping has failed.
     type Error: Send;
 
-    /// The time of the node's [`Connectivity`].
+    /// Returns the current time on the clock that the node's [`Connectivity`] uses.
     fn now(&self) -> Duration;
 
     /// Succeeds if `node` responds to a padded request within [`PING_TIMEOUT`](super::PING_TIMEOUT).
     fn ping(&self, node: u64, connection: Connection)
     -> impl Future<Output = Result<(), Self::Error>> + Send;
 
-    /// Changes what is known of the link to `node`. Requests take its new route afterwards.
+    /// Runs `change` on the state of the links. Afterwards, requests to `node` use the link's new route.
     fn with_link<T>(&self, node: u64, change: impl FnOnce(&mut Connectivity) -> T) -> T;
 }
 
@@ -44,7 +44,7 @@ pub enum Checked<E> {
     Up,
     /// The link works again, but keeps its relay until it has worked for long enough.
     Recovering,
-    /// A new connection has failed for this cause.
+    /// A new connection has failed with this error.
     Failing(E),
 }
 
@@ -85,7 +85,7 @@ pub async fn check_link<P: Prober>(prober: &P, node: u64, uses_relays: bool) -> 
     }
 }
 
-/// Traffic goes to a relay only after a request has got through it.
+/// Returns a node that can relay to `node`. A relay is chosen only after a ping has succeeded through it.
 async fn find_relay(prober: &impl Prober, node: u64) -> Option<u64> {
     let candidates = prober.with_link(node, |links| links.relay_candidates(node, prober.now()));
     for relay in candidates.into_iter().take(MAX_RELAYS_TRIED) {
@@ -102,7 +102,7 @@ mod tests {
 
     use super::*;
 
-    /// Node 1, on which only these connections work.
+    /// A mock of node 1, on which only the connections in `working` work.
     struct Node {
         links: Mutex<Connectivity>,
         working: Vec<Connection>,

@@ -13,13 +13,13 @@ const FORGIVEN_AFTER: Duration = Duration::from_secs(600);
 #[derive(Debug, Default)]
 pub(super) struct HoldDown {
     good_since: Option<Duration>,
-    /// Whether it has worked for long enough since its last failure.
+    /// Whether the link or node has worked for long enough since its last failure.
     is_trusted: bool,
     relapses: u32,
 }
 
 impl HoldDown {
-    /// Notes whether it works at `now`, and returns whether it is trusted.
+    /// Records whether the link or node works at `now`, and returns whether it is trusted.
     pub(super) fn observe(&mut self, works: bool, now: Duration) -> bool {
         let worked_for = now.saturating_sub(*self.good_since.get_or_insert(now));
         if works {

@@ -1,4 +1,4 @@
-//! Whether a leader should give its group to another voter (AVL-2).
+//! Decides whether a leader should hand its group over to another voter (AVL-2).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,11 +9,12 @@ use super::hold_down::HoldDown;
 use super::rating::{Drawback, Rating, Voters};
 use super::table::Connectivity;
 
-/// Nodes try a source that has failed again within 30 s, so one of them recovers first when its outage ends.
+/// How long a node's recovered source doesn't count as an advantage. Nodes retry a failed source within 30 s, so one of
+/// them is always the first to recover when the outage ends.
 const SOURCE_RECOVERY: Duration = Duration::from_secs(35);
 
-/// How long a drawback has to last. A link that is down may be about to get a relay, a leader notices a lost quorum only
-/// after a while, and nodes notice a failing source at different moments.
+/// Returns how long a drawback has to last before it counts. A link that is down may be about to get a relay, a leader
+/// notices a lost quorum only after a while, and nodes notice a failing source at different moments.
 fn min_duration(drawback: Drawback) -> Duration {
     match drawback {
         Drawback::CutOff | Drawback::SlowLinks => Duration::from_millis(900),
@@ -25,7 +26,7 @@ fn min_duration(drawback: Drawback) -> Duration {
 /// A node to which a leader should give its group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Handover {
-    /// This node is a worse leader than that one, so the group should go at once.
+    /// The given node is a better leader than this one, so the group should be handed over at once.
     GiveWay(u64, Drawback),
     /// The preferred node is as good as this one, and has been for a while.
     Preferred(u64),
@@ -33,9 +34,9 @@ pub enum Handover {
 
 /// What [`LeaderChoice`] needs to know of a group that this node leads.
 pub struct Candidates<'a> {
-    /// Spreads the groups over equally good nodes.
+    /// The id of the group, which is used to spread groups over equally good nodes.
     pub group: u32,
-    /// Whether a majority responds to its heartbeats.
+    /// Whether a majority of the group responds to this node's heartbeats.
     pub has_quorum: bool,
     /// The voters that shouldn't lead unless the group depends on it, such as those that drain.
     pub last_resorts: &'a [u64],
@@ -50,12 +51,12 @@ struct Rival {
     incarnation: Option<u64>,
     has_same_rules: bool,
     hold_down: HoldDown,
-    /// When one of its sources last began to work again.
+    /// When one of the voter's sources last began to work again.
     source_recovered: Option<Duration>,
-    /// Whether it has been as good as this node for long enough, and can be elected.
+    /// Whether the voter has been as good as this node for long enough, and can be elected.
     is_steady: bool,
     better_since: Option<Duration>,
-    /// Why this node should give way to it now.
+    /// Why this node should hand its groups over to the voter now, if it should.
     outdoes_by: Option<Drawback>,
 }
 
@@ -67,7 +68,7 @@ pub struct LeaderChoice {
 }
 
 impl LeaderChoice {
-    /// Rates all `voters` anew. `may_lead` says whether a node responds and wants leadership.
+    /// Rates all `voters` again. `may_lead` says whether a node responds and wants leadership.
     pub fn update(
         &mut self,
         links: &Connectivity,
@@ -77,7 +78,8 @@ impl LeaderChoice {
     ) {
         self.own = links.rating(links.own, voters, now);
         let gets_only_heartbeats = |node: u64| may_lead(node) && !links.is_usable(node);
-        // A voter that gets nothing at all counts too. A wrong MTU does that to a link which needs a new connection.
+        // Voters that receive nothing at all are counted too, because a wrong MTU has that effect on a link that needs
+        // a new connection.
         let without_entries = voters.nodes.iter().filter(|node| !links.is_usable(**node));
         let cannot_commit = without_entries.count() * 2 > voters.nodes.len()
             && voters.nodes.iter().copied().any(gets_only_heartbeats)
@@ -109,7 +111,7 @@ impl LeaderChoice {
         }
     }
 
-    /// Whether this node should give way to `node`.
+    /// Whether this node should hand its leadership over to `node`.
     pub fn is_outdone_by(&self, node: u64) -> bool {
         self.rivals
             .get(&node)
@@ -122,7 +124,7 @@ impl LeaderChoice {
         rival.is_some_and(|rival| rival.rating.cut_links > self.own.cut_links)
     }
 
-    /// Of these voters, those that no other of them is clearly better than.
+    /// Returns those of `nodes` for which no other node in `nodes` is clearly better.
     pub fn best_of(&self, nodes: &[u64]) -> Vec<u64> {
         let rating = |node: &u64| self.rivals.get(node).map(|rival| &rival.rating);
         let is_outdone = |own: &Rating| {
@@ -135,7 +137,7 @@ impl LeaderChoice {
         best.copied().collect()
     }
 
-    /// Where a group that this node leads should go, if anywhere.
+    /// Returns the node to which this node should hand over a group that it leads, if any.
     pub fn choose(&self, group: &Candidates<'_>) -> Option<Handover> {
         let is_better = |node: &u64| match self.rivals[node].outdoes_by {
             Some(Drawback::CannotCommit) => group.has_quorum,

@@ -28,9 +28,9 @@ pub(super) fn is_much_longer(round_trip: Duration, other: Duration) -> bool {
 /// How a link from one node to another works.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LinkState {
-    /// It works.
+    /// The link works.
     Up,
-    /// Its round trip is above [`MAX_ROUND_TRIP`], or much longer than it usually is.
+    /// The link's round trip is above [`MAX_ROUND_TRIP`], or much longer than usual.
     Slow,
     /// Neither an open connection nor a new one works. The other node may be down too.
     Down,
@@ -51,9 +51,10 @@ pub enum Reach {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Observation {
     pub(super) state: LinkState,
-    /// When it got this state, or new connections began or ceased to fail. For a link that is down, that is when the first failed check began.
+    /// When the link entered this state, or new connections began or ceased to fail. For a link that is down, that is
+    /// when the first failed check began.
     pub(super) since: Duration,
-    /// When the last probe that succeeded began, or the last check that failed if the link is down.
+    /// When the last successful probe began. If the link is down, when the last failed check began.
     pub(super) probed: Duration,
     /// The network's part of a probe's time. `None` until there are enough probes.
     pub(super) round_trip: Option<Duration>,
@@ -74,7 +75,7 @@ impl Observation {
 #[derive(Debug, Clone, Copy)]
 struct Sample {
     total: Duration,
-    /// What is left without the time that the two nodes may have waited for a CPU.
+    /// The total minus the time that the two nodes may have waited for a CPU.
     on_network: Duration,
 }
 
@@ -112,10 +113,11 @@ impl Link {
         }
     }
 
-    /// Notes the response to a probe. Up to `cpu_delay` of its time is due to busy nodes.
+    /// Records the response to a probe. Up to `cpu_delay` of the probe's time is due to busy nodes.
     pub(super) fn responded(&mut self, began: Duration, cpu_delay: Duration, now: Duration) {
         let total = now.saturating_sub(began);
-        // A probe through a relay says nothing of the link, and the next check would fail on a link that is this slow.
+        // A probe through a relay says nothing about the direct link. A probe slower than `PING_TIMEOUT` is ignored
+        // too, because the next check would fail on such a link.
         if self.is_down() && (self.seen.relay.is_some() || total > PING_TIMEOUT) {
             return;
         }
@@ -124,11 +126,12 @@ impl Link {
             self.lowest = [Duration::MAX, self.lowest[0]];
             self.period_began = now;
         }
-        // The delay of the first probes isn't measured yet.
+        // The CPU delay isn't measured yet during the first probes.
         if cpu_delay < NOISE && self.samples.len() >= SAMPLES {
             self.lowest[0] = self.lowest[0].min(total);
         }
-        // The delay is an upper bound, so a busy node would otherwise seem nearer than it is.
+        // `cpu_delay` is an upper bound, so the result is kept at or above the usual round trip. Otherwise a busy node
+        // would seem nearer than it is.
         let on_network = total
             .saturating_sub(cpu_delay)
             .max(self.usual().unwrap_or_default())
@@ -143,7 +146,7 @@ impl Link {
         self.enter(if is_slow { LinkState::Slow } else { LinkState::Up }, began);
     }
 
-    /// The lowest of the last `count` probes, if there are that many.
+    /// Returns the lowest network time of the last `count` probes, if there are that many.
     fn lowest_on_network(&self, count: usize) -> Option<Duration> {
         let times = self.samples.iter().take(count).map(|sample| sample.on_network);
         times.min().filter(|_| self.samples.len() >= count)
@@ -207,7 +210,8 @@ impl Link {
         }
     }
 
-    /// What a request takes at best, with the delays of busy nodes. It is known from the first probe on.
+    /// Returns the shortest time of the recent probes, including the delays of busy nodes. It is known from the first
+    /// probe on.
     pub(super) fn request_time(&self) -> Option<Duration> {
         self.samples.iter().take(SAMPLES).map(|sample| sample.total).min()
     }
@@ -222,7 +226,7 @@ impl Link {
     }
 
     pub(super) fn note_traffic(&self) {
-        // Every request comes here, and a write would make the threads contend.
+        // Every request runs this, so the flag is read first: an unconditional write would make the threads contend.
         if !self.has_traffic.load(Ordering::Relaxed) {
             self.has_traffic.store(true, Ordering::Relaxed);
         }

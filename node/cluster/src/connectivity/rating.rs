@@ -7,66 +7,68 @@ use quorate_fault::mutant;
 use super::link::{LinkState, Observation, is_much_longer};
 use super::table::Connectivity;
 
-/// A probe that succeeded this long after another one began to fail was not answered before the same crash.
+/// A probe of a node must succeed at least this long after another probe of it began to fail. Otherwise it may just
+/// have been answered before the crash that made the other one fail.
 const SAME_MOMENT: Duration = Duration::from_millis(500);
 
 /// The voters of a group.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Voters {
-    /// Their nodes in ascending order, this one included.
+    /// The nodes of the voters in ascending order, including this node.
     pub nodes: Vec<u64>,
-    /// The longest round trip across which they can elect a leader.
+    /// The longest round trip across which the voters can elect a leader.
     pub max_round_trip: Duration,
 }
 
-/// The links to and from a node that are down through its own fault, and have no relay. Those of voters weigh most, because
-/// a replica that can't reach its leader falls behind.
+/// The number of links to and from a node that are down through its own fault and have no relay. Links with voters
+/// weigh most, because a replica that can't reach its leader falls behind.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct CutLinks {
     with_voters: usize,
     with_any_nodes: usize,
 }
 
-/// What speaks against a voter as the leader.
+/// The properties of a voter that decide how well it would lead.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Rating {
     pub(super) cut_links: CutLinks,
-    /// Whether it can exchange requests with a majority of the voters both ways.
+    /// Whether the voter can exchange requests with a majority of the voters in both directions.
     pub(super) has_majority: bool,
-    /// Its round trip to that majority, which a commit takes.
+    /// The voter's round trip to a majority, which is the time that a commit takes.
     pub(super) round_trip: Option<Duration>,
-    /// Whether that is too long for an election. A leader keeps working across such links.
+    /// Whether `round_trip` is too long for an election. An existing leader keeps working across such links.
     pub(super) is_too_far: bool,
-    /// `None` if it hasn't reported them.
+    /// The number of the voter's failing sources, or `None` if it hasn't reported them.
     pub(super) failing_sources: Option<u32>,
 }
 
 /// Why one node is a worse leader than another. The most pressing reason is first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Drawback {
-    /// Its heartbeats get to a majority, but nothing larger does, as with a wrong MTU.
+    /// The node's heartbeats reach a majority, but nothing larger does, as with a wrong MTU.
     #[error("its links carry only small messages; check their MTU")]
     CannotCommit,
-    /// Some nodes can't work with it at all.
+    /// Some nodes can't communicate with the node at all.
     #[error("it is cut off from nodes that the other one reaches")]
     CutOff,
-    /// It would not scrape or consume all that belongs to its shards.
+    /// The node would not scrape or consume everything that belongs to its shards.
     #[error("it can't read discovery or Kafka sources that the other one can")]
     FailingSources,
-    /// Its commits take much longer.
+    /// The node's commits take much longer.
     #[error("its links to the other replicas are much slower")]
     SlowLinks,
 }
 
 impl Drawback {
-    /// Whether it may keep the followers from catching up, so that the leader has to step down without waiting for them.
+    /// Whether the drawback may keep the followers from catching up, so that the leader has to step down without
+    /// waiting for them.
     pub fn is_of_links(self) -> bool {
         self != Drawback::FailingSources
     }
 }
 
 impl Rating {
-    /// Why this node is worse than `other`, if it is. `is_longer` compares their round trips.
+    /// Returns why this node is worse than `other`, if it is. `is_longer` compares their round trips.
     fn drawback_by(&self, other: &Rating, is_longer: fn(Duration, Duration) -> bool) -> Option<Drawback> {
         if self.cut_links != other.cut_links {
             return (self.cut_links > other.cut_links).then_some(Drawback::CutOff);
@@ -77,7 +79,7 @@ impl Rating {
         if other.has_fewer_failing_sources_than(self) {
             return Some(Drawback::FailingSources);
         }
-        // A node may be slower for the sake of its sources, as long as it is near enough.
+        // A node with fewer failing sources may be slower, as long as it is near enough for an election.
         if self.has_fewer_failing_sources_than(other) && !self.is_too_far {
             return None;
         }
@@ -89,13 +91,13 @@ impl Rating {
         self.failing_sources.is_some() && self.failing_sources < other.failing_sources
     }
 
-    /// Why this node should give its leadership to `other`.
+    /// Returns why this node should hand its leadership over to `other`, if it should.
     pub(super) fn drawback(&self, other: &Rating) -> Option<Drawback> {
         self.drawback_by(other, is_much_longer)
     }
 
-    /// Whether this node may take leadership from `other`. That takes a shorter round trip than keeping it, so that a
-    /// node near the threshold doesn't get it and give it up in turn.
+    /// Whether this node may take leadership from `other`. Taking it requires a shorter round trip than keeping it, so
+    /// that leadership doesn't flap for a node near the threshold.
     pub(super) fn is_as_good_as(&self, other: &Rating) -> bool {
         let is_longer = |own: Duration, other: Duration| is_much_longer(2 * own, other.mul_f64(1.5));
         self.drawback_by(other, is_longer).is_none()
@@ -135,7 +137,8 @@ impl Connectivity {
         }
     }
 
-    /// On a direct link it is the lower of what the two nodes measure, because lost packets may delay several probes of one.
+    /// Returns the round trip between two nodes. On a direct link it is the lower of their two measurements, because
+    /// lost packets may delay several probes of one node.
     fn round_trip_between(&self, from: u64, to: u64, now: Duration) -> Option<Duration> {
         let outgoing = self.observation(from, to, now);
         if let Some(relay) = outgoing.and_then(|seen| seen.relay) {
@@ -145,8 +148,9 @@ impl Connectivity {
         both.filter_map(|seen| seen.round_trip).min()
     }
 
-    /// A link counts against `node` only if its other end does with a third node what it can't do with `node`. So a dead or
-    /// isolated node counts against nobody.
+    /// Counts the unusable links between `node` and `others` for which `node` is to blame. A link counts only if its
+    /// other end has a working link with a third node in the same direction. So a dead or isolated node counts against
+    /// nobody.
     fn cut_links(&self, node: u64, others: impl Iterator<Item = u64>, now: Duration) -> usize {
         let link = |from, to| self.observation(from, to, now);
         let mut count = 0;

@@ -11,7 +11,7 @@ use super::link::{LinkState, Observation};
 #[derive(Debug, Clone)]
 pub(super) struct Report {
     pub(super) received: Duration,
-    /// By the node that each leads to.
+    /// The reporting node's links, by the node that each leads to.
     pub(super) links: BTreeMap<u64, Observation>,
     pub(super) failing_sources: u32,
     pub(super) incarnation: u64,

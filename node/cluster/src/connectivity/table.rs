@@ -9,34 +9,36 @@ use quorate_proto::internal::ConnectivityReport;
 use super::link::{Link, LinkState, Observation, Reach, is_much_longer};
 use super::report::{Report, encode_link, micros};
 
-/// A report counts for this long. A node that waits for one peer probes the others only every three seconds.
+/// How long a peer's report is valid. It allows for a node that waits for one peer, and so probes the others only every
+/// three seconds.
 const REPORT_VALID_FOR: Duration = Duration::from_secs(6);
 
-/// A delay that this node has measured of itself counts for this long.
+/// How long a measurement of this node's own CPU delay is valid.
 const CPU_DELAY_VALID_FOR: Duration = Duration::from_secs(4);
 
-/// A link from one node to another, as that node sees it.
+/// A link from one node to another, as the connecting node sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LinkStatus {
     /// The node that connects.
     pub from: u64,
-    /// The node that it connects to.
+    /// The node that `from` connects to.
     pub to: u64,
     /// How the link works.
     pub state: LinkState,
-    /// `None` while the link is down, and for its first seconds.
+    /// The link's round trip. `None` while the link is down, and for its first seconds.
     pub round_trip: Option<Duration>,
     /// For how long `state` and `refuses_connections` have been as they are.
     pub age: Duration,
     /// The node through which `from` reaches `to` while the link is down.
     pub relay: Option<u64>,
-    /// The round trip by way of that node. A part that isn't measured yet counts as zero.
+    /// The round trip through the relay. A leg that isn't measured yet counts as zero.
     pub relayed_round_trip: Option<Duration>,
     /// Whether new connections fail while the link works.
     pub refuses_connections: bool,
 }
 
-/// What one node knows of the links between all nodes. `now` is the time on any monotonic clock that began long ago.
+/// What one node knows of the links between all nodes. The methods take `now` from any monotonic clock whose zero is
+/// far in the past.
 #[derive(Debug)]
 pub struct Connectivity {
     pub(super) own: u64,
@@ -49,7 +51,7 @@ pub struct Connectivity {
 }
 
 impl Connectivity {
-    /// The table of node `own`, which knows of no link yet.
+    /// Creates the table of node `own`, which knows of no link yet.
     pub fn new(own: u64) -> Connectivity {
         Connectivity {
             own,
@@ -69,14 +71,15 @@ impl Connectivity {
         self.links.keys().copied().chain([self.own])
     }
 
-    /// Notes that `node` has responded on an open connection to a probe that `began` then.
+    /// Records that `node` has responded on an open connection to a probe that was sent at `began`.
     pub fn responded(&mut self, node: u64, began: Duration, now: Duration) {
         let of_peer = self.report_of(node, now).and_then(|report| report.cpu_delay);
         let cpu_delay = self.cpu_delay(now) + of_peer.unwrap_or_default();
         self.link(node, began).responded(began, cpu_delay, now);
     }
 
-    /// Notes that this node has responded to its own probe. No network has a part in that time.
+    /// Records that this node has responded to its own probe. No network is involved, so the time measures its CPU
+    /// delay.
     pub fn responded_to_itself(&mut self, began: Duration, now: Duration) {
         self.cpu_delays = self
             .cpu_delays
@@ -84,7 +87,7 @@ impl Connectivity {
         self.cpu_delays.insert(now, now.saturating_sub(began));
     }
 
-    /// The most that this node has lately delayed a probe, because its CPUs are busy.
+    /// Returns the longest time by which this node's busy CPUs have recently delayed a probe.
     fn cpu_delay(&self, now: Duration) -> Duration {
         let valid = self.cpu_delays.range(now.saturating_sub(CPU_DELAY_VALID_FOR)..);
         let longest = valid.map(|(_, delay)| *delay).max();
@@ -93,7 +96,7 @@ impl Connectivity {
             .unwrap_or_default()
     }
 
-    /// Notes the outcome of a check of the direct link to `node`. Only this makes a link down.
+    /// Records the outcome of a check of the direct link to `node`. Only a check can mark a link as down.
     pub fn checked(&mut self, node: u64, reach: Reach, began: Duration, now: Duration) {
         let relayed = self
             .relay(node)
@@ -113,22 +116,23 @@ impl Connectivity {
         self.links.values().for_each(Link::note_traffic);
     }
 
-    /// Whether the next probe of `node` has to be as large as an entry, so that it fares like one on a narrow link or with a
-    /// wrong MTU. Only a link that works both ways, and has been idle since the last call, gets small probes.
+    /// Whether the next probe of `node` has to be padded to the size of an entry, so that a narrow link or a wrong MTU
+    /// affects it like an entry. Only a link that works both ways, and has been idle since the last call, gets small
+    /// probes.
     pub fn take_need_for_padding(&self, node: u64, now: Duration) -> bool {
         let is_idle = self.links.get(&node).is_some_and(Link::take_idleness);
         let incoming = self.observation(node, self.own, now);
         !is_idle || incoming.is_some_and(|seen| seen.state != LinkState::Up)
     }
 
-    /// Notes through which node `node` is reached while its link is down.
+    /// Sets the relay through which `node` is reached while its link is down.
     pub fn set_relay(&mut self, node: u64, relay: Option<u64>) {
         if let Some(link) = self.links.get_mut(&node).filter(|link| link.is_down()) {
             link.seen.relay = relay;
         }
     }
 
-    /// Notes the weight of the sources of a kind that this node can't read.
+    /// Sets the total weight of the sources of `kind` that this node can't read.
     pub fn set_failing_sources(&mut self, kind: &'static str, weight: u32) {
         self.failing_sources.insert(kind, weight);
     }
@@ -163,13 +167,13 @@ impl Connectivity {
         (now.saturating_sub(report.received) < REPORT_VALID_FOR).then_some(report)
     }
 
-    /// The start of `node` that its last report came from.
+    /// Returns the start count that `node` sent in its last report.
     pub(super) fn incarnation(&self, node: u64) -> Option<u64> {
         self.reports.get(&node).map(|report| report.incarnation)
     }
 
     /// Whether `node` chooses leaders as this node does. Releases up to 0.7.0 don't, and may give a group back at once.
-    /// Only later ones report their CPU delay.
+    /// They are recognized by not reporting their CPU delay.
     pub(super) fn has_same_rules(&self, node: u64) -> bool {
         let report = self.reports.get(&node);
         report.is_some_and(|report| report.cpu_delay.is_some())
@@ -243,8 +247,8 @@ impl Connectivity {
         self.links.get(&node)?.seen.relay
     }
 
-    /// The round trip to `node`, by way of its relay if it has one. Timeouts depend on it, so this node's own part is
-    /// known from the first probe on, earlier than that of a [`LinkStatus`].
+    /// Returns the round trip to `node`, through its relay if it has one. Timeouts depend on it, so this node's own leg
+    /// is known from the first probe on, earlier than in a [`LinkStatus`].
     pub fn round_trip(&self, node: u64, now: Duration) -> Option<Duration> {
         let direct = |node| self.links.get(&node)?.request_time();
         match self.relay(node) {
@@ -265,7 +269,8 @@ impl Connectivity {
         self.links.values().all(Link::is_settled)
     }
 
-    /// The nodes that may relay to `node`: the present relay, and then those that reach it, the quickest first.
+    /// Returns the nodes that may relay to `node`: the current relay first, and then the others that reach it, ordered
+    /// by round trip.
     pub fn relay_candidates(&self, node: u64, now: Duration) -> Vec<u64> {
         let present = self.relay(node);
         let candidates = self.links.iter().filter_map(|(via, first)| {

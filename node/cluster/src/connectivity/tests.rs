@@ -20,9 +20,9 @@ struct Cluster {
     links: BTreeMap<(u64, u64), Option<Duration>>,
     /// A node that sends no reports.
     old_release: Option<u64>,
-    /// A node that responds not even to heartbeats.
+    /// A node that doesn't even respond to heartbeats.
     silent: Option<u64>,
-    /// A node of 0.7.0.
+    /// A node that runs release 0.7.0, which chooses leaders by other rules.
     other_rules: Option<u64>,
     /// What the CPUs of a node add to each probe that it sends or answers.
     cpu_delays: BTreeMap<u64, Duration>,
@@ -33,7 +33,7 @@ impl Cluster {
         Cluster::with_voters(size, size)
     }
 
-    /// Only the first `voters` nodes vote.
+    /// Creates a cluster of `size` nodes, of which only the first `voters` vote.
     fn with_voters(size: u64, voters: u64) -> Cluster {
         let nodes: Vec<u64> = (1..=size).collect();
         let mut cluster = Cluster {
@@ -74,7 +74,8 @@ impl Cluster {
         self.set_relay(2, 1, Some(3));
     }
 
-    /// Bridges that link and heals it so often that nodes wait for more than a minute before they trust it again.
+    /// Cuts and heals the link between nodes 1 and 2 so often that they wait for more than a minute before they trust
+    /// it again.
     fn flap_and_bridge(&mut self) {
         for _ in 0..5 {
             self.bridge();
@@ -193,7 +194,7 @@ fn a_busy_node_has_no_slow_links_and_keeps_its_groups() {
         assert!(links.iter().all(|link| link.state == LinkState::Up), "{links:?}");
         assert_eq!(cluster.handover(1, 1), None);
     }
-    // Timeouts still have to allow for it.
+    // Timeouts still have to allow for the CPU delay.
     assert_eq!(cluster.tables[&2].round_trip(1, cluster.now), Some(ms(151)));
     cluster.set_all(1, Some(ms(600)));
     cluster.run(6);
@@ -300,7 +301,7 @@ fn a_link_with_a_relay_moves_no_leader() {
     cluster.run(4);
     assert!((1..=3).all(|leader| cluster.handover(leader, leader).is_none()));
     assert_eq!(cluster.tables[&1].round_trip(2, cluster.now), Some(ms(2)));
-    // When the relay's report has expired, the own part still counts.
+    // When the relay's report has expired, this node's own leg still counts.
     let own = cluster.tables[&1].links(cluster.now + ms(60_000))[0];
     assert_eq!((own.to, own.relayed_round_trip), (2, Some(ms(1))));
     let down: Vec<_> = cluster.tables[&3]

@@ -57,7 +57,7 @@ impl DocumentStore {
         Err(ApiError::new(ErrorCode::Disabled, what))
     }
 
-    /// The active series that all shards together have room for, divided by the number of nodes.
+    /// Returns the number of active series that all shards together have room for, divided by the number of nodes.
     pub fn series_per_node(&self) -> Result<u64, ApiError> {
         let view = self.view.known()?;
         let all = view
@@ -67,7 +67,7 @@ impl DocumentStore {
         Ok(all / view.nodes.len().max(1) as u64)
     }
 
-    /// What may be removed now, when the wall clock shows `wall_ms`.
+    /// Returns the clock that decides what may be removed when the wall clock shows `wall_ms`.
     pub fn removal_clock(&self, wall_ms: i64) -> crate::removal::RemovalClock {
         self.view.removal_clock(wall_ms)
     }
@@ -164,7 +164,8 @@ impl DocumentStore {
     }
 }
 
-/// State of tenants that is older than documents. It has commands and fields of its own in the meta group, and no revisions.
+/// Access to the state of tenants that predates documents. That state has commands and fields of its own in the meta
+/// group, and no revisions.
 impl DocumentStore {
     /// Reads the scrape configurations of all tenants locally. While the `Arc` is the same, none of them has changed.
     pub fn scrape_configs(&self) -> Result<Arc<ScrapeTexts>, ApiError> {

@@ -19,7 +19,7 @@ struct Node {
 }
 
 impl Node {
-    /// The cluster is bootstrapped, but the node has no view of it yet.
+    /// Bootstraps a cluster at `level`, and returns a node that has no view of it yet.
     async fn found(level: u32) -> Node {
         let (dir, mut options) = (tempfile::tempdir().unwrap(), rocksdb::Options::default());
         options.create_if_missing(true);
@@ -75,7 +75,7 @@ impl Node {
     }
 }
 
-/// An empty body stands for a removal.
+/// Returns a change of a document. An empty `body` stands for a removal.
 fn change(kind: DocumentKind, expected: u64, body: &str) -> DocumentChange {
     DocumentChange {
         kind,

@@ -20,8 +20,8 @@ use crate::peers::{Peers, Purpose};
 /// The pause between two attempts of each step of the formation.
 pub(super) const POLL: Duration = Duration::from_millis(200);
 
-/// The bootstrapping node's remaining work: bind every peer. Runs beside the meta group, which needs only a
-/// majority of them.
+/// Binds every peer, which is the bootstrapping node's remaining work. This runs concurrently with the meta group,
+/// which needs only a majority of the peers.
 pub async fn bind_peers(binding: Arc<Binding>, peers: Arc<Peers>, readiness: Arc<Readiness>) {
     loop {
         let Some(identity) = binding.identity() else {
@@ -90,8 +90,8 @@ async fn bind_peer(peers: &Peers, identity: &Identity, node: u64) -> Result<(), 
     }
 }
 
-/// Meta replica ids at the bootstrap follow from the positions of the nodes, so that every bootstrapping node that
-/// ever tries picks the same.
+/// Creates the identity for a new cluster. The ids of the meta replicas follow from the positions of the nodes, so that
+/// every attempt to bootstrap picks the same ones, on any node.
 pub(super) fn new_identity(binding: &Binding, peers: &Peers) -> Identity {
     let (own, cluster_id, nonce) = (peers.own(), peers.new_cluster_id(), rand::random());
     let (first, instance): (ReplicaId, _) = if binding.expects_restore() {

@@ -10,22 +10,22 @@ use quorate_proto::internal::{BootstrapObjection, BootstrapTerms, HelloResponse,
 use crate::instance::ClusterInstance;
 use crate::level;
 
-/// What such a node knows.
+/// What a node that belongs to no cluster knows about itself and its peers.
 #[derive(Debug, Clone, Default)]
 pub struct Situation {
-    /// Its id.
+    /// The id of this node.
     pub own: u64,
-    /// Under which terms it takes part in a bootstrap.
+    /// The conditions under which this node takes part in a bootstrap.
     pub terms: BootstrapTerms,
-    /// The cluster of its data directory, if that has been replaced by another one.
+    /// The cluster of this node's data directory, if the directory has been replaced by another one.
     pub former: Option<ClusterInstance>,
     /// The responses of its peers to `Hello`.
     pub responses: BTreeMap<u64, HelloResponse>,
     /// The peers that haven't responded, as text.
     pub silent: Vec<String>,
-    /// A member of some cluster that looks for it, and isn't one of its peers.
+    /// A member of some cluster that looks for this node, and isn't one of its peers.
     pub claim: Option<NodeAddress>,
-    /// Whether it has certificates.
+    /// Whether this node has certificates.
     pub has_certificates: bool,
     /// The time, in milliseconds since 1970.
     pub now_ms: i64,
@@ -34,13 +34,13 @@ pub struct Situation {
 /// The next step of a node that belongs to no cluster.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Decision {
-    /// It begins a new cluster.
+    /// Bootstrap a new cluster.
     Bootstrap,
-    /// It asks this cluster for new replicas.
+    /// Ask this cluster for new replicas.
     Join(ClusterInstance),
-    /// It makes this member a peer.
+    /// Add this member, which looks for the node, to the peers.
     AcceptClaim(NodeAddress),
-    /// It waits.
+    /// Wait, for the given reason.
     Wait(Wait),
 }
 
@@ -53,7 +53,7 @@ pub enum Wait {
     /// Another node bootstraps, or is going to.
     #[error("the peer with the lowest id to bootstrap the cluster")]
     Bootstrapper,
-    /// These peers may have data.
+    /// The listed peers haven't responded, and may have data.
     #[error("peers that have not answered yet: {}", .0.join(", "))]
     Unreachable(Vec<String>),
     /// Without a certificate, the node may be an unrelated server on the port of a stopped member.
@@ -64,14 +64,14 @@ pub enum Wait {
          bootstrap a new cluster, give it another grpc_listen"
     )]
     Claimed {
-        /// This node.
+        /// The id of this node.
         own: u64,
-        /// The member.
+        /// The id of the member that looks for this node.
         member: u64,
-        /// Its address.
+        /// The address of the member.
         at: String,
     },
-    /// The node's key forbids a bootstrap.
+    /// The given node's `allow_bootstrap` setting forbids a bootstrap.
     #[error(
         "a member of the cluster, because the data directory of node {0} is empty and its allow_bootstrap is false. If \
          its volume isn't mounted, stop it and mount the volume. To begin a new, empty cluster, start it with \
@@ -90,9 +90,9 @@ pub enum Wait {
          have the key or none"
     )]
     Restore {
-        /// A node with the key.
+        /// A node that has `restore_from`.
         with: u64,
-        /// A node without it.
+        /// A node that lacks `restore_from`.
         without: u64,
     },
     /// The directory was replaced, and its cluster doesn't respond.
@@ -116,7 +116,8 @@ impl Situation {
         decided.unwrap_or_else(|| self.obstacle().map_or(Decision::Bootstrap, Decision::Wait))
     }
 
-    /// `None` if no peer belongs to a cluster that this node could join.
+    /// Decides by the clusters that the peers belong to. Returns `None` if no peer belongs to a cluster that this node
+    /// could join.
     fn by_members(&self) -> Option<Decision> {
         let instances = self.most_common_instances();
         let (instance, others) = instances.split_first()?;
@@ -168,7 +169,7 @@ impl Situation {
         }))
     }
 
-    /// Why this node doesn't bootstrap a cluster.
+    /// Returns what this node has to wait for instead of bootstrapping a cluster, if anything.
     fn obstacle(&self) -> Option<Wait> {
         if self.former.is_some() {
             return Some(Wait::Members);
@@ -176,7 +177,7 @@ impl Situation {
         if !self.silent.is_empty() {
             return Some(Wait::Unreachable(self.silent.clone()));
         }
-        // Older versions state no terms.
+        // Older versions don't send their bootstrap terms.
         let peers = self.responses.iter();
         let peers = peers.filter_map(|(node, peer)| Some((*node, peer.bootstrap?)));
         let terms: Vec<(u64, BootstrapTerms)> = [(self.own, self.terms)].into_iter().chain(peers).collect();
@@ -202,7 +203,7 @@ mod tests {
 
     const NOW_MS: i64 = 1_800_000_000_000;
 
-    /// Node 1, whose peers 2 and 3 are empty.
+    /// Returns the situation of node 1, whose peers 2 and 3 are empty.
     fn three_empty_nodes() -> Situation {
         let empty = |node_id| HelloResponse {
             node_id,

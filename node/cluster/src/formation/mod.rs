@@ -1,13 +1,14 @@
 //! How a cluster is bootstrapped, and how an empty node rejoins it.
 //!
-//! The peer with the lowest id bootstraps: once every configured peer has responded and all are empty, it
-//! makes the cluster id, binds itself, then binds each peer. All else follows from what a data
-//! directory is bound to, so that every step can be repeated and interrupted anywhere. An empty node
-//! that meets a bound peer never bootstraps and never votes under its old replica ids: it asks the meta
-//! group for new ones. A directory with a database but no identity may join like this, and is never part of a bootstrap.
+//! The peer with the lowest id bootstraps: once every configured peer has responded and all are empty, it makes the
+//! cluster id, binds itself, then binds each peer. All else follows from what a data directory is bound to, so that
+//! every step can be repeated and interrupted anywhere. An empty node that finds a bound peer never bootstraps and
+//! never votes under its old replica ids: it asks the meta group for new ones. A directory with a database but no
+//! identity may join like this, and is never part of a bootstrap.
 //!
-//! The bootstrapping node listens for a moment before it bootstraps. If a member of a cluster looks for it, it has belonged to that
-//! cluster and has lost its disk. With certificates it joins like any other empty node, and without it waits.
+//! The bootstrapping node listens for a moment before it bootstraps. If a member of a cluster looks for it, it has
+//! belonged to that cluster and has lost its disk. If it has certificates, it then joins like any other empty node.
+//! Otherwise it waits.
 
 mod bootstrap;
 mod decision;
@@ -34,14 +35,16 @@ use super::meta_replica::propose;
 use super::peers::Peers;
 use super::replacement;
 
-/// How long an empty node leaves a bootstrapping node the chance to bind it before it asks to join.
+/// The number of polls for which an empty node waits to be bound by a bootstrapping node, before it asks to join.
 const JOIN_AFTER_POLLS: u32 = 15;
 /// How long a bootstrapping node listens for members that look for it. Every first start takes that much longer.
 const LISTEN_BEFORE_BOOTSTRAP: Duration = Duration::from_millis(400);
-/// The same with certificates. The first handshake of a process can take most of a second on a busy machine.
+/// How long a bootstrapping node with certificates listens for members that look for it. This is longer, because the
+/// first handshake of a process can take most of a second on a busy machine.
 const LISTEN_WITH_CERTIFICATES: Duration = Duration::from_millis(1_500);
 
-/// Runs until this node is bound: by its own bootstrap, by that of a peer, by joining, or long ago.
+/// Returns this node's identity once it is bound to a cluster. It may be bound already, or become so by its own
+/// bootstrap, by that of a peer, or by joining.
 pub async fn form(
     binding: &Binding,
     own: &NodeInfo,
@@ -111,7 +114,7 @@ fn listening_time(peers: &Peers) -> Duration {
     }
 }
 
-/// Asks all peers.
+/// Asks all peers, and returns what this node knows then.
 async fn look(binding: &Binding, peers: &Arc<Peers>) -> Situation {
     let (responses, unreachable) = hello_all(peers).await;
     let claim = peers.claim().map(|claim| claim.by);
@@ -127,14 +130,15 @@ async fn look(binding: &Binding, peers: &Arc<Peers>) -> Situation {
     }
 }
 
-/// Makes all calls of this process those of a member of `instance`. That can be done only once.
+/// Makes this process identify itself as a member of the given cluster instance in all calls. The instance can be set
+/// only once.
 fn follow(peers: &Peers, ClusterInstance { cluster_id, origin }: &ClusterInstance) -> Result<(), StartError> {
     peers.set_cluster(cluster_id, origin);
     let is_followed = peers.may_belong_to(cluster_id, origin);
     is_followed.then_some(()).ok_or(StartError::PeersChanged)
 }
 
-/// What this node was when the cluster was bootstrapped, as if it had lost nothing.
+/// Returns the identity that this node had when the cluster was bootstrapped, as if it had lost nothing.
 fn old_identity(
     binding: &Binding,
     peers: &Peers,
@@ -185,7 +189,8 @@ async fn join(
             readiness.wait_for("cluster", "a response of the meta group that names replica ids")
         }
         Err(error) => {
-            // The message differs with each attempt, and each new reason is logged.
+            // The error stays out of the readiness reason, because it differs with each attempt and each new reason is
+            // logged.
             tracing::debug!(error = error.message, "the meta group has not answered");
             let advice = replacement::advice(own.id);
             let reason = format!("the meta group to answer, because this node has to rejoin. {advice}");

@@ -1,4 +1,4 @@
-//! Whether this node can reach a working leader of every shard, which it must to say that it is ready (AVL-4).
+//! Tracks whether this node can reach a working leader of every shard, which is a condition of its readiness (AVL-4).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,25 +20,25 @@ use crate::peers::{Peers, now};
 use crate::view::CurrentView;
 
 const TICK: Duration = Duration::from_secs(1);
-/// A tick while the node waits for the first leader of a shard.
+/// The shorter tick that is used while the node waits for the first leader of a shard.
 const FIRST_TICK: Duration = Duration::from_millis(100);
 /// Requests wait for an election, so a shard counts as unavailable only after this time without a leader.
 const GRACE: Duration = Duration::from_secs(3);
-/// The time for a read index of shards that nothing else is known of, and for applying up to it.
+/// The timeout for getting the read index of a shard whose state is otherwise unknown, and for applying up to it.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The shards that this node can neither write nor read linearizably.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unavailable {
-    /// Their ids, of which there is at least one.
+    /// The ids of the shards. There is at least one.
     pub shards: Vec<GroupId>,
-    /// Whether they are all shards.
+    /// Whether every shard is unavailable.
     pub is_all: bool,
-    /// Whether this node is cut off from nodes that others reach, so that those are probably better off.
+    /// Whether this node is cut off from nodes that others reach, so that the shards probably work for other nodes.
     pub is_cut_off: bool,
 }
 
-/// Follows which shards work for this node.
+/// Tracks which shards this node can use.
 pub struct Availability {
     view: Arc<CurrentView>,
     peers: Arc<Peers>,
@@ -49,7 +49,7 @@ pub struct Availability {
 }
 
 impl Availability {
-    /// No shard is known to work yet.
+    /// Creates a tracker for which no shard is known to work yet.
     pub fn new(
         view: Arc<CurrentView>,
         peers: Arc<Peers>,
@@ -79,7 +79,7 @@ impl Availability {
         })
     }
 
-    /// Whether the meta group goes on without this node, which then knows neither new tokens nor revoked ones.
+    /// Whether the meta group commits entries without this node, which then knows neither new tokens nor revoked ones.
     pub fn misses_meta_entries(&self) -> bool {
         self.leaders.works_without_this_node(META_GROUP)
     }
@@ -106,8 +106,9 @@ impl Availability {
         })
     }
 
-    /// Whether a shard that has given this read index takes writes and answers queries. A replica that can't keep up
-    /// with a distant leader leaves queries to other nodes, behind the entries that fill the link.
+    /// Whether a shard that has returned `read_index` also accepts writes and answers queries. If its leader is
+    /// distant, the local replica must reach that index in time. Otherwise queries go to other nodes, and wait behind
+    /// the entries that fill the link.
     async fn works(&self, shard: GroupId, read_index: u64) -> bool {
         if self.leaders.fails_writes(shard) {
             return false;

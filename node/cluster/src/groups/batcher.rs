@@ -1,11 +1,12 @@
 //! Collects the parts of many requests at a group's leader into one Raft entry.
 //!
 //! A replication batch costs the same for one part as for a thousand: it wakes some forty tasks on three nodes. So
-//! entries are closed at ticks, a few milliseconds apart, and those of all groups at the same tick: then the
-//! log writers sync them together, and they travel in the same packets. Ticks go by the wall clock, so that
-//! nodes whose clocks agree share them too; nothing depends on that.
+//! entries are closed at ticks, a few milliseconds apart, and those of all groups at the same tick: then the log
+//! writers sync them together, and they travel in the same packets. Ticks follow the wall clock, so that nodes whose
+//! clocks agree share them too, but nothing depends on that.
 //!
-//! A large entry gains little by waiting, and its sender loses time. It closes at a step between ticks.
+//! A large entry gains little by waiting, and its sender loses time. So the time between two ticks is divided into
+//! steps, and a large entry closes at the next step.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Weak};
@@ -27,25 +28,28 @@ use super::replica::Replica;
 
 /// An entry of this size, about 200 samples, doesn't wait for the tick.
 const LARGE_ENTRY_BYTES: usize = 1 << 10;
-/// No entry of several parts is larger, whatever is configured. The log takes 4 MiB in one, and 8 MiB in flight.
+/// The maximum size of an entry with several parts, whatever is configured. The log accepts 4 MiB in one entry, and 8
+/// MiB in flight.
 const MAX_BATCH_BYTES: usize = 2_000 << 10;
-/// A commit that takes longer than this waits for a distant follower, so more entries have to be in flight.
+/// A commit that takes longer than this is waiting for a distant follower, so more entries have to be in flight.
 const DISTANT_COMMIT: Duration = Duration::from_millis(50);
-/// The factor by which there are more of them then, while they are small.
+/// The factor by which more entries may be in flight while commits take longer than `DISTANT_COMMIT`, as long as the
+/// entries are small.
 const DISTANT_FACTOR: usize = 8;
-/// The steps from one tick to the next.
+/// The number of steps between two ticks.
 const STEPS: u32 = 5;
 
-/// When an entry is closed.
+/// The limits that decide when an entry is closed.
 #[derive(Debug, Clone, Copy)]
 pub struct BatchLimits {
     /// An entry closes when its parts reach this size.
     pub bytes: usize,
-    /// Between two ticks; at each, all open entries of the node close. Zero: an entry takes what is there.
+    /// The time between two ticks. All open entries of the node close at each tick. With zero, an entry takes only the
+    /// parts that are already waiting.
     pub linger: Duration,
-    /// Entries in flight per group; when all are, parts gather.
+    /// The maximum number of entries in flight per group. At the limit, parts accumulate for the next entry.
     pub in_flight: usize,
-    /// Parts waiting per group; further ones are refused as overload.
+    /// The maximum number of waiting parts per group. Further ones are refused as overload.
     pub queue: usize,
 }
 
@@ -55,7 +59,8 @@ impl BatchLimits {
         self.linger / STEPS
     }
 
-    /// The entries that may be in flight. Parts that waited for one of a few would take another round trip.
+    /// Returns how many entries may be in flight. The limit is raised for distant followers, because a part that had to
+    /// wait for a free slot would take another round trip.
     fn max_in_flight(&self, pace: &Pace) -> usize {
         if pace.last_commit > DISTANT_COMMIT && pace.bytes_in_flight < MAX_BATCH_BYTES / 2 {
             return self.in_flight * DISTANT_FACTOR;
@@ -64,17 +69,17 @@ impl BatchLimits {
     }
 }
 
-/// How the entries of one group fare.
+/// The commit latency and the bytes in flight of one group.
 #[derive(Default)]
 struct Pace {
-    /// How long the last one took.
+    /// How long the last commit took.
     last_commit: Duration,
     bytes_in_flight: usize,
 }
 
 /// Makes the entries of a kind of group.
 pub trait Proposer: Send + Sync + 'static {
-    /// What became of one part.
+    /// The result for one part.
     type Outcome: Send + 'static;
 
     /// Commits one entry that holds all `parts`, and returns an outcome for each, in their order.
@@ -104,7 +109,7 @@ pub struct Batchers<P: Proposer> {
 }
 
 impl<P: Proposer> Batchers<P> {
-    /// They close entries by `limits` and commit them with `proposer`.
+    /// Creates batchers that close entries according to `limits` and commit them with `proposer`.
     pub fn new(limits: BatchLimits, proposer: P) -> Batchers<P> {
         Batchers {
             queues: RwLock::default(),
@@ -116,7 +121,7 @@ impl<P: Proposer> Batchers<P> {
         }
     }
 
-    /// Commits a part at a replica that leads. A caller that stops waiting does not take the part back.
+    /// Commits a part at a replica that leads. The part isn't withdrawn if the caller stops waiting.
     pub async fn submit(&self, replica: &Arc<Replica>, part: Bytes) -> Result<P::Outcome, ApiError> {
         let closed = || {
             let what = format!("this node's replica of {} was closed; retry", replica.describe());
@@ -226,7 +231,7 @@ impl<P: Proposer> Task<P> {
         self.gathered.push_back(part);
     }
 
-    /// Takes parts until the entry is full or its time has come.
+    /// Collects parts until the entry is full or is due to close.
     async fn gather(&mut self) {
         let mut closes = Instant::now() + self.limits.linger;
         while self.bytes < self.limits.bytes {
@@ -242,7 +247,7 @@ impl<P: Proposer> Task<P> {
         }
     }
 
-    /// The parts of the next entry: as many as fit, at least one.
+    /// Removes and returns the parts of the next entry: as many as fit, and at least one.
     fn take(&mut self) -> Vec<Submitted<P>> {
         let mut taken = Vec::with_capacity(self.gathered.len());
         let mut bytes = 0;
@@ -258,7 +263,7 @@ impl<P: Proposer> Task<P> {
     }
 }
 
-/// For how long an entry of this size waits for more parts.
+/// Returns how long an entry of this size waits for more parts.
 fn wait(linger: Duration, bytes: usize, since_epoch: Duration) -> Duration {
     let steps = if bytes < LARGE_ENTRY_BYTES { 1 } else { STEPS };
     until_multiple(since_epoch, linger / steps)

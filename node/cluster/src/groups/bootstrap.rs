@@ -38,7 +38,7 @@ pub async fn bootstrap_groups(host: GroupHost, meta: MetaReplica, peers: Arc<Pee
     }
 }
 
-/// The commands that give the cluster all wanted groups.
+/// Returns the commands that add the wanted groups that the cluster lacks.
 fn commands(replicas: &Replicas, view: &View) -> Vec<(GroupId, Command)> {
     let mut commands = Vec::new();
     for kind in replicas.kinds() {

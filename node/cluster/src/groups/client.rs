@@ -25,27 +25,29 @@ pub(super) const GROUP_HEADER: &str = "quorate-group";
 
 /// A request to a group, with its encoding between nodes.
 pub trait GroupRequest: Sync {
-    /// What it is answered with.
+    /// The type of the response.
     type Response;
-    /// Why bytes can't be made or read.
+    /// The error of encoding a request or decoding a response.
     type Error: std::fmt::Display;
 
-    /// The bytes that the other node's [`GroupHandler`](super::GroupHandler) gets.
+    /// Encodes the request for the other node's [`GroupHandler`](super::GroupHandler).
     fn encode(&self) -> Result<Bytes, Self::Error>;
 
-    /// Reads what that handler has responded.
+    /// Decodes the response of the other node's `GroupHandler`.
     fn decode_response(&self, response: Bytes) -> Result<Self::Response, Self::Error>;
 }
 
-/// The nodes of one group, as this node reaches them. A simulation replaces it.
+/// The connections from this node to the nodes of one group. The simulation has its own implementation.
 pub trait GroupNetwork: Send + Sync {
-    /// This node.
+    /// Returns the id of this node.
     fn own(&self) -> u64;
 
-    /// The other nodes that hold replicas, in any role. Those that respond are first, and of them the voters.
+    /// Returns the other nodes that hold replicas, in any role. Nodes that respond come first, and among them the
+    /// voters.
     fn holders(&self) -> Vec<u64>;
 
-    /// Whether a node's machine says that its process is gone. A node that is unreachable may still run.
+    /// Whether a node's process is known to be gone, because its machine refuses connections. A node that is only
+    /// unreachable may still run.
     fn is_gone(&self, node: u64) -> BoxFuture<'_, bool>;
 
     /// Sends a request to a node.
@@ -87,18 +89,18 @@ impl GroupClient {
         }
     }
 
-    /// The same client over another network.
+    /// Returns this client with its network replaced.
     pub fn with_network(self, network: Arc<dyn GroupNetwork>) -> GroupClient {
         GroupClient { network, ..self }
     }
 
-    /// The nodes of the group.
+    /// Returns the network through which the group's nodes are reached.
     pub fn network(&self) -> &dyn GroupNetwork {
         &*self.network
     }
 
-    /// Has a request answered by `here`, or by another node if that says [`ErrorCode::NotLeader`]. It follows changes of the
-    /// leader until the deadline, and then returns the last error.
+    /// Serves a request locally with `here`, or sends it to another node if `here` fails with [`ErrorCode::NotLeader`].
+    /// Follows changes of the leader until the deadline, and then returns the last error.
     pub async fn call<R: GroupRequest, F: Future<Output = Result<R::Response, CallError>>>(
         &self,
         request: &R,
@@ -181,7 +183,7 @@ impl GroupNetwork for Grpc {
 
     fn is_gone(&self, node: u64) -> BoxFuture<'_, bool> {
         async move {
-            // A firewall refuses the direct connection to a node that has a relay.
+            // If the node has a relay, a refused direct connection may come from a firewall, so it proves nothing.
             let has_relay = self.peers.connectivity().relay(node).is_some();
             let Some(node) = self.peers.info(node).filter(|_| !has_relay) else {
                 return false;
@@ -257,7 +259,7 @@ mod tests {
         }
     }
 
-    /// It never yields, so nothing is dialled.
+    /// The test never yields, so no connection is made.
     #[tokio::test]
     async fn requests_of_the_low_lane_avoid_the_connection_of_read_indexes() {
         for lane in [Lane::High, Lane::Low] {
@@ -294,7 +296,7 @@ mod tests {
         socket
     }
 
-    /// A new ruler waits for this answer before it asks the old one again whether it still sends notifications.
+    /// A new ruler waits for `is_gone` before it asks the old one again whether it still sends notifications.
     #[tokio::test]
     async fn a_node_behind_a_link_that_loses_all_packets_soon_counts_as_not_gone() {
         // The kernel drops the first packets of further connections while the queue of a listener is full.

@@ -14,13 +14,15 @@ use super::host::GroupHost;
 pub const FLUSH_INTERVAL: Duration = Duration::from_secs(60);
 /// A purge can wait for seconds, which must not hold up the other groups.
 const CONCURRENT_FLUSHES: usize = 4;
-/// How often it is checked whether a flush or a purge is needed before its time.
+/// The time between two checks of whether a flush or a purge is needed early.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// A flush of a small group holds its changes in memory twice more, so it doesn't wait for more of them than this.
+/// A small group is flushed early once it has this many unflushed bytes, because a flush holds two more copies of them
+/// in memory.
 const MAX_UNFLUSHED_BYTES: u64 = 8 << 20;
 
-/// At every `interval`, or after many changes, flushes all replicas whose kind has no schedule of its own. Then it gives back the
-/// disk space of what all logs have purged, which it does much sooner while that space is low. It never returns.
+/// Flushes all replicas whose kind has no schedule of its own, at every `interval` or after many changes. Then it
+/// reclaims the disk space of the entries that any log has purged. While disk space is low, it reclaims much sooner.
+/// Never returns.
 pub async fn run_flushes(host: GroupHost, interval: Duration) {
     tokio::join!(
         flush_small_groups(&host, interval),
@@ -69,7 +71,7 @@ async fn trim_logs_while_disk_is_low(host: &GroupHost) {
                 purge_through(replica.group(), index.saturating_sub(1)).await;
             })
             .await;
-        // The other loop reports a failure, and not every second.
+        // `flush_small_groups` reports a failure once per interval. Here it would be logged every second.
         let _unreported = host.log.reclaim().await;
     }
 }

@@ -1,4 +1,5 @@
-//! Opens, closes and erases the replicas of a node: the steps of their kind and those of the log, in the order that is safe.
+//! Opens, closes and erases the replicas of a node, by running the steps of their kind and those of the log in a safe
+//! order.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -25,16 +26,16 @@ pub enum OpenReplicaError {
     /// No kind has the group's id.
     #[error("this version doesn't know what group {0} is; start this node with the version of the others")]
     UnknownKind(GroupId),
-    /// Its stored state can't be loaded.
+    /// The replica's stored state can't be loaded.
     #[error(transparent)]
     State(#[from] io::Error),
-    /// Its stored state is damaged or lost, and its group can repair that.
+    /// The replica's stored state is damaged or lost, and its group can repair that.
     #[error("{0}. `quorate cluster status` shows whether the cluster repairs this replica. If not: {REJOIN}")]
     DamagedState(String),
     /// Entries or votes are damaged or missing.
     #[error("the log is damaged: {0}. {REJOIN}")]
     DamagedLog(OpenError),
-    /// Its log can't be opened for another reason.
+    /// The replica's log can't be opened for another reason.
     #[error(transparent)]
     Log(OpenError),
 }
@@ -48,7 +49,7 @@ pub struct GroupHost {
     pub replicas: Arc<Replicas>,
     /// The placement.
     pub view: Arc<CurrentView>,
-    /// Has the disk space for flushes.
+    /// Grants the disk space for flushes.
     pub room: Arc<Room>,
     /// Raft's timeouts and limits.
     pub config: GroupConfig,
@@ -115,7 +116,7 @@ impl GroupHost {
         Ok(replica)
     }
 
-    /// Takes a replica that has left its group out of service. `None` if it wasn't open.
+    /// Takes a replica that has left its group out of service. Returns `None` if it wasn't open.
     pub(crate) async fn close(&self, key: LogKey) -> Option<InUse> {
         let in_use = self.replicas.remove(key).map(|replica| replica.close());
         self.log.close_group(key.group, key.replica).await;
@@ -123,8 +124,8 @@ impl GroupHost {
         in_use
     }
 
-    /// Deletes the data of a replica, then its log. It must have left its group for good, and nobody may use it any more.
-    /// Returns whether everything is gone: the next call deletes what a crash or `stop` has left.
+    /// Deletes the data of a replica, then its log. The replica must have left its group for good, and nobody may use
+    /// it any more. Returns whether everything is gone. The next call deletes whatever a crash or `stop` has left.
     pub(crate) async fn erase(&self, key: LogKey, stop: CancellationToken) -> io::Result<bool> {
         crash_point!("erase_before_rows");
         self.replicas.set_unopened(key, None);

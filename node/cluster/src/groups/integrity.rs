@@ -5,7 +5,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The error of a kind's storage, as the cluster takes it. Damage has the kind [`io::ErrorKind::InvalidData`].
+/// Converts the error of a kind's storage to the form that the cluster expects. Damage has the kind
+/// [`io::ErrorKind::InvalidData`].
 pub fn storage_error(is_damage: bool, error: impl Into<Box<dyn Error + Send + Sync>>) -> io::Error {
     if is_damage {
         io::Error::new(io::ErrorKind::InvalidData, error)
@@ -19,12 +20,12 @@ pub fn is_damage(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::InvalidData
 }
 
-/// A scrub that has begun. It holds nothing of its replica, which may leave between two steps.
+/// A scrub in progress. It doesn't keep its replica alive, so the replica may be removed between two steps.
 pub struct Scrub(Box<dyn FnMut() -> io::Result<Option<u64>> + Send + Sync>);
 
 impl Scrub {
-    /// `step` reads about a megabyte more of `storage`, and returns how many bytes that were, or `None` at the end of an
-    /// intact replica.
+    /// Creates a scrub of `storage`. Each call of `step` reads about one more megabyte, and returns the number of bytes
+    /// read, or `None` at the end of an intact replica.
     pub fn new<S: Send + Sync + 'static>(
         storage: &Arc<S>,
         mut step: impl FnMut(&S) -> io::Result<Option<u64>> + Send + Sync + 'static,
@@ -36,22 +37,23 @@ impl Scrub {
         }))
     }
 
-    /// It blocks on the disk. The caller has to hold the open replica, so that it isn't erased meanwhile.
+    /// Reads the next part of the replica, blocking on the disk. The caller has to hold the open replica, so that it
+    /// isn't erased meanwhile.
     pub fn step(&mut self) -> io::Result<Option<u64>> {
         (self.0)()
     }
 }
 
-/// A summary of what a replica shows to readers. Replicas that have applied the same entries have the same.
+/// A summary of what a replica shows to readers. Replicas that have applied the same entries have equal checksums.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Checksum {
-    /// The last entry that it had applied.
+    /// The index of the last entry that the replica had applied.
     pub applied_index: u64,
-    /// A hash of its content.
+    /// A hash of the replica's content.
     pub hash: u64,
-    /// Its series, if it stores any.
+    /// The number of series, if the replica stores any.
     pub series: u64,
-    /// Its samples or spans.
+    /// The number of samples or spans.
     pub items: u64,
 }
 

@@ -19,29 +19,35 @@ use crate::view::View;
 /// The fixed properties of a kind.
 #[derive(Debug, Clone)]
 pub struct KindSpec {
-    /// What messages call a group: `the rules group`, or `shard` for a kind with several ids, to which the id is added.
+    /// The name of a group in messages, such as `the rules group`. For a kind with several ids, such as `shard`, the id
+    /// is appended.
     pub name: &'static str,
-    /// The ids of its groups. The ranges of two kinds must not overlap.
+    /// The ids of the kind's groups. The ranges of two kinds must not overlap.
     pub ids: RangeInclusive<GroupId>,
-    /// The lane of its groups: in the journal, on the connections to peers, and for the threads that apply entries.
+    /// The lane that the kind's groups use in the journal, on the connections to peers, and for the threads that apply
+    /// entries.
     pub lane: Lane,
-    /// What messages call the content of a [record group](crate::meta::is_record_group), such as `spans`. Otherwise empty.
+    /// The word that messages use for the content of a [record group](crate::meta::is_record_group), such as `spans`.
+    /// Empty for other kinds.
     pub records: &'static str,
     /// Whether followers that the majority doesn't need may get entries late. That saves work in groups with many entries.
     pub has_spares: bool,
     /// Whether the kind decides when its replicas are flushed, in place of [`run_flushes`](super::run_flushes).
     pub schedules_flushes: bool,
-    /// Whether its groups take entries however little [room](crate::room) a node has. Only for groups with a small log.
+    /// Whether the kind's groups accept entries however little [room](crate::room) a node has. Only for groups with a
+    /// small log.
     pub ignores_shortages: bool,
-    /// Whether the cluster's status lists its groups. Released clients take every listed group but 0 for a shard.
+    /// Whether the cluster's status lists the kind's groups. Released clients assume that every listed group but 0 is a
+    /// shard.
     pub is_in_status: bool,
-    /// Whether a node is ready without a replica whose state is damaged or lost, and without a quorum that such replicas
-    /// have cost, because its other groups don't need them.
+    /// Whether a node is ready even if its replica of this kind is damaged or lost, or such replicas have cost the
+    /// group its quorum. Set this if the node's other groups don't need the kind.
     pub is_dispensable: bool,
-    /// How long a former leader may go on with work that its successor has to wait for. A replica that has lost its vote
-    /// stays in the placement for that long, so that the successor can ask it.
+    /// How long a former leader may continue with work that its successor has to wait for. A replica that has lost its
+    /// vote stays in the placement for that long, so that the successor can ask it.
     pub leader_lease: Duration,
-    /// The limit that says when its data moves to the archive, if its replicas [can be archived](ReplicaState::archivable).
+    /// The limit that says when the kind's data moves to the archive, if its replicas [can be
+    /// archived](ReplicaState::archivable).
     pub local_retention: Option<&'static Limit>,
 }
 
@@ -63,14 +69,15 @@ impl KindSpec {
         }
     }
 
-    /// The data from before this time is due for the archive. It follows the removal time, so a wrong clock moves nothing.
+    /// Returns the time before which data is due for the archive, or `None` if the kind has no local retention. It is
+    /// based on the removal time, so a wrong clock moves nothing.
     pub fn archived_before_ms(&self, view: &View, wall_ms: i64) -> Option<i64> {
         let local_ms = view.tenants.limit(self.local_retention?, None, &view.limits);
         let removal_ms = view.removal_clock(wall_ms).removal_ms();
         (local_ms > 0).then(|| removal_ms.saturating_sub_unsigned(local_ms))
     }
 
-    /// What messages call one of its groups.
+    /// Returns the name of a group of this kind for messages.
     pub fn describe(&self, group: GroupId) -> String {
         if self.ids.start() == self.ids.end() {
             self.name.to_owned()
@@ -85,11 +92,12 @@ impl KindSpec {
 /// A node can hold two replicas of one group for a while, one that leaves and its successor. So everything that a kind
 /// stores must be keyed by the replica id.
 pub trait GroupKind: Send + Sync + 'static {
-    /// Its fixed properties.
+    /// Returns the fixed properties of the kind.
     fn spec(&self) -> &KindSpec;
 
-    /// The groups that the cluster should have; those that are missing are bootstrapped. A new kind must want none below the
-    /// [format level](crate::level) that introduces it, because older nodes couldn't open their replicas.
+    /// Returns the groups that the cluster should have. Those that are missing are bootstrapped. A new kind must return
+    /// none below the [format level](crate::level) that introduces it, because older nodes couldn't open their
+    /// replicas.
     fn wanted_groups(&self, _view: &View) -> Vec<GroupId> {
         Vec::new()
     }
@@ -101,8 +109,8 @@ pub trait GroupKind: Send + Sync + 'static {
     /// The replicas that have data on this node, even if only a part of it. It may block.
     fn stored_replicas(&self) -> io::Result<Vec<LogKey>>;
 
-    /// Durably deletes the data of a replica that is closed and unused, or that has none. Returns `false` if it ended early
-    /// because of `stop`. After that, an error or a crash, it is called again.
+    /// Durably deletes the data of a replica that is closed and unused. The replica may have no data. Returns `false`
+    /// if it ended early because of `stop`. It is called again after that, after an error, and after a crash.
     fn erase(&self, replica: LogKey, stop: CancellationToken) -> BoxFuture<'_, io::Result<bool>>;
 }
 
@@ -116,8 +124,8 @@ pub struct Loaded {
 }
 
 impl Loaded {
-    /// `machine` applies entries, and makes and installs snapshots. `start` is called when the replica has joined its
-    /// group, and never if that fails.
+    /// Creates a loaded replica. `machine` applies entries, and makes and installs snapshots. `start` is called when
+    /// the replica has joined its group, and never if that fails.
     pub fn new<S: ReplicaState>(
         machine: Arc<dyn StateMachine>,
         start: impl FnOnce(&Group) -> S + Send + 'static,
@@ -128,19 +136,19 @@ impl Loaded {
         }
     }
 
-    /// Its state machine, in which a restore installs a seed.
+    /// Returns the replica's state machine, in which a restore installs a seed.
     pub fn machine(&self) -> &Arc<dyn StateMachine> {
         &self.machine
     }
 }
 
-/// What a kind keeps of an open replica.
+/// The state that a kind keeps for an open replica.
 pub trait ReplicaState: Any + Send + Sync {
     /// Makes the applied state durable, so that snapshots have it. Returns the index of the last durable entry, or `None` if
     /// there was nothing to flush. An error ends the process.
     fn flush(&self) -> BoxFuture<'_, io::Result<Option<u64>>>;
 
-    /// About the most that a flush writes now, if that can be much.
+    /// Returns about the most bytes that a flush would write now. Only kinds whose flushes can be large need it.
     fn flush_bytes(&self) -> u64 {
         0
     }
@@ -149,12 +157,14 @@ pub trait ReplicaState: Any + Send + Sync {
     fn close(&self) -> InUse;
 
     /// Proposes what the kind needs in the log apart from requests, such as limits, and returns whether anything was
-    /// missing. The leader calls it every second after that or a change of the view, and otherwise every ten seconds.
+    /// missing. The leader calls it every second after it has returned true or the view has changed, and otherwise
+    /// every ten seconds.
     fn reconcile(&self) -> BoxFuture<'_, bool> {
         Box::pin(std::future::ready(false))
     }
 
-    /// `false` while a new group waits for its first [`reconcile`](Self::reconcile). It takes no batches until then.
+    /// Returns `false` while a new group waits for its first [`reconcile`](Self::reconcile). The group accepts no
+    /// batches until then.
     fn is_initialized(&self) -> bool {
         true
     }
@@ -165,17 +175,18 @@ pub trait ReplicaState: Any + Send + Sync {
         false
     }
 
-    /// What the planner has to know of a replica that can be large.
+    /// Returns the size and load of the replica for the planner. Only replicas that can be large need it.
     fn usage(&self) -> Usage {
         Usage::default()
     }
 
-    /// How its old data moves to the archive; `None` if it stays.
+    /// Returns the means to move the replica's old data to the archive, or `None` if the data stays local.
     fn archivable(&self) -> Option<Arc<dyn Archivable>> {
         None
     }
 
-    /// The first damage that a reader has met since the replica was opened, or since a scrub last found it intact.
+    /// Returns the first damage that a reader has found since the replica was opened, or since a scrub last found it
+    /// intact.
     fn damage(&self) -> Option<String> {
         None
     }
@@ -186,8 +197,8 @@ pub trait ReplicaState: Any + Send + Sync {
         Err(io::ErrorKind::Unsupported.into())
     }
 
-    /// Reads all of the replica, and blocks meanwhile. `None` if replicas of its kind aren't compared. It may fail early
-    /// once `stop` says that nobody waits for it.
+    /// Reads the whole replica and returns its checksum, blocking meanwhile. Returns `None` if replicas of this kind
+    /// aren't compared. It may fail early once `stop` says that nobody waits for the result.
     fn checksum(&self, _stop: &(dyn Fn() -> bool + Sync)) -> io::Result<Option<Checksum>> {
         Ok(None)
     }
@@ -196,11 +207,12 @@ pub trait ReplicaState: Any + Send + Sync {
 /// The size of a replica.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Usage {
-    /// The disk space that a copy of it needs.
+    /// The disk space that a copy of the replica needs.
     pub bytes: u64,
-    /// The bytes of snapshots that it has received. A move is given up if neither these nor the log advance.
+    /// The bytes of snapshots that the replica has received. A move is given up if neither this count nor the log
+    /// advances.
     pub received_bytes: u64,
-    /// Its active series, which are a measure of its load.
+    /// The number of active series, which is a measure of the replica's load.
     pub active_series: u64,
 }
 
@@ -208,12 +220,13 @@ pub struct Usage {
 pub struct InUse(Box<dyn Fn() -> bool + Send + Sync>);
 
 impl InUse {
-    /// The data is in use while `is_used` says so. It must not hold the [`Group`], which holds the state machine.
+    /// Considers the data in use while `is_used` returns true. The closure must not hold the [`Group`], which holds the
+    /// state machine.
     pub fn new(is_used: impl Fn() -> bool + Send + Sync + 'static) -> InUse {
         InUse(Box::new(is_used))
     }
 
-    /// The data is in use while there is another reference to `shared`.
+    /// Considers the data in use while there is another reference to `shared`.
     pub fn while_shared<T: Send + Sync + 'static>(shared: &Arc<T>) -> InUse {
         let shared = shared.clone();
         InUse::new(move || Arc::strong_count(&shared) > 1)
@@ -224,7 +237,7 @@ impl InUse {
     }
 }
 
-/// Runs a flush that blocks on a thread of its own, for [`ReplicaState::flush`].
+/// Runs a blocking flush on a separate thread, for [`ReplicaState::flush`].
 pub fn flush_blocking(
     flush: impl FnOnce() -> io::Result<Option<u64>> + Send + 'static,
 ) -> BoxFuture<'static, io::Result<Option<u64>>> {

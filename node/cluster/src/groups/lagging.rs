@@ -10,11 +10,12 @@ use tokio::time::Instant;
 
 use crate::peers::Peers;
 
-/// A replica that is cut off, or out of space, may never catch up.
+/// The usual wait. It is limited because a replica that is cut off, or out of space, may never catch up.
 const TIMEOUT: Duration = Duration::from_secs(1);
-/// A query may read its shards one after the other, so it can't wait that long for each.
+/// The wait for a replica that is unlikely to catch up. A query may read its shards one after the other, so it can't
+/// wait `TIMEOUT` for each.
 const SHORT_TIMEOUT: Duration = Duration::from_millis(10);
-/// What holds one replica back usually holds back all of a node, so a timeout shortens the waits for this long.
+/// How long waits stay short after a timeout. What holds one replica back usually holds back all replicas of the node.
 const SHORT_FOR: Duration = Duration::from_secs(5);
 
 /// Remembers when a replica of this node last failed to catch up.
@@ -22,8 +23,8 @@ const SHORT_FOR: Duration = Duration::from_secs(5);
 pub struct LaggingReplicas(Mutex<Option<Instant>>);
 
 impl LaggingReplicas {
-    /// Waits until the local replica has applied `index`, for at most the time that is `remaining`. The error sends the read on
-    /// to another replica.
+    /// Waits until the local replica has applied `index`, for at most `remaining`. Fails with an error that makes the
+    /// read try another replica.
     pub async fn wait(
         &self,
         group: &Group,
@@ -49,8 +50,9 @@ impl LaggingReplicas {
         waited.map_err(|error| ApiError::new(ErrorCode::TooStale, error.to_string()))
     }
 
-    /// How long to wait for a replica. One that `is_cut_off` from its group gets no entries. A read of another replica
-    /// costs a `round_trip`, which is also how far a replica is behind a distant leader.
+    /// Returns how long to wait for a replica. A replica that `is_cut_off` from its group gets no entries, so the wait
+    /// is short. After a recent timeout, the wait includes a `round_trip`: that is what a read of another replica
+    /// costs, and how far a replica is behind a distant leader.
     fn timeout(&self, is_cut_off: bool, round_trip: impl FnOnce() -> Duration) -> Duration {
         let has_failed = self.0.lock().is_some_and(|at| at.elapsed() < SHORT_FOR);
         if is_cut_off {
@@ -62,7 +64,8 @@ impl LaggingReplicas {
         }
     }
 
-    /// Notes that a replica has not caught up within `timeout`. A short one proves nothing, or the waits would stay short.
+    /// Records that a replica has not caught up within `timeout`. A short timeout is ignored, because it proves nothing
+    /// and would keep the waits short forever.
     fn timed_out(&self, timeout: Duration) {
         if timeout == TIMEOUT {
             *self.0.lock() = Some(Instant::now());

@@ -19,26 +19,27 @@ use crate::meta::NodeState;
 use crate::peers::Peers;
 use crate::view::CurrentView;
 
-/// The number of attempts that wait for the local replica to hear of a leader before other nodes are asked: about one election.
-/// A replica that is cut off from its group never hears of one, although this node may reach the rest of the group.
+/// The number of attempts that wait for the local replica to learn of a leader before other nodes are asked. They last
+/// about one election. A replica that is cut off from its group never learns of one, although this node may reach the
+/// rest of the group.
 const LOCAL_TRIES: u32 = 10;
 
 /// How long a node that was guessed may take for a request, when the local replica has lost its quorum.
 const GUESS_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A leader that has lost its quorum says that it leads for up to the default quorum timeout and a tick more.
+/// How long a leader may still claim to lead after it has lost its quorum: the default quorum timeout plus one tick.
 const CLAIM_OUTLIVES_QUORUM: Duration = Duration::from_millis(2_500);
 
 /// Where a group is led, as far as this node knows.
 pub enum Leader {
-    /// By this node's own replica.
+    /// This node's own replica leads.
     Here(Arc<Replica>),
-    /// By another node, or that node may know the leader.
+    /// The node with this id leads, or may know the leader.
     Remote(u64),
 }
 
-/// Finds leaders: from the local replica, else from other nodes' responses, else by asking the
-/// nodes that hold replicas, as `write.balance` says.
+/// Finds the leaders of groups. It uses the local replica's knowledge first, then other nodes' responses, and finally
+/// asks the nodes that hold replicas, in the order that `write.balance` gives.
 pub struct Leaders {
     replicas: Arc<Replicas>,
     pub(super) view: Arc<CurrentView>,
@@ -70,9 +71,10 @@ impl Leaders {
         }
     }
 
-    /// Calls `try_at` with the leader of a group, unless full voters keep that from committing. Follows changes of leadership
-    /// until the deadline, and then returns the last error. If the local replica has lost its quorum, it gives up once
-    /// `lost_tries` tries were repeated. A try at another node may be dropped and repeated, so it has to be idempotent.
+    /// Calls `try_at` with the leader of a group, unless the group is stalled because its voters are full. Follows
+    /// changes of leadership until the deadline, and then returns the last error. If the local replica has lost its
+    /// quorum, it gives up after `lost_tries` retries. A try at another node may be dropped and repeated, so it has to
+    /// be idempotent.
     pub async fn at_leader<T, F: Future<Output = Result<T, CallError>>>(
         &self,
         group: GroupId,
@@ -80,7 +82,8 @@ impl Leaders {
         lost_tries: u32,
         try_at: impl Fn(Leader) -> F,
     ) -> Result<T, ApiError> {
-        // A stall without a shortage may be a slow disk's, and be over already.
+        // Only a stall that a shortage explains fails at once. Another one may be due to a slow disk, and be over
+        // already.
         let is_stalled = self.stalled_leader(group).is_some();
         if is_stalled && let Some(error) = self.gate.room().stall(group) {
             return Err(error);
@@ -103,8 +106,8 @@ impl Leaders {
         .await
     }
 
-    /// Waits for a request to `node`, but not once leadership has moved or the quorum is gone. What that node did with
-    /// it is unknown then.
+    /// Waits for a request to `node`, but gives up once leadership has moved or the quorum is gone. It is then unknown
+    /// whether that node carried out the request.
     async fn while_led_by<T>(
         &self,
         group: GroupId,
@@ -130,8 +133,8 @@ impl Leaders {
         self.in_touch(group).filter(|replica| replica.leads())
     }
 
-    /// The local replica for a [`GroupHandler`](super::GroupHandler) that needs the leader, or the error that sends the
-    /// request on.
+    /// Returns the local replica if it leads, for a [`GroupHandler`](super::GroupHandler) that needs the leader.
+    /// Otherwise returns the error that redirects the request.
     pub fn require_leader(&self, group: GroupId) -> Result<Arc<Replica>, CallError> {
         self.led_here(group).ok_or_else(|| {
             let what = format!("this node does not lead {}", self.replicas.describe(group));
@@ -142,7 +145,8 @@ impl Leaders {
         })
     }
 
-    /// Where to try something for the `attempt`th time, and the pick if it was guessed. `None` if it is better to wait.
+    /// Returns the node to ask in attempt number `attempt`, with the balancer's pick if the node was guessed. Returns
+    /// `None` if it is better to wait.
     fn find(&self, group: GroupId, attempt: u32) -> Option<(u64, Option<Pick<u64>>)> {
         if let Some(replica) = self.in_touch(group) {
             if replica.leads() {
@@ -243,8 +247,8 @@ impl Leaders {
         is_unusable || self.lost(group).is_some() || self.stalled_leader(group).is_some()
     }
 
-    /// For how long the local replica heard of no majority of its group, if that is too long, and no other node is known
-    /// to have one.
+    /// Returns how long the local replica has had no contact with a majority of its group. Returns `None` unless that
+    /// counts as a lost quorum and no other node is known to have one.
     pub fn lost(&self, group: GroupId) -> Option<Duration> {
         let lost = self.replicas.get(group)?.group().quorum_lost()?;
         (!self.works_without_this_node(group)).then_some(lost)
@@ -267,8 +271,8 @@ impl Leaders {
         ApiError::new(ErrorCode::NoLeader, what)
     }
 
-    /// The error with which requests give up, if the group is stalled, or if it is [lost](Leaders::lost) and no relay is
-    /// expected to change that.
+    /// Returns the error with which requests give up, if the group is stalled, or if it is [lost](Leaders::lost) and no
+    /// relay is expected to change that.
     pub(super) fn no_quorum(&self, group: GroupId) -> Option<ApiError> {
         if let Some(error) = self.stall(group) {
             return Some(error);
@@ -281,8 +285,8 @@ impl Leaders {
         Some(ApiError::new(error.code, what))
     }
 
-    /// Waits until a request that was sent to another node is not worth waiting for: the local replica has lost its
-    /// quorum meanwhile, or it had before and the other node was a guess.
+    /// Waits until a request to another node is no longer worth waiting for. That is when the local replica loses its
+    /// quorum. If the quorum was lost already, the other node was a guess and gets `GUESS_TIMEOUT`.
     async fn given_up(&self, group: GroupId) {
         match self.replicas.get(group) {
             Some(replica) if replica.group().quorum_lost().is_none() => {
@@ -306,9 +310,9 @@ impl Leaders {
         };
     }
 
-    /// Waits until the local replica, if it is in touch, knows of another leader of `group` than `node`. A leader that is cut
-    /// off answers nothing; its followers elect another long before a request's time is up. Without such a replica, it
-    /// waits until `node` is unresponsive.
+    /// Waits until the local replica knows of a leader of `group` other than `node`. A leader that is cut off answers
+    /// nothing, but its followers elect another long before a request times out. If no local replica is in touch with
+    /// the group, it waits until `node` is unresponsive.
     async fn moved_from(&self, group: GroupId, node: u64) {
         let led_there = self.view.get().and_then(|v| v.groups.get(&group)?.held_by(node));
         match (self.in_touch(group), led_there) {
@@ -323,8 +327,9 @@ impl Leaders {
         (!self.gate.log_stalled() && replica.group().quorum_lost().is_none()).then_some(replica)
     }
 
-    /// The leader according to a peer, unless that is this node, which knows better, or is unresponsive. A hint ends when its node gives up its
-    /// replica: two former holders could otherwise name each other for ever.
+    /// Returns the leader that a peer has named, unless that node is unresponsive or is this node, which knows better.
+    /// A hint expires when its node gives up its replica, because two former holders could otherwise name each other
+    /// forever.
     fn hinted(&self, group: GroupId) -> Option<u64> {
         let node = self.hints.read().get(&group).copied()?;
         self.view.get()?.groups.get(&group)?.held_by(node)?;
@@ -356,7 +361,7 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Learns from the response of another node.
+    /// Updates the balancer and the leader hint from the response of another node.
     fn note(&self, node: u64, failure: Option<&CallError>) {
         let guess = self.guess.lock().take();
         if let Some(pick) = &guess {
@@ -397,7 +402,7 @@ mod tests {
 
     const MINUTE: Duration = Duration::from_secs(60);
 
-    /// Node 9 holds no replica; nodes 1 to 3 hold shard 1.
+    /// Returns the `Leaders` of node 9, which holds no replica. Nodes 1 to 3 hold shard 1.
     fn leaders(policy: Policy) -> Leaders {
         let mut cluster = test_cluster();
         cluster.nodes.get_mut(&1).unwrap().weight = 2.0;

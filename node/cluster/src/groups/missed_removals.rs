@@ -17,12 +17,13 @@ use crate::peers::Peers;
 
 /// How often a full node asks, and how long it waits for a response.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// Replicas with the same data differ by less than this part of their size, because they compact at different times.
+/// Replicas with the same data differ in size, because they compact at different times, but by less than one byte in
+/// this many.
 const BYTES_PER_DIFFERING_BYTE: u64 = 4;
-/// A smaller difference isn't worth a part of the reserve.
+/// The smallest difference in size that justifies using a part of the disk reserve.
 const MIN_REMOVED_BYTES: u64 = 1 << 20;
 
-/// A replica of this node that another node leads.
+/// A replica on this node whose group is led by another node.
 struct Follower {
     group: GroupId,
     bytes: u64,
@@ -30,7 +31,8 @@ struct Follower {
     leader_node: u64,
 }
 
-/// Has the [room](crate::room) take the entries of groups whose leader holds much less than this node. It never returns.
+/// Tells the [room](crate::room) to accept the entries of groups whose leader holds much less data than this node.
+/// Never returns.
 pub async fn fetch_missed_removals(host: GroupHost, peers: Arc<Peers>) {
     loop {
         next_tick(CHECK_INTERVAL).await;

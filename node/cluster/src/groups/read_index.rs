@@ -1,5 +1,7 @@
-//! Read indexes: the log index that a replica must have applied so that a read sees every write acknowledged, and all
-//! that any response had shown, before it began. The leaders are asked with one call for all groups of a node.
+//! Gets read indexes from the leaders, with one call for all groups that a node leads.
+//!
+//! A read index is the log index that a replica must have applied before a read. The read then sees every write that
+//! was acknowledged before it began, and everything that any earlier response has shown.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,26 +27,28 @@ use crate::exchange::Exchanges;
 use crate::leader_call::retry;
 use crate::peers::{Peers, Purpose, response_within};
 
-/// How long a replica that is behind asks its leader for the entries that it holds back.
+/// How long a replica that is behind asks its leader for the entries that the leader is holding back.
 const HURRY_FOR: Duration = Duration::from_millis(20);
-/// Attempts for a group that has lost its quorum, as far as this node knows: the others may be better off.
+/// The number of attempts for a group that has lost its quorum as far as this node knows. Other nodes may still reach
+/// it.
 const LOST_ATTEMPTS: u32 = 3;
-/// How long to look for a leader if no local replica says that there is none.
+/// How long to look for the leader of a group that has no local replica, which could tell that the quorum is lost.
 const LEADER_WITHIN: Duration = Duration::from_secs(3);
-/// Longest a single call to a leader may take before it is asked again, as leadership may have moved.
+/// The timeout of a single call to a leader. The call is then retried, because leadership may have moved.
 const CALL_TIMEOUT: Duration = Duration::from_millis(1_000);
 
-/// How long a node is waited for that is asked only which leaders it follows.
+/// The timeout for a witness: a node that is asked only which leaders it follows.
 const WITNESS_WITHIN: Duration = Duration::from_millis(20);
 
-/// Requests on the stream to a peer that wait to be sent, and that are worked on at a time there.
+/// The maximum number of requests that wait to be sent on the stream to a peer, and that the peer serves concurrently.
 const MAX_PENDING: usize = 256;
 
 fn millis(timeout: Duration) -> u32 {
     u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX)
 }
 
-/// Whether a majority of a leader's voters has all that is committed, without those that are `lost`.
+/// Whether this replica leads, and a majority of the voters has all committed entries, not counting the voters that are
+/// `lost`.
 fn has_copies_without(status: &GroupStatus, lost: impl Fn(ReplicaId) -> bool) -> bool {
     let has_all = |voter: &&ReplicaId| {
         let matched = status.matched.get(voter).copied().flatten();
@@ -74,13 +78,14 @@ impl ReadIndexes {
         }
     }
 
-    /// Fails while another cluster looks for this node. An empty result would pass for that of the cluster with the data.
+    /// Fails while another cluster looks for this node. An empty result could be mistaken for the answer of the cluster
+    /// that has the data.
     pub fn check_only_cluster(&self) -> Result<(), ApiError> {
         let why = self.leaders.gate.second_cluster();
         why.map_or(Ok(()), |why| Err(ApiError::new(ErrorCode::Starting, why)))
     }
 
-    /// The read index of every group in `wanted`, through changes of leadership, until the deadline or
+    /// Returns the read index of every group in `wanted`. Retries through changes of leadership, until the deadline or
     /// until a group turns out to have no majority.
     pub async fn get(&self, wanted: &[u32], deadline: Instant) -> Result<BTreeMap<u32, u64>, ApiError> {
         let (started, found) = (Instant::now(), &Mutex::new(BTreeMap::new()));
@@ -113,7 +118,8 @@ impl ReadIndexes {
         Ok(found)
     }
 
-    /// A query waits for its groups one after another. So all replicas here that are behind ask for their entries now.
+    /// Makes all local replicas that are behind their read index ask for their entries now, because a query waits for
+    /// its groups one after another.
     fn hurry(&self, found: &BTreeMap<u32, u64>) {
         for (&group, &index) in found {
             if let Some(replica) = self.replicas.get(group)
@@ -124,7 +130,7 @@ impl ReadIndexes {
         }
     }
 
-    /// One try for each group: what was found, and the first failure.
+    /// Tries once for each group, and returns the read indexes that were found and the first failure.
     pub async fn try_once(
         &self,
         wanted: &[u32],
@@ -133,7 +139,8 @@ impl ReadIndexes {
         self.try_once_without(None, wanted, timeout).await
     }
 
-    /// The same, but a group fails unless a majority of its voters has all committed entries without this node.
+    /// Like `try_once`, but with `without_node` a group fails unless a majority of its voters has all committed entries
+    /// without counting that node.
     pub(crate) async fn try_once_without(
         &self,
         without_node: Option<u64>,
@@ -152,7 +159,8 @@ impl ReadIndexes {
         }
         let led_here = by_node.remove(&self.peers.own()).unwrap_or_default();
         let mut calls = by_node;
-        // A node that is asked anyway also says which leader its replicas follow in the groups led here.
+        // A node that is asked anyway also serves as the witness: it says which leader its replicas follow in the
+        // groups that this node leads.
         let witness = calls.keys().next().copied();
         let witness = witness.filter(|_| !led_here.is_empty()).or_else(|| {
             let mut others = self.peers.others().into_iter();
@@ -167,7 +175,7 @@ impl ReadIndexes {
             } else {
                 Vec::new()
             };
-            // Don't wait long for nodes that are asked for nothing else: leaders can ask all their voters.
+            // A node that is only a witness gets a short timeout, because the leaders can ask all their voters instead.
             let timeout = if groups.is_empty() {
                 timeout.min(WITNESS_WITHIN)
             } else {
@@ -226,8 +234,8 @@ impl ReadIndexes {
             .is_none_or(|round_trip| round_trip < WITNESS_WITHIN)
     }
 
-    /// Asks another node for the read indexes of `groups`, and whom it follows in those `followed`. An error comes with
-    /// the groups.
+    /// Asks another node for the read indexes of `groups`, and which leaders it follows in the groups `followed`. An
+    /// error is returned together with `groups`.
     async fn ask(
         &self,
         node: u64,
@@ -265,7 +273,8 @@ impl ReadIndexes {
         Ok(response)
     }
 
-    /// A response has the number of its request, so one that comes late is taken for no other (RDS-1).
+    /// Sends a request on the stream to `node`, and returns `None` if that fails. A response carries the sequence
+    /// number of its request, so a late one isn't mistaken for another (RDS-1).
     async fn request_on_stream(&self, node: u64, request: &ReadIndexRequest) -> Option<ReadIndexResponse> {
         let open = |peers: &Peers, channel: Channel, requests: ReceiverStream<ReadIndexRequest>| {
             let request = peers.request(requests, None);
@@ -292,7 +301,7 @@ impl ReadIndexes {
         Box::pin(responses.try_buffer_unordered(MAX_PENDING))
     }
 
-    /// Which leaders the replicas here follow at this moment.
+    /// Returns which leader the local replica of each of `groups` follows at this moment.
     fn last_votes(&self, groups: &[u32]) -> Vec<GroupAllegiance> {
         let of = |group: &u32| {
             let vote = self.replicas.get(*group)?.group().last_vote()?;
@@ -326,7 +335,8 @@ impl ReadIndexes {
         })
     }
 
-    /// Turns a response into a failure if `node` may have one of too few copies of a committed entry.
+    /// Turns a successful response into a failure unless a majority of the voters has all committed entries without
+    /// `node`.
     fn require_copies(&self, mut reply: GroupReadIndex, node: u64) -> GroupReadIndex {
         let status = self
             .replicas

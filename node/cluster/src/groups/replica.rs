@@ -31,7 +31,7 @@ pub struct Replica {
     state: Arc<dyn ReplicaState>,
     room: Arc<Room>,
     closed: CancellationToken,
-    /// Whether the placement has it as a voter, or as a leaving one.
+    /// Whether the placement lists this replica as a voter, or as a leaving one.
     is_placed: AtomicBool,
 }
 
@@ -53,7 +53,7 @@ impl Replica {
         }
     }
 
-    /// The id of its group.
+    /// Returns the id of the replica's group.
     pub fn id(&self) -> GroupId {
         self.group.group()
     }
@@ -63,12 +63,12 @@ impl Replica {
         self.group.replica()
     }
 
-    /// The properties of its kind.
+    /// Returns the properties of the replica's kind.
     pub fn spec(&self) -> &KindSpec {
         &self.spec
     }
 
-    /// What messages call its group.
+    /// Returns the name of the replica's group for messages.
     pub fn describe(&self) -> String {
         self.spec.describe(self.id())
     }
@@ -78,7 +78,7 @@ impl Replica {
         &self.group
     }
 
-    /// What its kind keeps of it; `None` if that is no `S`.
+    /// Returns the state that the replica's kind keeps for it, or `None` if that isn't of type `S`.
     pub fn state<S: ReplicaState>(&self) -> Option<&S> {
         let state: &dyn Any = &*self.state;
         state.downcast_ref()
@@ -104,14 +104,15 @@ impl Replica {
             || mutant!("joining_replica_answers")
     }
 
-    /// Whether its state may be shown without a read index: it serves, and its log has come as far as its vote. The
-    /// placement has the new replica of a wiped node as a voter while that is still empty.
+    /// Whether the replica's state may be read without a read index. The replica must serve, and its log must have
+    /// reached the entry that makes it a voter. The placement alone isn't enough, because it lists the new replica of a
+    /// wiped node as a voter while that is still empty.
     pub fn serves_stale_reads(&self) -> bool {
         let is_learner = self.group.status().role == Role::Learner;
         self.serves() && (!is_learner || mutant!("joining_replica_answers"))
     }
 
-    /// Takes its role from a new view.
+    /// Updates the replica's role from a new view.
     pub(super) fn follow(&self, view: &View) {
         let is_named = |info: &GroupInfo| info.serving().any(|held| held.replica == self.replica());
         let is_placed = view.groups.get(&self.id()).is_some_and(is_named);
@@ -124,7 +125,7 @@ impl Replica {
             .await
     }
 
-    /// Hands the leadership to the voter `to`, without the entries that aren't committed.
+    /// Hands the leadership to the voter `to` without waiting for it to get the entries that aren't committed.
     pub async fn step_down(&self, to: ReplicaId) -> Result<(), TransferError> {
         self.hand_over(to, self.group.step_down(to, TRANSFER_TIMEOUT / 2))
             .await
@@ -151,7 +152,8 @@ impl Replica {
     /// Waits until this replica learns of a new leader other than `than`. Never returns if the group is closed first.
     pub(super) async fn led_by_another(&self, than: ReplicaId) {
         let (mut status, known) = (self.status.clone(), self.leader());
-        // A redirect may have been quicker than this replica.
+        // The known leader is ignored, because the caller may have learned of `than` from a redirect before this
+        // replica did.
         let moved = |s: &GroupStatus| s.leader != known && s.leader.is_some_and(|leader| leader != than);
         if status.wait_for(moved).await.is_err() {
             std::future::pending().await

@@ -16,8 +16,8 @@ use crate::view::View;
 
 /// The open replicas of this node, of all kinds.
 ///
-/// Not each of them [serves](Replica::serves). A group can have two of them for a while: one that has left the placement, and
-/// a new one.
+/// Not every one of them [serves](Replica::serves). A group can have two open replicas for a while: one that has left
+/// the placement, and a new one.
 #[derive(Default)]
 pub struct Replicas {
     kinds: Vec<Arc<dyn GroupKind>>,
@@ -56,7 +56,7 @@ impl Replicas {
         self.kinds.iter().find(|kind| kind.spec().ids.contains(&group))
     }
 
-    /// What messages call a group.
+    /// Returns the name of a group for messages.
     pub fn describe(&self, group: GroupId) -> String {
         let kind = self.kind(group);
         kind.map_or_else(|| format!("group {group}"), |kind| kind.spec().describe(group))
@@ -77,7 +77,7 @@ impl Replicas {
         self.open.read().get(&(group, replica)).cloned()
     }
 
-    /// The damage that this process has met in a replica, open or not.
+    /// Returns the damage that this process has found in a replica, whether or not the replica is open.
     pub fn damage(&self, group: GroupId, replica: ReplicaId) -> Option<String> {
         match self.replica(group, replica) {
             Some(open) => open.damage(),
@@ -95,7 +95,7 @@ impl Replicas {
         self.kind(group).is_some_and(|kind| kind.spec().is_dispensable)
     }
 
-    /// What an error has to say of a group to which damage has left no quorum. `None` for other groups.
+    /// Returns the explanation for an error if damage has left the group without a quorum, and otherwise `None`.
     pub fn explain_lost_quorum(&self, view: &View, group: GroupId) -> Option<String> {
         let info = view.groups.get(&group)?;
         let is_lost = view.members.scrubs.lacks_quorum(group, info, None);
@@ -154,7 +154,7 @@ impl Replicas {
         open.values().filter(|replica| replica.leads()).cloned().collect()
     }
 
-    /// Whether this process has met damage in any replica, open or not.
+    /// Whether this process has found damage in any replica, open or not.
     pub fn has_damage(&self) -> bool {
         let has_unopened = !self.unopened.read().is_empty();
         has_unopened
@@ -170,7 +170,7 @@ impl Replicas {
         let mut all = self.with_successors();
         all.order_by_key(|replica| replica.id() == META_GROUP);
         for replica in all {
-            // Without space, the next start applies its log again.
+            // If there is no space to flush, the next start applies the replica's log again.
             let _skipped = replica.flush().await;
         }
     }

@@ -17,7 +17,7 @@ use crate::meta::RULES_GROUP;
 
 /// Serves other nodes' requests to the groups of one kind.
 pub trait GroupHandler: Send + Sync {
-    /// The groups whose requests it responds.
+    /// Returns the ids of the groups whose requests this handler serves.
     fn groups(&self) -> RangeInclusive<GroupId>;
 
     /// Responds on this node or fails. It never forwards a request: the client does that.
@@ -35,7 +35,7 @@ impl GroupServer {
         GroupServer { handlers }
     }
 
-    /// Serves a call of a peer. Its name on the wire is `WatchCall`.
+    /// Serves a call of a peer. The gRPC method is named `WatchCall`.
     pub async fn serve(&self, request: Request<WatchCallRequest>) -> WatchCallResponse {
         match self.handle(request).await {
             Ok(answer) => WatchCallResponse {

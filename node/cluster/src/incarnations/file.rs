@@ -1,4 +1,4 @@
-//! The file `STARTS`. It lies in the folder of the database, so that it goes back whenever that does.
+//! The file `STARTS`. It is kept in the database's directory, so that any rollback of the database also rolls it back.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -18,25 +18,27 @@ const VERSION: u8 = 1;
 /// The number of replaced directories that are remembered.
 const KEPT_REPLACED: usize = 16;
 
-/// How [`Conflict::Replaced`] is stored, so that earlier releases refuse the directory too. No node has this id.
+/// The stored form of [`Conflict::Replaced`], chosen so that earlier releases refuse the directory too. No node has the
+/// id 0.
 const STORED_REPLACED: Conflict = Conflict::Behind { seen_by: 0 };
 
-/// What is stored.
+/// The content of the file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Stored {
     pub(super) own: History,
     pub(super) peers: Known,
-    /// It is kept because the node that revealed the conflict may be down at the next start.
+    /// The conflict that was found, if any. It is stored because the node that revealed it may be down at the next
+    /// start.
     pub(super) conflict: Option<Conflict>,
 }
 
 /// What is known of the directories of other nodes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Known {
-    /// What the peers have reported of themselves, by node.
+    /// The history that each peer has reported for itself, by node.
     pub(super) current: BTreeMap<u64, History>,
-    /// Directories that were replaced, by their meta replica and their node. A node that was away may know a history of
-    /// one that the cluster has lost.
+    /// The histories of directories that were replaced, by meta replica and node. They are kept because a node that was
+    /// away may know a history of such a directory that the cluster has lost.
     pub(super) replaced: BTreeMap<(ReplicaId, u64), History>,
 }
 
@@ -50,7 +52,8 @@ impl Known {
         current.or_else(|| self.replaced.get(&(directory, node)))
     }
 
-    /// How `history` compares with what was known of its directory, if `node` has had a later directory since.
+    /// Compares `history` with what was known of its directory. Returns `None` unless `node` has had a later directory
+    /// since.
     pub(super) fn replaced_standing(&self, node: u64, history: &History) -> Option<Standing> {
         let is_replaced = self.current.get(&node)?.directory > history.directory;
         let known = self.of(node, history.directory);
@@ -84,7 +87,7 @@ impl Known {
         self.trim();
     }
 
-    /// Counts the directories of removed nodes among the replaced ones, of which only the newest are kept.
+    /// Moves the histories of removed nodes to the replaced ones, of which only the newest are kept.
     pub(super) fn retire(&mut self, is_removed: impl Fn(u64) -> bool) {
         let removed: Vec<u64> = self
             .current
@@ -110,7 +113,7 @@ impl Known {
 /// How a data directory contradicts the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Conflict {
-    /// This directory went back.
+    /// This directory was rolled back.
     #[error(
         "is older than what node {seen_by} has seen of it: it was restored from a backup or a disk image, it is a copy \
          of another node's directory, or files were deleted. It has forgotten votes and acknowledged writes, so the node \
@@ -120,7 +123,7 @@ pub enum Conflict {
         /// The node that knows of a later state.
         seen_by: u64,
     },
-    /// Another directory went back, and the cluster went on with it.
+    /// Another node's directory was rolled back, and the cluster continued with it.
     #[error(
         "may hold the only copy of acknowledged writes: node {node} was restored to an older state, and the cluster \
          went on from there while this node was away. The node takes no part, so that nothing overwrites them"
@@ -138,15 +141,16 @@ pub enum Conflict {
     Contradicted {
         /// The group.
         group: GroupId,
-        /// Its replica on this node.
+        /// The group's replica on this node.
         replica: ReplicaId,
         /// Where the logs differ.
         what: String,
     },
-    /// The cluster has gone on without this node. Several such nodes could have a majority among themselves.
+    /// This node was removed from the cluster. It must not take part, because several such nodes could form a majority
+    /// among themselves.
     #[error("belongs to node {node}, which was removed from the cluster")]
     Removed {
-        /// This node.
+        /// The id of this node.
         node: u64,
     },
     /// The node has got new replicas while it ran without this directory.
@@ -181,7 +185,7 @@ pub enum StartError {
         /// What was found.
         conflict: Conflict,
     },
-    /// Most nodes are of another cluster instance.
+    /// Most nodes belong to another cluster instance.
     #[error(
         "data directory {dir} belongs to another founding of a cluster than nodes {nodes:?} do: it is an old disk, or \
          peers names the wrong nodes, or those nodes have started without their volumes. If it is an old disk, move the directory away, without deleting it, and start \
@@ -190,7 +194,7 @@ pub enum StartError {
     OtherInstance {
         /// The data directory.
         dir: PathBuf,
-        /// The majority.
+        /// The nodes that belong to the other instance.
         nodes: Vec<u64>,
     },
     /// The directory has to rejoin, which takes a [restart](StartError::needs_restart).
@@ -205,7 +209,7 @@ pub enum StartError {
     /// An empty node has begun to join one cluster, and its peers now belong to another.
     #[error("the peers of this empty node belong to another cluster than before, so it restarts")]
     PeersChanged,
-    /// The operator accepts a rollback that nobody has found.
+    /// The operator tried to accept a rollback, but none was detected.
     #[error(
         "data directory {dir} was not refused for being older than its cluster, so there is nothing to accept"
     )]
@@ -219,14 +223,15 @@ pub enum StartError {
 }
 
 impl StartError {
-    /// Whether a new process can go on by itself.
+    /// Whether a restart resolves the error without an operator.
     pub fn needs_restart(&self) -> bool {
         matches!(self, StartError::Replaced { .. } | StartError::PeersChanged)
     }
 }
 
 impl Stored {
-    /// A file that is missing or damaged remembers no start. Peers that know of one then refuse the directory.
+    /// Reads the file. A missing or damaged file counts as having no starts, so peers that know of a start then refuse
+    /// the directory.
     pub(super) fn read(dir: &DataDir) -> Result<Stored, IdentityError> {
         let Some(bytes) = dir.read(FILE)? else {
             return Ok(Stored::default());

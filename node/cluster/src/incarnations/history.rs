@@ -5,19 +5,21 @@ use serde::{Deserialize, Serialize};
 
 /// The number of incarnations that are remembered while all peers know the last one.
 const KEPT_INCARNATIONS: usize = 16;
-/// The number that is remembered for a peer that is away, which has to find the last one that it knows.
+/// The maximum number of incarnations that are remembered while a peer is away. That peer has to find the last one that
+/// it knows among them.
 const MAX_INCARNATIONS: usize = 4_096;
 
 /// One run of a node in which it worked with other nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 struct Incarnation {
-    /// Counts from 1.
+    /// The number of this start, counting from 1.
     count: u64,
-    /// A restored directory counts the same numbers again, with other ids.
+    /// Tells apart starts with the same `count`, because a restored directory counts the same numbers again.
     id: u64,
-    /// By the node's clock, in ms since the Unix epoch.
+    /// The time of the start by the node's clock, in ms since the Unix epoch.
     at_ms: i64,
-    /// Rises in each second in which the log grows, so that an image of a running node is noticed too.
+    /// A counter that rises in each second in which the log grows, so that restoring an image of a running node is
+    /// detected too.
     ticks: u64,
 }
 
@@ -26,20 +28,20 @@ struct Incarnation {
 pub(super) struct History {
     /// The directory's replica of the meta group. A node's next directory has a higher one.
     pub(super) directory: ReplicaId,
-    /// The oldest is first.
+    /// The starts, the oldest first.
     incarnations: Vec<Incarnation>,
-    /// The operator knows that the directory is an old one. This holds until its next start is counted.
+    /// Whether the operator has accepted that the directory is an old one. This holds until its next start is counted.
     pub(super) accepts_rollback: bool,
 }
 
 /// How a directory compares with what was known of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Standing {
-    /// It has all that was known.
+    /// The directory has everything that was known of it.
     Current,
-    /// It was put back to an earlier state, and hasn't worked with another node since.
+    /// The directory was rolled back to an earlier state, and hasn't worked with another node since.
     Behind,
-    /// It was put back, and has gone on from there.
+    /// The directory was rolled back, and has continued from there.
     Forked,
 }
 
@@ -92,20 +94,21 @@ impl History {
         last(self) == last(other)
     }
 
-    /// Counts that the log has grown.
+    /// Records that the log has grown.
     pub(super) fn tick(&mut self) {
         if let Some(last) = self.incarnations.last_mut() {
             last.ticks = last.ticks.saturating_add(1);
         }
     }
 
-    /// Of two histories that have forked, the one with the later start is the one that the node went on with.
+    /// Whether this history has forked from `other` and was abandoned. Of two forked histories, the node continued with
+    /// the one whose last start is later.
     pub(super) fn is_lost_to(&self, other: &History) -> bool {
         let last = |history: &History| history.incarnations.last().map(|last| (last.at_ms, last.id));
         self.standing(other) == Standing::Forked && last(self) < last(other)
     }
 
-    /// How this history compares with one that the same node has reported before.
+    /// Compares this history with one that the same node has reported before.
     pub(super) fn standing(&self, known: &History) -> Standing {
         if self.reaches(known) {
             Standing::Current
@@ -116,7 +119,7 @@ impl History {
         }
     }
 
-    /// Whether this history has passed through the end of `other`, as far as it remembers.
+    /// Whether this history includes the end of `other`, as far as it remembers.
     fn reaches(&self, other: &History) -> bool {
         if self.directory != other.directory {
             return self.directory > other.directory;
@@ -139,7 +142,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    /// Goes on from `history`: `true` is a start and `false` a tick.
+    /// Returns `history` after `steps`, in which `true` is a start and `false` a tick.
     fn after(mut history: History, steps: &[bool], first_id: u64) -> History {
         for (is_start, id) in steps.iter().zip(first_id..) {
             if *is_start {

@@ -1,14 +1,14 @@
-//! Notices a data directory that went back in time (IDS-5).
+//! Detects a data directory that was rolled back to an earlier state (IDS-5).
 //!
-//! Raft relies on a replica that never forgets what it has synced. A restored disk image forgets, and can't know it.
-//! So each node numbers its incarnations, and its peers remember the numbers. A process exchanges nothing with a peer until it
-//! has compared both directories with what the other remembers.
+//! Raft relies on a replica never forgetting what it has synced. A restored disk image has forgotten, and can't know
+//! it. So each node numbers its incarnations, and its peers remember the numbers. A process exchanges nothing with a
+//! peer until it has compared both directories with what the other remembers.
 //!
-//! A start is counted only when the node is about to work with a peer. So a directory that is merely behind has done
-//! no harm, and its node stops. One that has a start of its own has helped to write another history. Then the node
-//! that remembers the lost one stops, because its replicas may hold the only copy of it.
+//! A start is counted only when the node is about to work with a peer. So a directory that is merely behind has done no
+//! harm, and its node stops. A directory that has counted a start after its rollback has helped to write another
+//! history. Then the node that remembers the lost history stops, because its replicas may hold the only copy of it.
 //!
-//! A directory that the node has replaced by another one is outdated too, but its replicas are no members any more. So
+//! A directory that the node has replaced by another one is outdated too, but its replicas aren't members any more. So
 //! it can rejoin as an empty one does.
 
 mod file;
@@ -37,11 +37,11 @@ use crate::identity::{DataDir, Identity, IdentityError};
 use crate::instance::ClusterInstance;
 use crate::peers::Peers;
 
-/// What a node answers to `Hello`. All of it is on its disk.
+/// The starts that a node reports in its response to `Hello`. Everything in it is already on the node's disk.
 #[derive(Debug, Serialize, Deserialize)]
 struct Report {
     own: History,
-    /// What it knows of the caller, or of all nodes.
+    /// What the responding node knows of the caller, or of all nodes.
     peers: Known,
 }
 
@@ -61,7 +61,7 @@ pub struct Incarnations {
 
 #[derive(Debug, Default)]
 struct State {
-    /// As it is on disk.
+    /// The content of the file on disk.
     stored: Stored,
     /// The newest reports of the peers.
     reported: Known,
@@ -69,12 +69,13 @@ struct State {
     confirmed: BTreeSet<u64>,
     /// Whether the start of this process is on disk.
     is_counted: bool,
-    /// How many batches the log had written at the last probe, and whether a tick is due for them.
+    /// How many batches the log had written at the last probe. `is_tick_due` says whether a tick has to be stored for
+    /// them.
     batches: u64,
     is_tick_due: bool,
     /// Peers that are admitted as soon as the start of this process is on disk.
     waiting: BTreeSet<u64>,
-    /// Peers that are refused, so that each is logged once.
+    /// The peers that are refused, remembered so that each refusal is logged once.
     refused: BTreeMap<u64, Refusal>,
     has_conflict: bool,
 }
@@ -108,20 +109,21 @@ enum Refusal {
     Forked(u64),
 }
 
-/// What follows from the response of one peer.
+/// The result of checking the response of one peer.
 enum Outcome {
-    /// It is empty, so it can't have gone back.
+    /// The peer is empty, so it can't have been rolled back.
     Empty,
     Agrees,
     Refused(Refusal),
-    /// It has yet to store that this node's rollback is accepted.
+    /// The peer has yet to store that this node's rollback is accepted.
     NotYetAccepted,
-    /// It knows a later directory of this node.
+    /// The peer knows a later directory of this node.
     KnowsSuccessor,
 }
 
 impl Incarnations {
-    /// Reads what a locked data directory remembers. One that was found in conflict is refused, unless it can rejoin.
+    /// Reads the starts that a locked data directory remembers. Fails if the directory was found to be in conflict,
+    /// unless it can rejoin.
     pub(crate) fn open(dir: Arc<DataDir>) -> Result<Incarnations, StartError> {
         let stored = Stored::read(&dir)?;
         if let Some(conflict) = stored
@@ -146,7 +148,7 @@ impl Incarnations {
         })
     }
 
-    /// Records the replica that the directory is bound to. What an earlier one has left is forgotten.
+    /// Records the meta replica that the directory is bound to. The state of an earlier binding is discarded.
     pub(crate) fn bound_to(&self, identity: &Identity) {
         let directory = identity.meta_replica.unwrap_or_default();
         let mut state = self.state.lock();
@@ -172,8 +174,9 @@ impl Incarnations {
         has_yielded.then(|| self.dir.path().join(yielded::FILE))
     }
 
-    /// Notes a peer that this node's cluster yields to as a claim, and stores that it has yielded. The peer's own claim
-    /// doesn't count at a node that requires credentials and has no certificates, but this node has dialled it.
+    /// If this node's cluster yields to that of a responding peer, records a claim for that peer, and stores that the
+    /// node has yielded. The peer's own claim doesn't count at a node that requires credentials and has no
+    /// certificates, but its response does, because this node has dialled it.
     async fn yield_to_earlier(
         &self,
         own: &ClusterInstance,
@@ -214,7 +217,7 @@ impl Incarnations {
         }
     }
 
-    /// The count that this start gets. It must be read before the first comparison.
+    /// Returns the count that this start will get. Must be called before the first comparison.
     pub(crate) fn next_count(&self) -> u64 {
         self.state.lock().stored.own.count().saturating_add(1)
     }
@@ -231,7 +234,8 @@ impl Incarnations {
         known.is_some_and(|known| known.last_ids().any(|id| ids.contains(&id)))
     }
 
-    /// The report for a caller. The starts of third nodes are only sent for an admission: they grow with the cluster.
+    /// Returns the encoded report for a caller. The starts of third nodes are sent only when the caller needs them to
+    /// admit this node, because they grow with the cluster.
     pub(crate) fn report(&self, request: &HelloRequest) -> Bytes {
         let state = self.state.lock();
         let (own, known) = (state.stored.own.clone(), &state.stored.peers);
@@ -246,8 +250,9 @@ impl Incarnations {
         postcard::to_allocvec(&report).unwrap_or_default().into()
     }
 
-    /// Admits and refuses peers by their responses to one probe of all peers. Probes must not overlap: a late response
-    /// would look like a directory that went back. `batches` is how many the log has written.
+    /// Admits and refuses peers by their responses to one probe of all peers. Probes must not overlap, because a late
+    /// response would look like a directory that was rolled back. `batches` is the number of batches that the log has
+    /// written.
     pub(crate) async fn compare(
         self: &Arc<Self>,
         identity: &Identity,
@@ -302,8 +307,9 @@ impl Incarnations {
         conflict.refusing(&self.dir)
     }
 
-    /// Counts this start once a peer agrees, and then that its log grows. A failed write is repeated after the next
-    /// probe: peers have heard nothing of it, and a shortage of open files or of space must not end the node.
+    /// Stores this start once a peer agrees, and afterwards a tick whenever the log has grown. A failed write is
+    /// retried after the next probe: the peers haven't learned of the change, and a shortage of open files or of space
+    /// must not end the node.
     pub async fn run(self: Arc<Self>, peers: Arc<Peers>) {
         let mut has_failed = false;
         loop {
@@ -352,7 +358,8 @@ impl Incarnations {
         Ok(())
     }
 
-    /// Peers hear of a change only when it is durable. Otherwise a power cut would look like a restored image.
+    /// Writes a change to the file, and only then makes it visible to peers. Otherwise a power cut would look like a
+    /// restored image.
     fn store(&self, change: impl FnOnce(&mut Stored)) -> Result<(), IdentityError> {
         let _writing = self.writing.lock();
         let before = self.state.lock().stored.clone();
@@ -367,7 +374,7 @@ impl Incarnations {
 }
 
 impl State {
-    /// Returns whether something should be stored.
+    /// Admits and refuses peers by their responses, and returns whether something should be stored.
     fn compare(
         &mut self,
         identity: &Identity,
@@ -448,7 +455,8 @@ impl State {
             },
             Standing::Forked => Outcome::Refused(Refusal::Forked(identity.node_id)),
         };
-        // The restored node itself may be down by now, or have another disk.
+        // The histories of third nodes are compared too, because the restored node itself may be down by now, or have
+        // another disk.
         for (third, reported) in peers.all() {
             match self.reported.of(third, reported.directory) {
                 Some(known) if known.is_lost_to(reported) => {
@@ -480,7 +488,7 @@ impl State {
     }
 }
 
-/// Why a node of the cluster instance `own` exchanges nothing with a peer.
+/// Returns why a node of the cluster instance `own` must exchange nothing with this peer, if it must not.
 fn refusal_of(own: &ClusterInstance, response: &HelloResponse, now_ms: i64) -> Option<Refusal> {
     let theirs = &ClusterInstance::of_peer(response)?;
     if own == theirs {
@@ -525,7 +533,7 @@ fn is_replaced(identity: &Identity, peers: &Peers, outcomes: &[(u64, Outcome)]) 
     })
 }
 
-/// Incarnation numbers would hide these planted bugs.
+/// Whether the starts are ignored because a mutant is active whose planted bug they would hide.
 fn are_ignored() -> bool {
     let planted = [
         mutant!("rollback_unnoticed"),

@@ -66,7 +66,7 @@ impl Disks {
 }
 
 impl Node {
-    /// One probe of all peers after the log has grown, and what is stored then.
+    /// Probes all `others` once as if the log had grown, and stores the result.
     async fn probe(&self, others: &[&Node]) -> Result<(), StartError> {
         let response = |other: &&Node| {
             let request = HelloRequest {
@@ -96,7 +96,7 @@ impl Node {
     }
 }
 
-/// The nodes run together for some ticks.
+/// Lets the nodes probe each other for three rounds.
 async fn run(nodes: &[&Node]) {
     for _ in 0..3 {
         for node in nodes {
@@ -113,7 +113,8 @@ fn conflict<T>(result: Result<T, StartError>) -> Conflict {
     }
 }
 
-/// Nodes 1 and 2 have gone on without 3, and then 2 is put back to the moment when 3 stopped.
+/// Returns the disks after nodes 1 and 2 have run without node 3, and node 2 was then rolled back to the moment when
+/// node 3 stopped.
 async fn restored_while_only_one_knows() -> Disks {
     let disks = Disks::new();
     let (one, two, three) = (disks.start(1), disks.start(2), disks.start(3));
@@ -311,7 +312,7 @@ async fn a_node_with_data_outlasts_a_second_cluster_which_notices_it() {
     assert_eq!(file(), None);
 }
 
-/// Node 2 runs with a new directory, and then gets the old one back.
+/// Runs node 2 with a new directory, and then restores its old one.
 async fn replace_for_a_while(disks: &Disks, others: &[&Node]) {
     let image = disks.image(2);
     let mut two = disks.start(2);

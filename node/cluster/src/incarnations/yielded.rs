@@ -4,7 +4,7 @@
 use crate::identity::{DataDir, IdentityError};
 
 pub(super) const FILE: &str = "YIELDED";
-/// Nothing reads this, so no damage can make the cluster serve again.
+/// The content of the file. Only the file's existence counts, so no damage to it can make the cluster serve again.
 const EXPLANATION: &str =
     "This node belongs to a second cluster, and serves no requests. Its /-/ready says what to do.\n";
 

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
-/// The most tokens. Each command copies the state, so it has to stay small.
+/// The maximum number of tokens. Each command copies the state, so it has to stay small.
 const MAX_TOKENS: usize = 4_096;
 
-/// The most users.
+/// The maximum number of users.
 const MAX_USERS: usize = 4_096;
 
-/// The most changes that are remembered.
+/// The maximum number of changes that are remembered.
 const MAX_CHANGES: usize = 4_096;
 
 /// Tokens by id, who changed what, and users.
@@ -35,11 +35,11 @@ pub struct StoredUser {
 /// A change that somebody asked for.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredChange {
-    /// When, by the clock of the node that was asked, in milliseconds since 1970.
+    /// When the change was requested, in milliseconds since 1970 by the clock of the node that was asked.
     pub time_ms: i64,
-    /// Who asked for it.
+    /// Who requested the change.
     pub who: String,
-    /// The address that it came from.
+    /// The address that the request came from.
     pub from: String,
     /// A description of the change.
     pub what: String,
@@ -48,15 +48,15 @@ pub struct StoredChange {
 /// A token without its secret.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredToken {
-    /// What it is for.
+    /// What the token is for.
     pub name: String,
-    /// The SHA-256 of its secret.
+    /// The SHA-256 of the token's secret.
     pub hash: [u8; 32],
-    /// What it allows, as in `write@team-a`.
+    /// What the token allows, as in `write@team-a`.
     pub scopes: Vec<String>,
-    /// When it was made, in milliseconds since 1970.
+    /// When the token was made, in milliseconds since 1970.
     pub created_ms: i64,
-    /// When it expires. The node that is shown the token checks that, because replicas share no clock.
+    /// When the token expires. The node that is shown the token checks that, because replicas share no clock.
     pub expires_ms: i64,
 }
 

@@ -13,17 +13,17 @@ use super::moves::allot;
 use super::nodes::NodeInfo;
 use super::placement::META_GROUP;
 
-/// The most invitations, used or not.
+/// The maximum number of invitations, used or not.
 const MAX_INVITATIONS: usize = 1_024;
 /// How long an invitation is kept after it has expired, so that a node that comes late learns why it is refused.
 const KEPT_MS: i64 = 24 * 60 * 60 * 1_000;
 
-/// A step of a join. Stored by position: append only.
+/// A step of a join. Variants are stored by position, so new ones must be appended.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum AdmissionCommand {
     /// Adds an invitation, and forgets old ones.
     Invite {
-        /// The SHA-256 of its secret.
+        /// The SHA-256 of the invitation's secret.
         hash: [u8; 32],
         /// The invitation.
         invitation: Invitation,
@@ -39,7 +39,8 @@ pub enum AdmissionCommand {
 pub struct Admit {
     /// The node. With the id 0, it gets the next unused one.
     pub node: NodeInfo,
-    /// The SHA-256 of the secret that it has shown. `None`: the proposer has verified its certificate.
+    /// The SHA-256 of the secret that the node has shown, or `None` if the proposer has verified its certificate
+    /// instead.
     pub invitation: Option<[u8; 32]>,
     /// Identifies the data directory, so that a repeated request gets the same response.
     pub nonce: u64,
@@ -101,7 +102,7 @@ pub enum AdmissionError {
 }
 
 impl Admit {
-    /// The id under which the node is admitted, or has been. It changes nothing.
+    /// Returns the id under which the node would be admitted, or has been, without changing anything.
     pub fn check(&self, cluster: &Cluster) -> Result<u64, AdmissionError> {
         if self.highest_level < cluster.level {
             return Err(AdmissionError::Outdated(self.highest_level, cluster.level));
@@ -128,9 +129,10 @@ impl Admit {
         let invitation = invitation.ok_or(AdmissionError::UnknownToken)?;
         let wanted = self.node.id;
         let invited = match invitation.used_by {
-            // A repeated request gets a new certificate, so it expires like the first.
+            // A repeated request gets a new certificate, so it has to stop working when the invitation expires, like
+            // the first.
             Some((id, _)) if self.now_ms >= invitation.expires_ms => return Err(AdmissionError::Used(id)),
-            // After a later join, the first response names replicas that are gone.
+            // The request can't be repeated after a later join, because its response would name replicas that are gone.
             Some((id, nonce)) if nonce == self.nonce && cluster.joins.get(&id) == Some(&nonce) => Some(id),
             Some((id, _)) => return Err(AdmissionError::Used(id)),
             None if self.now_ms >= invitation.expires_ms => return Err(AdmissionError::Expired),

@@ -52,7 +52,7 @@ fn request(secret: Option<u8>, id: u64, nonce: u64) -> Admit {
     }
 }
 
-/// The node's id. It checks that a refusal changes nothing.
+/// Admits a node and returns its id. Asserts that a refusal changes nothing.
 fn admit(cluster: &mut Cluster, request: Admit) -> Result<u64, AdmissionError> {
     let before = cluster.clone();
     let applied = apply(cluster, AdmissionCommand::Admit(request.clone()));

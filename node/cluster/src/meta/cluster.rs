@@ -31,20 +31,21 @@ pub struct Cluster {
     pub groups: BTreeMap<GroupId, GroupInfo>,
     /// The next replica id to allot.
     pub next_replica: ReplicaId,
-    /// The last join of each node, so that a repeated request gets the same response.
+    /// The nonce of each node's last join, so that a repeated request gets the same response.
     pub joins: BTreeMap<u64, u64>,
     /// The limits and quotas of single tenants.
     pub tenants: Tenants,
-    /// The formats that nodes may write, see [`level`]. Stored behind the rest, as the first release lacks it.
+    /// The formats that nodes may write, see [`level`]. It is stored after the other fields, because the first release
+    /// lacks it.
     #[serde(skip, default = "first_level")]
     pub level: u32,
-    /// Tokens, users and the audit log. Stored behind the rest, like the level.
+    /// Tokens, users and the audit log. They are stored after the other fields, like the level.
     #[serde(skip)]
     pub access: Arc<Access>,
-    /// What is scraped. Stored behind the rest too.
+    /// The scrape configurations of tenants. They are stored after the other fields, like the level.
     #[serde(skip)]
     pub scraping: Arc<ScrapeTexts>,
-    /// Small documents of tenants. Stored behind the rest too.
+    /// Small documents of tenants. They are stored after the other fields, like the level.
     #[serde(skip)]
     pub documents: Arc<Documents>,
     /// The states of nodes, and how replicas are moved. Stored last.

@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 /// Bytes that a document is charged in addition to its tenant, name and body. This bounds the number of tiny documents.
 const OVERHEAD_BYTES: usize = 128;
 
-/// What a document is for. Discriminants are the order of this list: append only, with a new format level.
+/// What a document is for. Variants are stored by position, so a new one must be appended, and needs a new format
+/// level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum DocumentKind {
     /// A tenant's cleaning configuration, and the progress of its aggregation.
@@ -31,8 +32,9 @@ pub enum DocumentKind {
 }
 
 impl DocumentKind {
-    /// The kind's name in messages, and its limits in bytes: for one document, for a tenant, and for all tenants. The meta
-    /// state is one row, and its snapshot one message. Apply depends on these numbers, so only a new format level may change them.
+    /// Returns the kind's name in messages, and its limits in bytes: for one document, for a tenant, and for all
+    /// tenants. There are limits because the meta state is one row, and its snapshot one message. Applying a change
+    /// depends on these numbers, so only a new format level may change them.
     fn bounds(self) -> (&'static str, [usize; 3]) {
         match self {
             DocumentKind::WriteRules => ("rules for writes", [256 << 10, 512 << 10, 4 << 20]),
@@ -60,9 +62,9 @@ impl fmt::Debug for DocumentBody {
 /// A stored document.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Document {
-    /// Grows with each change. It is never 0 and never reused, not even after a removal.
+    /// The revision, which grows with each change. It is never 0 and never reused, not even after a removal.
     pub revision: u64,
-    /// Its content.
+    /// The content of the document.
     pub body: DocumentBody,
 }
 
@@ -115,7 +117,7 @@ struct TenantDocuments {
     by_name: Arc<DocumentsByName>,
 }
 
-/// All documents. A change copies no body, and only the names of one kind and tenant.
+/// All documents. A change copies no body. It copies only the map of names of one kind and tenant.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Documents {
     revision: u64,
@@ -138,7 +140,7 @@ impl Documents {
         Some(&self.kinds.get(&kind)?.get(tenant)?.by_name)
     }
 
-    /// The tenants that have documents of a kind, with them.
+    /// Returns each tenant that has documents of a kind, together with those documents.
     pub fn of_kind(&self, kind: DocumentKind) -> impl Iterator<Item = (&Arc<str>, &Arc<DocumentsByName>)> {
         let tenants = self
             .kinds
@@ -227,7 +229,7 @@ pub(super) mod tests {
     use crate::level;
     use crate::meta::{Command, MetaState, Reply, StoredChange, encode_command, test_cluster};
 
-    /// An empty body stands for a removal.
+    /// Returns an unconditional change of a document. An empty `body` stands for a removal.
     pub(in crate::meta) fn put(kind: DocumentKind, tenant: &str, name: &str, body: &[u8]) -> DocumentChange {
         DocumentChange {
             kind,

@@ -89,8 +89,7 @@ pub fn has_left(db: &Db, LogKey { group, replica }: LogKey) -> bool {
 }
 
 impl MetaMachine {
-    /// Loads the durable state of `replica`; empty when it has none. Every applied state goes to
-    /// `changed`.
+    /// Loads the durable state of `replica`, or starts empty if it has none. Every applied state is sent to `changed`.
     pub fn open(
         db: Arc<Db>,
         replica: ReplicaId,
@@ -143,7 +142,7 @@ impl MetaMachine {
         self.0.inner.lock().position.map_or(0, |position| position.index)
     }
 
-    /// Whether `wanted` holds of the state as applied.
+    /// Whether `wanted` is true of the applied state.
     pub fn is(&self, wanted: impl FnOnce(&MetaState) -> bool) -> bool {
         wanted(&self.0.inner.lock().state)
     }
@@ -203,7 +202,8 @@ impl Core {
         Ok(())
     }
 
-    /// Stops the group if the command can't be read: other replicas may know it, and would hold another state then.
+    /// Applies a command. Fails, which stops the group, if the command can't be decoded: other replicas may understand
+    /// it, and their state would then differ.
     fn command(&self, inner: &mut Inner, bytes: &[u8]) -> io::Result<Reply> {
         let command = decode_command(bytes).map_err(|what| {
             let what = format!(

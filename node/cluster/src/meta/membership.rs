@@ -12,17 +12,17 @@ use super::placement::{META_GROUP, ReplicaRole};
 use super::repairs::{self, RepairError, ScrubCommand};
 use super::settings::{SettingChange, SettingError};
 
-/// The longest name of a zone: that of a domain name.
+/// The maximum length of a zone's name, which is that of a domain name.
 const MAX_ZONE_BYTES: usize = 253;
 
-/// A change of nodes or settings. Stored by position: append only.
+/// A change of nodes or settings. Variants are stored by position, so new ones must be appended.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum MemberCommand {
     /// Drains nodes, has them removed, or makes them active again.
     SetState {
         /// The nodes.
         nodes: Vec<u64>,
-        /// Their new state.
+        /// The new state of the nodes.
         state: NodeState,
     },
     /// Removes a node that is [`NodeState::Removing`] and holds only a learner of the meta group. The planner proposes it.
@@ -38,9 +38,9 @@ pub enum MemberCommand {
     SetNode {
         /// The node.
         node: u64,
-        /// Its zone.
+        /// The node's new zone.
         zone: Option<String>,
-        /// Its weight.
+        /// The node's new weight.
         weight: Option<f64>,
     },
     /// Changes settings of the cluster.
@@ -152,7 +152,7 @@ impl Cluster {
         }
         let stored = self.members.settings.get(setting);
         match setting.kind {
-            // The first record adds groups without the setting.
+            // Groups are also added when the first record arrives, which doesn't change the stored setting.
             SettingKind::Groups(first) => {
                 stored.max(self.groups.range(first..first + MAX_GROUPS_OF_SIGNAL).count() as u64)
             }

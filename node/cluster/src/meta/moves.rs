@@ -24,18 +24,18 @@ impl ClusterSettings {
     }
 }
 
-/// A change of one group's placement. Stored by position: append only.
+/// A change of one group's placement. Variants are stored by position, so new ones must be appended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MoveCommand {
     /// Begins a move. The planner proposes it.
     Begin {
-        /// The voters that the plan was made for. With others, the command is refused.
+        /// The voters that the plan was made for. The command is refused if the group has others by now.
         voters: Vec<ReplicaId>,
         /// The nodes that get a voter. One that has a learner keeps that replica.
         add: Vec<u64>,
         /// The nodes whose voters leave.
         remove: Vec<u64>,
-        /// Why.
+        /// Why the move is made.
         reason: MoveReason,
         /// The time by the proposer's clock, in milliseconds since 1970.
         now_ms: i64,
@@ -44,7 +44,7 @@ pub enum MoveCommand {
     Promote {
         /// The move.
         id: u64,
-        /// The replicas that have caught up. They must be all joining ones.
+        /// The replicas that have caught up. These must be exactly the joining replicas.
         caught_up: Vec<ReplicaId>,
     },
     /// Ends a move after Raft has committed the new membership. The group's leader proposes it.
@@ -57,12 +57,12 @@ pub enum MoveCommand {
         /// The move.
         id: u64,
     },
-    /// Gives a group learners on exactly these nodes, as far as they hold no other replica. Every node keeps its replica of
-    /// the meta group.
+    /// Gives a group learners on exactly these nodes, except on those that hold another replica of it. This is refused
+    /// for the meta group, of which every node keeps a replica.
     SetLearners(Vec<u64>),
-    /// Names the voter's node that should lead.
+    /// Sets the node that should lead. It must hold a voter.
     PreferLeader(u64),
-    /// Turns a promoted move around, because Raft can't change to its voters. The group's leader proposes it.
+    /// Reverts a promoted move, because Raft can't change to its voters. The group's leader proposes it.
     Revert {
         /// The move. It gets a new id, so that a late `Finish` can't end it.
         id: u64,
@@ -215,14 +215,14 @@ fn are_same(replicas: &[ReplicaInfo], ids: &[ReplicaId]) -> bool {
     replicas.len() == ids.len() && replicas.iter().all(|replica| ids.contains(&replica.replica))
 }
 
-/// A new replica for `node`.
+/// Allots a new replica id for `node`.
 pub(super) fn allot(cluster: &mut Cluster, node: u64) -> ReplicaInfo {
     let replica = cluster.next_replica;
     cluster.next_replica += 1;
     ReplicaInfo { replica, node }
 }
 
-/// The learner on `node`, or else a new replica.
+/// Removes and returns the learner on `node`, or allots a new replica if there is none.
 fn take_learner(cluster: &mut Cluster, info: &mut GroupInfo, node: u64) -> ReplicaInfo {
     match info.learners.iter().position(|learner| learner.node == node) {
         Some(index) => info.learners.remove(index),
@@ -258,8 +258,8 @@ fn promote(info: &mut GroupInfo, id: u64, caught_up: &[ReplicaId]) -> Result<(),
     Ok(())
 }
 
-/// Makes `voters` the wanted ones. That is a promoted move like any other, so it also ends well if Raft has changed to the
-/// other voters meanwhile.
+/// Makes `voters` the wanted voters. The result is a promoted move like any other, so it also finishes correctly if
+/// Raft has changed to the other voters meanwhile.
 fn revert(info: &mut GroupInfo, voters: &[ReplicaId], new_id: u64) -> Result<(), MoveError> {
     let (staying, leaving): (Vec<ReplicaInfo>, _) = info.serving().partition(|r| voters.contains(&r.replica));
     let first = staying.first().filter(|_| are_same(&staying, voters));
@@ -274,7 +274,8 @@ fn revert(info: &mut GroupInfo, voters: &[ReplicaId], new_id: u64) -> Result<(),
     Ok(())
 }
 
-/// Ends the move. Its `rest` is dropped, except in the meta group, of which every node keeps a replica.
+/// Ends the move. The replicas in `rest` are dropped, except in the meta group, where they become learners because
+/// every node keeps a replica.
 fn end(group: GroupId, info: &mut GroupInfo, rest: Vec<ReplicaInfo>) {
     info.moving = None;
     if group == META_GROUP {
@@ -293,7 +294,7 @@ mod tests {
 
     const SHARD: GroupId = 1;
 
-    /// Nodes 1 to 3 vote in both groups, and nodes 4 and 5 are learners of the meta group.
+    /// Returns a cluster in which nodes 1 to 3 vote in both groups, and nodes 4 and 5 are learners of the meta group.
     fn five_nodes() -> Cluster {
         let mut cluster = test_cluster();
         for id in [4, 5] {

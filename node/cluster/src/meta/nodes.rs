@@ -11,36 +11,37 @@ use super::settings::ClusterSettings;
 /// A node as its peers know it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct NodeInfo {
-    /// Never reused.
+    /// The id of the node. Ids are never reused.
     pub id: u64,
     /// `host:port` that peers and clients dial.
     pub grpc: String,
     /// `host:port` of the HTTP frontend.
     pub http: String,
-    /// Replicas of a shard prefer distinct zones.
+    /// The node's zone. The replicas of a shard are placed in distinct zones where possible.
     pub zone: String,
     /// Share of shards and leaders, relative to the other nodes.
     pub weight: f64,
 }
 
-/// Whether a node should hold replicas. Stored by position: append only.
+/// Whether a node should hold replicas. Variants are stored by position, so new ones must be appended.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeState {
-    /// It holds its share.
+    /// The node holds its share of the replicas.
     #[default]
     Active,
-    /// Its replicas move to other nodes, and it stays a member.
+    /// The node's replicas move to other nodes, and it stays a member.
     Draining,
-    /// Its replicas move to other nodes, and then it is removed.
+    /// The node's replicas move to other nodes, and then it is removed.
     Removing,
 }
 
 /// What an operator has decided about one node.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct NodeSettings {
-    /// Whether it should hold replicas.
+    /// Whether the node should hold replicas.
     pub state: NodeState,
-    /// Until this time, in milliseconds since 1970, its replicas aren't rebuilt elsewhere when it is down.
+    /// The end of the node's maintenance window, in milliseconds since 1970. Until then, its replicas aren't rebuilt
+    /// elsewhere when it is down.
     pub maintenance_until_ms: Option<i64>,
     /// Takes precedence over the zone in the node's configuration.
     pub zone: Option<String>,
@@ -51,13 +52,14 @@ pub struct NodeSettings {
 /// What the meta state knows of the nodes apart from their [`NodeInfo`].
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Members {
-    /// By node; a node without an entry has the defaults.
+    /// The settings by node. A node without an entry has the defaults.
     pub nodes: BTreeMap<u64, NodeSettings>,
     /// The nodes that were removed. Their calls are refused.
     pub removed: BTreeSet<u64>,
     /// How replicas are moved.
     pub settings: ClusterSettings,
-    /// Whether an operator has asked for a balance. Without that, a cluster that is as it was bootstrapped stays so.
+    /// Whether an operator has asked for a rebalance. Without that, a cluster that hasn't changed since its bootstrap
+    /// isn't rebalanced.
     pub balance_requested: bool,
     /// The id of the last move that was begun.
     pub last_move: u64,
@@ -79,7 +81,7 @@ impl Members {
         until.is_some_and(|until| now_ms < until)
     }
 
-    /// `node` as it announces itself, with the zone and weight that an operator has set.
+    /// Returns `node` as it announces itself, but with the zone and weight that an operator has set.
     pub fn overridden(&self, mut node: NodeInfo) -> NodeInfo {
         if let Some(settings) = self.nodes.get(&node.id) {
             node.zone = settings.zone.clone().unwrap_or(node.zone);

@@ -42,26 +42,26 @@ pub const FIRST_RESTORED_REPLICA: ReplicaId = 501;
 /// A replica of a group and where it lives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaInfo {
-    /// Never reused, not even on the same node.
+    /// The id of the replica. Ids are never reused, not even on the same node.
     pub replica: ReplicaId,
-    /// The node that holds it.
+    /// The node that holds the replica.
     pub node: u64,
 }
 
-/// What a replica is to its group.
+/// The role of a replica in its group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReplicaRole {
-    /// It votes and serves requests.
+    /// The replica votes and serves requests.
     Voter,
-    /// It is catching up to become a voter, and serves no requests.
+    /// The replica is catching up to become a voter, and serves no requests.
     Joining,
-    /// It votes until the group has committed the new voters, and is a learner for the rest of the move.
+    /// The replica votes until the group has committed the new voters, and is a learner for the rest of the move.
     Leaving,
-    /// It receives the log, and no change is under way to make it a voter.
+    /// The replica receives the log, and no change is under way to make it a voter.
     Learner,
 }
 
-/// Why the voters of a group change. Stored by position: append only.
+/// Why the voters of a group change. Variants are stored by position, so new ones must be appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum MoveReason {
     /// A replica is lost or damaged.
@@ -85,7 +85,7 @@ impl From<Reason> for MoveReason {
     }
 }
 
-/// How far a [`Move`] is. Stored by position: append only.
+/// The progress of a [`Move`]. Variants are stored by position, so new ones must be appended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MoveStep {
     /// New replicas are catching up. The move can still be cancelled.
@@ -105,13 +105,13 @@ pub enum MoveStep {
 /// A change of a group's voters. A group has at most one at a time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Move {
-    /// Never reused, so that a late command can't act on a later move.
+    /// The id of the move. Ids are never reused, so that a late command can't act on a later move.
     pub id: u64,
-    /// Why it was begun.
+    /// Why the move was begun.
     pub reason: MoveReason,
-    /// When it was begun, in milliseconds since 1970 by the clock of the node that proposed it.
+    /// When the move was begun, in milliseconds since 1970 by the clock of the node that proposed it.
     pub started_ms: i64,
-    /// How far it is.
+    /// The progress of the move.
     pub step: MoveStep,
 }
 
@@ -124,7 +124,8 @@ pub struct GroupInfo {
     pub preferred_leader: u64,
     /// The replicas that the group was bootstrapped with: only they may start it.
     pub founders: Vec<ReplicaInfo>,
-    /// The replicas that don't vote. Stored behind the rest of the meta state, as earlier releases lack them.
+    /// The replicas that don't vote. They are stored after the rest of the meta state, because earlier releases lack
+    /// them.
     #[serde(skip)]
     pub learners: Vec<ReplicaInfo>,
     /// The move that is under way. Stored like the learners.
@@ -133,7 +134,7 @@ pub struct GroupInfo {
 }
 
 impl GroupInfo {
-    /// A new group, whose voters are its initial voters.
+    /// Returns a new group whose founders are `replicas`, its first voters.
     pub fn founded(replicas: Vec<ReplicaInfo>, preferred_leader: u64) -> GroupInfo {
         GroupInfo {
             founders: replicas.clone(),
@@ -183,7 +184,7 @@ impl GroupInfo {
         .flat_map(|(replicas, role)| replicas.iter().map(move |replica| (*replica, role)))
     }
 
-    /// The replica that `node` holds, in any role. Of two, it is the voter.
+    /// Returns the replica that `node` holds, in any role. If the node holds two, it returns the voter.
     pub fn held_by(&self, node: u64) -> Option<(ReplicaId, ReplicaRole)> {
         let held = self.members().find(|(member, _)| member.node == node);
         held.map(|(member, role)| (member.replica, role))
@@ -202,8 +203,8 @@ impl GroupInfo {
         all.find(|r| r.replica == replica).map(|r| r.node)
     }
 
-    /// Replaces the replica of `node`, which has lost its data, by one with the id `next_replica`, and counts that up. A
-    /// leaving replica isn't needed any more, but every node keeps one of the meta group.
+    /// Replaces the replica of `node`, which has lost its data, by one with the id `next_replica`, and increments that.
+    /// A leaving replica is dropped instead, except in the meta group, of which every node keeps a replica.
     pub(super) fn renew(&mut self, group: GroupId, node: u64, next_replica: &mut ReplicaId) {
         let joining = match self.moving.as_mut().map(|moving| &mut moving.step) {
             Some(MoveStep::CatchingUp { joining, .. }) => joining.as_mut_slice(),

@@ -1,4 +1,4 @@
-//! How the meta state changes when a cluster is restored from a backup, or goes on without a lost majority.
+//! How the meta state changes when a cluster is restored from a backup, or continues after losing a majority.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,18 +17,19 @@ pub struct Recovery {
     pub survivors: BTreeSet<u64>,
     /// The groups that have lost their majority.
     pub groups: BTreeMap<GroupId, Revival>,
-    /// Above every replica id that the lost nodes may know. A state that has reached it has applied this command.
+    /// An id above every replica id that the lost nodes may know. A state whose `next_replica` has reached it has
+    /// applied this command.
     pub next_replica: ReplicaId,
     /// Says where the groups that are bootstrapped again get their state from.
     pub seeds: DocumentChange,
 }
 
-/// How a group goes on that has lost its majority.
+/// How a group continues after losing its majority.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Revival {
     /// One surviving replica has made itself the only voter.
     Forced {
-        /// That replica.
+        /// The replica that is now the only voter.
         voter: ReplicaInfo,
         /// New replicas.
         learners: Vec<ReplicaInfo>,
@@ -38,7 +39,8 @@ pub enum Revival {
 }
 
 impl Cluster {
-    /// This new cluster, with all that users have stored in `backed_up`. Nodes, replicas and invitations stay as they are.
+    /// Returns this new cluster with everything that users have stored in `backed_up`. Nodes, replicas and invitations
+    /// stay as they are.
     pub fn restored_from(mut self, backed_up: Cluster) -> Cluster {
         Arc::make_mut(&mut self.members).settings = backed_up.members.settings.clone();
         let mut restored = Cluster {

@@ -16,10 +16,10 @@ use super::scrubs::{Damage, ScrubPass, scrubbed};
 /// A longer description of damage is cut off, because every node stores it.
 const MAX_DAMAGE_CHARS: usize = 400;
 
-/// A change of the [`Scrubs`](super::scrubs::Scrubs). Stored by position: append only.
+/// A change of the [`Scrubs`](super::scrubs::Scrubs). Variants are stored by position, so new ones must be appended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ScrubCommand {
-    /// Has every replica scrubbed now.
+    /// Requests a scrub of every replica now.
     Request,
     /// What a node has found out about one of its replicas.
     Report {
@@ -27,7 +27,7 @@ pub enum ScrubCommand {
         group: GroupId,
         /// The replica.
         replica: ReplicaId,
-        /// The scrub that has ended. `None` if another reader has met the damage.
+        /// The scrub that has ended, or `None` if another reader has found the damage.
         pass: Option<ScrubPass>,
         /// The damage, if there is any.
         damage: Option<String>,
@@ -117,7 +117,8 @@ fn report(
         }
         (Some(what), Some(known)) if known.is_outdated_by(&what) => known.what = what,
         (Some(_), Some(_)) => {}
-        // The damaged rows may have expired. A pass that began earlier may have read them before they were damaged.
+        // A clean pass clears the damage, because the damaged rows may have expired. That doesn't hold for a pass that
+        // began before the report: it may have read the rows before they were damaged.
         (None, _) => {
             let began = pass.map_or(0, |pass| pass.epoch);
             record.damage.take_if(|damage| damage.epoch <= began);
@@ -206,7 +207,7 @@ mod tests {
         repair(cluster, (SHARD, replica), source, 0).inspect_err(|_| assert_eq!(*cluster, before))
     }
 
-    /// Of the initial voter with this id, whose node has the same id.
+    /// Returns the repair state of the initial voter `replica`, whose node has the same id.
     fn state(cluster: &Cluster, replica: ReplicaId, is_up: bool) -> RepairState {
         let (node, scrubs) = (replica, &cluster.members.scrubs);
         scrubs.repair_state(

@@ -14,20 +14,20 @@ use super::state::MetaState;
 use crate::{framed, level};
 
 const MAGIC: &[u8; 4] = b"QMET";
-/// What level 1 writes.
+/// The version that a cluster at level 1 writes.
 const VERSION_2: u8 = 2;
-/// As before, and behind it [`Since3`].
+/// Version 2, followed by [`Since3`].
 const VERSION_3: u8 = 3;
-/// As before, and behind it what is scraped.
+/// Version 3, followed by the scrape configurations.
 const VERSION_4: u8 = 4;
-/// As before, and behind it the documents.
+/// Version 4, followed by the documents.
 const VERSION_5: u8 = 5;
-/// As before, and behind it the quotas that shards have returned and [`Since6`].
+/// Version 5, followed by the quotas that shards have returned and [`Since6`].
 const VERSION_6: u8 = 6;
-/// As before, and behind it the later settings. It is written only if one of those is set.
+/// Version 6, followed by the later settings. This version is written only if one of those is set.
 const VERSION_7: u8 = 7;
 
-/// A state, and how far in the log it is.
+/// The meta state, with its position in the log.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Row {
     pub term: u64,
@@ -36,7 +36,7 @@ pub(super) struct Row {
     pub state: MetaState,
 }
 
-/// What version 2 has no place for.
+/// The fields that version 3 adds to version 2.
 #[derive(Debug, Serialize, Deserialize)]
 struct Since3 {
     level: u32,
@@ -80,7 +80,7 @@ pub fn cluster_of_snapshot(chunk: &[u8]) -> Result<Cluster, String> {
     row.state.cluster.ok_or_else(|| "it has no cluster".to_owned())
 }
 
-/// The one chunk of a snapshot with this state. Its position is given when it is installed.
+/// Encodes the one chunk of a snapshot with this state. The log position is set when the snapshot is installed.
 pub fn snapshot_of_cluster(cluster: Cluster) -> Result<Vec<u8>, String> {
     let row = Row {
         term: 0,
@@ -110,7 +110,7 @@ impl Row {
         }
     }
 
-    /// In the newest version that the cluster's level allows.
+    /// Encodes the row in the newest version that the cluster's level allows.
     pub(super) fn encode(&self) -> Result<Vec<u8>, String> {
         match &self.state.cluster {
             Some(cluster) if cluster.level > level::FIRST => {

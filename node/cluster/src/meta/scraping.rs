@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-/// The limit for all tenants together, because the meta state is one row, and one message as a snapshot.
+/// The size limit for all tenants together. It is needed because the meta state is one row, and its snapshot is one
+/// message.
 const MAX_BYTES: usize = 8 << 20;
 
 /// A tenant's `scrape_configs`. It holds passwords, so `Debug` doesn't show it.

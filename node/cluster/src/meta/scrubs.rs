@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::placement::{GroupInfo, ReplicaInfo};
 
-/// How the text of a [`Damage`] begins if it keeps its replica from being opened, and so from voting.
+/// The prefix of the text of a [`Damage`] that keeps its replica from being opened, and so from voting.
 pub(crate) const UNOPENED: &str = "it can't be opened: ";
 /// The message about a group that [lacks its quorum](Scrubs::lacks_quorum).
 pub(crate) const NO_QUORUM: &str = "has no quorum, because too many of its replicas can't be opened; \
@@ -17,11 +17,11 @@ pub(crate) const NO_QUORUM: &str = "has no quorum, because too many of its repli
 /// One reading of a replica, to its end or to its first damage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScrubPass {
-    /// The [`Scrubs::epoch`] that its node knew when it began.
+    /// The [`Scrubs::epoch`] that the replica's node knew when the pass began.
     pub epoch: u64,
-    /// When it ended, in milliseconds since 1970 by the clock of its node.
+    /// When the pass ended, in milliseconds since 1970 by the clock of the replica's node.
     pub finished_ms: i64,
-    /// The bytes that it read.
+    /// The number of bytes that the pass read.
     pub bytes: u64,
 }
 
@@ -35,7 +35,8 @@ pub struct Damage {
 }
 
 impl Damage {
-    /// Whether a later report of its replica is news: the replica couldn't be opened and now can, or the reverse.
+    /// Whether a later report `what` should replace this one: the replica couldn't be opened and now can, or the
+    /// reverse.
     pub fn is_outdated_by(&self, what: &str) -> bool {
         self.what.starts_with(UNOPENED) != what.starts_with(UNOPENED)
     }
@@ -44,24 +45,25 @@ impl Damage {
 /// What is known of one replica.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScrubRecord {
-    /// Its last scrub.
+    /// The replica's last scrub.
     pub pass: Option<ScrubPass>,
-    /// Its damage, until it is replaced or a later scrub finds none.
+    /// The replica's damage, until the replica is replaced or a later scrub finds none.
     pub damage: Option<Damage>,
 }
 
 /// The scrubs of a cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scrubs {
-    /// Grows with each request for a scrub and with each new damage. It orders them and the passes without a clock.
+    /// A counter that grows with each request for a scrub and with each new damage. It orders those events and the
+    /// passes without a clock.
     pub epoch: u64,
     /// The epoch that an operator's last request began.
     pub requested: u64,
-    /// By group and replica. It may still have replicas that have left their group.
+    /// The records by group and replica. Replicas that have left their group may still have one.
     pub replicas: BTreeMap<(GroupId, ReplicaId), ScrubRecord>,
 }
 
-/// How far the repair of a damaged replica is. Its text is for operators.
+/// The progress of the repair of a damaged replica. The `Display` text is for operators.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum RepairState {
     /// No peer has been scrubbed since the damage was found.
@@ -70,7 +72,7 @@ pub enum RepairState {
     /// The group has another move, or its leader is about to begin this one.
     #[error("it waits for its turn, because a group has one move at a time")]
     Queued,
-    /// Its successor is being filled.
+    /// The new replica is being filled.
     #[error("it is being copied from an intact replica")]
     Copying,
     /// Older nodes couldn't read the commands of a repair.
@@ -130,8 +132,8 @@ impl Scrubs {
         scrubbed(info).filter(move |held| self.is_damaged(group, held.replica))
     }
 
-    /// Whether the voters that can be opened are no majority. `voteless` is a new voter, which doesn't
-    /// count before a leader has admitted it.
+    /// Whether damage has left too few voters that can be opened to form a majority. `voteless` is a new voter, which
+    /// doesn't count before a leader has admitted it.
     pub fn lacks_quorum(&self, group: GroupId, info: &GroupInfo, voteless: Option<ReplicaId>) -> bool {
         let is_unopened = |voter: &ReplicaInfo| {
             let damage = self.damage(group, voter.replica);
@@ -142,7 +144,8 @@ impl Scrubs {
         voters.iter().any(is_unopened) && voters.iter().filter(votes).count() * 2 <= voters.len()
     }
 
-    /// Whether only damaged voters stay if those on the nodes `removed` leave, although one of these may be intact.
+    /// Whether removing the voters on the nodes `removed` would leave only damaged voters, although one of those
+    /// removed may be intact.
     pub fn drops_last_intact(&self, group: GroupId, info: &GroupInfo, removed: &[u64]) -> bool {
         let voters = info.replicas.iter();
         let mut intact = voters
@@ -202,7 +205,8 @@ impl Scrubs {
     }
 }
 
-/// The replicas of a group that are scrubbed. A joining one checks its rows as they arrive, and a leaving one is erased.
+/// Returns the replicas of a group that are scrubbed: its voters and learners. A joining replica checks its rows as
+/// they arrive, and a leaving one is about to be erased.
 pub fn scrubbed(info: &GroupInfo) -> impl Iterator<Item = ReplicaInfo> + '_ {
     info.replicas.iter().chain(&info.learners).copied()
 }

@@ -6,7 +6,7 @@ use std::fmt;
 use quorate_api::settings::{MAX_GROUPS_OF_SIGNAL, SETTINGS, Setting, SettingKind};
 use serde::{Deserialize, Serialize};
 
-/// A setting with its new value. The bytes are those of an enum with a variant for each setting.
+/// A setting with its new value. It is encoded like an enum with a variant for each setting.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettingChange {
     id: u32,
@@ -70,7 +70,7 @@ impl fmt::Debug for SettingChange {
 /// The values of all settings but the replication factor, which is a field of the [`Cluster`](super::Cluster).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterSettings {
-    /// The settings 1 to 4, which have fixed places in the meta row.
+    /// The values of the settings with ids 1 to 4, which have fixed positions in the meta row.
     fixed: [u64; 4],
     /// The later settings that an operator has changed, by id. They are stored at the end of the row.
     #[serde(skip)]

@@ -24,53 +24,54 @@ use crate::level;
 /// Why a command that needs a higher format level is refused.
 pub const UNFINISHED: &str = "an upgrade isn't finished; run `quorate cluster finalize` first";
 
-/// A change of the meta state. Discriminants are the order of this list: append only.
+/// A change of the meta state. Variants are stored by position, so new ones must be appended.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Command {
-    /// Makes the cluster; ignored when there is one.
+    /// Creates the cluster. Ignored if there is one already.
     Bootstrap(Box<Cluster>),
-    /// A node's addresses, zone or weight.
+    /// Updates a node's addresses, zone or weight.
     UpsertNode(NodeInfo),
     /// A node came back empty: every replica it held is replaced by a new one.
     Join {
         /// The node.
         node: NodeInfo,
-        /// Random, made by the joining data directory.
+        /// A random number, made by the joining data directory, that identifies the request.
         nonce: u64,
     },
-    /// Changes limits: of one tenant, or those that count for all that have none of their own.
+    /// Changes the limits of one tenant, or the cluster's limits, which apply to all tenants that don't override them.
     SetLimits {
-        /// Absent: for all.
+        /// The tenant, or `None` for the cluster's limits.
         tenant: Option<String>,
-        /// Names and new values; no value gives a tenant's limit up for that of all.
+        /// The names of the limits with their new values. `None` removes a tenant's override, so that the cluster's
+        /// value applies.
         changes: Vec<(String, Option<u64>)>,
     },
     /// A shard asks for a larger share of a tenant's series.
     Lease(LeaseRequest),
     /// Lets all nodes write the formats of a level. There is no way back.
     RaiseLevel(u32),
-    /// As `Bootstrap`, by initial nodes that all know the level.
+    /// Like `Bootstrap`, but at a format level that all initial nodes support.
     Found {
         /// The cluster.
         cluster: Box<Cluster>,
-        /// Where it begins.
+        /// The format level at which the cluster begins.
         level: u32,
     },
-    /// Adds a group to a running cluster; nothing if it is there.
+    /// Adds a group to a running cluster. Does nothing if the group exists.
     AddGroup {
-        /// Its id, which also says what kind of group it is.
+        /// The id of the group, which also says what kind of group it is.
         group: GroupId,
-        /// The nodes that hold it. The first one should lead.
+        /// The nodes that hold the group. The first one should lead.
         nodes: Vec<u64>,
     },
     /// Adds a token, or replaces it.
     AddToken {
-        /// Its id.
+        /// The id of the token.
         id: String,
-        /// Its other properties.
+        /// The other properties of the token.
         token: StoredToken,
     },
-    /// Ends a token.
+    /// Revokes the token with this id.
     RevokeToken(String),
     /// Notes a change that somebody is about to make.
     Record(StoredChange),
@@ -78,18 +79,18 @@ pub enum Command {
     AddUser {
         /// The name.
         name: String,
-        /// Its other properties.
+        /// The other properties of the user.
         user: StoredUser,
     },
-    /// Ends a user's login.
+    /// Removes the user with this name.
     RemoveUser(String),
-    /// A command with the record of who asked for it. Neither counts without the other.
+    /// A command with the audit record of who asked for it. Either both are applied or neither.
     Recorded(StoredChange, Box<Command>),
     /// Replaces what is scraped for a tenant.
     SetScraping {
         /// The tenant.
         tenant: String,
-        /// Empty: nothing.
+        /// The scrape configuration. An empty text removes it.
         text: ScrapeText,
     },
     /// Puts or removes a document. Not to be proposed below [`level::DOCUMENTS`]: it would stop older nodes.
@@ -98,11 +99,11 @@ pub enum Command {
     ReturnQuota(QuotaReturn),
     /// Changes nodes or settings. Not to be proposed below [`level::MEMBERS`]: it would stop older nodes.
     Members(MemberCommand),
-    /// Changes where a group's replicas are. Not to be proposed below [`level::MEMBERS`] either.
+    /// Changes where a group's replicas are. Not to be proposed below [`level::MEMBERS`]: it would stop older nodes.
     Move(GroupId, MoveCommand),
-    /// Invites or admits a node. Not to be proposed below [`level::MEMBERS`] either.
+    /// Invites or admits a node. Not to be proposed below [`level::MEMBERS`]: it would stop older nodes.
     Admission(AdmissionCommand),
-    /// Goes on without lost nodes. Not to be proposed below [`level::BACKUPS`].
+    /// Continues the cluster without its lost nodes. Not to be proposed below [`level::BACKUPS`].
     Recover(Box<Recovery>),
 }
 
@@ -120,9 +121,9 @@ pub enum Reply {
     },
     /// Refused; nothing changed.
     Refused(String),
-    /// The series that the shard may have of the tenant, `u64::MAX` for any number.
+    /// The number of the tenant's series that the shard may have, or `u64::MAX` for any number.
     Leased(u64),
-    /// Nothing can be given out before these shards have said what they hold.
+    /// No quota can be granted until the listed shards have reported what they hold.
     LeaseAwaits(Vec<GroupId>),
     /// The response to [`Command::SetDocument`].
     Document(DocumentOutcome),
@@ -151,7 +152,7 @@ impl MetaState {
             (Command::Lease(request), Some(cluster)) => cluster.lease(request),
             (Command::ReturnQuota(returned), Some(cluster)) => cluster.take_back(returned),
             (Command::RaiseLevel(level), Some(cluster)) => {
-                // Shards count other series from here on.
+                // From this level on, shards count series differently, so the old quotas become void.
                 if cluster.level < level::ACTIVE_SERIES && level >= level::ACTIVE_SERIES {
                     cluster.tenants.begin_epoch();
                 }
@@ -254,7 +255,7 @@ impl Cluster {
     }
 
     fn change_access(&mut self, change: impl FnOnce(&mut Access) -> Result<(), String>) -> Reply {
-        // The first release has no place for it.
+        // The first release's format can't store tokens, users or audit records.
         if self.level == level::FIRST {
             return Reply::Refused(UNFINISHED.into());
         }
@@ -352,7 +353,7 @@ pub(crate) mod tests {
         }
     }
 
-    /// Three nodes, the meta group and one shard.
+    /// Returns a cluster with three nodes, the meta group and one shard.
     pub(crate) fn cluster() -> Cluster {
         let ring = Ring::build(
             1,

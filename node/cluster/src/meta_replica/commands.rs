@@ -18,7 +18,7 @@ use crate::peers::{Peers, Purpose};
 
 /// The longest wait at each node that is asked.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(2);
-/// No further node is asked after this time. It leaves room for one that is frozen.
+/// No further node is asked after this time. It is longer than `COMMAND_TIMEOUT`, to allow for one frozen node.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Finds the meta group's leader by the peer table, because the placement is part of what that group holds.
@@ -29,7 +29,8 @@ struct MetaDirectory<'a> {
 }
 
 impl Directory for MetaDirectory<'_> {
-    /// This node if it leads, then the last leader, then voters, and those that respond before the others.
+    /// Returns only this node if it leads. Otherwise returns the other nodes, with those that respond first, and among
+    /// them the last leader and then the voters.
     fn candidates(&self, _: u32) -> Result<Vec<u64>, ApiError> {
         let peers = self.peers;
         if self
@@ -55,13 +56,14 @@ impl Directory for MetaDirectory<'_> {
         self.peers.no_quorum(&self.peers.meta_voters(), lost)
     }
 
-    /// A peer may refuse this node for a reason of its own, such as its version.
+    /// Another node is tried after any error, because a peer may refuse this node for a reason of its own, such as its
+    /// version.
     fn passes_on(&self, _: ErrorCode) -> bool {
         true
     }
 }
 
-/// Has the leader of the meta group carry out `command`. `group` is this node's replica, if it has one. Commands are
+/// Proposes `command` to the leader of the meta group. `group` is this node's replica, if it has one. Commands are
 /// idempotent, so the caller may repeat them after any error.
 pub(crate) async fn propose(
     peers: &Peers,

@@ -21,13 +21,14 @@ static SPEC: KindSpec = KindSpec {
     ..KindSpec::new("the meta group", META_GROUP..=META_GROUP)
 };
 
-/// The group that holds the placement of all groups. So the node's identity names its replica, and not the placement.
+/// The kind of the meta group. That group holds the placement of all groups, so a node finds its replica of it in its
+/// identity and not in the placement.
 pub struct MetaKind {
-    /// Holds one row for each replica.
+    /// The database, which holds one row for each replica.
     pub db: Arc<Db>,
-    /// A row is deleted with the next batch of the log.
+    /// The log, with whose next batch the row of an erased replica is deleted.
     pub log: RaftLog,
-    /// Gets every state that is applied.
+    /// The channel that receives every applied state.
     pub states: watch::Sender<Arc<MetaState>>,
 }
 

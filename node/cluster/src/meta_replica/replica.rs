@@ -13,16 +13,16 @@ use crate::peers::Peers;
 /// This node's replica of the meta group.
 #[derive(Clone)]
 pub struct MetaReplica {
-    /// Its id.
+    /// The id of the replica.
     pub replica: ReplicaId,
-    /// Its Raft group.
+    /// The replica's handle on the Raft group.
     pub group: Group,
-    /// Its state.
+    /// The replica's state machine.
     pub machine: MetaMachine,
 }
 
 impl MetaReplica {
-    /// Has the meta group carry out a command: here if this replica leads, else through `peers`. Commands are
+    /// Proposes a command to the meta group: locally if this replica leads, and otherwise through `peers`. Commands are
     /// idempotent, so the caller may repeat them after any error.
     pub fn command<'a>(
         &'a self,
@@ -36,7 +36,7 @@ impl MetaReplica {
     }
 }
 
-/// Makes the meta state durable now, for a step that must not be taken before a restart would know that state.
+/// Makes the meta state durable now. Call it before a step that is safe only if a restart would find that state.
 pub async fn flush_meta(meta: &MetaReplica) {
     purge_after_flush(&meta.group, ReplicaState::flush(&meta.machine).await).await;
 }

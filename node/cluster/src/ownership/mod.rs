@@ -24,8 +24,8 @@ use crate::view::{CurrentView, View};
 
 /// Names a piece of work that one node at a time should do.
 ///
-/// Nodes of two releases run together during an upgrade and have to agree on the owner, so the way from a key to its group
-/// must never change.
+/// Nodes of two releases run together during an upgrade and have to agree on the owner, so the mapping from a key to
+/// its group must never change.
 #[derive(Debug, Clone, Copy)]
 pub enum WorkKey<'a> {
     /// Work that exists once in a cluster. It belongs to the meta group.
@@ -94,8 +94,9 @@ impl Ownership {
         }
     }
 
-    /// The term in which this node owns a key, if it does. Between two different terms, other nodes may have owned the key. A
-    /// node that loses a key and gets it back in the same term was its only owner.
+    /// Returns the term in which this node owns a key, or `None` if it doesn't own it. Between two different terms,
+    /// other nodes may have owned the key. A node that loses a key and gets it back in the same term was its only
+    /// owner.
     pub fn term(&self, key: WorkKey<'_>) -> Option<u64> {
         let view = self.view.get().filter(|view| !view.is_quiet())?;
         let group = key.group(&view)?;
@@ -107,8 +108,8 @@ impl Ownership {
         self.term(key).is_some()
     }
 
-    /// Changes whenever the [`term`](Self::term) of any key may have changed. Subscribe before you read a term, or a change in
-    /// between is lost.
+    /// Returns a receiver that is notified whenever the [`term`](Self::term) of any key may have changed. Subscribe
+    /// before you read a term, or a change in between is lost.
     pub fn subscribe(&self) -> watch::Receiver<()> {
         self.changes.subscribe()
     }
@@ -170,7 +171,8 @@ impl Ownership {
         }
     }
 
-    /// Notifies subscribers when keys get their groups, or other groups. Most changes of the view don't affect that.
+    /// Notifies subscribers when the mapping from keys to groups becomes known or changes. Most changes of the view
+    /// don't affect it.
     async fn follow_ring(&self) {
         let layout = |view: &View| Some((view.ring.epoch(), view.shards().count(), view.is_quiet()));
         let mut seen = None;
@@ -187,7 +189,8 @@ impl Ownership {
 enum LeaderState {
     NotLeader,
     WithQuorum(u64),
-    /// Raft lets a leader stay until it hears of a higher term, but another replica may lead by now.
+    /// The replica leads in this term but has lost its quorum. Raft lets it stay leader until it learns of a higher
+    /// term, but another replica may lead by now.
     WithoutQuorum(u64),
 }
 
@@ -211,7 +214,7 @@ impl LeaderState {
         let quorum_changed = async {
             match self {
                 LeaderState::NotLeader => pending().await,
-                // A missing response causes no event, so this one sleeps until the quorum timeout would be over.
+                // A missing response causes no event, so this wait sleeps until the quorum timeout would be over.
                 LeaderState::WithQuorum(_) => _ = group.until_quorum_lost().await,
                 LeaderState::WithoutQuorum(_) => group.until_quorum_regained().await,
             }

@@ -24,7 +24,7 @@ struct Node {
 }
 
 impl Node {
-    /// The node has no view yet.
+    /// Starts a node that has no view yet.
     fn start(network: &Arc<TestNetwork>, id: u64) -> Node {
         let (disk, view) = (MemDisk::new(), Arc::<CurrentView>::default());
         let (log, ownership) = (
@@ -54,7 +54,8 @@ impl Node {
         opened.await.unwrap()
     }
 
-    /// Looks at the key only after a notification, so a lost one fails the test.
+    /// Waits until the node no longer owns the key. It checks only after a notification, so a lost notification fails
+    /// the test.
     async fn released(&self) {
         let mut changes = self.ownership.subscribe();
         while self.ownership.owns(KEY) {

@@ -13,33 +13,34 @@ use super::{Peer, Peers};
 use crate::instance::ClusterInstance;
 use crate::meta::NodeInfo;
 
-/// How long a [`Claim`] holds. A member repeats it at least every few seconds.
+/// How long a [`Claim`] is valid. A member repeats it at least every few seconds.
 const CLAIM_HOLDS: Duration = Duration::from_secs(10);
 
 /// The gRPC addresses at which a peer may listen.
 #[derive(Debug, Default)]
 pub(super) struct Addresses {
-    /// From the key `peers`.
+    /// The address from the configuration key `peers`.
     pub(super) configured: Option<String>,
-    /// From the meta state.
+    /// The address from the meta state.
     pub(super) listed: Option<String>,
-    /// The HTTP address from the meta state. Only another one from the key `peers` is kept when it changes.
+    /// The HTTP address from the meta state. When it changes, the address in use follows, unless the key `peers` gave a
+    /// different one.
     pub(super) listed_http: String,
-    /// From the node itself, directly or through another member.
+    /// The address that the node itself has advertised, directly or through another member.
     advertised: Option<NodeAddress>,
 }
 
 /// A member of another cluster looks for this node as one of its own.
 #[derive(Debug, Clone)]
 pub(crate) struct Claim {
-    /// That member.
+    /// The member that looks for this node.
     pub(crate) by: NodeAddress,
-    /// Its cluster.
+    /// The cluster of that member.
     pub(crate) instance: ClusterInstance,
     at: Instant,
 }
 
-/// A node of which only the address is known.
+/// Returns the `NodeInfo` of a node of which only the address is known.
 fn at(id: u64, grpc: &str) -> NodeInfo {
     NodeInfo {
         id,
@@ -51,7 +52,7 @@ fn at(id: u64, grpc: &str) -> NodeInfo {
 }
 
 impl Peers {
-    /// Notes where a caller listens. It must have proved that it is that node.
+    /// Records where a caller listens. The caller must have proved that it is that node.
     pub(crate) fn note_address(&self, address: NodeAddress) {
         if let Some(peer) = self.table.write().get_mut(&address.node_id)
             && !address.grpc.is_empty()
@@ -90,7 +91,7 @@ impl Peers {
 
     /// Sets this node's incarnation number. Only the first call counts.
     pub(crate) fn set_incarnation(&self, count: u64) {
-        // A process is one start.
+        // A process has only one incarnation number, so a second call changes nothing.
         let _ = self.incarnation.set(count);
     }
 
@@ -104,8 +105,9 @@ impl Peers {
         }
     }
 
-    /// Notes whether it was `node` that has responded at its address. A connection to anything else would stay open for
-    /// ever, so all are made again until the name is right, and once more then for those that were made meanwhile.
+    /// Records whether it was `node` that responded at its address. A connection to anything else would stay open
+    /// forever, so all connections are closed each time until the name resolves correctly. They are then closed once
+    /// more, to drop those that were made meanwhile.
     pub(crate) fn note_responder(&self, node: u64, is_right: bool) {
         if let Some(peer) = self.table.write().get_mut(&node) {
             if !is_right || peer.was_mistaken {
@@ -117,7 +119,7 @@ impl Peers {
 
     /// Notes that `node`, or whatever responds at its address, has refused a `Hello`.
     pub(crate) fn note_refused_hello(&self, node: u64, refusal: &Status) {
-        // Every release has this method.
+        // Every release has the `Hello` method, so another program has responded.
         if refusal.code() == Code::Unimplemented {
             self.note_responder(node, false);
         }
@@ -136,7 +138,7 @@ impl Peers {
         node == self.own || self.table.read().get(&node).is_some_and(|peer| peer.is_found)
     }
 
-    /// Returns when a peer hasn't responded to a `Hello`.
+    /// Waits until a peer fails to respond to a `Hello`.
     pub(crate) async fn missed(&self) {
         self.missed.notified().await;
     }
@@ -171,7 +173,8 @@ impl Peers {
         addresses
     }
 
-    /// Uses an address at which `node` has responded. An unknown node is greeted from now on: it has a newer member list.
+    /// Switches to an address at which `node` has responded. An unknown node is added and gets `Hello` calls from now
+    /// on, because it has a newer member list.
     pub(crate) fn found_at(&self, node: u64, grpc: &str) {
         let mut table = self.table.write();
         if node == self.own || self.is_removed(node) {
@@ -198,7 +201,7 @@ impl Peers {
         *self.claim.write() = Some(Claim { by, instance, at });
     }
 
-    /// The claim that holds at the moment. One that this node has followed holds no longer.
+    /// Returns the claim that is valid at the moment. A claim ends when this node joins the claiming cluster.
     pub(crate) fn claim(&self) -> Option<Claim> {
         let claim = self.claim.read().clone()?;
         let ClusterInstance { cluster_id, origin } = &claim.instance;

@@ -25,13 +25,14 @@ pub const MAX_FRAME_BYTES: u32 = 256 << 10;
 /// Largest message between nodes: a capped log read plus one entry, with room to spare.
 pub const MAX_MESSAGE_BYTES: usize = 80 << 20;
 
-/// The time for a connection and its handshakes: four of the longest round trips through a relay, or two and a lost packet.
+/// The timeout for a connection and its handshakes. It allows for four of the longest round trips through a relay, or
+/// for two and a lost packet.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The interval of HTTP/2 pings and the time for their response, on connections that are never idle while they are used.
 /// They end the calls to a frozen process, or through a proxy that has lost its other side.
 const QUICK_PINGS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(2));
-/// The same on connections that are often idle. Each ping wakes both nodes, and TCP's keep-alive
-/// notices a dead host or link without that.
+/// The interval and the timeout of HTTP/2 pings on connections that are often idle. They are longer, because each ping
+/// wakes both nodes, and TCP's keep-alive notices a dead host or link without that.
 const SLOW_PINGS: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(5));
 /// A request waits at least this long before it is given up because its peer is unreachable.
 const MIN_WAIT: Duration = Duration::from_secs(3);
@@ -58,14 +59,14 @@ pub enum Purpose {
     Probe,
 }
 
-/// The way to a node that can't be reached directly.
+/// The route through a relay to a node that can't be reached directly.
 #[derive(Debug, Clone)]
 pub struct RelayRoute {
     /// The node that relays.
     pub node: u64,
-    /// A connection to it that carries only this tunnel, so that a stalled tunnel holds up nothing else.
+    /// A connection to the relay that carries only this tunnel, so that a stalled tunnel holds up nothing else.
     pub channel: Channel,
-    /// Says which node calls.
+    /// The request metadata that identifies the calling node.
     pub metadata: MetadataMap,
 }
 
@@ -74,18 +75,20 @@ pub struct RelayRoute {
 pub struct Dial {
     /// The node.
     pub node: u64,
-    /// Its gRPC address.
+    /// The gRPC address of the node.
     pub address: Arc<str>,
     /// `None` for a direct connection.
     pub relay: Option<RelayRoute>,
     /// The connection fails once this is cancelled.
     pub closed: CancellationToken,
-    /// Takes the node if the connection can't be made. `None` if that says nothing of its link.
+    /// The set to which the node is added if the connection can't be made. `None` if such a failure says nothing about
+    /// the node's link.
     pub suspects: Option<Arc<Suspects>>,
 }
 
 impl Dial {
-    /// A direct connection that stands for no route.
+    /// Returns a direct connection that isn't tied to the peer's route: nothing closes it, and its failure makes no
+    /// suspect.
     pub fn direct(node: u64, address: &str) -> Dial {
         Dial {
             node,
@@ -135,11 +138,12 @@ impl Peers {
             links.note_traffic(node);
             links.refuses_connections(node)
         };
-        // While no new connection can be made, all purposes use that of the probes, which is known to work.
+        // While no new connection can be made, all purposes share the connection of the probes, which is known to work.
         self.dial(node, if is_shared { Purpose::Read } else { purpose })
     }
 
-    /// The connection that has exactly this `purpose`, whatever `node` runs and whether or not it is admitted.
+    /// Returns the connection for exactly this `purpose`, without checking the release of `node` or whether it is
+    /// admitted.
     pub(crate) fn dial(&self, node: u64, purpose: Purpose) -> Result<Channel, Status> {
         let known = |table: &BTreeMap<u64, Peer>| table.get(&node)?.channels.get(&purpose).cloned();
         if let Some(channel) = known(&self.table.read()) {
@@ -270,7 +274,7 @@ impl Peers {
     }
 }
 
-/// The response of a peer, or `DeadlineExceeded` if it takes longer than `timeout`.
+/// Waits for the response of a peer. Fails with `DeadlineExceeded` if it takes longer than `timeout`.
 pub async fn response_within<A>(
     timeout: Duration,
     asked: impl Future<Output = Result<A, Status>>,

@@ -13,7 +13,8 @@ use super::{Peer, Peers};
 use crate::instance::{instance_name, is_recovered_from};
 use crate::level;
 
-/// A peer that was away for longer is compared again: a third node may have been restored meanwhile.
+/// How long an admission is valid. A peer that was away for longer is compared again, because a third node may have
+/// been restored meanwhile.
 const ADMITTED_FOR: Duration = Duration::from_secs(60);
 
 impl Peers {
@@ -37,7 +38,7 @@ impl Peers {
         own.is_none_or(|(_, header)| *header == instance_name(id, origin).as_str())
     }
 
-    /// From now on, only `Hello` is exchanged with a peer until it is admitted.
+    /// Revokes all admissions. From now on, only `Hello` is exchanged with a peer until it is admitted.
     pub fn admit_none(&self) {
         self.admits.store(true, Ordering::Relaxed);
         for peer in self.table.write().values_mut() {
@@ -45,20 +46,21 @@ impl Peers {
         }
     }
 
-    /// Notes whether the data directories of this node and of `node` fit together.
+    /// Records whether `node` is admitted, which means that its data directory and this node's are consistent with each
+    /// other.
     pub(crate) fn admit(&self, node: u64, admitted: bool) {
         if let Some(peer) = self.table.write().get_mut(&node) {
             peer.admitted = admitted.then(Instant::now);
         }
     }
 
-    /// Returns when a peer that isn't admitted has called, so that it can be probed at once.
+    /// Waits until a peer that isn't admitted calls, so that it can be probed at once.
     pub(crate) async fn unadmitted_call(&self) {
         self.unadmitted_call.notified().await;
     }
 
-    /// Whether more than `Hello` may be exchanged with `node`. One that this node doesn't know yet has joined
-    /// meanwhile, and has compared by itself.
+    /// Whether more than `Hello` may be exchanged with `node`. A node that isn't in the table counts as admitted: it
+    /// has joined meanwhile, and has done the comparison itself.
     pub(crate) fn is_admitted(&self, node: u64) -> bool {
         let is_admitted = |peer: &Peer| peer.admitted.is_some_and(|at| at.elapsed() < ADMITTED_FOR);
         node == self.own
@@ -83,7 +85,7 @@ impl Peers {
         let _ = self.planned_cluster_id.set(id.to_owned());
     }
 
-    /// Whether this node has certificates. Only they plan a cluster's id.
+    /// Whether this node has certificates. Only certificates fix a cluster's id in advance, so the planned id shows it.
     pub(crate) fn has_certificates(&self) -> bool {
         self.planned_cluster_id.get().is_some()
     }
@@ -99,7 +101,8 @@ impl Peers {
         self.cluster.get().map(|(id, _)| id.as_str())
     }
 
-    /// Refuses a caller that was removed. `cluster` is its header: a node of another cluster instance must not end because of this.
+    /// Refuses a caller that was removed. `cluster` is the caller's cluster header. The refusal makes the caller stop,
+    /// unless that header names an unrelated cluster instance.
     pub fn check_not_removed(&self, node: u64, cluster: Option<&str>) -> Result<(), Status> {
         if !self.is_removed(node) {
             return Ok(());
@@ -135,7 +138,8 @@ impl Peers {
         self.cluster.get().is_some_and(|(_, own)| *own == cluster)
     }
 
-    /// From now on nodes that don't know the formats of this level are cut off. They would read too little.
+    /// Sets the cluster's format level. From now on, nodes that don't know its formats are cut off, because they
+    /// couldn't read everything.
     pub fn set_level(&self, level: u32) {
         self.level.store(level, Ordering::Relaxed);
     }
@@ -168,7 +172,8 @@ impl Peers {
         request
     }
 
-    /// The sending node of a call, refused when it belongs to another cluster, was removed, is too old or isn't admitted.
+    /// Returns the node that sent a call. Fails if that node belongs to another cluster, was removed, is too old or
+    /// isn't admitted.
     pub fn caller(&self, metadata: &MetadataMap) -> Result<u64, Status> {
         let node = metadata
             .get(NODE_ID_HEADER)

@@ -29,14 +29,16 @@ impl Inbound {
         self.has_response.store(true, Ordering::Relaxed);
     }
 
-    /// Without certificates, a member refuses a caller whom it can't call back.
+    /// Counts an `UnknownCaller` refusal as a response. Without certificates, that is how a member refuses a caller
+    /// that it can't call back.
     pub(crate) fn note_refusal(&self, refusal: &Status) {
         if code_of(refusal) == ErrorCode::UnknownCaller {
             self.note_response();
         }
     }
 
-    /// Reports it while members respond and none has called this node at `address`. It returns at the first call.
+    /// Waits until a member calls this node at `address`. If members respond but none calls, it logs that and keeps the
+    /// node unready meanwhile.
     pub async fn await_first_call(&self, address: &str, readiness: &Readiness) {
         let reporting = async {
             loop {

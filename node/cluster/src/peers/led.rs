@@ -1,5 +1,5 @@
-//! Which groups each node says that it leads, and in which of them it commits nothing. So a node knows whether a group works
-//! without a replica of it.
+//! Tracks which groups each node says that it leads, and in which of them it commits nothing. From this, a node knows
+//! whether a group works even if it has no replica of that group.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,8 @@ use quorate_raft_log::GroupId;
 
 use super::Peers;
 
-/// A node that waits for one peer asks the others only every three seconds.
+/// How long a report is valid. It allows for a node that waits for one peer, and so asks the others only every three
+/// seconds.
 const VALID_FOR: Duration = Duration::from_millis(3_500);
 
 impl Peers {

@@ -14,17 +14,18 @@ use quorate_runtime::tick_time;
 use super::Peers;
 use crate::connectivity::{Connectivity, LeaderChoice, LinkStatus, Voters};
 
-/// The probes of a link with traffic carry this much each way, so that a narrow link shows as a slow one: 32 ms at 1 Mbit/s.
+/// The padding of probes on a link with traffic, in each direction. It makes a narrow link show as a slow one: it takes
+/// 32 ms at 1 Mbit/s.
 const PADDING: &[u8] = &[0; 4_000];
-/// In a larger cluster the padding shrinks, so that its sum stays the same.
+/// In a cluster with more nodes than this, the padding shrinks so that its total stays the same.
 const FULLY_PADDED_PEERS: usize = 16;
 
 /// A broken link has its relay within this time: a probe is due, it is overdue, a new connection fails, and Raft reconnects.
 const RELAYED_WITHIN: Duration = Duration::from_secs(6);
-/// A peer may still have responded for this long after a replica has last heard of a majority.
+/// A peer may still have responded for this long after a replica last had contact with a majority.
 const LAST_RESPONSE: Duration = Duration::from_millis(500);
 
-/// The time for [`Connectivity`].
+/// Returns the current time on the clock that [`Connectivity`] uses.
 pub(crate) fn now() -> Duration {
     tick_time(tokio::time::Instant::now())
 }
@@ -54,8 +55,8 @@ impl Peers {
         self.uses_relays.store(uses_relays, Ordering::Relaxed);
     }
 
-    /// The error with which requests give up when the local replica has heard of no majority of `voters` for `lost`, or
-    /// `None` while a relay is expected to change that.
+    /// Returns the error with which requests give up when the local replica has had no contact with a majority of
+    /// `voters` for `lost`. Returns `None` while a relay is expected to change that.
     pub(crate) fn no_quorum(&self, voters: &[u64], lost: Duration) -> Option<ApiError> {
         (!self.expects_relay(voters, lost)).then(|| {
             let what = format!("no majority of its replicas has responded for {lost:.1?}");
@@ -63,8 +64,9 @@ impl Peers {
         })
     }
 
-    /// Whether requests should wait although the local replica has heard of no majority for `lost`. If most `voters` have
-    /// responded to this node since, then probably only the link to the leader is broken, and it is about to get a relay.
+    /// Whether requests should wait although the local replica has had no contact with a majority for `lost`. If most
+    /// `voters` have responded to this node since, then probably only the link to the leader is broken, and it is about
+    /// to get a relay.
     pub(super) fn expects_relay(&self, voters: &[u64], lost: Duration) -> bool {
         let since = lost.saturating_sub(LAST_RESPONSE);
         let responds = |node: &&u64| **node == self.own || self.responded_within(**node, since);
@@ -97,7 +99,7 @@ impl Peers {
         self.connectivity().failing_sources(node, now())
     }
 
-    /// What makes a probe large enough to notice a narrow link.
+    /// Returns the padding that makes a probe large enough to detect a narrow link.
     pub(crate) fn padding(&self) -> Bytes {
         let peers = self.table.read().len().max(FULLY_PADDED_PEERS);
         Bytes::from_static(&PADDING[..PADDING.len() * FULLY_PADDED_PEERS / peers])
@@ -120,7 +122,7 @@ impl Peers {
         }
     }
 
-    /// Notes the response to a probe that `began` then.
+    /// Records the response to a probe that was sent at `began`.
     pub(crate) fn note_response(&self, node: u64, began: Duration) {
         self.connectivity.write().responded(node, began, now());
     }
@@ -131,7 +133,7 @@ impl Peers {
         self.connectivity.write().retain(|node| table.contains_key(&node));
     }
 
-    /// Changes what is known of the link to `node`, and has requests take the route that follows from it.
+    /// Runs `change` on the state of the links, and reroutes requests to `node` if its route has changed.
     pub(crate) fn change_link<T>(&self, node: u64, change: impl FnOnce(&mut Connectivity) -> T) -> T {
         let mut table = self.table.write();
         let mut connectivity = self.connectivity.write();

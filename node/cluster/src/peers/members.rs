@@ -28,7 +28,7 @@ impl Peers {
         }
     }
 
-    /// Follows `member_list`, unless this node knows a newer one.
+    /// Updates the table from `member_list`, unless this node knows a newer list.
     pub fn adopt(&self, member_list: MemberList) {
         let mut table = self.table.write();
         let is_outdated = self
@@ -51,7 +51,7 @@ impl Peers {
         for (id, peer) in table.iter_mut().filter(|(id, _)| **id != self.own) {
             match member_list.nodes.get(id) {
                 Some(info) => peer.update(info.clone()),
-                // `update` has added it from a newer state.
+                // `update` has added this node from a meta state that is newer than the list.
                 None if !peer.is_configured() => continue,
                 None => {}
             }
@@ -93,7 +93,7 @@ impl Peers {
         }
     }
 
-    /// The node that last carried out a meta command of this one.
+    /// Returns the node that last carried out a meta command for this node.
     pub(crate) fn meta_leader(&self) -> Option<u64> {
         Some(self.meta_leader.load(Ordering::Relaxed)).filter(|node| *node != 0)
     }

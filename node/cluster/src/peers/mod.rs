@@ -45,42 +45,44 @@ const REACHABLE_WITHIN: Duration = Duration::from_secs(3);
 
 #[derive(Debug)]
 struct Peer {
-    /// Its gRPC address is the one in use.
+    /// The peer's properties. The gRPC address in it is the one in use.
     info: NodeInfo,
     addresses: Addresses,
-    /// Unset for a configured node that the member list lacks. It is only greeted, because it may know a newer member list.
+    /// False for a configured node that the member list lacks. Such a node gets only `Hello` calls, because it may know
+    /// a newer member list.
     is_member: bool,
-    /// Whether it has responded to the last `Hello`, as a node of this cluster instance.
+    /// Whether the peer has responded to the last `Hello`, as a node of this cluster instance.
     is_found: bool,
-    /// Whether it belonged to no cluster when it last responded.
+    /// Whether the peer belonged to no cluster when it last responded.
     is_empty: bool,
     has_authority: bool,
     leaving: bool,
-    /// When it was last found to fit together with this node.
+    /// When the peer's data directory was last found to be consistent with this node's.
     admitted: Option<Instant>,
     channels: HashMap<Purpose, Channel>,
     /// Closes the `channels` when the peer gets another route.
     route_closed: CancellationToken,
-    /// Whether something else may have responded at its address since it last did, as when its name was stale.
+    /// Whether something else may have responded at the peer's address since the peer last did, as when its name was
+    /// stale.
     was_mistaken: bool,
     answered: Option<Instant>,
     release: Option<Release>,
     setup: LocalSetup,
-    /// The groups that it leads with a quorum, and when it said so.
+    /// The groups that the peer leads with a quorum, and when it said so.
     led: Option<(Vec<GroupId>, Instant)>,
 }
 
-/// Why the format level can't rise while `node` doesn't respond.
+/// Returns the message that the format level can't rise while `node` doesn't respond.
 pub(crate) fn unknown_version(node: u64) -> String {
     format!("node {node} doesn't answer, so nobody knows its version; start it and try again")
 }
 
-/// What a node reports that it runs.
+/// The release that a node reports to be running.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Release {
-    /// Empty: the first release, which doesn't say.
+    /// The version. It is empty for the first release, which doesn't report one.
     pub version: String,
-    /// The newest formats that it knows, see [`level`].
+    /// The highest format level that the node supports, see [`level`].
     pub highest_level: u32,
 }
 
@@ -115,7 +117,8 @@ impl Peer {
         self.addresses.configured.is_some()
     }
 
-    /// Takes what the meta state says of the node. Its address is used at once only if it is new, and none is configured.
+    /// Applies what the meta state says of the node. The address is used at once only if it has changed and none is
+    /// configured.
     fn update(&mut self, info: NodeInfo) {
         let before = self.addresses.listed.replace(info.grpc.clone());
         if !self.is_configured() && before.as_ref() != Some(&info.grpc) {
@@ -172,9 +175,9 @@ pub struct Peers {
     /// The common level that the bootstrapping node has found.
     bootstrap_level: OnceLock<u32>,
     table: RwLock<BTreeMap<u64, Peer>>,
-    /// It may be locked while `table` is, and not the other way round.
+    /// The state of all links. Lock order: this may be locked while `table` is held, but not the other way round.
     connectivity: RwLock<Connectivity>,
-    /// The key `peer_relay`.
+    /// The value of the configuration key `peer_relay`.
     uses_relays: AtomicBool,
     suspects: Arc<Suspects>,
     inbound: inbound::Inbound,
@@ -184,7 +187,7 @@ pub struct Peers {
     member_list_index: AtomicU64,
     /// Whether a peer has said that this node was removed.
     is_reported_removed: AtomicBool,
-    /// The node that last carried out a meta command of this one; 0 for none.
+    /// The node that last carried out a meta command for this node, or 0 for none.
     meta_leader: AtomicU64,
     /// The incarnation number of this process.
     incarnation: OnceLock<u64>,
@@ -261,7 +264,7 @@ impl Peers {
             .is_some_and(|peer| peer.has_authority)
     }
 
-    /// From now on this node reports to its peers that it is stopping.
+    /// Makes this node report to its peers from now on that it is stopping.
     pub fn leave(&self) {
         self.leaving.store(true, Ordering::Relaxed);
     }
@@ -271,7 +274,7 @@ impl Peers {
         self.unfit.store(!fit, Ordering::Relaxed);
     }
 
-    /// Whether the members have reached this node.
+    /// Returns the tracker of whether the members have reached this node.
     pub fn inbound(&self) -> &inbound::Inbound {
         &self.inbound
     }
@@ -318,7 +321,7 @@ impl Peers {
         self.table.read().get(&node)?.release.clone()
     }
 
-    /// The newest formats that every node knows. An error names who doesn't respond.
+    /// Returns the highest format level that every node supports. An error names a node that doesn't respond.
     pub fn common_level(&self) -> Result<u32, String> {
         let others = self.others();
         for &node in &others {
@@ -329,7 +332,8 @@ impl Peers {
         Ok(self.lowest_level(&others))
     }
 
-    /// The lowest of the highest levels of this node and of those `others` whose release is known.
+    /// Returns the highest format level that this node and `others` all support, ignoring nodes whose release is
+    /// unknown.
     fn lowest_level(&self, others: &[u64]) -> u32 {
         let releases = others.iter().filter_map(|node| self.release(*node));
         let levels = releases.map(|release| release.highest_level);

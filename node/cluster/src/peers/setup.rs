@@ -1,5 +1,5 @@
-//! Compares the settings and files that all nodes need alike, and that the cluster doesn't copy. A node that lacks one
-//! runs, but its share of scraping, Kafka or notifications stops.
+//! Compares the settings and files that must be equal on all nodes, and that the cluster doesn't replicate. A node that
+//! lacks one runs, but its share of scraping, Kafka or notifications stops.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ impl Peers {
             .unwrap_or_default()
     }
 
-    /// A warning if the members that can sign certificates are all among those that are `leaving`.
+    /// Returns a warning if every member that can sign certificates is leaving.
     pub fn authority_warning(&self, is_leaving: impl Fn(u64) -> bool) -> Option<String> {
         let table = self.table.read();
         let signing = table

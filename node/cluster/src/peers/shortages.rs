@@ -5,7 +5,7 @@ use quorate_api::Shortage;
 use super::Peers;
 
 impl Peers {
-    /// Notes the shortage of `node`. That of this node is what its probes report.
+    /// Records the shortage of `node`. If that is this node, its probes report the shortage to its peers.
     pub(crate) fn note_shortage(&self, node: u64, shortage: Option<Shortage>) {
         // Every write reads the map, so it is locked for writing only if it changes.
         if self.shortage(node) == shortage {
@@ -28,7 +28,7 @@ impl Peers {
         }
     }
 
-    /// Whether `node` responds, and would propose data however short the others are.
+    /// Whether `node` responds and runs a release that would propose data whatever shortages the other nodes have.
     pub(crate) fn ignores_shortages(&self, node: u64) -> bool {
         let is_earlier = self.without_shortages.read().contains(&node);
         is_earlier && self.reachable(node)

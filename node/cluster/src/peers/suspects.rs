@@ -13,14 +13,14 @@ pub struct Suspects {
 }
 
 impl Suspects {
-    /// Has the link to `node` checked soon.
+    /// Schedules a check of the link to `node`.
     pub fn add(&self, node: u64) {
         if self.nodes.lock().insert(node) {
             self.added.notify_one();
         }
     }
 
-    /// Waits for a suspect that is new. It stays one until it is [cleared](Self::clear).
+    /// Waits until a new suspect is added. It stays a suspect until it is [cleared](Self::clear).
     pub(crate) async fn added(&self) {
         self.added.notified().await;
     }

@@ -136,7 +136,8 @@ fn members_that_differ_in_their_setup_are_named() {
     );
 }
 
-/// Otherwise a node that may take no writes hands its leaderships over, and the others give them back.
+/// Without this rule, a node that may take no writes would hand its leaderships over, and the others would give them
+/// back.
 #[test]
 fn only_nodes_that_answer_and_stay_may_lead() {
     let peers = Peers::new(1, [info(1, "a:1", 1.0), info(2, "b:1", 1.0)]);

@@ -13,14 +13,14 @@ const MAX_NORMAL_DELAY_MS: i64 = HOUR_MS;
 
 /// The time by which data expires. It advances with elapsed time, and is never later than the wall clock.
 ///
-/// A wall clock that is wrong looks like one after a long downtime. So the removal time takes a step forward only after
-/// the wall clock has kept that step for [`REMOVAL_HOLD_MS`] of elapsed time, over any number of restarts. All times are
-/// Unix milliseconds.
+/// A wall clock that is wrong looks like one after a long downtime. So the removal time follows a jump forward only
+/// after the wall clock has kept that jump for [`REMOVAL_HOLD_MS`] of elapsed time, over any number of restarts. All
+/// times are Unix milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemovalClock {
     wall_ms: i64,
     removal_ms: i64,
-    /// Oldest first.
+    /// The readings that may become the removal time once they are old enough, the oldest first.
     candidates: Vec<Candidate>,
     steady_ms: i64,
     /// For how long the wall clock has been behind `steady_ms`.
@@ -35,7 +35,7 @@ struct Candidate {
 }
 
 impl RemovalClock {
-    /// The clock of a cluster without a past, which can only trust the wall clock.
+    /// Creates the clock of a new cluster, which can only trust the wall clock.
     pub fn new(wall_ms: i64) -> RemovalClock {
         RemovalClock {
             wall_ms,
@@ -46,8 +46,8 @@ impl RemovalClock {
         }
     }
 
-    /// Takes a reading of the wall clock. At least `elapsed_ms` have passed since the last one, by a monotonic clock.
-    /// Downtime doesn't count.
+    /// Advances the clock to a new reading of the wall clock. At least `elapsed_ms` have passed since the last one, by
+    /// a monotonic clock. Downtime doesn't count.
     pub fn advance(&mut self, wall_ms: i64, elapsed_ms: i64) {
         let advanced = |time_ms: i64| time_ms.saturating_add(elapsed_ms).min(wall_ms);
         self.wall_ms = wall_ms;
@@ -79,7 +79,7 @@ impl RemovalClock {
         }
     }
 
-    /// What has expired by this time may be removed.
+    /// Returns the removal time. Data that has expired by this time may be removed.
     pub fn removal_ms(&self) -> i64 {
         self.removal_ms
     }
@@ -99,8 +99,9 @@ impl RemovalClock {
         self.delay_ms() > MAX_NORMAL_DELAY_MS
     }
 
-    /// The time by which something is judged that was stamped at `stamp_ms`, and whose short life allows no delay in
-    /// normal operation. What is older than the jump ages by elapsed time, and the rest by the wall clock.
+    /// Returns the current time for the expiry of a short-lived item that was stamped at `stamp_ms`, and that can't
+    /// tolerate the normal delay of the removal time. While removal is held back, an item from before the jump ages by
+    /// elapsed time. All other items age by the wall clock.
     pub fn now_for(&self, stamp_ms: i64) -> i64 {
         let is_older = stamp_ms.saturating_sub(self.removal_ms) <= MAX_NORMAL_DELAY_MS;
         if self.is_holding() && is_older {
@@ -109,7 +110,7 @@ impl RemovalClock {
         self.wall_ms
     }
 
-    /// The time to stamp new data with, so that it doesn't expire early. It is that of the wall clock, except during
+    /// Returns the time to stamp new data with, so that it doesn't expire early. This is the wall clock, except during
     /// [`REMOVAL_HOLD_MS`] after a step back.
     pub fn arrival_ms(&self) -> i64 {
         self.wall_ms.max(self.steady_ms)
@@ -176,7 +177,7 @@ mod tests {
             cluster.run(0, 5);
             cluster.true_ms += MINUTE_MS;
         }
-        // Only the downtime of the last 25 hours of running is left, however long this goes on.
+        // The delay is at most the downtime during the last 25 hours of running, however long this continues.
         for _ in 0..2_000 {
             assert!(cluster.clock.delay_ms() <= 25 * 12 * MINUTE_MS);
             cluster.run(0, 5);

@@ -14,9 +14,9 @@ const VERSION: u8 = 1;
 const NAME: &str = "removal";
 /// How often the clock is stored. A restart loses the time since, which delays removal by as much for a day.
 const SAVE_INTERVAL: Duration = Duration::from_secs(600);
-/// The same while removal is held back, so that short runs add up.
+/// How often the clock is stored while removal is held back. The interval is short, so that short runs add up.
 const HOLDING_SAVE_INTERVAL: Duration = Duration::from_secs(10);
-/// No more counts between two saves, because the monotonic clock of a virtual machine can jump too.
+/// The most elapsed time that counts between two saves, because the monotonic clock of a virtual machine can jump too.
 const MAX_ELAPSED: Duration = SAVE_INTERVAL.saturating_mul(2);
 
 /// The stored clock, as a node knows it.
@@ -24,7 +24,8 @@ const MAX_ELAPSED: Duration = SAVE_INTERVAL.saturating_mul(2);
 pub(crate) struct StoredClock {
     clock: RemovalClock,
     revision: u64,
-    /// When this node first saw the revision. It was computed before, so at least the time since has elapsed.
+    /// When this node first saw the revision. The revision was computed before that, so at least the time since then
+    /// has elapsed.
     seen_at: OnceLock<Instant>,
 }
 
@@ -40,7 +41,7 @@ impl StoredClock {
         })
     }
 
-    /// Starts to count elapsed time, or goes on if `previous` is the same revision.
+    /// Starts to count elapsed time, or keeps counting if `previous` is the same revision.
     pub(crate) fn follow(&self, previous: Option<&StoredClock>) {
         let same = previous.filter(|other| (other.revision, &other.clock) == (self.revision, &self.clock));
         let seen_at = same.and_then(|other| other.seen_at.get().copied());
@@ -59,7 +60,7 @@ impl StoredClock {
         clock
     }
 
-    /// Whether the stored reading of the wall clock is much later than this one.
+    /// Whether the stored reading of the wall clock is much later than `wall_ms`.
     pub(crate) fn is_ahead_of(&self, wall_ms: i64) -> bool {
         self.clock.wall_ms().saturating_sub(wall_ms) > MAX_CLOCK_LAG_MS
     }

@@ -1,7 +1,8 @@
 //! The free space of the disk that holds the data directory.
 //!
-//! Data stops at the *reserve*. Below it, only work that frees space goes on, down to the *floor*. The floor is left for the
-//! journal and for flushes, because a write of theirs that fails ends the process. So a flush also claims its space first.
+//! New data is refused at the *reserve*. Below it, only work that frees space continues, down to the *floor*. The floor
+//! is left for the journal and for flushes, because a failed write of either ends the process. For the same reason, a
+//! flush claims its space first.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -23,18 +24,18 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const AMPLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval while a compaction writes into the reserve.
 const COMPACTION_CHECK_INTERVAL: Duration = Duration::from_millis(2);
-/// More than a node writes in [`AMPLE_CHECK_INTERVAL`].
+/// More bytes than a node writes within [`AMPLE_CHECK_INTERVAL`].
 const AMPLE_BYTES: u64 = 2 << 30;
-/// The floor is this part of the reserve, and at most [`MAX_FLOOR_BYTES`].
+/// The floor is the reserve divided by this, and at most [`MAX_FLOOR_BYTES`].
 const RESERVE_PER_FLOOR_BYTE: u64 = 4;
 const MAX_FLOOR_BYTES: u64 = 256 << 20;
 /// Neither a flush nor a compaction takes these last bytes from the journal.
 const JOURNAL_BYTES: u64 = 4 << 20;
-/// The log of one group may take this part of the space above the reserve, and always [`MIN_LOG_BYTES`]. So the logs don't
-/// fill a small disk, and the reserve has space to flush them.
+/// The log of one group may take the space above the reserve divided by this, and always at least [`MIN_LOG_BYTES`]. So
+/// the logs don't fill a small disk, and the reserve has space to flush them.
 const HEADROOM_PER_LOG_BYTE: u64 = 16;
 const MIN_LOG_BYTES: u64 = 4 << 20;
-/// How often the log says that flushes wait.
+/// The time between two warnings that a flush waits for space.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, Copy)]
@@ -62,15 +63,15 @@ struct Watched {
 pub struct DiskSpace {
     watched: OnceLock<Watched>,
     reading: Mutex<Option<Reading>>,
-    /// Every write asks for it, so it needs no lock.
+    /// Whether less than the reserve is free. This is an atomic, so that every write can check it without a lock.
     is_below_reserve: AtomicBool,
     claimed_bytes: Arc<AtomicU64>,
-    /// When the log last said that a flush waits. Its lock also makes claims take turns.
+    /// When the last warning about a waiting flush was logged. The lock also serializes claims.
     warned_at: Mutex<Option<Instant>>,
 }
 
 impl DiskSpace {
-    /// Records a reading, and returns whether it is on the other side of the reserve than the last one.
+    /// Records a reading, and returns whether the free space has crossed the reserve since the last one.
     pub(super) fn note(&self, free_bytes: u64, reserve_bytes: u64) -> bool {
         let mut reading = self.reading.lock();
         *reading = Some(Reading {
@@ -82,7 +83,7 @@ impl DiskSpace {
         self.is_below_reserve.swap(is_below, Ordering::Relaxed) != is_below
     }
 
-    /// Reads the free space now, once the disk is monitored.
+    /// Reads the free space now. Does nothing until the disk is monitored.
     fn read(&self) -> rustix::io::Result<()> {
         let Some(Watched { dir, reserve_bytes }) = self.watched.get() else {
             return Ok(());
@@ -102,7 +103,7 @@ impl DiskSpace {
             .reading()
             .is_none_or(|reading| reading.at.elapsed() >= max_age)
         {
-            // The monitor reports the error, and the last reading stands in.
+            // The monitor reports the error, and the last reading is used instead.
             let _unread = self.read();
         }
         let claimed_bytes = self.claimed_bytes.load(Ordering::Relaxed);
@@ -169,8 +170,8 @@ impl DiskSpace {
         self.is_below_reserve() && self.above_floor_bytes() == Some(0)
     }
 
-    /// The free space at which a compaction that begins now has to stop. It may use half of what is free in any case,
-    /// because it may be the only way to get more.
+    /// Returns the free space at which a compaction that begins now has to stop. A compaction may always use half of
+    /// what is free, because it may be the only way to get more.
     pub fn compaction_floor_bytes(&self) -> u64 {
         let floor_of = |reading: Reading| reading.floor_bytes().min(reading.free_bytes / 2);
         JOURNAL_BYTES.max(self.reading().map_or(0, floor_of))

@@ -30,17 +30,17 @@ use crate::meta::{MoveStep, is_record_group};
 use crate::peers::Peers;
 use crate::view::CurrentView;
 
-/// An exhausted node still stores this many bytes of commands. They cover the entries that were on their way, and the time
-/// that the nodes need to tell each other of their shortages.
+/// An exhausted node still stores this many bytes of commands. That covers the entries that were in flight, and the
+/// time that the nodes need to tell each other of their shortages.
 const GRACE_BYTES: u64 = 4 << 20;
 
 /// What [`Room`] needs to know of its node, once that has started.
 pub struct RoomContext {
     /// The memory of this node.
     pub memory: Arc<MemoryBudget>,
-    /// Has the shortages of the other nodes.
+    /// The source of the other nodes' shortages.
     pub peers: Arc<Peers>,
-    /// Has the voters of each group.
+    /// The source of each group's voters.
     pub view: Arc<CurrentView>,
     /// The kinds of groups.
     pub kinds: Vec<KindSpec>,
@@ -58,7 +58,7 @@ pub struct Room {
 }
 
 impl Room {
-    /// From now on, the memory and the other nodes count too. Only the first call has an effect.
+    /// Provides the context, so that memory and the other nodes count from now on. Only the first call has an effect.
     pub fn attach(&self, context: RoomContext) {
         self.context.get_or_init(|| context);
     }
@@ -90,13 +90,13 @@ impl Room {
         self.disk.is_below_reserve() || self.memory().is_some_and(MemoryBudget::is_exhausted)
     }
 
-    /// Why `group` takes no data, if shortages are a cause.
+    /// Returns the error with which `group` refuses data, if shortages are a cause.
     pub fn refusal(&self, group: GroupId) -> Option<ApiError> {
         let shortfall = self.shortfall(group)?;
         Some(shortfall.refusal(&self.describe(group)))
     }
 
-    /// Why `group` commits nothing at all, if its leader says so and shortages are a cause.
+    /// Returns the error for a group whose leader says that it commits nothing at all, if shortages are a cause.
     pub fn stall(&self, group: GroupId) -> Option<ApiError> {
         let shortfall = self.shortfall(group)?;
         Some(shortfall.stall(&self.describe(group)))
@@ -110,7 +110,8 @@ impl Room {
         self.refusal_of_shards().map_or(Ok(()), Err)
     }
 
-    /// Why the first shard that takes no data refuses it. Most writes have samples for every shard.
+    /// Returns the refusal of the first shard that takes no data. One is enough, because most writes have samples for
+    /// every shard.
     pub fn refusal_of_shards(&self) -> Option<ApiError> {
         let context = self.context.get()?;
         if !self.is_any_node_short(context) {
@@ -126,15 +127,15 @@ impl Room {
             return Err(refusal);
         }
         if self.is_exhausted() {
-            // The other voters have room, and one of them is about to lead. With this code, the request waits for it.
+            // The other voters have room, and one of them is about to lead. `NoLeader` makes the request wait for that.
             let refused = self.refuse_here(group);
             return refused.map_err(|refusal| ApiError::new(ErrorCode::NoLeader, refusal.message));
         }
         Ok(())
     }
 
-    /// Fails if this node must not even propose a node's own metrics. These pass any other shortage, so that the alerts about
-    /// it can fire.
+    /// Fails if this node must not even propose a node's own metrics, because its disk is at the floor. Those metrics
+    /// are accepted in any other shortage, so that the alerts about it can fire.
     pub fn admit_own_metrics(&self, group: GroupId) -> Result<(), ApiError> {
         if self.disk.is_at_floor() {
             return self.refuse_here(group);
@@ -169,8 +170,8 @@ impl Room {
         *self.shrunk_groups.lock() = groups;
     }
 
-    /// Whether catching up with `group` will free disk space. The entries before the removal may be too many, so half of the
-    /// reserve is left for a snapshot.
+    /// Whether this node may catch up with `group` to free disk space. The entries before the removal may be too many,
+    /// so half of the reserve is left for a snapshot.
     fn may_fetch_removal(&self, group: GroupId) -> bool {
         let has_memory = !self.memory().is_some_and(MemoryBudget::is_exhausted);
         has_memory && self.disk.has_half_of_reserve() && self.shrunk_groups.lock().contains(&group)
@@ -186,7 +187,7 @@ impl Room {
     }
 
     fn renew_grace(&self) {
-        // Every entry comes here, and a write would make the threads contend.
+        // Every entry runs this, so the counter is read first: an unconditional write would make the threads contend.
         if self.grace_spent_bytes.load(Ordering::Relaxed) > 0 {
             self.grace_spent_bytes.store(0, Ordering::Relaxed);
         }
@@ -217,7 +218,7 @@ impl Room {
         Some(shrinking_bytes.max(self.disk.headroom_bytes()?))
     }
 
-    /// Whether `group` may have no majority without this node, which is short.
+    /// Whether this node has a shortage, and `group` may have no majority without it.
     fn is_needed(&self, group: GroupId) -> bool {
         let Some(context) = self.context.get() else {
             return false;
@@ -227,7 +228,7 @@ impl Room {
             return false;
         };
         let (peers, own) = (&context.peers, context.peers.own());
-        // A leader of an earlier release would go on proposing data.
+        // A leader of an earlier release would keep proposing data.
         let may_get_data = info.serving().any(|voter| peers.ignores_shortages(voter.node));
         let votes = info.serving().any(|voter| voter.node == own);
         let is_short = self

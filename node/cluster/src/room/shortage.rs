@@ -16,7 +16,7 @@ pub(super) struct Shortfall {
 }
 
 impl Shortfall {
-    /// The error for a write to the group with this name. It names each node, its resource, and a remedy.
+    /// Returns the error for a write to the group with this name. It names each node, its resource, and a remedy.
     pub(super) fn refusal(&self, group: &str) -> ApiError {
         let mut remedies = Vec::new();
         if !self.absent.is_empty() {
@@ -34,7 +34,7 @@ impl Shortfall {
         ))
     }
 
-    /// The same for a group that commits nothing, so that no deletion can help.
+    /// Like `refusal`, but for a group that commits nothing, so that no deletion can help.
     pub(super) fn stall(&self, group: &str) -> ApiError {
         let resource = match self.worst() {
             Shortage::Disk => "disk space",

@@ -9,7 +9,7 @@ const BUDGET_BYTES: u64 = 100 * MIB;
 const RESERVE_BYTES: u64 = 400 * MIB;
 const SHARD: GroupId = 1;
 
-/// Node 1 of three, which all respond and have room.
+/// Node 1 of a cluster of three nodes, which all respond and have room.
 struct Node {
     room: Room,
     peers: Arc<Peers>,

@@ -1,13 +1,13 @@
 //! Replicas that leave this node: when they are closed, and how they are erased.
 //!
-//! The meta state says which replicas a group should have, and the group follows later. Until it has committed a
-//! membership without a replica, it may need that replica's vote, or an entry that it alone has. So a replica that the
-//! meta state no longer names goes on, also after a restart. This node asks the leader from time to time whether it
-//! [has left](quorate_raft_log::RaftLog::has_left). To erase it late costs disk space; to erase it early can cost the
-//! group its leader.
+//! The meta state says which replicas a group should have, and the group follows later. Until the group has committed a
+//! membership without a replica, it may need that replica's vote, or an entry that only that replica has. So a replica
+//! that the meta state no longer names keeps running, even after a restart. This node asks the leader from time to time
+//! whether the replica [has left](quorate_raft_log::RaftLog::has_left). Erasing it late costs disk space, but erasing
+//! it early can cost the group its leader.
 //!
-//! Then it is closed, its last readers end, and its rows and its log are deleted, in this order. After a crash at any
-//! step, the next start finds what is left on the disk, and goes on.
+//! Then the replica is closed, its last readers end, and its rows and its log are deleted, in this order. After a crash
+//! at any step, the next start finds what is left on the disk, and continues.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -30,13 +30,13 @@ const ASK_TIMEOUT: Duration = Duration::from_secs(1);
 /// What to do with a replica that is on this node.
 #[derive(Debug, PartialEq, Eq)]
 enum Action {
-    /// The group should have it in some role, or the state is too old to know it.
+    /// Keep the replica: the group should have it in some role, or the meta state is too old to know it.
     Keep,
-    /// The group should go on without it.
+    /// Remove the replica: the group should continue without it.
     Remove {
         /// The replicas that may lead the group.
         members: Vec<ReplicaId>,
-        /// Whether it is to take part in its group until it has left.
+        /// Whether the replica takes part in its group until it has left.
         takes_part: bool,
     },
 }
@@ -44,7 +44,7 @@ enum Action {
 /// The placement, and what else decides which replicas this node keeps.
 struct Wanted<'a> {
     view: &'a View,
-    /// Replica ids from this one on were given out after this meta state.
+    /// Replica ids from this one on were allotted after this meta state.
     next_replica: ReplicaId,
     /// This node's replica of the meta group. It is the first one that a node gets, so those with lower ids are from a
     /// time before this node came back empty.
@@ -59,7 +59,7 @@ impl Wanted<'_> {
         if is_named || replica >= self.next_replica {
             return Action::Keep;
         }
-        // It may have forgotten how it voted, so it must not vote again.
+        // Such a replica may have forgotten how it voted, so it must not vote again.
         let is_forgotten = replica < self.meta_replica || !has_log;
         match info {
             // A node needs its meta replica to follow the placement at all.
@@ -79,13 +79,13 @@ impl Wanted<'_> {
 
 /// Where a replica on this node is in its life cycle.
 enum Stage {
-    /// On the disk only.
+    /// The replica exists only on the disk.
     Stored { has_log: bool },
-    /// It takes part in its group.
+    /// The replica takes part in its group.
     Open,
-    /// It has left its group. If it was open, readers may still use its data.
+    /// The replica has left its group. If it was open, readers may still use its data.
     Closed(Option<InUse>),
-    /// It is being deleted.
+    /// The replica is being deleted.
     Erasing(JoinHandle<io::Result<bool>>),
 }
 
@@ -117,7 +117,7 @@ impl Departures {
         matches!(self.replicas.get(&replica), Some(Stage::Open))
     }
 
-    /// Takes the next step with each replica that leaves. Returns `true` if none does.
+    /// Takes the next step with each replica that is leaving. Returns `true` if no replica is leaving.
     pub(crate) async fn follow(
         &mut self,
         view: &View,
@@ -156,7 +156,8 @@ impl Departures {
         Ok(())
     }
 
-    /// Closes the replicas that have left, and lets the others that leave take part until they have.
+    /// Closes the replicas that have left their groups, and opens those that are still leaving and have to take part
+    /// until then.
     async fn close_left(&mut self, wanted: &Wanted<'_>) {
         let leaving = self.replicas.iter().filter_map(|(replica, stage)| {
             let (is_open, has_log) = match stage {
@@ -182,7 +183,8 @@ impl Departures {
             } else if opens {
                 match self.host.open(replica, None).await {
                     Ok(_) => self.opened(replica),
-                    // A crash may have left its log without its rows. Then it had left its group, whose leader will say so.
+                    // A crash may have left the replica's log without its rows. In that case it had already left its
+                    // group, whose leader will say so.
                     Err(error) => {
                         tracing::warn!(%replica, %error, "a replica that leaves this node can't be opened")
                     }
@@ -191,7 +193,7 @@ impl Departures {
         }
     }
 
-    /// Forgets the replicas that are erased, and has those erased again whose erasure failed.
+    /// Forgets the replicas that are erased, and schedules another attempt for those whose erasure failed.
     async fn collect_erased(&mut self) {
         let is_done = |stage: &Stage| matches!(stage, Stage::Erasing(erasing) if erasing.is_finished());
         let done: Vec<LogKey> = self

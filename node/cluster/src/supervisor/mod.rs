@@ -20,20 +20,20 @@ use crate::meta_replica::MetaReplica;
 use crate::peers::Peers;
 use crate::view::View;
 
-/// When a replica that could not be opened is tried again.
+/// The pause before opening a replica is retried.
 const RETRY: Duration = Duration::from_secs(5);
 /// How often the leader is asked whether a replica has left, and its erasure is continued.
 const DEPARTURE_TICK: Duration = Duration::from_secs(1);
 /// How long the preferred leader of a new group has for starting its first election, before the others do.
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What the supervisor works with.
+/// The dependencies of the supervisor.
 pub struct SupervisorContext {
     /// Opens, closes and erases replicas. The supervisor keeps its view up to date.
     pub host: GroupHost,
     /// The nodes.
     pub peers: Arc<Peers>,
-    /// What the node waits for.
+    /// The node's readiness, to which the supervisor reports what it waits for.
     pub readiness: Arc<Readiness>,
     /// This node's replica of the meta group.
     pub meta: MetaReplica,
@@ -46,7 +46,7 @@ pub struct Supervisor {
 }
 
 impl Supervisor {
-    /// Nothing is open yet.
+    /// Creates a supervisor that hasn't opened any replica yet.
     pub fn new(context: SupervisorContext) -> Supervisor {
         Supervisor {
             departures: Departures::new(context.host.clone(), context.meta.clone()),
@@ -73,7 +73,8 @@ impl Supervisor {
         })
     }
 
-    /// Opens the replicas that the state names, and removes the others. If work is left, returns when to go on with it.
+    /// Opens the replicas that the state names, and removes the others. If work is left, returns how long to wait
+    /// before continuing.
     async fn follow(&mut self, state: &MetaState, stop: &CancellationToken) -> Option<Duration> {
         let context = &self.context;
         let Some(cluster) = &state.cluster else {
@@ -93,7 +94,7 @@ impl Supervisor {
         let view = match View::new(cluster) {
             Ok(view) => Arc::new(view),
             Err(e) => {
-                // Apply checked the ring, so this is a defect; keep the old view and say so.
+                // The ring was checked when it was applied, so this is a bug. Keep the old view and log the error.
                 tracing::error!(error = %e, "the meta state carries an unreadable ring");
                 return None;
             }
@@ -171,7 +172,7 @@ impl Supervisor {
 }
 
 impl SupervisorContext {
-    /// How a replica starts its group, if it is one of the initial voters.
+    /// Returns how a replica bootstraps its group, if it is one of the initial voters.
     fn bootstrap_of(&self, view: &View, key: LogKey) -> Option<Bootstrap> {
         let info = view.groups.get(&key.group)?;
         let voters = info.founders.iter().map(|founder| founder.replica).collect();
@@ -179,16 +180,17 @@ impl SupervisorContext {
     }
 }
 
-/// Whether `cluster` is a state since this node was last given replica ids. A node that came back
-/// empty replays the meta log from its start, through states in which it still holds the replicas whose
-/// logs it lost. Opened again, those would forget their votes and entries. Each time a node
-/// gets new ids, it gets a new one in the meta group as well.
+/// Whether `cluster` is at least as new as this node's current replica ids. A node that came back empty replays the
+/// meta log from its start, through states in which it still holds the replicas whose logs it lost. If those were
+/// opened again, they would have forgotten their votes and entries. Checking the meta replica is enough, because a node
+/// gets a new one whenever it gets new ids.
 fn is_current(cluster: &Cluster, own: u64, meta_replica: ReplicaId) -> bool {
     let held = cluster.groups.get(&META_GROUP).and_then(|meta| meta.held_by(own));
     held.is_some_and(|(replica, _)| replica == meta_replica)
 }
 
-/// Returns `None` unless `replica` is among the initial `voters`. The preferred leader stands first, so that it wins.
+/// Returns how `replica` bootstraps its group, or `None` unless it is among the initial `voters`. The preferred leader
+/// starts its election first, so that it wins.
 fn bootstrap(replica: ReplicaId, voters: Vec<ReplicaId>, is_preferred: bool) -> Option<Bootstrap> {
     let delay = if is_preferred {
         Duration::ZERO

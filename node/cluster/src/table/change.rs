@@ -1,8 +1,8 @@
-//! Changes of rows, as they stand in the log.
+//! Changes of rows, as they are stored in the log.
 //!
 //! A change that is too large for one entry is compressed and cut into parts. Each part is stored as a row of its own,
-//! so that flushes and snapshots carry it, and the entry with the last one has them all unpacked: the change counts as
-//! a whole or not at all.
+//! so that flushes and snapshots carry it. The entry with the last part unpacks them all, so the change is applied as a
+//! whole or not at all.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,12 +18,12 @@ pub type Rows = BTreeMap<Bytes, Bytes>;
 
 const MAGIC: &[u8; 4] = b"QWCH";
 const PLAIN: u8 = 1;
-/// From format level 6 on.
+/// The version of a change that unpacks staged changes. It is written from format level 6 on.
 const UNPACKING: u8 = 2;
-/// The keys of parts begin with it. No other key of a table may.
+/// The prefix of the keys of staged parts. No other key of a table may begin with it.
 pub const STAGED: &[u8] = &[0];
 
-/// A key with its new value; without one it is deleted.
+/// A key with its new value. A row without a value deletes the key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Row {
     /// The key.
@@ -41,7 +41,7 @@ impl Row {
         }
     }
 
-    /// An upper bound of the bytes that it takes in an entry.
+    /// Returns an upper bound of the bytes that the row takes in an entry.
     pub fn bytes(&self) -> usize {
         const LENGTHS: usize = 11;
         LENGTHS + self.key.0.len() + self.value.as_ref().map_or(0, |value| value.0.len())
@@ -51,16 +51,16 @@ impl Row {
 /// The payload of an entry.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Change {
-    /// The number of the state that it was made from.
+    /// The number of the state that the change was made from.
     pub from: u64,
-    /// What it sets and deletes.
+    /// The rows that the change sets and deletes.
     pub rows: Vec<Row>,
     /// The ids of staged changes that are complete with these rows.
     pub unpack: Vec<u64>,
 }
 
 impl Change {
-    /// The command for the log.
+    /// Encodes the change as a command for the log.
     pub fn encode(&self) -> Result<Bytes, String> {
         let bytes = if self.unpack.is_empty() {
             framed::encode(MAGIC, PLAIN, &(self.from, &self.rows))
@@ -108,7 +108,7 @@ fn staged_prefix(id: u64) -> Bytes {
     [STAGED, &id.to_be_bytes()].concat().into()
 }
 
-/// The rows that stage a change under `id`, each with at most `part_bytes` of it.
+/// Returns the rows that stage a change under `id`. Each holds at most `part_bytes` of the compressed change.
 pub fn stage(id: u64, rows: Vec<Row>, part_bytes: usize) -> Result<Vec<Row>, String> {
     let whole = Change {
         rows,

@@ -16,7 +16,7 @@ use crate::identity::REJOIN;
 
 const HEAD_MAGIC: &[u8; 4] = b"QWHD";
 const VERSION: u8 = 1;
-/// The byte behind the replica id in a key.
+/// The byte after the replica id in a key, which tells the head from a row.
 const HEAD: u8 = 0;
 const ROW: u8 = 1;
 /// The most that a row takes in a write batch besides its key and value.
@@ -35,7 +35,7 @@ pub(super) struct Head {
 pub(super) struct Disk {
     db: Arc<Db>,
     name: &'static str,
-    /// All keys of the replica begin with it.
+    /// The prefix of all keys of the replica.
     prefix: Vec<u8>,
 }
 
@@ -75,7 +75,7 @@ impl Disk {
         Ok(())
     }
 
-    /// What the replica stored; `None` if it never did.
+    /// Loads the replica's head and rows. Returns `None` if it has never stored any.
     pub(super) fn load(&self) -> io::Result<Option<(Head, Rows)>> {
         let (mut head, mut rows) = (None, Rows::new());
         self.scan(|key, value| {
@@ -130,7 +130,7 @@ impl Disk {
         self.write_synced(batch)
     }
 
-    /// Every write is synced, or a start could not tell a power cut from damage.
+    /// Writes a batch and syncs it. Every write is synced, or a start could not tell a power cut from damage.
     fn write_synced(&self, batch: WriteBatch) -> io::Result<()> {
         let mut sync = WriteOptions::default();
         sync.set_sync(true);
@@ -138,7 +138,7 @@ impl Disk {
     }
 }
 
-/// `crc32c[4 LE] value`.
+/// Encodes a value as `crc32c[4 LE] value`.
 fn seal(value: &[u8]) -> Vec<u8> {
     [&crc32c::crc32c(value).to_le_bytes(), value].concat()
 }

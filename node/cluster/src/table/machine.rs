@@ -19,9 +19,9 @@ use crate::groups::kind::InUse;
 /// The state at one point of the log.
 #[derive(Debug, Clone, Default)]
 pub struct State {
-    /// How many changes made it.
+    /// The number of changes that led to this state.
     pub number: u64,
-    /// Its rows, with those under [`STAGED`](super::STAGED).
+    /// The rows of the table, including those under [`STAGED`](super::STAGED).
     pub rows: Rows,
 }
 
@@ -70,17 +70,19 @@ impl Table {
         Ok(Table(Arc::new(core)))
     }
 
-    /// The [number](State::number) of the applied state, which notifies after every change and every installed snapshot.
+    /// Returns a receiver of the [number](State::number) of the applied state. It is notified after every change and
+    /// every installed snapshot.
     pub fn subscribe(&self) -> watch::Receiver<u64> {
         self.0.changes.subscribe()
     }
 
-    /// The rows are in use while a clone of the table exists, or a snapshot is being installed.
+    /// Returns a check of whether the rows are in use. They are while a clone of the table exists, or a snapshot is
+    /// being installed.
     pub(super) fn in_use(&self) -> InUse {
         InUse::while_shared(&self.0)
     }
 
-    /// Says why the payload of an entry can't be read, if so.
+    /// Fails if the payload of an entry can't be decoded.
     pub fn check_entry(payload: &[u8]) -> Result<(), String> {
         Change::decode(payload).map(drop)
     }
@@ -100,7 +102,7 @@ impl Table {
         rows.map(|(key, value)| (key.clone(), value.clone())).collect()
     }
 
-    /// About what the next flush writes.
+    /// Returns about how many bytes the next flush writes.
     pub(super) fn unflushed_bytes(&self) -> u64 {
         self.0.inner.lock().unflushed_bytes
     }
@@ -175,7 +177,7 @@ impl StateMachine for Table {
         })
     }
 
-    /// The reply is the number of the state, with the highest bit if the change was refused.
+    /// Applies an entry. The reply is the number of the state, with the highest bit set if the change was refused.
     fn apply(&self, position: LogPosition, payload: Payload<'_>, _want_reply: bool) -> io::Result<Bytes> {
         let mut inner = self.0.inner.lock();
         let mut is_refused = false;

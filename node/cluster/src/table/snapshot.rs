@@ -9,15 +9,15 @@ use quorate_raft_log::SnapshotReader;
 
 use super::change::{Change, Row, Rows};
 
-/// Size from which a piece is sent.
+/// A piece is sent once it reaches this size.
 pub(super) const PIECE_BYTES: usize = 1 << 20;
-/// A longer value goes on under the same key in the next piece. Below format level 6 no value is that long.
+/// A longer value is continued under the same key in the next piece. Below format level 6 no value is that long.
 pub(super) const MAX_VALUE_BYTES: usize = 4 << 20;
 
 pub(super) struct Pieces {
     number: Option<u64>,
     rows: Arc<Rows>,
-    /// The first key of the next piece, and how much of its value is sent.
+    /// The first key of the next piece, and how many bytes of its value have been sent.
     next: Option<(Bytes, usize)>,
 }
 

@@ -7,11 +7,11 @@ use quorate_raft_log::GroupId;
 /// The fixed properties of a table.
 #[derive(Debug)]
 pub struct TableSpec {
-    /// What messages call its group, such as `the rules group`.
+    /// The name of the table's group in messages, such as `the rules group`.
     pub name: &'static str,
-    /// The id of its group.
+    /// The id of the table's group.
     pub group: GroupId,
-    /// Its keys on the disk begin with it, in the column family of the meta group. It must not be the beginning of another
+    /// The prefix of the table's keys in the column family of the meta group. It must not be the beginning of another
     /// prefix there, so it ends with a slash.
     pub prefix: &'static [u8],
     /// The [format level](crate::level) from which a cluster has the group.

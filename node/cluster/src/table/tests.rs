@@ -145,7 +145,7 @@ fn a_staged_change_is_read_for_ever() {
         rows: vec![Row::new("k", Some("v".into()))],
         ..Change::default()
     };
-    // Its length, and a block of LZ4 that has only literals.
+    // The length of the change, and an LZ4 block that has only literals.
     let packed = [&[16, 0, 0, 0, 0xf0, 1][..], &whole.encode().unwrap()].concat();
     let parts = (0..).zip(packed.chunks(11)).map(|(number, part)| {
         Row::new(

@@ -1,4 +1,4 @@
-//! What a test chooses of its testbed.
+//! The options with which a test starts its testbed.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ pub struct Layout {
 }
 
 impl Default for Layout {
-    /// One node holds no replica of a group, so a replica can move there.
+    /// Returns a layout in which one node holds no replica of a group, so that a replica can move there.
     fn default() -> Layout {
         Layout {
             nodes: 3,

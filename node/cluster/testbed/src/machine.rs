@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 
 pub(crate) struct Machine {
     pub(crate) db: Arc<Db>,
-    /// It stays bound while the node is down, so that no other process can get the port.
+    /// The node's listener. It stays bound while the node is down, so that no other process can get the port.
     pub(crate) listener: std::net::TcpListener,
     /// Closes each connection while the node is down.
     closing: JoinSet<()>,

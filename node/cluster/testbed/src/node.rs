@@ -41,11 +41,11 @@ pub struct Node {
     pub leaders: Arc<Leaders>,
     /// The read indexes of all groups.
     pub indexes: Arc<ReadIndexes>,
-    /// Its replica of the meta group.
+    /// The node's replica of the meta group.
     pub meta: MetaReplica,
     groups: Arc<OnceLock<GroupServer>>,
     tasks: JoinSet<()>,
-    /// Runs all tasks and connections of the node, so that none outlives a kill. `None` after that.
+    /// The runtime of all tasks and connections of the node, so that none outlives a kill. `None` after a kill.
     runtime: Option<Runtime>,
 }
 
@@ -129,7 +129,8 @@ impl Node {
         if !layout.is_stepped {
             let (view, replicas) = (host.view.clone(), host.replicas.clone());
             let reconciler = Reconciler::new(view, peers.clone(), gate, replicas, meta.clone());
-            // Nothing compares clocks here, so a whole reconciler would give every leadership away.
+            // Only `keep_groups` runs. Nothing compares clocks here, so the full reconciler would give every leadership
+            // away.
             tasks.spawn(Arc::new(reconciler).keep_groups());
         }
         Node {
@@ -144,7 +145,7 @@ impl Node {
         }
     }
 
-    /// Whether it has not been killed.
+    /// Whether the node is running, and has not been killed.
     pub fn is_running(&self) -> bool {
         self.runtime.is_some()
     }
@@ -192,7 +193,8 @@ impl Node {
 }
 
 impl Drop for Node {
-    /// A test that fails drops its nodes in a task, where a runtime must not wait for its threads.
+    /// Shuts the runtime down in the background. A test that fails drops its nodes in a task, where a runtime must not
+    /// wait for its threads.
     fn drop(&mut self) {
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();

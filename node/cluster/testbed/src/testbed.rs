@@ -25,7 +25,7 @@ const RETRY: Duration = Duration::from_millis(20);
 
 /// A cluster in one process.
 pub struct Testbed {
-    /// The nodes by id, which begins with 1.
+    /// The nodes in the order of their ids, which begin with 1.
     pub nodes: Vec<Node>,
     machines: Vec<Machine>,
     kind: NewKind,
@@ -139,7 +139,8 @@ impl Testbed {
         [leader, other(true), other(false)]
     }
 
-    /// Has the meta group carry out a command, through elections. Returns when all views show its groups.
+    /// Proposes a command to the meta group, and retries through elections. Returns once the views of all nodes show
+    /// the resulting placement.
     pub async fn command(&self, command: &Command) -> Reply {
         let deadline = Instant::now() + LIMIT;
         let (leader, reply) = loop {
@@ -160,7 +161,7 @@ impl Testbed {
         reply
     }
 
-    /// Begins a move that gives `group` voters on the nodes `add`, and takes those on `remove`.
+    /// Begins a move that gives `group` voters on the nodes `add`, and removes its voters on the nodes `remove`.
     pub async fn begin_move(&self, group: GroupId, add: &[u64], remove: &[u64]) {
         let placed = self.leader(group).await.placement(group).unwrap();
         let begin = MoveCommand::Begin {
@@ -173,7 +174,7 @@ impl Testbed {
         assert_eq!(self.command(&Command::Move(group, begin)).await, Reply::Done);
     }
 
-    /// Has the leader of `group` try one step. Without a leader, that is [`StepOutcome::Waiting`].
+    /// Lets the leader of `group` try one step. Returns [`StepOutcome::Waiting`] if there is no leader.
     pub async fn step(&self, group: GroupId) -> Result<StepOutcome, StepError> {
         let Some((node, replica)) = self.leading(group) else {
             return Ok(StepOutcome::Waiting);
@@ -210,7 +211,8 @@ impl Testbed {
         raft.is_committed && !raft.is_joint && placements.all(|placed| placed.is_some_and(agrees))
     }
 
-    /// Waits until `group` has no move and the members of its placement. In a stepped testbed, it takes the steps.
+    /// Waits until `group` has no move, and its members match its placement. In a stepped testbed, it takes the steps
+    /// itself.
     pub async fn settle(&self, group: GroupId) {
         /// More than any move needs, also if some are repeated after a fault.
         const MAX_STEPS: usize = 20;
@@ -228,7 +230,7 @@ impl Testbed {
         }
     }
 
-    /// What each node knows of `group`.
+    /// Describes what each node knows of `group`.
     fn describe(&self, group: GroupId) -> String {
         let lines = self.informed().map(|node| {
             let mut open = node.host.log.groups();

@@ -33,7 +33,7 @@ static TABLE: TableSpec = TableSpec {
 };
 /// A write to a node that is killed meanwhile is given up after this time.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
-/// Add, promote, hand over, switch, finish and remove.
+/// The number of steps in a move: add, promote, hand over, switch, finish and remove.
 const STEPS: usize = 6;
 
 /// Stores a key.
@@ -171,7 +171,8 @@ impl Cluster {
         );
     }
 
-    /// Checks that every node takes writes, that each replica has all acknowledged keys, and that no other is left.
+    /// Checks that every node takes writes, that each replica has all acknowledged keys, and that no stray replica is
+    /// left.
     async fn check(&self) {
         self.bed.settle(GROUP).await;
         let before = self.load.acknowledged.lock().len();
@@ -229,7 +230,8 @@ async fn kill_at_each_step(victim: Victim) {
     let mut cluster = Cluster::start(4, 3, true).await;
     for steps in 0..STEPS {
         let [leader, follower, target] = cluster.roles().await;
-        // A leader that leaves is killed as the source.
+        // To kill the group's leader, the follower is moved. Killing a leader that leaves is covered by
+        // `Victim::Source`.
         let source = if victim == Victim::GroupLeader {
             follower
         } else {
@@ -509,7 +511,8 @@ async fn a_change_that_was_decided_for_an_earlier_membership_is_refused() {
     cluster.stop().await;
 }
 
-/// A leader gives up for good when it offers its leadership. If it is the only voter by then, nobody is ever elected again.
+/// A leader steps down permanently when it offers its leadership. If it is the only voter by then, nobody is ever
+/// elected again.
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_is_not_offered_to_a_replica_that_is_losing_its_vote() {
     let cluster = Cluster::start(3, 2, true).await;

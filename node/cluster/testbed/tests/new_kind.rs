@@ -109,14 +109,14 @@ struct Shared {
     db: Arc<Db>,
     key: LogKey,
     applied: Mutex<Count>,
-    /// Locked while the row is written, so that an older state never replaces a newer one.
+    /// The stored count. It is locked while the row is written, so that an older state never replaces a newer one.
     durable: Mutex<Count>,
     /// Shows the test whether a replica got its value from the log.
     applied_commands: Mutex<u64>,
 }
 
 impl Counter {
-    /// Stores the applied state, after replacing it by `installed`.
+    /// Stores the applied state. If `installed` is given, it replaces the applied state first.
     fn store(&self, installed: Option<Count>) -> io::Result<Option<u64>> {
         let mut durable = self.0.durable.lock();
         if let Some(installed) = installed {
@@ -153,7 +153,7 @@ impl StateMachine for Counter {
         })
     }
 
-    /// A command is a list of amounts, one byte each.
+    /// Applies an entry. A command is a list of amounts, one byte each.
     fn apply(&self, position: LogPosition, payload: Payload<'_>, _: bool) -> io::Result<Bytes> {
         let mut count = self.0.applied.lock();
         match payload {
@@ -343,7 +343,7 @@ async fn concurrent_requests_share_entries() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn its_log_is_purged_and_a_replica_moves_by_snapshot_and_is_erased() {
-    /// More than a flush leaves in the log.
+    /// More entries than a flush leaves in the log.
     const ENTRIES: u64 = 600;
     let cluster = Cluster::start().await;
     let [leader, follower, outsider] = cluster.bed.roles(FIRST).await;

@@ -22,11 +22,11 @@ use crate::guard::is_guarded;
 
 /// How long a new connection may take until it is secured.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Connections that are secured and wait to be served.
+/// The maximum number of secured connections that wait to be served.
 const READY: usize = 16;
 
-/// The connections of `port`, without end. There are no errors: tonic would try again at once, and for ever if
-/// there are no files left.
+/// Returns an endless stream of the connections of `port`. It yields no errors, because tonic would retry at once, and
+/// forever if no file descriptors are left.
 pub(super) fn incoming(port: GrpcPort) -> impl Stream<Item = io::Result<Io>> {
     let (ready, connections) = mpsc::channel(READY);
     tokio::spawn(async move {
@@ -36,7 +36,7 @@ pub(super) fn incoming(port: GrpcPort) -> impl Stream<Item = io::Result<Io>> {
                 accepted = port.accept() => accepted,
             };
             let (tls, ready) = (port.tls().clone(), ready.clone());
-            // Each has its own task, so that none waits for another's handshake.
+            // Each connection has its own task, so that none waits for another's handshake.
             tokio::spawn(async move {
                 let closing = info.closing().clone();
                 let secured = tokio::time::timeout(HANDSHAKE_TIMEOUT, tls.accept(stream, Protocol::Grpc));
@@ -51,7 +51,7 @@ pub(super) fn incoming(port: GrpcPort) -> impl Stream<Item = io::Result<Io>> {
                             remote: socket.remote().clone(),
                         };
                         let closing = Box::pin(closing.cancelled_owned());
-                        // Nobody takes it any more when the server has stopped.
+                        // The send fails only if the server has stopped.
                         let _ = ready
                             .send(Io {
                                 socket,
@@ -101,7 +101,8 @@ impl AsyncRead for Io {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         if self.closing.as_mut().poll(context).is_ready() {
-            // As if the client had closed it: it is idle, so nobody waits for anything.
+            // Report the end of the stream, as if the client had closed it. The connection is idle, so nobody waits for
+            // anything.
             return Poll::Ready(Ok(()));
         }
         Pin::new(&mut self.socket).poll_read(context, buffer)

@@ -16,7 +16,7 @@ use tower::service_fn;
 
 use crate::relay::open_tunnel;
 
-/// Makes connections of [`quorate_cluster::Peers`].
+/// Returns the function with which [`quorate_cluster::Peers`] makes its connections.
 pub fn connect(tls: Arc<Tls>) -> Connect {
     Box::new(move |endpoint, dial| {
         let tls = tls.clone();
@@ -57,7 +57,7 @@ fn rerouted() -> io::Error {
     )
 }
 
-/// A connection that fails when its peer gets another route, so that nothing goes on waiting for a broken link.
+/// A connection that fails when its peer gets another route, so that nothing keeps waiting on a broken link.
 struct Routed {
     socket: Socket,
     closed: Pin<Box<WaitForCancellationFutureOwned>>,

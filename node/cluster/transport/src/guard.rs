@@ -14,9 +14,9 @@ use tonic::Status;
 use tonic::body::Body;
 use tower::{Layer, Service};
 
-/// The internal services. Methods that are added to them are guarded too.
+/// The path prefix of the internal services. Methods that are added to them are guarded too.
 const INTERNAL: &str = "/quorate.internal.";
-/// Responds with nothing but yes or no, and has to be asked before the caller is known.
+/// The method that verifies a pass. It responds only with yes or no, and has to be callable before the caller is known.
 const VOUCH: &str = "/quorate.internal.v1.Peer/Vouch";
 /// The services for nodes that aren't members yet, and for members whose address isn't known. They check their callers
 /// themselves.
@@ -105,14 +105,14 @@ where
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let path = request.uri().path();
-        // With certificates, no pass has to be checked.
+        // `Vouch` is open only without certificates, because with them no pass has to be checked.
         let is_free = path == VOUCH && self.guard.tls.is_node(None, None).is_none();
         if !is_guarded(path) || is_free {
             return Box::pin(self.inner.call(request));
         }
         let headers = Headers::of(request.headers());
         let remote = request.extensions().get::<Arc<Remote>>().cloned();
-        // The one that is ready is called; the next call gets another.
+        // The service that was polled ready handles this call, and the next call gets a clone.
         let next = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, next);
         let guard = self.guard.clone();

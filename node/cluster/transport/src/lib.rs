@@ -1,5 +1,5 @@
 //! The gRPC port of a node: its connections, who may call what, and Raft's messages. Every sample passes here several
-//! times, so it is optimised apart from the services that a node adds.
+//! times, so this is a crate that is optimised separately from the services that a node adds.
 
 mod connections;
 mod dial;
@@ -32,8 +32,9 @@ pub use relay::{MAX_TUNNELS, RelayService};
 const DRAIN: Duration = Duration::from_millis(200);
 /// A client that is idle for this long gets a ping, which wakes both sides.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
-/// Calls that a client may cancel before this node has looked at them. Beyond that, h2 closes the connection. Its default
-/// of 20 is reached by timeouts at a node that was paused, which would end the Raft streams too.
+/// The number of calls that a client may cancel before this node has accepted them. Beyond that, h2 closes the
+/// connection. Its default of 20 is reached by timeouts at a node that was paused, which would end the Raft streams
+/// too.
 const MAX_CANCELLED_CALLS: usize = 1_024;
 
 /// The access control in front of all services. It is boxed, because a type parameter would compile the server in the
@@ -69,7 +70,7 @@ pub fn serve(
             .http2_keepalive_timeout(Some(Duration::from_secs(10)))
             .add_routes(services.add_service(raft))
             .serve_with_incoming_shutdown(connections::incoming(port), stop.clone().cancelled_owned());
-        // Streams of peers end when the peers notice, which nobody has to wait for.
+        // The streams of peers end only when the peers notice the shutdown, so the wait for them is cut off.
         let cut_off = async {
             stop.cancelled().await;
             tokio::time::sleep(DRAIN).await;

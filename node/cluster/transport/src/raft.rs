@@ -1,7 +1,8 @@
 //! The Raft service: hands opaque messages of peers to `raft-log`.
 //!
-//! A node without [room](quorate_cluster::room) refuses commands here, before they reach the disk. Heartbeats, votes and
-//! entries without data go on: the node still takes part, and its replicas still answer what they have.
+//! A node without [room](quorate_cluster::room) refuses commands here, before they reach the disk. Heartbeats, votes
+//! and entries without data still pass: the node still takes part, and its replicas still answer from the data that
+//! they have.
 
 use std::collections::HashMap;
 use std::pin::Pin;
@@ -27,16 +28,16 @@ use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
 
-/// Control messages of a peer that are worked on at a time; more wait in its stream.
+/// The maximum number of a peer's control messages that are served concurrently. Further ones wait in its stream.
 const CONTROLS: usize = 1_024;
 
-/// The service, once the log is open.
+/// The Raft service. It serves requests once the log is open.
 pub struct RaftService {
     /// Identifies callers.
     pub peers: Arc<Peers>,
-    /// Empty until the node is bound to a cluster.
+    /// The log. The cell is empty until the node is bound to a cluster.
     pub log: Arc<std::sync::OnceLock<RaftLog>>,
-    /// Knows whether there is space for more.
+    /// The gate, which knows whether there is room for more entries.
     pub gate: Arc<Gate>,
 }
 
@@ -115,7 +116,8 @@ struct Appends {
     log: RaftLog,
     gate: Arc<Gate>,
     join: mpsc::UnboundedSender<BoxStream<'static, AppendFrame>>,
-    /// Not bounded here: the sender limits the unanswered bytes of each stream.
+    /// The queue of each open stream. The queues are unbounded, because the sender limits the unanswered bytes of each
+    /// stream.
     open: HashMap<u64, mpsc::UnboundedSender<Bytes>>,
 }
 

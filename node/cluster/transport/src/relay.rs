@@ -18,7 +18,7 @@ use tokio::sync::Semaphore;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::{Request, Response, Status, Streaming};
 
-/// The tunnels that a node relays at a time. A broken link takes up to eight each way.
+/// The maximum number of tunnels that a node relays at a time. A broken link takes up to eight each way.
 pub const MAX_TUNNELS: usize = 128;
 /// The most bytes in a frame, and in the buffer at the near end of a tunnel.
 const BUFFER_BYTES: usize = MAX_FRAME_BYTES as usize;
@@ -39,7 +39,7 @@ pub(crate) async fn open_tunnel(route: &RelayRoute, node: u64) -> io::Result<Dup
     Ok(near)
 }
 
-/// What `reader` has, until it ends or fails.
+/// Returns the bytes of `reader` as a stream of frames, until it ends or fails.
 fn frames_of(reader: impl AsyncRead + Send + Unpin + 'static) -> impl Stream<Item = TunnelFrame> + Send {
     stream::unfold((reader, BytesMut::new()), |(mut reader, mut buffer)| async move {
         buffer.reserve(BUFFER_BYTES);

@@ -1,4 +1,4 @@
-//! The plan for a meta state and a survey.
+//! Computes the plan from the meta state and a survey of the nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,17 +14,18 @@ use super::healing::{Healing, HealingBlocked, judge};
 use super::stalls::is_given_up;
 use super::survey::Survey;
 
-/// What a cluster needs.
+/// The changes that a cluster needs, with the state and the survey from which they were derived.
 pub(super) struct Assessment<'a> {
     pub cluster: &'a Cluster,
     pub survey: &'a Survey,
-    /// For each active node that is down.
+    /// What happens to the replicas of each active node that is down, by node id.
     pub healing: BTreeMap<u64, Healing>,
     pub plan: Plan,
 }
 
 impl<'a> Assessment<'a> {
-    /// `now_ms` is the time since 1970, for maintenance windows.
+    /// Decides which nodes are lost and plans the moves. `now_ms` is the Unix time, which is needed for maintenance
+    /// windows.
     pub(super) fn new(cluster: &'a Cluster, survey: &'a Survey, now_ms: i64) -> Result<Self, RingError> {
         let is_active = |node| cluster.members.state(node) == NodeState::Active;
         let down = cluster
@@ -36,7 +37,8 @@ impl<'a> Assessment<'a> {
             .collect();
         let nodes = cluster.nodes.values().map(|node| ring::Node {
             id: node.id,
-            // A configuration may have any positive weight, which must not stop all repairs.
+            // The configuration allows any positive weight. It is clamped so that an extreme one doesn't stop all
+            // repairs.
             weight: node.weight.clamp(MIN_WEIGHT, MAX_WEIGHT),
             zone: node.zone.clone(),
             is_draining: !is_active(node.id),
@@ -75,8 +77,8 @@ impl<'a> Assessment<'a> {
     }
 }
 
-/// Whether the cluster has its first nodes and its first placement, and nobody has asked for another. It is left alone then,
-/// so that an upgrade copies no data.
+/// Whether the cluster still has the nodes and the placement that it was bootstrapped with, and nobody has requested a
+/// rebalance. Such a cluster is left alone, so that an upgrade copies no data.
 pub(super) fn is_as_bootstrapped(cluster: &Cluster) -> bool {
     let nodes = |replicas: &[ReplicaInfo]| replicas.iter().map(|r| r.node).collect::<BTreeSet<u64>>();
     let mut groups = cluster
@@ -100,7 +102,7 @@ fn kind(group: GroupId) -> GroupKind {
     }
 }
 
-/// The nodes whose voters the move under way takes away.
+/// Returns the nodes whose voters are removed by the group's current move.
 pub(super) fn replaced(info: &GroupInfo) -> Vec<u64> {
     match info.moving.as_ref().map(|moving| &moving.step) {
         Some(MoveStep::CatchingUp { replaced, .. }) => replaced.clone(),
@@ -109,7 +111,7 @@ pub(super) fn replaced(info: &GroupInfo) -> Vec<u64> {
     }
 }
 
-/// The nodes that have a voter once the move under way has ended.
+/// Returns the nodes that will have a voter once the group's current move has ended.
 pub fn future_voters(info: &GroupInfo) -> Vec<u64> {
     if info.is_repairing() {
         return info.replicas.iter().map(|replica| replica.node).collect();

@@ -1,4 +1,4 @@
-//! The part of a plan that begins now, as commands for the meta group.
+//! Selects the part of a plan that can begin now, and turns it into commands for the meta group.
 
 use std::collections::BTreeMap;
 
@@ -12,16 +12,17 @@ use super::assessment::Assessment;
 use super::healing::Absence;
 use super::stalls::is_given_up;
 
-/// Most replicas that are copied to one node at once. Repairs are counted apart, so that they never wait for other moves.
+/// The maximum number of replicas that are copied to one node at once. Repairs are counted separately, so that they
+/// never wait for other moves.
 const MAX_RECEIVING: usize = 2;
-/// The same for the copies from one node.
+/// The maximum number of replicas that are copied from one node at once. Repairs are counted separately here too.
 const MAX_SENDING: usize = 4;
 /// The maximum number of commands in one tick, because they are proposed one after the other and the survey ages meanwhile.
 const MAX_COMMANDS: usize = 32;
 /// The maximum number of leaders that change in one tick, because a new leader has to warm up.
 const MAX_LEADER_CHANGES: usize = 4;
 
-/// What the leader of the meta group proposes in this tick, the most urgent first.
+/// Returns the commands that the leader of the meta group proposes in this tick, the most urgent first.
 pub(super) fn commands(assessment: &Assessment, now_ms: i64) -> Vec<Command> {
     let Assessment { cluster, plan, .. } = assessment;
     let mut changes: Vec<(GroupId, MoveCommand)> = Vec::new();
@@ -32,7 +33,7 @@ pub(super) fn commands(assessment: &Assessment, now_ms: i64) -> Vec<Command> {
     let idle = |group: GroupId| cluster.groups.get(&group).filter(|info| info.moving.is_none());
     for planned in &plan.moves {
         let Some(info) = idle(planned.group) else { continue };
-        // The move waits for the repair of the replicas that stay.
+        // A move that would drop the last intact replica waits until the remaining replicas are repaired.
         if planned.add.is_empty()
             && (cluster.members.scrubs).drops_last_intact(planned.group, info, &planned.remove)
         {
@@ -65,7 +66,8 @@ pub(super) fn commands(assessment: &Assessment, now_ms: i64) -> Vec<Command> {
     changes.chain(removals).take(MAX_COMMANDS).collect()
 }
 
-/// The id of the group's move, if it can't finish, isn't needed any more, or keeps a repair waiting.
+/// Returns the id of the group's move if it should be cancelled: it can't finish, isn't needed any more, or keeps a
+/// repair waiting.
 fn move_to_cancel(assessment: &Assessment, group: GroupId, info: &GroupInfo) -> Option<u64> {
     let Assessment { cluster, survey, .. } = assessment;
     let moving = info.moving.as_ref()?;
@@ -88,7 +90,8 @@ fn move_to_cancel(assessment: &Assessment, group: GroupId, info: &GroupInfo) -> 
     let is_needless = matches!(moving.reason, MoveReason::Repair | MoveReason::Drain)
         && !info.is_repairing()
         && replaced.iter().all(|&node| is_active(node) && survey.is_up(node));
-    // The plan starts from the end of this move, so it has a repair only if this move leaves a lost voter in place.
+    // The plan assumes that this move has finished, so it contains a repair only if this move leaves a lost voter in
+    // place.
     let mut repairs = assessment
         .plan
         .moves
@@ -103,7 +106,7 @@ fn move_to_cancel(assessment: &Assessment, group: GroupId, info: &GroupInfo) -> 
     (lacks_target || is_stalled || is_needless || delays_repair || is_stranded).then_some(moving.id)
 }
 
-/// The copies under way, by node and by whether they are repairs.
+/// The number of copies in progress. The key is the node and whether the copies are repairs.
 #[derive(Default)]
 struct Copies {
     receiving: BTreeMap<(u64, bool), usize>,
@@ -138,7 +141,8 @@ impl Copies {
             .or_default() += 1;
     }
 
-    /// Counts copies of `group` to those of `nodes` that hold no replica yet, unless a node is at its limit.
+    /// Counts a copy of `group` to each of `nodes` that holds no replica of it yet. Returns false and counts nothing if
+    /// the sender or a target is at its limit.
     fn admit(&mut self, group: &GroupInfo, nodes: &[u64], is_repair: bool) -> bool {
         let targets = nodes
             .iter()

@@ -1,4 +1,4 @@
-//! Whether the replicas of a node that is down are rebuilt elsewhere.
+//! Decides whether the replicas of a node that is down are rebuilt elsewhere.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -13,14 +13,14 @@ use super::survey::Survey;
 /// What happens to the replicas of an active node that is down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Healing {
-    /// They are rebuilt on other nodes.
+    /// The replicas are being rebuilt on other nodes.
     Rebuilding,
     /// The node may still come back.
     Waiting {
-        /// The time until it counts as lost.
+        /// The time until the node counts as lost.
         remaining_ms: u64,
     },
-    /// They aren't rebuilt.
+    /// The replicas aren't rebuilt, for the given reason.
     Blocked(HealingBlocked),
 }
 
@@ -49,27 +49,27 @@ pub enum HealingBlocked {
         /// The end of the window, in milliseconds since 1970.
         until_ms: i64,
     },
-    /// No majority of the meta group's voters misses the node.
+    /// Fewer than a majority of the meta group's voters report the node as unreachable.
     #[error(
         "{needed} voters of the meta group must miss the node, and {witnesses} do; check the other voters, and the network"
     )]
     NotConfirmed {
-        /// The voters that miss it.
+        /// The number of voters that can't reach the node.
         witnesses: usize,
-        /// A majority.
+        /// The number of voters that form a majority.
         needed: usize,
     },
     /// No node that responds leads the meta group.
     #[error("the meta group has no leader; start the nodes that are down")]
     NoLeader,
-    /// More than a third of the nodes are down, which is more likely an outage that ends than a loss.
+    /// More than a third of the nodes are down, which is more likely a temporary outage than a permanent loss.
     #[error(
         "{down} of {nodes} nodes are down, which is more than a third; start them, or remove those that are gone for good"
     )]
     TooManyNodes {
-        /// The active nodes that are down.
+        /// The number of active nodes that are down.
         down: usize,
-        /// All active nodes.
+        /// The total number of active nodes.
         nodes: usize,
     },
     /// The nodes that are down are in more than one zone.
@@ -84,7 +84,7 @@ pub enum HealingBlocked {
 }
 
 impl HealingBlocked {
-    /// The reason for programs.
+    /// Returns a machine-readable name for the reason.
     pub fn name(&self) -> &'static str {
         match self {
             HealingBlocked::Disabled => "disabled",
@@ -97,7 +97,7 @@ impl HealingBlocked {
         }
     }
 
-    /// Whether an operator has asked for it.
+    /// Whether an operator has blocked healing on purpose.
     pub(super) fn is_intended(&self) -> bool {
         matches!(
             self,
@@ -106,9 +106,9 @@ impl HealingBlocked {
     }
 }
 
-/// How long the voters of the meta group have missed a node.
+/// How long the voters of the meta group have been unable to reach a node.
 pub(super) struct Absence {
-    /// Of each voter that misses it, the longest first.
+    /// One duration for each voter that can't reach the node, the longest first.
     missed_ms: Vec<u64>,
     majority: usize,
 }
@@ -129,18 +129,20 @@ impl Absence {
         }
     }
 
-    /// The longest time that any voter has missed the node.
+    /// Returns the longest time for which any voter has been unable to reach the node.
     pub(super) fn longest_ms(&self) -> u64 {
         self.missed_ms.first().copied().unwrap_or(0)
     }
 
-    /// The time that a majority has missed it. One voter alone may be the one that is cut off.
+    /// Returns how long a majority of the voters has been unable to reach the node. A single voter isn't trusted,
+    /// because it may be the one that is cut off.
     pub(super) fn confirmed_ms(&self) -> Option<u64> {
         self.missed_ms.get(self.majority - 1).copied()
     }
 }
 
-/// Judges an active node that is down. Whether its replicas have targets is left to the plan.
+/// Decides what happens to the replicas of an active node that is down. Whether there are nodes to rebuild them on is
+/// left to the plan.
 pub(super) fn judge(cluster: &Cluster, survey: &Survey, node: u64, now_ms: i64) -> Healing {
     match time_left_ms(cluster, survey, node, now_ms) {
         Ok(0) => check_extent(cluster, survey).map_or_else(Healing::Blocked, |()| Healing::Rebuilding),
@@ -179,8 +181,11 @@ fn time_left_ms(cluster: &Cluster, survey: &Survey, node: u64, now_ms: i64) -> R
     Ok(after_ms.saturating_sub(missed_ms.min(leading_ms)))
 }
 
-/// Rebuilding many nodes at once would overload the rest. Nodes that an operator has drained don't count, and neither do
-/// dead ones with nothing left to copy. Every node has the meta group's data already.
+/// Fails if too many nodes, or nodes in several zones, are down, because rebuilding many nodes at once would overload
+/// the rest.
+///
+/// Nodes that an operator has drained don't count, and neither do dead ones with nothing left to copy. Replicas of the
+/// meta group are ignored, because every node has its data already.
 fn check_extent(cluster: &Cluster, survey: &Survey) -> Result<(), HealingBlocked> {
     let groups = cluster.groups.iter().filter(|(group, _)| **group != META_GROUP);
     let holding: BTreeSet<u64> = groups

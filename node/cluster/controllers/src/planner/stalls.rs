@@ -11,12 +11,14 @@ use super::survey::Survey;
 
 /// The status shows a copy that has made no progress for this long.
 const SHOW_AFTER: Duration = Duration::from_secs(30);
-/// A move is cancelled after this time without progress. Installing a large snapshot shows none for a while.
+/// A move is cancelled after this time without progress. The time allows for installing a large snapshot, which shows
+/// no progress for a while.
 pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(5 * 60);
-/// After that, the group isn't copied to the same node for this long. It is enough to try two other nodes.
+/// After a move is cancelled as stalled, the group isn't copied to the same node for this long. That is enough time to
+/// try two other nodes.
 const AVOID_FOR: Duration = Duration::from_secs(10 * 60);
-/// A snapshot begins again when its leader changes. One that does so more often than this without
-/// getting further fails at the same place each time.
+/// How often a snapshot transfer may restart without getting further than before. A transfer restarts when the leader
+/// changes, but one that restarts more often is failing at the same point each time.
 const MAX_RESTARTS: u32 = 3;
 
 /// Whether the planner has given up on a copy.
@@ -24,26 +26,26 @@ pub(super) fn is_given_up(stall: &Stall) -> bool {
     Duration::from_millis(stall.idle_ms) >= STALL_TIMEOUT
 }
 
-/// What the leader of the meta group has seen of the copies. A new leader begins without it.
+/// The progress of copies as the leader of the meta group has observed it. A new leader starts with no observations.
 #[derive(Debug, Default)]
 pub(super) struct Stalls {
     snapshots: BTreeMap<ReplicaId, Received>,
-    /// By the id of the move: those that copy, and those that were given up lately.
+    /// The moves that are copying or were given up recently, by move id.
     moves: BTreeMap<u64, Watched>,
 }
 
-/// How far the snapshots for a replica have come.
+/// The progress of the snapshot transfers to one replica.
 #[derive(Debug, Default)]
 struct Received {
-    /// The most bytes since the last restart that was counted, and in any attempt.
+    /// The most bytes received since the last restart that was counted. `record_bytes` is the most in any attempt.
     max_bytes: u64,
     record_bytes: u64,
-    /// Since the record was set.
+    /// The number of restarts since `record_bytes` last grew.
     restarts: u32,
 }
 
 impl Received {
-    /// Notes what the replica has now, and returns whether that is progress.
+    /// Records how many bytes the replica has received now, and returns whether that is progress.
     fn advances_to(&mut self, bytes: u64) -> bool {
         if bytes > self.record_bytes {
             (self.record_bytes, self.restarts) = (bytes, 0);
@@ -62,7 +64,7 @@ impl Received {
 struct Watched {
     stall: Stall,
     progressed: Instant,
-    /// The fewest entries that the targets have lacked since a snapshot last advanced.
+    /// The lowest lag of the targets, in entries, since a snapshot last advanced.
     min_lag: u64,
 }
 
@@ -87,7 +89,7 @@ impl Stalls {
         self.moves.append(&mut earlier);
     }
 
-    /// The nodes on which a snapshot has advanced.
+    /// Returns the nodes on which a snapshot transfer has advanced since the last survey.
     fn receiving_nodes(&mut self, cluster: &Cluster, survey: &Survey) -> BTreeSet<u64> {
         let (mut earlier, mut nodes) = (std::mem::take(&mut self.snapshots), BTreeSet::new());
         for (held, _) in cluster.groups.values().flat_map(GroupInfo::members) {
@@ -100,7 +102,7 @@ impl Stalls {
         nodes
     }
 
-    /// The copies that make no progress, and those that were given up lately.
+    /// Returns the copies that make no progress, and those that were given up recently.
     pub(super) fn report(&self) -> Vec<Stall> {
         let stalls = self.moves.values().map(|watched| &watched.stall);
         let shown = stalls.filter(|stall| Duration::from_millis(stall.idle_ms) >= SHOW_AFTER);

@@ -1,4 +1,4 @@
-//! What operators are shown of moves, plans and healing.
+//! The status of moves, plans and healing that is shown to operators.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use super::healing::{Absence, Healing};
 use super::stalls::{STALL_TIMEOUT, is_given_up};
 use super::survey::Survey;
 
-/// Where the replicas of a cluster are going.
+/// The current and planned moves of a cluster's replicas.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Status {
     /// The moves under way.
@@ -22,13 +22,13 @@ pub struct Status {
     pub planned: Vec<PlannedMove>,
     /// The changes of preferred leaders. They are planned once no move is left.
     pub leaders: Vec<LeaderChange>,
-    /// What is needed and can't be done.
+    /// The changes that are needed but can't be made.
     pub blocked: Vec<Blocked>,
     /// The moves that have begun and don't advance.
     pub delayed: Vec<DelayedMove>,
     /// All members, by id.
     pub nodes: Vec<NodeStatus>,
-    /// The groups of which fewer voters are up than they have, or than the replication factor asks for.
+    /// The groups in which a voter is down, or fewer voters are up than the replication factor asks for.
     pub under_replicated: Vec<GroupId>,
     /// The bytes that `moves` and `planned` still have to copy.
     pub remaining_bytes: u64,
@@ -41,9 +41,9 @@ pub struct MoveStatus {
     pub group: GroupId,
     /// The move's id.
     pub id: u64,
-    /// Why it was begun.
+    /// Why the move was begun.
     pub reason: MoveReason,
-    /// When it was begun, in milliseconds since 1970.
+    /// When the move was begun, in milliseconds since 1970.
     pub started_ms: i64,
     /// The nodes whose replicas are catching up.
     pub add: Vec<u64>,
@@ -53,20 +53,20 @@ pub struct MoveStatus {
     pub is_switching: bool,
     /// The bytes that the nodes in `add` will hold.
     pub bytes: u64,
-    /// The bytes that they have received.
+    /// The bytes that the nodes in `add` have received.
     pub copied_bytes: u64,
 }
 
-/// A move that doesn't advance, or that was cancelled for that and has no successor.
+/// A move that doesn't advance, or that was cancelled as stalled and hasn't been replaced by another move.
 #[derive(Debug, Clone, PartialEq)]
 pub struct DelayedMove {
     /// The group.
     pub group: GroupId,
     /// A node whose voter should leave, if the move is under way and has one.
     pub node: Option<u64>,
-    /// Why it was begun, if it is under way.
+    /// Why the move was begun, if it is under way.
     pub reason: Option<MoveReason>,
-    /// What is in the way.
+    /// Why the move doesn't advance.
     pub delay: Delay,
 }
 
@@ -79,17 +79,17 @@ pub enum Delay {
         STALL_TIMEOUT.as_secs() / 60
     )]
     Stalled {
-        /// The target.
+        /// The node that receives the copy.
         node: u64,
-        /// What is known.
+        /// The cause, as far as it is known.
         cause: StallCause,
     },
     /// The copy was cancelled because it made no progress.
     #[error("the copy to node {node} made no progress, and is tried again in some minutes: {cause}")]
     GivenUp {
-        /// The target.
+        /// The node that was to receive the copy.
         node: u64,
-        /// What is known.
+        /// The cause, as far as it is known.
         cause: StallCause,
     },
     /// The voters of a promoted move have no majority.
@@ -119,26 +119,26 @@ pub enum StallCause {
     NoData,
 }
 
-/// What a node holds.
+/// The state of one node and the replicas that it holds.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct NodeStatus {
-    /// Its id.
+    /// The id of the node.
     pub id: u64,
-    /// Whether it has responded.
+    /// Whether the node responded to the survey.
     pub is_up: bool,
-    /// If it is down, the longest time that a voter of the meta group has missed it.
+    /// If the node is down, the longest time for which a voter of the meta group has been unable to reach it.
     pub down_for_ms: Option<u64>,
-    /// Its replicas in any role, without that of the meta group.
+    /// The number of the node's replicas in any role, not counting its replica of the meta group.
     pub replicas: usize,
-    /// How many of them are preferred leaders.
+    /// How many of the node's replicas are preferred leaders.
     pub leaders: usize,
-    /// The size of those replicas.
+    /// The total size of the node's replicas.
     pub bytes: u64,
-    /// Their size after all moves.
+    /// The total size of the node's replicas after all moves.
     pub planned_bytes: u64,
-    /// Its free disk space beyond the reserve, if it is known.
+    /// The node's free disk space beyond the reserve, if it is known.
     pub free_bytes: Option<u64>,
-    /// What happens to its replicas, if it is active and down, and has any to rebuild.
+    /// What happens to the node's replicas. Set only if the node is active, is down, and has replicas to rebuild.
     pub healing: Option<Healing>,
 }
 
@@ -177,11 +177,13 @@ impl Status {
         self.moves.is_empty() && self.planned.is_empty() && self.leaders.is_empty()
     }
 
-    /// Why a replica that has to leave `node` can't. A stalled copy doesn't count, because it is tried again.
+    /// Returns why a replica that has to leave `node` can't be moved. A stalled copy doesn't count, because it is
+    /// retried.
     pub fn obstacle_for(&self, node: u64) -> Option<&Blocked> {
         let all = self.blocked.iter().filter(|blocked| blocked.node == Some(node));
         let all = all.filter(|blocked| blocked.obstacle != Obstacle::Stalled);
-        // A lost quorum is the worst news, and the reason of a shard says more than that of another group.
+        // A lost quorum is reported first because it is the most serious. Then shards are preferred, because their
+        // obstacle is more informative than another group's.
         all.min_by_key(|blocked| (blocked.obstacle != Obstacle::NoQuorum, !is_shard(blocked.group)))
     }
 }

@@ -1,4 +1,4 @@
-//! What the nodes report: their replicas, their free space, and which other nodes they miss.
+//! What the nodes report: their replicas, their free space, and which other nodes they can't reach.
 
 use std::collections::BTreeMap;
 
@@ -21,14 +21,15 @@ impl Survey {
         self.0.get(&node)?.free_bytes
     }
 
-    /// What the node of `replica` reports of it; zeros if it reports nothing.
+    /// Returns the usage that the node of `replica` reports for it, or zeros if it reports nothing.
     pub(super) fn usage(&self, replica: ReplicaInfo) -> ReplicaUsage {
         let report = self.0.get(&replica.node);
         let usage = report.and_then(|report| report.replicas.get(&replica.replica));
         usage.copied().unwrap_or_default()
     }
 
-    /// The highest `figure` among the voters of a group, because one of them may be behind or down.
+    /// Returns the highest `figure` among the voters of a group. All voters are considered because one of them may be
+    /// behind or down.
     pub(super) fn highest(&self, group: &GroupInfo, figure: impl Fn(ReplicaUsage) -> u64) -> u64 {
         let voters = group.replicas.iter().chain(group.leaving());
         voters.map(|&voter| figure(self.usage(voter))).max().unwrap_or(0)
@@ -46,12 +47,13 @@ impl Survey {
         applied == 0 || newest.saturating_sub(applied) > MAX_LAG_ENTRIES
     }
 
-    /// The copies that the leader of the meta group finds stalled, or has given up lately.
+    /// Returns the copies that the leader of the meta group considers stalled or has given up recently.
     pub(super) fn stalls(&self) -> impl Iterator<Item = &Stall> {
         self.0.values().flat_map(|report| &report.stalls)
     }
 
-    /// For how long each voter of the meta group that misses `node` has missed it, the longest first.
+    /// Returns one duration for each voter of the meta group that can't reach `node`: how long that has lasted. The
+    /// longest is first.
     pub(super) fn absences_ms(&self, meta: &GroupInfo, node: u64) -> Vec<u64> {
         let reports = meta.replicas.iter().filter_map(|voter| self.0.get(&voter.node));
         let absences = reports.filter_map(|report| report.absent_ms.get(&node).copied());
@@ -60,7 +62,8 @@ impl Survey {
         absences
     }
 
-    /// For how long the leader of the meta group has led. If a former leader claims it too, the shorter time counts.
+    /// Returns how long the leader of the meta group has led. If a former leader still claims to lead, the shorter time
+    /// counts.
     pub(super) fn leading_ms(&self) -> Option<u64> {
         self.0.values().filter_map(|report| report.leading_ms).min()
     }

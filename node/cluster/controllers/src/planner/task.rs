@@ -26,20 +26,21 @@ use super::stalls::{Stalls, is_given_up};
 use super::status::{Status, under_replicated};
 use super::survey::Survey;
 
-/// How often a node notes which peers it misses, and the time between two plans while something moves.
+/// How often a node records which peers are unreachable. It is also the time between two plans while something moves.
 const TICK: Duration = Duration::from_secs(1);
 /// The time between two plans while a node is down or a change is blocked.
 const WATCHFUL_PAUSE: Duration = Duration::from_secs(3);
 /// The time between two plans while only sizes and loads can change the outcome.
 const QUIET_PAUSE: Duration = Duration::from_secs(60);
-/// The same for a cluster that isn't balanced. Only a change of the placement or a node that is down matters to it.
+/// The time between two plans in a cluster that isn't rebalanced. There, only a change of the placement or a node that
+/// is down can change the outcome.
 const IDLE_PAUSE: Duration = Duration::from_secs(3_600);
 /// A node that takes longer to report counts as down.
 const SURVEY_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a survey serves for the status, because many clients may ask at once.
+/// How long a survey is cached for status requests, because many clients may ask at once.
 const SURVEY_LIFETIME: Duration = Duration::from_secs(1);
 
-/// What a [`Planner`] works with.
+/// The dependencies of a [`Planner`].
 pub struct PlannerContext {
     /// The placement.
     pub view: Arc<CurrentView>,
@@ -49,13 +50,14 @@ pub struct PlannerContext {
     pub meta: MetaReplica,
     /// The open replicas of all groups.
     pub replicas: Arc<Replicas>,
-    /// Knows the free disk space.
+    /// The source of the free disk space.
     pub gate: Arc<Gate>,
-    /// The time for maintenance windows.
+    /// The clock that maintenance windows are checked against.
     pub clock: Arc<dyn Clock>,
 }
 
-/// Plans the moves of a cluster. Every node has one, and that of the meta group's leader acts.
+/// Plans the moves of a cluster. Every node has a planner, but only the one on the meta group's leader proposes
+/// commands.
 pub struct Planner {
     context: PlannerContext,
     observed: Mutex<Observed>,
@@ -66,15 +68,15 @@ pub struct Planner {
     cached: tokio::sync::Mutex<Option<(Instant, Arc<Survey>)>>,
 }
 
-/// What this node has seen without a break, by the monotonic clock.
+/// The conditions that this node has observed without interruption, each with its start on the monotonic clock.
 #[derive(Default)]
 struct Observed {
     absent_since: BTreeMap<u64, Instant>,
-    /// The term in which it leads the meta group, and since when.
+    /// The term in which this node leads the meta group, and since when.
     leading: Option<(u64, Instant)>,
 }
 
-/// What the last plan was made for.
+/// The inputs of the last plan, and when the next plan is due.
 struct Planned {
     view: Arc<View>,
     absent: Vec<u64>,
@@ -82,7 +84,8 @@ struct Planned {
 }
 
 impl Planned {
-    /// Most changes of the view are those of documents, which need no new plan.
+    /// Whether the last plan is still valid. Only the parts of the view that affect placement are compared, because
+    /// most changes of the view concern documents, which need no new plan.
     fn holds_for(&mut self, view: &Arc<View>, absent: &[u64]) -> bool {
         let old = std::mem::replace(&mut self.view, view.clone());
         let is_same = Arc::ptr_eq(&old, view)
@@ -93,7 +96,7 @@ impl Planned {
 }
 
 impl Planner {
-    /// A planner that does nothing until it [runs](Planner::run).
+    /// Creates a planner that does nothing until it [runs](Planner::run).
     pub fn new(context: PlannerContext) -> Planner {
         Planner {
             context,
@@ -104,12 +107,12 @@ impl Planner {
         }
     }
 
-    /// The moves under way and those that are needed, by the meta state that this node has applied.
+    /// Returns the moves under way and those that are needed, according to the meta state that this node has applied.
     pub async fn status(&self) -> Result<Status, ApiError> {
         self.preview(&[]).await
     }
 
-    /// The status as it would be after `commands`. It fails if the meta group would refuse one of them.
+    /// Returns the status as it would be after `commands`. Fails if the meta group would refuse one of them.
     pub async fn preview(&self, commands: &[MemberCommand]) -> Result<Status, ApiError> {
         let view = self.context.view.known()?;
         if view.level < level::MEMBERS {
@@ -133,7 +136,7 @@ impl Planner {
         Ok(Status::new(&assessment))
     }
 
-    /// What this node reports to a survey.
+    /// Returns this node's report for a survey.
     pub fn usage(&self) -> UsageResponse {
         let mut replicas = BTreeMap::new();
         for replica in self.context.replicas.with_successors() {
@@ -165,7 +168,7 @@ impl Planner {
         }
     }
 
-    /// The planner's gauges, each with its name and help. They ask no other node.
+    /// Returns the name, help text and value of each of the planner's gauges, without asking any other node.
     pub fn gauges(&self) -> [(&'static str, &'static str, f64); 5] {
         let of_view =
             |count: &dyn Fn(&View) -> usize| self.context.view.get().map_or(0, |view| count(&view)) as f64;
@@ -259,7 +262,8 @@ impl Planner {
         self.context.meta.group.status().role == Role::Leader
     }
 
-    /// Makes a plan and begins what it can. Returns the time until the next one, unless something changes.
+    /// Makes a plan and proposes the moves that can begin. Returns how long to wait for the next plan if nothing
+    /// changes.
     async fn plan(&self, view: &View) -> Duration {
         let mut survey = self.survey(view).await;
         // The view may still lack the moves of the last tick.
@@ -290,7 +294,7 @@ impl Planner {
         pause
     }
 
-    /// Adds to `survey` which copies are stalled by now, and logs those that are given up.
+    /// Adds the copies that are stalled by now to `survey`, and logs those that are given up.
     fn watch_copies(&self, cluster: &Cluster, survey: &mut Survey) {
         let mut stalls = self.stalls.lock();
         stalls.observe(cluster, survey, Instant::now());
@@ -350,7 +354,7 @@ impl Planner {
     }
 }
 
-/// The cluster of `state` after `commands`.
+/// Returns the cluster of `state` after applying `commands`.
 fn changed(mut state: MetaState, commands: &[MemberCommand]) -> Result<Cluster, ApiError> {
     for command in commands {
         if let Reply::Refused(why) = state.apply(Command::Members(command.clone())) {
@@ -361,7 +365,8 @@ fn changed(mut state: MetaState, commands: &[MemberCommand]) -> Result<Cluster, 
     state.cluster.ok_or_else(forming)
 }
 
-/// The nodes that should be healed and can't be. A leader finds no leader only in the first tick of its term.
+/// Returns the nodes that should be healed but can't be. `NoLeader` is left out, because a leader sees it only in the
+/// first tick of its term.
 fn blocked_healing(status: &Status) -> BTreeMap<u64, HealingBlocked> {
     let blocked = status.nodes.iter().filter_map(|node| match node.healing? {
         Healing::Blocked(why) if !why.is_intended() && why != HealingBlocked::NoLeader => {

@@ -31,7 +31,8 @@ struct Bed {
 }
 
 impl Bed {
-    /// `nodes` initial nodes, of which the first three hold all of six shards and the rules group. Shard N has N GB.
+    /// Creates a cluster of `nodes` initial nodes. The first three hold all six shards and the rules group. Shard N has
+    /// N GB.
     fn new(nodes: u64) -> Bed {
         let node = |id| NodeInfo {
             id,
@@ -106,7 +107,7 @@ impl Bed {
         self.change(MemberCommand::SetState { nodes, state });
     }
 
-    /// Only voters have data. Node 1 leads.
+    /// Returns a survey in which only voters have data and node 1 leads.
     fn survey(&self) -> Survey {
         let report = |node: u64| {
             let replicas = self.cluster().groups.iter().filter_map(|(&group, info)| {
@@ -169,7 +170,7 @@ impl Bed {
         panic!("the planner doesn't come to rest: {:?}", self.status());
     }
 
-    /// The moves of shards and of the rules group that have this reason.
+    /// Counts the moves of shards and of the rules group that have this reason.
     fn moving(&self, reason: MoveReason) -> usize {
         let moves = self.status().moves.into_iter();
         moves
@@ -417,7 +418,7 @@ fn moves_are_cancelled_when_their_target_or_their_reason_is_gone() {
     assert!(are_cancellations(&bed.decide(&survey, NOW_MS).1));
 }
 
-/// A bed in which time passes, and in which the test says how far the copies are.
+/// A test bed with a clock, in which the test sets the progress of the copies.
 struct Copying {
     bed: Bed,
     stalls: Stalls,
@@ -425,7 +426,7 @@ struct Copying {
 }
 
 impl Copying {
-    /// Node 3 of `nodes` is drained, and its replica of shard 6 is being copied to node 4.
+    /// Creates `nodes` nodes. Node 3 is draining, and its replica of shard 6 is being copied to node 4.
     fn new(nodes: u64) -> Copying {
         let mut bed = Bed::new(nodes);
         bed.change(MemberCommand::Set(vec![SettingChange::new(&REBALANCE, 0)]));
@@ -476,7 +477,7 @@ impl Copying {
         status
     }
 
-    /// The minutes until the move is cancelled, if that happens within two hours.
+    /// Returns the minutes until the move is cancelled, if that happens within two hours.
     fn cancelled_after(&mut self, at: impl Fn(u64) -> (u64, ReplicaUsage)) -> Option<u64> {
         (0..120).find(|&minute| {
             let (newest, usage) = at(minute);

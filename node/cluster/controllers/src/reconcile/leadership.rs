@@ -1,5 +1,5 @@
-//! Gives the groups that this node leads to better leaders: to the preferred one, to one with better links, and to any
-//! other when this node can't lead.
+//! Transfers the leadership of this node's groups to better leaders: to the preferred one, to one with better links,
+//! and to any other when this node can't lead.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ pub(super) struct Handovers {
     view: Arc<CurrentView>,
     peers: Arc<Peers>,
     replicas: Arc<Replicas>,
-    /// One for the voters of each group that has a replica here.
+    /// One choice for each distinct set of voters among the groups that have a replica on this node.
     choices: Mutex<BTreeMap<Voters, LeaderChoice>>,
 }
 
@@ -31,7 +31,7 @@ impl Handovers {
         }
     }
 
-    /// Compares this node with the other voters of its groups. It has to be called every second or so.
+    /// Compares this node with the other voters of its groups. Must be called about once a second.
     pub(super) fn rate(&self, view: &View) {
         let mut choices = self.choices.lock();
         let mut before = std::mem::take(&mut *choices);
@@ -49,7 +49,7 @@ impl Handovers {
         }
     }
 
-    /// Asks the choice of a group. Voters that haven't been rated yet count as equally good.
+    /// Calls `ask` with the group's `LeaderChoice`. Voters that haven't been rated yet count as equally good.
     fn ask<T>(&self, replica: &Replica, info: &GroupInfo, ask: impl FnOnce(&LeaderChoice) -> T) -> T {
         let choices = self.choices.lock();
         ask(choices
@@ -57,7 +57,8 @@ impl Handovers {
             .unwrap_or(&LeaderChoice::default()))
     }
 
-    /// Gives away all groups for which this node is a bad leader, or else one that has a better one.
+    /// Hands over all groups for which this node is a bad leader. If there are none, hands over one group that has a
+    /// better leader.
     pub(super) async fn improve(&self, view: &View) {
         let (mut urgent, mut others) = (Vec::new(), Vec::new());
         for replica in self.replicas.leading() {
@@ -100,7 +101,7 @@ impl Handovers {
             .await;
             return;
         }
-        // One transfer a tick: a moved leader has to warm up, and clients have to notice.
+        // Only one transfer is made per tick, because a new leader has to warm up and clients have to notice it.
         for (replica, to) in others {
             if transfer(&replica, to).await.is_ok() {
                 return;
@@ -123,7 +124,9 @@ impl Handovers {
         self.ask(replica, info, |choice| choice.choose(&candidates))
     }
 
-    /// A leader behind a narrow link may take entries faster than it can send them, so no follower would ever catch up.
+    /// Transfers the leadership to `to`. If that fails because `to` lags and the drawback concerns links, steps down
+    /// without waiting: a leader behind a narrow link may accept entries faster than it can send them, so no follower
+    /// would ever catch up.
     async fn give_way(&self, replica: &Replica, to: ReplicaId, drawback: Drawback) {
         let is_lagging = matches!(transfer(replica, to).await, Err(TransferError::Lagging { .. }));
         if is_lagging
@@ -135,8 +138,8 @@ impl Handovers {
         }
     }
 
-    /// The voter with the longest log among those whose nodes can lead and are allowed. One that is damaged, is leaving or has worse
-    /// links is the last choice.
+    /// Returns the voter with the longest log among those whose nodes can lead and pass `is_allowed`. A voter that is
+    /// damaged, is leaving or has worse links is the last choice.
     fn best_among(&self, led: &Replica, is_allowed: fn(&LeaderChoice, u64) -> bool) -> Option<ReplicaId> {
         let status = led.group().status();
         let view = self.view.get().filter(|_| status.role == Role::Leader)?;

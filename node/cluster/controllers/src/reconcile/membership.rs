@@ -1,4 +1,5 @@
-//! Brings the membership of one group to its placement, step by step (`docs/internals/adr/0026-leaders-carry-out-moves.md`).
+//! Changes the Raft membership of one group step by step until it matches the placement
+//! (`docs/internals/adr/0026-leaders-carry-out-moves.md`).
 //!
 //! Enforces MOV-1 and MOV-2.
 
@@ -17,11 +18,11 @@ use quorate_raft_log::{
 
 use super::step::{Followers, Step, change_of_learners, next_step};
 
-/// The longest wait for one membership change. The next step goes on where it stopped.
+/// The longest wait for one membership change. After a timeout, the next step continues the change.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout of each half of a linearizable read.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(3);
-/// A replica has caught up if it lags by no more. A busy shard commits that many entries in a few seconds.
+/// The largest lag at which a replica counts as caught up. A busy shard commits that many entries in a few seconds.
 const MAX_LAG: MaxLag = MaxLag {
     time: Duration::from_secs(1),
     unapplied_entries: 1_000,
@@ -30,7 +31,7 @@ const MAX_LAG: MaxLag = MaxLag {
 /// The result of a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StepOutcome {
-    /// The group is as it is wanted, or another replica leads it.
+    /// The group matches its placement, or another replica leads it.
     Idle,
     /// Something has changed, and the next step may follow at once.
     Advanced,
@@ -38,7 +39,7 @@ pub enum StepOutcome {
     Waiting,
 }
 
-/// Why a step was not taken. It can be tried again.
+/// Why a step was not taken. The step can be retried.
 #[derive(Debug, thiserror::Error)]
 pub enum StepError {
     /// The meta group or the group itself has no leader with a majority.
@@ -53,7 +54,7 @@ pub enum StepError {
     /// Raft has not changed the membership.
     #[error("the membership was not changed: {0}")]
     Change(#[from] MembershipChangeError),
-    /// The leader has to leave, and is still the leader.
+    /// The leader has to leave the group, but couldn't transfer its leadership.
     #[error("the leadership was not transferred: {0}")]
     Transfer(#[from] TransferError),
 }
@@ -78,7 +79,7 @@ pub trait StepContext: Send + Sync {
     /// Reads the group's placement linearizably. `None` if the group doesn't exist.
     fn placement(&self) -> impl Future<Output = Result<Option<(GroupInfo, Arc<Members>)>, StepError>> + Send;
 
-    /// Has the meta group carry out a command. After an error, that may still happen.
+    /// Proposes a command to the meta group. The command may still be applied after an error.
     fn propose(&self, command: MoveCommand) -> impl Future<Output = Result<(), StepError>> + Send;
 
     /// Hands the leadership to a voter.
@@ -93,9 +94,10 @@ pub struct MembershipReconciler<C> {
     context: C,
     /// The term in which the times below were taken.
     term: u64,
-    /// The move during which `behind_since` was taken. A group at rest isn't probed, so older times say nothing.
+    /// The move during which `behind_since` was recorded. A group without a move isn't probed, so older times are
+    /// meaningless.
     probed_move: Option<u64>,
-    /// Since when a replica hasn't been seen caught up.
+    /// For each lagging replica, the time since which no probe has found it caught up.
     behind_since: BTreeMap<ReplicaId, Duration>,
     /// The move that only lacks its `Finish`, and since when.
     switched: Option<(u64, Duration)>,
@@ -113,7 +115,7 @@ impl<C: StepContext> MembershipReconciler<C> {
         }
     }
 
-    /// Takes the next step. Any leader can go on after any step, also after one that has failed or was cancelled.
+    /// Takes the next step. Any leader can continue after any step, even one that has failed or was cancelled.
     pub async fn step(&mut self) -> Result<StepOutcome, StepError> {
         let status = self.context.group().status();
         if status.role != Role::Leader {
@@ -123,7 +125,8 @@ impl<C: StepContext> MembershipReconciler<C> {
             self.behind_since.clear();
             self.switched = None;
         }
-        // The membership is noted first, so the placement is at least as new as the one that it was made for.
+        // The membership is read first, so the placement read below is at least as new as the one that led to this
+        // membership.
         let noted = self.context.group().membership();
         if !noted.is_committed {
             return Ok(StepOutcome::Waiting);
@@ -160,7 +163,7 @@ impl<C: StepContext> MembershipReconciler<C> {
         }
     }
 
-    /// Finds out how the replicas follow that vote or are to vote.
+    /// Probes the replication progress of the replicas that vote or are about to vote.
     async fn probe(&mut self, wanted: &GroupInfo, members: &Members) -> Followers {
         let group = self.context.group();
         let asked: Vec<ReplicaInfo> = [&wanted.replicas[..], wanted.joining(), wanted.leaving()].concat();
@@ -226,7 +229,7 @@ impl<C: StepContext> MembershipReconciler<C> {
         self.propose(MoveCommand::Finish { id }).await
     }
 
-    /// Takes the move back to the voters of `noted`.
+    /// Reverts the move to the voters of `noted`.
     async fn revert(&self, noted: &GroupMembership, command: MoveCommand) -> Result<StepOutcome, StepError> {
         if !self.is_newest(noted).await? {
             return Ok(StepOutcome::Waiting);
@@ -239,7 +242,8 @@ impl<C: StepContext> MembershipReconciler<C> {
         Ok(StepOutcome::Advanced)
     }
 
-    /// A leader that was deposed may know only an earlier membership.
+    /// Whether `noted` is still the membership after a linearizable read. The read is needed because a deposed leader
+    /// may know only an earlier membership.
     async fn is_newest(&self, noted: &GroupMembership) -> Result<bool, ApiError> {
         let group = self.context.group();
         catch_up(group, READ_TIMEOUT).await?;

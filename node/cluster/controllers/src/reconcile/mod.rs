@@ -1,5 +1,6 @@
-//! What leaders do to keep their groups as the meta state wants them: membership, the entries that their kind needs, the
-//! preferred leader. Also the hand-over of leadership before a node stops.
+//! What leaders do to keep their groups as the meta state wants them: they change the membership, propose the entries
+//! that the kind of group needs, and hand over to the preferred leader. This module also hands over leadership before a
+//! node stops.
 
 mod leadership;
 mod membership;
@@ -24,12 +25,13 @@ pub use self::step::{Step, is_as_wanted};
 use self::trigger::ReconcileTrigger;
 
 const TICK: Duration = Duration::from_secs(1);
-/// A tick while a new group waits to be initialized.
+/// The shorter tick that is used while a new group waits to be initialized.
 const FIRST_TICK: Duration = Duration::from_millis(50);
-/// Single steps fail in every election, so a warning is logged only each time that they have failed for this long.
+/// A warning is logged each time that steps have kept failing for this long. A single failure gets none, because steps
+/// fail in every election.
 const WARN_AFTER: Duration = Duration::from_secs(15);
 
-/// Keeps the groups that this node leads as they are wanted.
+/// Keeps the groups that this node leads in their desired state.
 pub struct Reconciler {
     view: Arc<CurrentView>,
     peers: Arc<Peers>,
@@ -58,7 +60,7 @@ impl Reconciler {
         }
     }
 
-    /// Runs until cancelled. All of it is repeatable: what fails is tried again in the next tick.
+    /// Runs until cancelled. All work is repeatable, so whatever fails is retried in the next tick.
     pub async fn run(self: Arc<Self>, stop: CancellationToken) {
         tokio::select! {
             () = stop.cancelled() => {}
@@ -87,7 +89,7 @@ impl Reconciler {
         }
     }
 
-    /// Looks after the group of `replica` until that is closed.
+    /// Reconciles the group of `replica` until the replica is closed.
     async fn keep(self: Arc<Self>, replica: Arc<Replica>) {
         tokio::select! {
             () = replica.closed() => {}
@@ -128,7 +130,8 @@ impl Reconciler {
         }
     }
 
-    /// Whether a step is worth its linearizable read. The view may be old, so it decides nothing else.
+    /// Whether the view suggests that a step is needed, which justifies the cost of its linearizable read. The view may
+    /// be stale, so it decides nothing else.
     fn has_work(&self, replica: &Replica) -> bool {
         let Some(view) = self.view.get().filter(|_| replica.leads()) else {
             return false;
@@ -152,8 +155,8 @@ impl Reconciler {
         }
     }
 
-    /// Hands every group that this node leads to another voter: because it stops, or may take no writes.
-    /// Groups in parallel: the caller bounds the time.
+    /// Hands every group that this node leads to another voter, because the node is stopping or may not accept writes.
+    /// The groups are handed over in parallel, and the caller must bound the time.
     pub async fn hand_over(&self) {
         self.handovers.hand_over().await;
     }

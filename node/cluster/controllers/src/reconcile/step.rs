@@ -1,4 +1,4 @@
-//! Decides the next step from a group's membership to its placement. It does no I/O.
+//! Decides the next step that brings a group's membership closer to its placement. This module does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use quorate_raft_log::{GroupMembership, MemberProgress, MembershipChange, Replic
 /// What a leader does next.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
-    /// Nothing: the group is as it is wanted.
+    /// Does nothing, because the group matches its placement.
     Rest,
     /// Waits for these replicas to catch up.
     Await(Vec<ReplicaId>),
@@ -24,7 +24,7 @@ pub enum Step {
 #[derive(Debug, Default)]
 pub(super) struct Followers {
     pub(super) progress: BTreeMap<ReplicaId, MemberProgress>,
-    /// Those that aren't expected to catch up any more.
+    /// The replicas that aren't expected to catch up any more.
     pub(super) lost: BTreeSet<ReplicaId>,
 }
 
@@ -33,8 +33,9 @@ impl Followers {
         self.progress.get(&replica) == Some(&MemberProgress::CaughtUp)
     }
 
-    /// What to wait for before `voters` may be the voters: each of `required`, and a majority. A joint configuration
-    /// without a majority of the new voters would stop the group, and can't be taken back.
+    /// Returns the wait that is needed, if any, before `voters` can become the group's voters. All of `required` and a
+    /// majority of `voters` must have caught up. A joint configuration without a majority of the new voters would stop
+    /// the group, and can't be undone.
     fn missing(&self, voters: &BTreeSet<ReplicaId>, required: &BTreeSet<ReplicaId>) -> Option<Step> {
         let mut behind: Vec<ReplicaId> = voters.iter().copied().collect();
         behind.retain(|voter| !self.is_caught_up(*voter));
@@ -57,8 +58,8 @@ pub fn is_as_wanted(membership: &GroupMembership, wanted: &GroupInfo) -> bool {
         && membership.learners == ids(&wanted.learners)
 }
 
-/// The change that gives Raft the members of the placement, if it has others. A former voter stays a learner until its
-/// move is finished, so it knows its leader for as long as the placement sends requests to it.
+/// Returns the change of learners that makes Raft's members match the placement, if they differ. A former voter stays a
+/// learner until its move is finished, so that it knows its leader for as long as the placement sends requests to it.
 pub(super) fn change_of_learners(
     own: ReplicaId,
     membership: &GroupMembership,
@@ -79,7 +80,8 @@ pub(super) fn change_of_learners(
     (!missing.is_empty()).then_some(MembershipChange::AddLearners(missing))
 }
 
-/// The next step of the leader `own`, whose membership is committed, isn't joint, and needs no [`change_of_learners`].
+/// Returns the next step of the leader `own`. The membership must be committed, must not be joint, and must need no
+/// [`change_of_learners`].
 pub(super) fn next_step(
     own: ReplicaId,
     membership: &GroupMembership,
@@ -136,7 +138,7 @@ fn must_revert(
         && followers.missing(present, &BTreeSet::new()).is_none()
 }
 
-/// `None` if the group has the wanted voters, and one of them leads.
+/// Returns the step toward the wanted voters, or `None` if the group has them and one of them leads.
 fn change_of_voters(
     own: ReplicaId,
     membership: &GroupMembership,
@@ -152,7 +154,8 @@ fn change_of_voters(
         wanted.moving.as_ref().map(|m| &m.step),
         Some(MoveStep::Switching { .. })
     ) {
-        // A move that can't be reverted has to go on, because no repair can begin before it is finished.
+        // A move that can't be reverted must continue without its lost replicas, because no repair can begin before it
+        // is finished.
         required = &required - &followers.lost;
     }
     if let Some(wait) = followers.missing(&voters, &required) {
@@ -177,7 +180,7 @@ mod tests {
     use super::*;
     use quorate_cluster::meta::{Move, MoveReason};
 
-    /// Each replica is on the node with its id.
+    /// Places each replica on the node that has the same id.
     fn held(replicas: &[ReplicaId]) -> Vec<ReplicaInfo> {
         let on_its_node = |&replica| ReplicaInfo {
             replica,
@@ -230,7 +233,7 @@ mod tests {
         }
     }
 
-    /// The step of replica 1.
+    /// Returns the step that replica 1 takes as the leader.
     fn step(membership: &GroupMembership, wanted: &GroupInfo, unreachable: &[ReplicaId]) -> Step {
         let of_learners = change_of_learners(1, membership, wanted).map(Step::Change);
         of_learners.unwrap_or_else(|| next_step(1, membership, wanted, &all_but(unreachable)))
@@ -277,7 +280,7 @@ mod tests {
     fn a_leader_that_leaves_hands_over_to_a_voter_that_stays_and_answers() {
         let (before, wanted) = (raft(&[1, 2, 3], &[4]), switching(&[2, 3, 4], &[1]));
         assert_eq!(step(&before, &wanted, &[2]), Step::HandOver(held(&[3])));
-        // It was elected during the joint configuration, and has left that as a learner.
+        // Replica 1 was elected during the joint configuration, and became a learner when that ended.
         let after = raft(&[2, 3, 4], &[1]);
         assert_eq!(step(&after, &wanted, &[]), Step::HandOver(held(&[2, 3, 4])));
     }
@@ -301,7 +304,7 @@ mod tests {
         assert_eq!(step(&three, &promoted, &[2]), Step::Await(vec![2]));
     }
 
-    /// The step of replica 1 when these replicas are lost.
+    /// Returns the step that replica 1 takes when the replicas in `lost` are lost.
     fn without(lost: &[ReplicaId], membership: &GroupMembership, wanted: &GroupInfo) -> Step {
         let mut followers = all_but(lost);
         followers.lost.extend(lost);

@@ -7,12 +7,13 @@ use quorate_runtime::next_tick;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// After a change, a leader takes part in every tick for this long. A new one may still apply its predecessor's entries.
+/// After a change, a leader reconciles in every tick for this long, because a new leader may still be applying its
+/// predecessor's entries.
 const ACTIVE_FOR: Duration = Duration::from_secs(10);
-/// How often a leader looks although nothing has changed that it is notified of.
+/// How often a leader reconciles when it hasn't been notified of any change.
 const QUIET_TICK: Duration = Duration::from_secs(10);
 
-/// Decides which ticks a replica takes part in.
+/// Decides in which ticks a replica is reconciled.
 pub(super) struct ReconcileTrigger {
     leadership: watch::Receiver<Leadership>,
     view: watch::Receiver<()>,
@@ -20,7 +21,7 @@ pub(super) struct ReconcileTrigger {
 }
 
 impl ReconcileTrigger {
-    /// `view` notifies of each new view.
+    /// Creates a trigger that starts out active. `view` signals each new view.
     pub(super) fn new(
         leadership: watch::Receiver<Leadership>,
         view: watch::Receiver<()>,
@@ -37,12 +38,13 @@ impl ReconcileTrigger {
         self.until = Instant::now() + ACTIVE_FOR;
     }
 
-    /// Waits until the replica should take part in the next tick. One that doesn't lead has no timer.
+    /// Waits until the replica should be reconciled in the next tick. A replica that doesn't lead waits without a
+    /// timer.
     pub(super) async fn needed(&mut self, leads: bool) {
         if leads && Instant::now() < self.until {
             return;
         }
-        // A sender that is gone counts as a change, and the caller's tick paces that.
+        // A dropped sender counts as a change. The caller's tick keeps that from becoming a busy loop.
         tokio::select! {
             _ = self.leadership.changed() => {}
             _ = self.view.changed(), if leads => {}

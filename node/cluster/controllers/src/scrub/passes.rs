@@ -17,11 +17,12 @@ use super::schedule::{Now, due};
 use super::scrubber::{Own, Scrubber};
 
 const TICK: Duration = Duration::from_secs(1);
-/// While nothing is due, only the time can change that unnoticed. It is looked at this often, unless scrubs are frequent.
+/// How often the schedule is checked while nothing is due, unless scrubs are frequent. Only the passage of time can
+/// make a replica due without a notification.
 const QUIET_TICK: Duration = Duration::from_secs(10);
 /// Scrubs are frequent if their interval is shorter than this.
 const FREQUENT_MS: u64 = 10 * 60_000;
-/// After this time, a pass lets a more urgent one go first.
+/// How long a pass reads before a more urgent pass can take over.
 const TURN: Duration = Duration::from_secs(1);
 /// The pause after a failure that isn't damage.
 const RETRY_AFTER: Duration = Duration::from_secs(60);
@@ -30,10 +31,10 @@ const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
 type Key = (GroupId, ReplicaId);
 
-/// A scrub that has begun. It holds nothing of its replica, which may leave meanwhile.
+/// A scrub in progress. It holds no reference to its replica, which may be removed meanwhile.
 struct Pass {
     epoch: u64,
-    /// What it has read so far.
+    /// The number of bytes read so far.
     bytes: u64,
     scrub: Scrub,
 }
@@ -81,7 +82,7 @@ pub(super) async fn keep_scrubbing(scrubber: &Scrubber) {
 }
 
 impl Passes<'_> {
-    /// The most urgent of the replicas that are due.
+    /// Returns the most urgent of the replicas that are due.
     fn next(&mut self, view: &View) -> Option<Key> {
         let context = &self.scrubber.context;
         let now = Now {
@@ -97,7 +98,8 @@ impl Passes<'_> {
                 && (context.replicas.replica(group, held.replica).is_some()
                     || context.replicas.damage(group, held.replica).is_some())
             {
-                // Among equally urgent ones the oldest scrub goes first, so a short interval starves none.
+                // Among equally urgent replicas, the one that was scrubbed longest ago goes first, so a short interval
+                // starves none.
                 let last = view.members.scrubs.pass(group, held.replica);
                 all.insert(
                     key,
@@ -113,11 +115,11 @@ impl Passes<'_> {
         all.into_iter().min_by_key(|(_, rank)| *rank).map(|(key, _)| key)
     }
 
-    /// Goes on with the pass of a replica, or begins one in `epoch`.
+    /// Continues the pass of a replica, or begins one in `epoch`.
     async fn take_turn(&mut self, key: Key, epoch: u64) {
         let ((group, replica), replicas) = (key, &self.scrubber.context.replicas);
         let Some(open) = replicas.replica(group, replica) else {
-            // Its damage keeps it from being opened.
+            // The replica may be closed because it is too damaged to open.
             if let Some(damage) = replicas.damage(group, replica) {
                 self.report(key, (epoch, 0), Some(damage)).await;
             }
@@ -141,7 +143,7 @@ impl Passes<'_> {
         }
     }
 
-    /// Reads for one turn, and returns the scrub unless it has ended. `bytes` follows what it has read in all.
+    /// Reads for one turn, and returns the scrub unless it has ended. Adds the number of bytes read to `bytes`.
     async fn read(
         &self,
         replica: Arc<Replica>,
@@ -172,7 +174,7 @@ impl Passes<'_> {
         Ok(Some(scrub))
     }
 
-    /// Waits until the meta group has the result of a pass, because it may have taken hours.
+    /// Reports the result of a pass, and retries until the meta group has it, because the pass may have taken hours.
     async fn report(&self, (group, replica): Key, (epoch, bytes): (u64, u64), damage: Option<String>) {
         let context = &self.scrubber.context;
         self.scrubber.counts.passes.fetch_add(1, Ordering::Relaxed);

@@ -1,4 +1,4 @@
-//! Reports the damage that any reader has met on this node, and begins the repairs of the groups that it leads.
+//! Reports the damage that any reader has found on this node, and begins the repairs of the groups that the node leads.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -15,10 +15,10 @@ const TICK: Duration = Duration::from_secs(1);
 /// The pause after a cancelled repair, in which the planner can begin another move of the group.
 const RETRY_AFTER: Duration = Duration::from_secs(60);
 
-/// What was last logged of each damaged replica.
+/// The repair state that was last logged for each damaged replica.
 type Logged = BTreeMap<(GroupId, ReplicaId), RepairState>;
 
-/// Looks at this node's replicas in each tick. What fails is tried again in the next. It never returns.
+/// Checks this node's replicas for damage in each tick, and retries what fails in the next. Never returns.
 pub(super) async fn keep_repairing(scrubber: &Scrubber) {
     let mut logged = Logged::new();
     // When each damaged replica was last seen being replaced.
@@ -82,7 +82,7 @@ fn log_damage(scrubber: &Scrubber, view: &View, earlier: &Logged) -> Logged {
     logged
 }
 
-/// The report of damage that the meta group doesn't know yet.
+/// Returns a command that reports the replica's damage, if the meta group doesn't know of it yet.
 fn report(scrubber: &Scrubber, view: &View, Own { group, held, .. }: Own<'_>) -> Option<ScrubCommand> {
     let damage = scrubber.context.replicas.damage(group, held.replica)?;
     let known = view.members.scrubs.damage(group, held.replica);
@@ -95,7 +95,7 @@ fn report(scrubber: &Scrubber, view: &View, Own { group, held, .. }: Own<'_>) ->
     })
 }
 
-/// The next repair of a group, if this node leads it and may be its source.
+/// Returns the command for the group's next repair, if this node leads the group and may be the source of the copy.
 fn repair(
     scrubber: &Scrubber,
     view: &View,

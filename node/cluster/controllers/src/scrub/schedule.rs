@@ -4,7 +4,8 @@ use quorate_api::settings::SCRUB_INTERVAL;
 use quorate_cluster::meta::{GroupInfo, Members, ReplicaInfo};
 use quorate_raft_log::GroupId;
 
-/// A replica that was never scrubbed waits until its node has run for this long, because a start has other work.
+/// A replica that was never scrubbed waits until its node has run for this long, because a node has other work to do at
+/// startup.
 const FIRST_SCRUB_AFTER_MS: u64 = 60 * 60_000;
 
 /// Why a replica is scrubbed, the most urgent first.
@@ -14,20 +15,20 @@ pub(super) enum Due {
     ForRepair,
     /// An operator has asked.
     Requested,
-    /// Its time in the interval has come.
+    /// The replica's turn in the scrub interval has come.
     Scheduled,
 }
 
 /// The time on a node.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Now {
-    /// Since 1970.
+    /// The Unix time in milliseconds.
     pub wall_ms: i64,
-    /// Since the node started.
+    /// The milliseconds since the node started.
     pub uptime_ms: u64,
 }
 
-/// Why a replica has to be scrubbed now, if it has to.
+/// Returns why a replica has to be scrubbed now, or `None` if it isn't due.
 pub(super) fn due(
     members: &Members,
     (group, info): (GroupId, &GroupInfo),
@@ -44,14 +45,15 @@ pub(super) fn due(
     let period = |ms| period(group, held.node, interval_ms, ms);
     let is_due = interval_ms > 0
         && match scrubs.pass(group, held.replica) {
-            // An earlier period counts too, or a clock that was once ahead would end all scrubs.
+            // The replica is also due if the current period is earlier than that of its last scrub. Otherwise a clock
+            // that was once ahead would stop all scrubs.
             Some(last) => period(last.finished_ms) != period(now.wall_ms),
             None => now.uptime_ms >= interval_ms.min(FIRST_SCRUB_AFTER_MS),
         };
     is_due.then_some(Due::Scheduled)
 }
 
-/// The number of the interval that `ms` is in. The intervals of each replica begin at a time of their own.
+/// Returns the number of the scrub interval that contains `ms`. Each replica's intervals begin at a different offset.
 fn period(group: GroupId, node: u64, interval_ms: u64, ms: i64) -> i128 {
     // Multiples of an irrational fraction of 2^64 are spread evenly, however many shards and nodes there are.
     let of_shard = u64::from(group).wrapping_mul(0x9e37_79b9_7f4a_7c15);

@@ -1,4 +1,4 @@
-//! What the scrubs and the repairs of a node share, and their metrics.
+//! The state that the scrubs and the repairs of a node share, and their metrics.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,7 +12,7 @@ use quorate_cluster::{CurrentView, MetaReplica, Peers, View, level};
 use quorate_raft_log::{GroupId, TokenBucket};
 use quorate_runtime::Clock;
 
-/// What a [`Scrubber`] works with.
+/// The dependencies of a [`Scrubber`].
 pub struct ScrubberContext {
     /// The placement, the interval, and the results of earlier scrubs.
     pub view: Arc<CurrentView>,
@@ -22,9 +22,9 @@ pub struct ScrubberContext {
     pub meta: MetaReplica,
     /// The replicas on this node.
     pub replicas: Arc<Replicas>,
-    /// Limits what scrubs and snapshots read together.
+    /// Limits the combined read rate of scrubs and snapshots.
     pub bucket: Arc<TokenBucket>,
-    /// The time for the schedule.
+    /// The clock for the schedule.
     pub clock: Arc<dyn Clock>,
 }
 
@@ -34,7 +34,7 @@ pub struct Scrubber {
     pub(super) counts: Counts,
 }
 
-/// What has happened since the node started.
+/// Counters since the node started.
 #[derive(Default)]
 pub(super) struct Counts {
     pub bytes: AtomicU64,
@@ -60,7 +60,7 @@ impl Scrubber {
         }
     }
 
-    /// The voters and learners that `view` gives to this node, of the groups that are scrubbed.
+    /// Returns this node's voters and learners according to `view`, for the groups that are scrubbed.
     pub(super) fn own<'a>(&self, view: &'a View) -> Vec<Own<'a>> {
         let groups = view.groups.iter().filter(|(group, _)| is_scrubbed(**group));
         let own = groups.filter_map(|(&group, info)| {
@@ -70,14 +70,15 @@ impl Scrubber {
         own.collect()
     }
 
-    /// What is damaged in a replica. The meta group still knows it after a restart.
+    /// Returns a description of the replica's damage. The meta group's record is preferred, and survives a restart of
+    /// this node.
     pub(super) fn damage(&self, view: &View, Own { group, held, .. }: Own<'_>) -> Option<String> {
         let reported = view.members.scrubs.damage(group, held.replica);
         let met = || self.context.replicas.damage(group, held.replica);
         reported.map(|damage| damage.what.clone()).or_else(met)
     }
 
-    /// How far the repair of a damaged replica is.
+    /// Returns the progress of the repair of a damaged replica.
     pub(super) fn repair_state(&self, view: &View, Own { group, info, held }: Own<'_>) -> RepairState {
         if view.level < level::MEMBERS {
             return RepairState::Unfinalized;

@@ -1,14 +1,14 @@
 //! Limits that change while the cluster runs, and the quotas that divide a tenant's series among shards.
 //!
-//! A tenant's limit of series counts for the whole cluster, but series are registered by shards that do
-//! not ask each other. So each shard has a quota, and the meta group ensures that the quotas of a
-//! tenant never exceed its limit. A shard that needs more asks for it, in steps that are small against
-//! the limit, so that little of it lies unused on shards when it is used up. After every change of such a
-//! limit a new epoch begins: old quotas are void, and nothing is given out before every shard has said
-//! how many series it has already.
+//! A tenant's limit of series applies to the whole cluster, but series are registered by shards that do not ask each
+//! other. So each shard has a quota, and the meta group ensures that the quotas of a tenant never exceed its limit. A
+//! shard that needs more asks for it. The steps are small compared with the limit, so that little quota is left unused
+//! on shards when the limit is reached. After every change of such a limit a new epoch begins: old quotas are void, and
+//! nothing is granted before every shard has reported how many series it has already.
 //!
-//! From [`level::ACTIVE_SERIES`] on, shards return what they don't use. Grants and returns are totals that only grow. The
-//! meta group knows of a grant before the shard, and of a return after it, so it never counts less than a shard holds.
+//! From [`level::ACTIVE_SERIES`] on, shards return what they don't use. Grants and returns are totals that only grow.
+//! The meta group learns of a grant before the shard does, and of a return after it, so it never counts less than a
+//! shard holds.
 
 use std::collections::BTreeMap;
 
@@ -27,10 +27,10 @@ use crate::level;
 
 /// Of a tenant's limit, all shards together may hold 1/40 unused: 2.5 %.
 const UNUSED_SHARE: u64 = 40;
-/// Tenants that may have limits or quotas.
+/// The maximum number of tenants that may have limits or quotas.
 const MAX_TENANTS: usize = 100_000;
-/// The key in `Tenants::limits` of the cluster's values of limits that [`ClusterLimits`] has no field for. A tenant's name
-/// can't contain a slash.
+/// The key under which `Tenants::limits` holds the cluster-wide values of the limits that [`ClusterLimits`] has no
+/// field for. It can't collide with a tenant, whose name can't contain a slash.
 const CLUSTER_KEY: &str = "/cluster";
 
 /// The cluster's values of the first eleven limits. The fields are stored by position, so the struct can't grow:
@@ -43,11 +43,11 @@ pub struct ClusterLimits {
     pub retention_ms: u64,
     /// How far ahead of the leader's clock a sample may be.
     pub max_ahead_ms: u64,
-    /// Series a shard takes; further ones are rejected.
+    /// The maximum number of series in a shard. Further ones are rejected.
     pub max_series_per_shard: u64,
-    /// Exemplars that a shard keeps of a tenant, the last ones.
+    /// How many exemplars of a tenant a shard keeps. It keeps the last ones.
     pub max_exemplars_per_shard: u64,
-    /// Metric families of a tenant whose metadata a shard keeps, the first ones.
+    /// For how many metric families of a tenant a shard keeps metadata. It keeps the first ones.
     pub max_metadata_per_shard: u64,
     /// Labels of one series, `__name__` included.
     pub max_labels: u32,
@@ -96,9 +96,9 @@ fn limit_names() -> String {
 
 /// The response to a [`LeaseRequest`].
 pub(super) enum Lease {
-    /// All that the shard was granted in this epoch; `u64::MAX` if the tenant has no limit.
+    /// The total that the shard was granted in this epoch, or `u64::MAX` if the tenant has no limit.
     Granted(u64),
-    /// These shards must report their series first.
+    /// Nothing is granted until the listed shards have reported their series.
     Awaits(Vec<GroupId>),
 }
 
@@ -107,11 +107,12 @@ pub(super) enum Lease {
 pub struct Tenants {
     /// Overrides by tenant and name of the limit, and the values under [`CLUSTER_KEY`].
     limits: BTreeMap<String, BTreeMap<String, u64>>,
-    /// What was granted to each shard that has reported its series.
+    /// The total granted to each shard that has reported its series.
     leases: Totals,
     /// How often a limit of series changed.
     changes: u64,
-    /// What shards have returned of `leases`. Stored behind the rest, as earlier releases lack it.
+    /// How much of `leases` the shards have returned. It is stored after the other fields, because earlier releases
+    /// lack it.
     #[serde(skip)]
     pub(super) returned: Totals,
 }
@@ -124,8 +125,9 @@ fn total(totals: &Totals, tenant: &str, shard: GroupId) -> u64 {
     of_shard.copied().unwrap_or(0)
 }
 
-/// Nobody can raise a limit of [`USAGE_TENANT`], and the nodes bound what they write to it. It doesn't exist before
-/// [`level::USAGE`], so replicas of earlier releases never grant it another quota.
+/// Returns the value of a limit for [`USAGE_TENANT`], given its value for the cluster. Nobody can raise a limit of that
+/// tenant, and the nodes themselves bound what they write to it. The tenant doesn't exist before [`level::USAGE`], so
+/// replicas of earlier releases never grant it a different quota.
 fn of_usage(limit: &Limit, of_cluster: u64) -> u64 {
     let is_any = |limits: &[Limit]| limits.iter().any(|one| one.name == limit.name);
     if is_any(&[
@@ -151,9 +153,9 @@ pub struct LeaseRequest {
     pub shard: GroupId,
     /// The epoch that the shard is in.
     pub epoch: u64,
-    /// All that it was granted in the epoch, by its own log.
+    /// The total that the shard was granted in the epoch, according to its own log.
     pub held: u64,
-    /// How many more series it has to take; 0 only reports `held`.
+    /// How many more series the shard needs. With 0, the request only reports `held`.
     pub wanted: u64,
 }
 
@@ -166,7 +168,7 @@ pub struct QuotaReturn {
     pub shard: GroupId,
     /// The epoch that the shard is in.
     pub epoch: u64,
-    /// All that it has returned in the epoch, by its own log.
+    /// The total that the shard has returned in the epoch, according to its own log.
     pub returned: u64,
 }
 
@@ -180,7 +182,8 @@ impl Tenants {
         tenants
     }
 
-    /// The value of a limit for a tenant, or without one for all tenants that don't override it.
+    /// Returns the value of a limit for a tenant. Without a tenant, returns the value for all tenants that don't
+    /// override it.
     pub fn limit(&self, limit: &Limit, tenant: Option<&str>, all: &ClusterLimits) -> u64 {
         let stored = |key: &str| self.limits.get(key)?.get(limit.name).copied();
         let value = tenant
@@ -222,7 +225,8 @@ impl Tenants {
         }
     }
 
-    /// The retentions of tenants that keep samples for a shorter time than all, which is the upper bound.
+    /// Returns the retentions of the tenants that keep samples for less time than the cluster's retention, which is the
+    /// upper bound.
     pub fn retentions(&self, all: &ClusterLimits) -> TenantRetentions {
         let own = self.limits.iter();
         let own = own.filter_map(|(tenant, own)| Some((tenant.clone(), *own.get("retention")?)));
@@ -252,12 +256,13 @@ impl Tenants {
         total(&self.returned, tenant, shard)
     }
 
-    /// The tenants of which some shard has a quota in this epoch.
+    /// Returns the tenants for which some shard has a quota in this epoch.
     pub fn with_quotas(&self) -> impl Iterator<Item = &str> {
         self.leases.keys().map(String::as_str)
     }
 
-    /// Makes all quotas void, also those of shards that are ahead of this state, as after a restore.
+    /// Voids all quotas by skipping many epochs. That also voids the quotas of shards that are ahead of this state, as
+    /// after a restore.
     pub(super) fn begin_distant_epoch(&mut self) {
         self.changes += 1 << 20;
         self.begin_epoch();
@@ -272,7 +277,7 @@ impl Tenants {
 }
 
 impl ClusterLimits {
-    /// Takes the `value` of each limit.
+    /// Creates the limits, calling `value` for each.
     pub fn new(value: impl Fn(&Limit) -> u64) -> ClusterLimits {
         let mut all = ClusterLimits::default();
         for limit in LIMITS {
@@ -320,7 +325,7 @@ impl ClusterLimits {
     }
 }
 
-/// Changes limits of a cluster at format `level`: all of them, or none.
+/// Changes limits of a cluster at format `level`. Either all changes are applied or none.
 pub(super) fn set_limits(
     (all, tenants): (&mut ClusterLimits, &mut Tenants),
     level: u32,
@@ -483,7 +488,8 @@ pub(super) fn lease(
     let left = limit.saturating_sub(tenants.leased(&tenant));
     let mut step = limit / (UNUSED_SHARE * shards.len() as u64);
     if level >= level::ACTIVE_SERIES {
-        // Otherwise shards would take the last step from each other for every new series.
+        // The step shrinks near the limit. Otherwise shards would take the last step from each other for every new
+        // series.
         step = step.min(left / (2 * shards.len() as u64));
     }
     series = series.saturating_add(wanted.max(step).min(left));

@@ -178,7 +178,7 @@ fn what_is_returned_is_given_out_once() {
     give_back(&mut cluster, 1, 60);
     assert_eq!(ask(&mut cluster, 2, 0, 50), Reply::Leased(50));
     assert_eq!(ask(&mut cluster, 1, 100, 50), Reply::Leased(110));
-    // Messages come again, and late.
+    // Repeated and late messages change nothing.
     give_back(&mut cluster, 1, 60);
     give_back(&mut cluster, 1, 20);
     assert_eq!(ask(&mut cluster, 1, 100, 50), Reply::Leased(110));
