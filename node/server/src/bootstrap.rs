@@ -21,8 +21,8 @@ const RETRY: Duration = Duration::from_millis(200);
 /// The first ring's epoch.
 const FIRST_EPOCH: u64 = 1;
 
-/// Waits until the cluster is described, and describes it while this node leads the meta group and
-/// nobody has. Of two descriptions the first in the log counts.
+/// Waits until the meta state describes the cluster. Until then, it proposes the description whenever this node leads
+/// the meta group. If two descriptions are proposed, the first in the log counts.
 pub(crate) async fn bootstrap(
     group: Group,
     machine: MetaMachine,
@@ -49,7 +49,8 @@ pub(crate) async fn bootstrap(
     }
 }
 
-/// A new cluster begins with the newest formats, unless an initial node is older or hasn't said what it knows.
+/// Returns the command that creates the cluster. A new cluster begins with the newest formats, unless an initial node
+/// is older or hasn't said which it supports.
 fn instance(cluster: Cluster, peers: &Peers) -> Command {
     let cluster = Box::new(cluster);
     match peers.first_level() {

@@ -16,7 +16,7 @@ use rocksdb::{ColumnFamilyDescriptor, Options};
 const MAX_WAL_BYTES: u64 = 128 << 20;
 /// The journal gives disk space back in pieces of this size.
 const SEGMENT_BYTES: u64 = 16 << 20;
-/// Bounds of RocksDB's block cache and of its write buffers, each.
+/// The lower and upper bound of the size of RocksDB's block cache, and also of its write buffers.
 const MIN_SHARE: u64 = 16 << 20;
 const MAX_SHARE: u64 = 1 << 30;
 
@@ -32,7 +32,8 @@ pub(crate) async fn open(
     let scratch = config.data_dir.join("scratch");
     let tables = Descriptors::of(config).tables;
     let opened = tokio::task::spawn_blocking(move || -> anyhow::Result<_> {
-        // RocksDB would reserve 74 MiB for logs that get little: entries go to the journal.
+        // Otherwise RocksDB would reserve 74 MiB for write-ahead logs that stay small, because entries go to the
+        // journal.
         let mut options = Options::default().get_options_from_string("allow_fallocate=false")?;
         options.create_if_missing(true);
         options.create_missing_column_families(true);

@@ -1,5 +1,5 @@
-//! Removes what a node's database keeps of entries and rows that are deleted: in the journal, in RocksDB's write-ahead log,
-//! and in the files of the families that are overwritten in place.
+//! Removes the remains of deleted entries and rows from a node's database: from the journal, from RocksDB's write-ahead
+//! log, and from the files of the column families that are overwritten in place.
 //!
 //! Each step writes before it frees, and a write that fails ends the process. So each step claims its disk space first.
 
@@ -34,9 +34,10 @@ impl Leftovers {
         self.resources.claim_disk(bytes).map_err(io::Error::other)
     }
 
-    /// Claims the space to write entries to the database, and then to flush and compact them with those that it has.
+    /// Claims the space to write entries to the database, and then to flush them and compact them with the entries that
+    /// it already has.
     fn claim_move(&self, moved_bytes: u64) -> io::Result<DiskClaim> {
-        // A segment without entries has to go even from a full disk.
+        // A segment without entries has to be removed even from a full disk.
         if moved_bytes == 0 {
             return Ok(DiskClaim::new(Arc::default(), 0));
         }
@@ -59,7 +60,7 @@ impl LogSpace for Leftovers {
     }
 
     fn release(&self) -> io::Result<()> {
-        // A write-ahead log goes only when every family with a row in it is flushed.
+        // A write-ahead log is deleted only when every column family with a row in it is flushed.
         let others = ["default", ENTRIES_CF, STATE_CF, meta::META_CF];
         for name in others.into_iter().chain(Store::COLUMN_FAMILIES) {
             let Some(family) = self.db.cf_handle(name) else {

@@ -20,15 +20,15 @@ use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::layer::{self, Layer};
 
-/// Further lines are dropped while this much waits to be stored. They are still on standard error.
+/// Further lines are dropped while this many bytes wait to be stored. They still appear on standard error.
 const MAX_WAITING_BYTES: usize = 1 << 20;
 /// A longer value is truncated.
 const MAX_VALUE_BYTES: usize = 8 << 10;
-/// The least time between two writes. At the level `debug`, each write logs lines itself.
+/// The shortest time between two writes. It is needed because at the level `debug`, each write logs lines itself.
 const PAUSE: Duration = Duration::from_secs(1);
 const BACKOFF: Backoff = Backoff::new(PAUSE, Duration::from_secs(5));
 
-/// The layer is installed before the node exists, so the two meet here.
+/// The lines that wait to be stored. This is a static, because the layer is installed before the node exists.
 static LOGGED: LazyLock<Logged> = LazyLock::new(Logged::default);
 
 #[derive(Default)]
@@ -54,7 +54,8 @@ impl Logged {
             self.lost.inc();
             return;
         }
-        // Equal lines with one time would pass for a resend.
+        // Each line gets a later time than the last, because equal lines with the same time would be mistaken for a
+        // resend.
         let time_ns = now_ns.max(waiting.last_ns + 1);
         (waiting.bytes, waiting.last_ns) = (bytes, time_ns);
         waiting.lines.push((time_ns, level, text));
@@ -91,7 +92,7 @@ pub(crate) fn start(context: &Context, lines: Arc<dyn LineApi>) {
 }
 
 async fn store(context: Context, lines: Arc<dyn LineApi>) {
-    // The last two are the labels of its metrics, and so of its alerts.
+    // `job` and `instance` are also the labels of the node's metrics, and so of its alerts.
     let instance = context.config.advertised_http().to_string();
     let labels = [
         (SERVICE_NAME, "quorate"),
@@ -104,7 +105,8 @@ async fn store(context: Context, lines: Arc<dyn LineApi>) {
         LOGGED.added.notified().await;
         tokio::time::sleep(PAUSE).await;
         let (mut request, mut retries) = (LOGGED.take(&stream), BACKOFF.retries());
-        // The lines from an outage are those that people look for afterwards, so they wait for its end.
+        // The lines from an outage are those that people look for afterwards, so the write is retried until the outage
+        // ends.
         loop {
             let caller = Caller {
                 tenant: DEFAULT_TENANT.into(),

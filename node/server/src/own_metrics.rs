@@ -20,13 +20,13 @@ use quorate_write::WriteFrontend;
 const JOB: &str = "quorate";
 /// Types and help are sent again after this number of writes, as they don't change while the program runs.
 const WRITES_PER_DESCRIPTION: u32 = 240;
-/// When a node has just started, its shards elect leaders first.
+/// The delay before the first write, because the shards of a node that has just started have to elect leaders first.
 const ELECTIONS: Duration = Duration::from_secs(2);
 /// The first writes are this close together, so that rates have values within seconds of a start.
 const EARLY_INTERVAL: Duration = Duration::from_secs(2);
-/// For how long after the start they are.
+/// How long after the start the writes use `EARLY_INTERVAL`.
 const EARLY_FOR: Duration = Duration::from_secs(9);
-/// The timeout of a write: the next one has newer values.
+/// The timeout of a write. Waiting longer isn't worthwhile, because the next write has newer values.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Starts to store the metrics, unless `own_metrics_interval` is 0.
@@ -85,14 +85,15 @@ impl OwnMetrics {
                 tokio::time::sleep(EARLY_INTERVAL).await;
                 continue;
             }
-            // A write keeps its distance from the one before, wherever the ticks lie.
+            // This keeps a minimum distance from the previous write, wherever the ticks lie.
             tokio::time::sleep(self.every.min(EARLY_INTERVAL) / 2).await;
-            // The writes of all nodes then share a replication batch.
+            // Waiting for the tick lets the writes of all nodes share a replication batch.
             next_tick(self.every).await;
         }
     }
 
-    /// Stores the current values and returns how many samples were refused for good, or how many are lost, and why.
+    /// Stores the current values, and returns how many samples were refused for good. If the write fails, returns how
+    /// many samples are lost, and the error.
     async fn store(&self, described: bool) -> Result<u64, (u64, ApiError)> {
         let unreadable = |what: String| (0, ApiError::new(ErrorCode::Internal, what));
         let text = self

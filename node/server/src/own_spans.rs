@@ -22,12 +22,12 @@ use tracing::span::{Attributes, Id, Record};
 use tracing_subscriber::layer::{self, Layer};
 use tracing_subscriber::registry::LookupSpan;
 
-/// Further children of one request are dropped.
+/// The maximum number of child spans of one request. Further ones are dropped.
 const MAX_CHILDREN: usize = 200;
 /// Further requests are dropped while this number of them wait to be stored.
 const MAX_WAITING: usize = 256;
 
-/// The layer is installed before the node exists, so the two meet here.
+/// The requests that wait to be stored. This is a static, because the layer is installed before the node exists.
 static FINISHED: LazyLock<Finished> = LazyLock::new(Finished::default);
 
 #[derive(Default)]
@@ -101,7 +101,7 @@ pub(crate) struct Collector {
 struct Open {
     span: Span,
     began: Instant,
-    /// Only the span of a request has one.
+    /// The tenant. Only the root span of a request has one.
     tenant: Option<Text>,
     is_sampled: bool,
     children: Vec<Span>,
@@ -137,7 +137,8 @@ impl Visit for Open {
     }
 }
 
-/// The trace, the parent and the flag `sampled` of W3C's header. A malformed one is ignored, as the standard asks.
+/// Parses the W3C `traceparent` header into the trace id, the parent's id and the flag `sampled`. A malformed header is
+/// ignored, as the standard asks.
 fn parse_traceparent(header: &str) -> Option<(TraceId, SpanId, bool)> {
     let mut fields = header.split('-');
     let mut next = |digits: usize| {
@@ -181,7 +182,8 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Collector {
             .and_then(|parent| parent.extensions().get::<Open>().map(ids))
         {
             Some(ids) => (open.span.trace_id, open.span.parent_id, open.span.kind) = ids,
-            // Scrapes and rules use the same paths as requests do.
+            // A span outside of a request is ignored. Scrapes and rules open such spans, because they use the same
+            // paths as requests do.
             None if open.tenant.is_none() => return,
             None => {}
         }

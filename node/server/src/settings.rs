@@ -1,4 +1,4 @@
-//! From the configuration to the settings of the parts.
+//! Converts the configuration to the settings of the node's parts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,14 +23,16 @@ use quorate_write::{BatchLimits, IdleLinger, WriteOptions};
 /// Entries in flight for each shard: one being synced, one being gathered by the followers, and room
 /// for the next to be proposed without waiting.
 const ENTRIES_IN_FLIGHT: usize = 4;
-/// A series takes about 34 bytes in the cache of ids, so that gets a fifteenth of the memory budget.
+/// The bytes of memory budget for each series in the cache of ids. A series takes about 34 bytes there, so the cache
+/// gets a fifteenth of the budget.
 const BUDGET_BYTES_PER_CACHED_SERIES: u64 = 512;
 /// By default, the waiting queries of a tenant may hold a quarter of the HTTP connections.
 const CONNECTIONS_PER_WAITING_READ: u32 = 4;
-/// Parts that wait for a shard's batcher.
+/// The maximum number of parts that wait for a shard's batcher.
 const QUEUED_PARTS: usize = 4_096;
-/// A request may have a series, and a sample, for each this many bytes of its `write.max_decompressed_bytes`. By default, the
-/// largest body can then be all short lines of text, or all samples of remote write.
+/// A request may have one series for every this many bytes of `write.max_decompressed_bytes`, and likewise one sample
+/// for every `REQUEST_BYTES_PER_SAMPLE`. By default, the largest body can then be all short lines of text, or all
+/// samples of remote write.
 const REQUEST_BYTES_PER_SERIES: usize = 64;
 const REQUEST_BYTES_PER_SAMPLE: usize = 32;
 
@@ -61,7 +63,7 @@ pub(crate) fn nodes(config: &Config) -> Vec<NodeInfo> {
         .collect()
 }
 
-/// Rules, alerts and notifications.
+/// Returns the options for rules, alerts and notifications.
 pub(crate) fn ruler_options(config: &Config, http_scheme: &str, memory: Arc<MemoryBudget>) -> RulerOptions {
     let alerting = &config.alerting;
     let external_url = match alerting.external_url.as_str() {
@@ -141,7 +143,7 @@ pub(crate) fn forward_policy(config: &Config) -> Strategy {
     }
 }
 
-/// When entries are closed.
+/// Returns the limits at which a batch is closed and proposed as an entry.
 pub(crate) fn batch_limits(config: &WriteConfig) -> BatchLimits {
     BatchLimits {
         bytes: usize::try_from(config.batch_bytes.0).unwrap_or(usize::MAX),
@@ -168,7 +170,7 @@ pub(crate) fn query_limits(config: &Config, memory_budget_bytes: u64) -> QueryLi
     }
 }
 
-/// How writes are taken.
+/// Returns the options of the write path.
 pub(crate) fn write_options(config: &Config, memory_budget_bytes: u64) -> WriteOptions {
     let cached_series = match config.write.max_cached_series {
         0 => memory_budget_bytes / BUDGET_BYTES_PER_CACHED_SERIES,
@@ -190,7 +192,7 @@ pub(crate) fn write_options(config: &Config, memory_budget_bytes: u64) -> WriteO
     }
 }
 
-/// The reads of one tenant that may wait for a permit. Each holds a connection while it waits.
+/// Returns how many reads of one tenant may wait for a permit. Each holds a connection while it waits.
 pub(crate) fn max_waiting_per_tenant(config: &Config) -> Bound {
     let max = match config.read.max_waiting_per_tenant {
         0 => Descriptors::of(config)
@@ -201,7 +203,7 @@ pub(crate) fn max_waiting_per_tenant(config: &Config) -> Bound {
     Bound::set_by("read.max_waiting_per_tenant", max as usize)
 }
 
-/// How replicas are read.
+/// Returns the options for reading replicas.
 pub(crate) fn reader_options(config: &Config, budget: &Arc<MemoryBudget>) -> ReaderOptions {
     let per_query_bytes = config.read.memory_bytes_per_query(budget.bytes());
     ReaderOptions {

@@ -7,7 +7,7 @@ use quorate_archive::Archive;
 use quorate_cluster::groups::GroupKind;
 use quorate_record_groups::SignalSpec;
 
-/// The node makes a kind of group of each, and the offline tools read their replicas.
+/// All signals. The node makes a kind of group for each, and the offline tools read their replicas.
 pub static SIGNALS: &[&SignalSpec] = &[&quorate_traces::SPAN_GROUPS, &quorate_logs::LINE_GROUPS];
 
 /// The signal that a group stores, if it is a record group.

@@ -26,7 +26,7 @@ pub struct ForPeers {
     pub invitations: Invitations,
     /// Plans moves, and knows what the replicas here use.
     pub planner: Arc<Planner>,
-    /// Who leads each group.
+    /// Finds the leader of each group.
     pub leaders: Arc<Leaders>,
     /// Collect forwarded samples into entries.
     pub batchers: Arc<Batchers>,
@@ -38,22 +38,22 @@ pub struct ForPeers {
     pub groups: GroupServer,
     /// The targets that this node scrapes.
     pub scraping: Arc<Scraping>,
-    /// What this node says of its health.
+    /// The reports of this node's health.
     pub reports: Arc<Reports>,
 }
 
 /// What the services share; the cells fill while the node starts.
 #[derive(Clone)]
 pub struct Cells {
-    /// Nodes, and who calls.
+    /// The peer table, which also identifies callers.
     pub peers: Arc<Peers>,
     /// What this node is bound to.
     pub binding: Arc<Binding>,
     /// Wall clock.
     pub clock: Arc<dyn Clock>,
-    /// Filled when the log is open.
+    /// The log, once it is open.
     pub log: Arc<OnceLock<RaftLog>>,
-    /// Filled when the node is up.
+    /// The parts that answer other nodes, once the node is up.
     pub node: Arc<OnceLock<Arc<ForPeers>>>,
     /// The public services.
     pub public: Frontend,
@@ -63,12 +63,12 @@ pub struct Cells {
     pub access: Arc<AccessControl>,
     /// Whether this node relays for its peers.
     pub relays: bool,
-    /// How the node's HTTP port is reached.
+    /// The URL scheme of the node's HTTP port.
     pub http_scheme: &'static str,
 }
 
 impl Cells {
-    /// What looks for members, and answers those that look for this node.
+    /// Returns the peer discovery, which looks for members, and answers those that look for this node.
     pub fn peer_discovery(&self) -> PeerDiscovery {
         PeerDiscovery::new(self.binding.clone(), self.peers.clone())
     }

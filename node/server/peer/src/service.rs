@@ -32,7 +32,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::cells::{Cells, ForPeers};
 
-/// Messages of a shard read that wait for a slow peer.
+/// The maximum number of messages of a shard read that wait for a slow peer.
 const READ_QUEUE: usize = 4;
 
 /// Adds the service to `routes`. Its messages are decoded and encoded by code of the crate that adds it.
@@ -44,7 +44,7 @@ pub fn add_peer_service(routes: Routes, cells: Cells) -> Routes {
 }
 
 struct PeerService {
-    /// The node, as far as it is up.
+    /// The parts of the node that have started so far.
     cells: Cells,
 }
 
@@ -253,7 +253,7 @@ impl Peer for PeerService {
 async fn meta_command(node: &ForPeers, peers: &Peers, request: MetaRequest) -> MetaResponse {
     let meta = &node.meta;
     let wait = Duration::from_millis(request.timeout_ms.into());
-    // Refused before the log, as every replica would have to.
+    // An unreadable command is refused before it reaches the log, where every replica would have to refuse it.
     let command = match decode_command(&request.command) {
         Ok(command) => command,
         Err(what) => {
@@ -278,7 +278,7 @@ async fn meta_command(node: &ForPeers, peers: &Peers, request: MetaRequest) -> M
     }
 }
 
-/// Fails with the response for an empty node that must not get new replicas yet.
+/// Checks whether an empty node may get new replicas. If it must not yet, the error is the response to send.
 async fn check_join(node: &ForPeers, peers: &Peers, request: (u64, u64)) -> Result<(), MetaResponse> {
     // Only the leader knows the newest placement.
     if node.meta.group.status().role != Role::Leader {
@@ -286,7 +286,8 @@ async fn check_join(node: &ForPeers, peers: &Peers, request: (u64, u64)) -> Resu
         return Err(refused(ErrorCode::NotLeader, what, meta_leader(node)));
     }
     let checked = check_replacement(&node.meta, peers, node.reader.indexes(), request).await;
-    // After an error, the caller would ask the other nodes, and report what the last one says.
+    // The refusal is sent as a reply. After an error, the caller would ask the other nodes, and report what the last
+    // one says.
     checked.map_err(|error| match encode_reply(&Reply::Refused(error.message)) {
         Ok(reply) => MetaResponse {
             reply,

@@ -35,7 +35,7 @@ fn found(cluster: &str) -> FoundRequest {
     }
 }
 
-/// A node as far as formation goes: a listening server and a data directory.
+/// The parts of a node that formation needs: a listening server and a data directory.
 pub(super) struct Former {
     own: NodeInfo,
     pub(super) listener: SocketAddr,
@@ -129,7 +129,7 @@ impl Former {
         }
     }
 
-    /// Forms, and goes on bootstrapping if that is this node's part.
+    /// Forms the cluster, and then binds the peers if this is the bootstrapping node.
     pub(super) async fn form(&self) -> Identity {
         let Former {
             own,
@@ -232,7 +232,7 @@ async fn an_empty_node_waits_for_unreachable_peers_and_names_them() {
 async fn an_empty_node_that_meets_a_cluster_never_bootstraps_another() {
     let tmp = tempfile::tempdir().unwrap();
     let (mut listeners, nodes) = listeners(2).await;
-    // Node 2 has a cluster but no log to admit anybody by; node 1 would be the bootstrapping node.
+    // Node 2 has a cluster, but no log with which it could admit a node. Node 1 would be the bootstrapping node.
     let bound = Former::start(&tmp.path().join("2"), 2, listeners.remove(1), &nodes);
     bound.binding.found(&found("a")).unwrap();
     bound.peers.set_cluster("a", "");
@@ -252,7 +252,7 @@ async fn an_empty_node_that_meets_a_cluster_never_bootstraps_another() {
         () = asked_to_join => {}
     }
     assert_eq!(empty.binding.identity(), None);
-    // It has that cluster's members by now, so it keeps its peers from a bootstrap too.
+    // The empty node has that cluster's members by now, so it keeps its peers from a bootstrap too.
     let response = quorate_cluster::serve_hello(&empty.binding, &empty.peers, &from(2), 0);
     assert_eq!(
         response.bootstrap.unwrap().objection(),

@@ -1,4 +1,4 @@
-//! What nodes have for each other is for nodes alone, each method of it.
+//! Checks that only nodes can call the internal services, for each of their methods.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -17,8 +17,7 @@ use super::formation_tests::{Former, listeners};
 
 pub(super) const CLUSTER: &str = "00112233445566778899aabbccddeeff";
 
-/// Every method of the internal services but the call back to a stranger, and those that check their
-/// callers themselves.
+/// Returns all methods of the internal services, except `Vouch` and those that check their callers themselves.
 fn methods() -> Vec<&'static str> {
     let internal = METHODS
         .iter()
@@ -32,7 +31,7 @@ fn methods() -> Vec<&'static str> {
     guarded
 }
 
-/// How a call of a method without a message ends.
+/// Calls a method without a message, and returns how the call ends.
 async fn outcome(channel: &Channel, path: &str, headers: &HeaderMap) -> String {
     let mut request = Request::post(path)
         .header("content-type", "application/grpc")
@@ -80,7 +79,7 @@ async fn without_certificates_a_node_is_asked_whether_it_calls() {
         (PASS_HEADER, "000102030405060708090a0b0c0d0e0f"),
     ];
     assert_refused(&stranger, "a stranger with a made-up pass", &claims).await;
-    // The node itself gets further with the same call.
+    // The real node 2 is let through with the same call.
     let hello = quorate_cluster::hello(&two.peers, 1).await.unwrap();
     assert_eq!(hello.cluster_id, cluster);
     one.stop.cancel();
@@ -115,7 +114,7 @@ async fn with_certificates_only_the_node_itself_gets_in() {
         ours.save_issued(&issued, &folder(&format!("node-{node}")))
             .unwrap();
     }
-    // The same names, signed by somebody else, who is trusted by nobody but himself.
+    // A certificate with the same names, signed by an authority that the cluster doesn't trust.
     let foreign = others.node(2, &[], 1).unwrap();
     others.save_issued(&foreign, &folder("foreign")).unwrap();
     let (mut listeners, nodes) = listeners(2).await;

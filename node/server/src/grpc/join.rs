@@ -22,7 +22,7 @@ use super::Cells;
 /// The largest request of a node that joins or looks for a member. Anybody may send one.
 pub(super) const MAX_REQUEST_BYTES: usize = 4 << 10;
 
-/// All of these services.
+/// Implements all services of this module.
 #[derive(Clone)]
 pub(super) struct JoinService {
     pub cells: Cells,

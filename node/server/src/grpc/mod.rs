@@ -35,7 +35,7 @@ pub async fn serve(port: GrpcPort, cells: Cells, stop: CancellationToken) -> any
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
     };
     let reflection_v1 = reflection().build_v1().context("gRPC reflection")?;
-    // Python's client asks no other version.
+    // Python's client supports only this version of reflection.
     let reflection_v1alpha = reflection().build_v1alpha().context("gRPC reflection")?;
     let raft = RaftService {
         peers: cells.peers.clone(),

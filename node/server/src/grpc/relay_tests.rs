@@ -20,7 +20,8 @@ use tonic::{Status, Streaming};
 use super::formation_tests::{Former, LIMIT, listeners};
 use super::guard_tests::{CLUSTER, tls};
 
-/// Three nodes, of which the first reaches the second through a proxy. Aborting its task cuts that link.
+/// Starts three nodes, of which the first reaches the second through a proxy. Aborting the returned task of the proxy
+/// cuts that link.
 async fn cluster(dir: &Path, tls: impl Fn(u64) -> Arc<Tls>) -> (Vec<Former>, JoinHandle<()>) {
     let (listeners, nodes) = listeners(3).await;
     let (proxy, mut through_proxy) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), nodes.clone());
@@ -60,7 +61,7 @@ async fn a_cut_link_gets_a_relay(dir: &Path, tls: impl Fn(u64) -> Arc<Tls>) {
         }
     };
     tokio::time::timeout(LIMIT, relayed).await.unwrap();
-    // Node 2 has it from the greeting that came through the relay.
+    // Node 2 has learned the link's state from the `Hello` that came through the relay.
     let links = nodes[1].peers.links();
     let link = links.iter().find(|link| (link.from, link.to) == (1, 2)).unwrap();
     assert_eq!((link.state, link.relay), (LinkState::Down, Some(3)));

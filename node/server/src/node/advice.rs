@@ -1,4 +1,4 @@
-//! Gives the adviser what it measures.
+//! Starts the adviser with the parts of the node that it measures.
 
 use quorate_analysis::Adviser;
 use quorate_context::Context;

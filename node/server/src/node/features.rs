@@ -30,7 +30,7 @@ pub(super) struct Features {
     pub cleaner: Arc<Cleaner>,
     pub pushgateway: Arc<Pushgateway>,
     pub ruler: Arc<Ruler>,
-    /// They refuse to change copies of ConfigMaps.
+    /// The dashboards as users reach them: changes to copies of ConfigMaps are refused.
     pub dashboards: Arc<ReadOnlyDashboards>,
     /// The ruler as users reach it: it refuses to change copies of PrometheusRules.
     pub user_ruler: Arc<ReadOnlyCopies>,
@@ -124,7 +124,8 @@ impl Features {
     }
 }
 
-/// Spans and lines have Raft groups of their own, and other features store spans through the context.
+/// Starts the features for spans and lines. They don't take the context, because they have Raft groups of their own,
+/// and other features store spans through the context.
 fn start_records(
     config: &Arc<Config>,
     groups: &Groups,
@@ -160,7 +161,7 @@ fn start_records(
     (traces, logs)
 }
 
-/// The ruler has a Raft group of its own, so it needs more than the context.
+/// Starts the ruler. It has a Raft group of its own, so it needs more than the context.
 fn start_ruler(
     context: &Context,
     groups: &Groups,
@@ -189,7 +190,7 @@ fn start_ruler(
     ruler
 }
 
-/// The objects of Kubernetes become jobs, rules, routes, dashboards and lines.
+/// Starts the operator, if it is on. It turns Kubernetes objects into jobs, rules, routes, dashboards and lines.
 fn start_operator(context: &Context, scraping: &Scraping, ruler: &Arc<Ruler>, dashboards: &Arc<Dashboards>) {
     if !context.config.operator.is_on() {
         return;

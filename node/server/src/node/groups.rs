@@ -45,7 +45,7 @@ pub(super) struct Groups {
 }
 
 impl Groups {
-    /// What the database keeps of deleted data.
+    /// Returns the `Leftovers`, which remove the remains of deleted data from the database.
     pub(super) fn leftovers(&self) -> Arc<Leftovers> {
         Arc::new(Leftovers {
             db: self.db.clone(),
@@ -167,7 +167,7 @@ impl Groups {
         }
     }
 
-    /// Keeps who changed what in the meta group.
+    /// Returns the audit log, which stores who changed what in the meta group.
     pub(super) fn audit(&self) -> Audit {
         Audit {
             peers: self.peers.clone(),
@@ -177,7 +177,7 @@ impl Groups {
     }
 }
 
-/// From now on, the memory and the other nodes count for the room.
+/// Makes the room take the memory and the other nodes into account from now on.
 fn attach_room(cells: &grpc::Cells, memory: Arc<MemoryBudget>, view: Arc<CurrentView>, replicas: &Replicas) {
     cells.gate.room().attach(RoomContext {
         memory,
@@ -187,7 +187,8 @@ fn attach_room(cells: &grpc::Cells, memory: Arc<MemoryBudget>, view: Arc<Current
     });
 }
 
-/// Lets the log take only the snapshots that there is room for. The replicas hold the log, so it must not hold them.
+/// Lets the log accept only the snapshots that there is room for. `replicas` is weak because the replicas hold the log,
+/// so the log must not hold them.
 fn limit_snapshots(log: &RaftLog, room: Arc<Room>, replicas: Weak<Replicas>) {
     log.follow_free_space(move |group| {
         let replica = replicas.upgrade().and_then(|replicas| replicas.get(group));
@@ -237,13 +238,14 @@ async fn begin_journal(
     }
 }
 
-/// Why a replica can't go on.
+/// Why a replica has stopped.
 enum Stopped {
     Failed(String),
     Contradicted(Conflict),
 }
 
-/// Hooks that abort when the log can't be written, and report when a replica can't go on.
+/// Returns hooks that abort when the log can't be written, and the receiver to which they report a replica that has
+/// stopped.
 fn hooks() -> (Hooks, mpsc::UnboundedReceiver<Stopped>) {
     let (failed, stopped) = mpsc::unbounded_channel();
     let contradicted = failed.clone();
@@ -268,7 +270,8 @@ fn hooks() -> (Hooks, mpsc::UnboundedReceiver<Stopped>) {
     (hooks, stopped)
 }
 
-/// Fails when a replica can't go on. After an error its memory can't be trusted; a restart reads what is on disk.
+/// Fails when a replica stops. After an error, the replica's state in memory can't be trusted, and a restart reads what
+/// is on disk.
 async fn monitor_groups(
     mut stopped: mpsc::UnboundedReceiver<Stopped>,
     cells: grpc::Cells,

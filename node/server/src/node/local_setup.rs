@@ -1,4 +1,5 @@
-//! Hashes what all nodes need alike and the cluster doesn't copy, so that `quorate cluster status` can warn of differences.
+//! Hashes the settings and files that must be equal on all nodes and that the cluster doesn't replicate, so that
+//! `quorate cluster status` can warn of differences.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -60,7 +61,8 @@ fn setup(config: &Config) -> LocalSetup {
     setup
 }
 
-/// What can't be read counts as missing, as it does for a scrape job.
+/// Adds the paths of the files under `folder` to `names`. What can't be read counts as missing, as it does for a scrape
+/// job.
 fn add_names(folder: &Path, depth: u32, names: &mut BTreeSet<PathBuf>, entries: &mut usize) {
     for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
         *entries += 1;

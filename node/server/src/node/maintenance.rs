@@ -22,7 +22,7 @@ use crate::bootstrap::bootstrap;
 use crate::grpc;
 use crate::server::{Kind, Tasks, until};
 
-/// The handles of those tasks that other parts of the node use.
+/// The handles of the background tasks that other parts of the node use.
 pub(super) struct Maintenance {
     pub reconciler: Arc<Reconciler>,
     pub level: Arc<LevelKeeper>,

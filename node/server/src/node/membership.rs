@@ -79,7 +79,7 @@ pub(super) async fn join(
         relays: config.peer_relay,
         http_scheme: tls.http_scheme(),
     };
-    // Stops with all other tasks: a node that is still starting has no one else to stop it.
+    // The server stops with all other tasks, because nothing else would stop it while the node is still starting.
     let server = tasks.stopping().clone();
     let serving = grpc::serve(port, cells.clone(), server);
     tasks.spawn("gRPC server", Kind::Essential, move |_| serving);
@@ -112,7 +112,7 @@ pub(super) async fn join(
     Ok((cells, identity))
 }
 
-/// Starts what keeps this node in touch with the other members.
+/// Starts the tasks that keep this node in touch with the other members.
 fn start_tasks(
     config: &Arc<Config>,
     cells: &grpc::Cells,
@@ -171,7 +171,8 @@ async fn warn_of_growth(peers: Arc<Peers>, budgeted: u64) {
     std::future::pending().await
 }
 
-/// Whether this node has an authority. Fails if it couldn't sign the certificates of its cluster with it.
+/// Returns whether this node has a certificate authority. Fails if that authority couldn't sign the certificates of the
+/// node's cluster.
 fn check_authority(config: &Config, tls: &Tls) -> anyhow::Result<bool> {
     let Some(folder) = &config.authority_dir else {
         return Ok(false);
@@ -188,7 +189,7 @@ fn check_authority(config: &Config, tls: &Tls) -> anyhow::Result<bool> {
     Ok(true)
 }
 
-/// Keeps the certificates of removed nodes from being a login. It never ends.
+/// Keeps the certificates of removed nodes from being used as a login. Never returns.
 async fn refuse_removed(peers: Arc<Peers>, access: Arc<AccessControl>) {
     let mut member_lists = peers.member_lists();
     loop {
@@ -200,7 +201,7 @@ async fn refuse_removed(peers: Arc<Peers>, access: Arc<AccessControl>) {
     }
 }
 
-/// From now on, the peers are the members that the meta group lists.
+/// Starts the task that keeps the peers equal to the members that the meta group lists.
 pub(super) fn follow(
     meta: &MetaReplica,
     states: watch::Receiver<Arc<MetaState>>,

@@ -21,16 +21,17 @@ use quorate_write::InvalidExtras;
 
 use super::running::Node;
 
-/// Tenants that get metrics of their limit: those that are closest to it.
+/// The maximum number of tenants that get metrics of their limit. Those that are closest to it are chosen.
 const MAX_TENANTS: usize = 100;
-/// The same for the largest tenants without a limit, which show who has filled a node.
+/// The maximum number of tenants without a limit that get metrics. The largest are chosen, because they show who has
+/// filled a node.
 const MAX_UNLIMITED_TENANTS: usize = 20;
 
 /// Reads metrics of a node while it lives.
 pub(super) struct NodeMetrics(Weak<Node>);
 
 impl NodeMetrics {
-    /// Does not keep the node alive.
+    /// Creates a source of metrics that doesn't keep the node alive.
     pub(super) fn new(node: &Arc<Node>) -> NodeMetrics {
         NodeMetrics(Arc::downgrade(node))
     }
@@ -398,7 +399,7 @@ impl ExtraMetrics {
 
 fn group_metrics(node: &Node, group: &Group) -> GroupMetrics {
     let status = group.status();
-    // Raft goes on naming the last leader after the majority is gone.
+    // Raft keeps naming the last leader after the majority is gone.
     let leader = status.leader.filter(|_| group.quorum_lost().is_none());
     let leader_node = leader.and_then(|leader| {
         let known = node.groups.view.get()?.node_of(group.group(), leader);
@@ -411,7 +412,7 @@ fn group_metrics(node: &Node, group: &Group) -> GroupMetrics {
         leads: leader == Some(group.replica()),
         last_log_index: status.last_log.unwrap_or(0),
         committed_index: status.committed.map_or(0, |p| p.index),
-        // A replica that is joining or has left may hear of no leader while its group works.
+        // A replica that is joining or has left may have no contact with a leader although its group works.
         quorum_lost: group.quorum_lost().is_some() && node.groups.replicas.get(group.group()).is_some(),
         applied_index: status.applied.map_or(0, |p| p.index),
         purged_index: status.purged.map_or(0, |p| p.index),

@@ -1,4 +1,4 @@
-//! Has the certificate that this node got by joining renewed, by a member that has `authority_dir`.
+//! Renews the certificate that this node got by joining, by asking a member that has `authority_dir`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,9 +16,9 @@ use quorate_runtime::{Clock as _, SystemClock, next_tick};
 
 /// How often the certificate's age is checked.
 const TICK: Duration = Duration::from_secs(2);
-/// The pauses grow long, because each attempt may add a line to the authority's records.
+/// The backoff between attempts. The pauses grow long, because each attempt may add a line to the authority's records.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(4), Duration::from_secs(30 * 60));
-/// It includes a read of the meta group.
+/// The timeout of a renewal call, which includes a read of the meta group.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Renews the certificate whenever it is due. It never ends.

@@ -19,7 +19,7 @@ use crate::{bootstrap, settings};
 
 /// What a node knows of its restore before it opens its database.
 pub(super) struct Prepared {
-    /// `None` unless the node is empty and is to restore a backup.
+    /// The backup to restore. `None` unless the node is empty and is to restore one.
     restore: Option<Restore>,
     shards: AskedShards,
 }
@@ -120,7 +120,7 @@ fn check_space(config: &Config, restore: &Restore) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Refuses the name of another backup than the one that this node has.
+/// Fails if `restore_at` names another backup than the one that this node was restored from.
 pub(super) fn check_backup(config: &Config, meta: &MetaReplica) -> anyhow::Result<()> {
     let restored = meta
         .machine
@@ -134,7 +134,8 @@ pub(super) fn check_backup(config: &Config, meta: &MetaReplica) -> anyhow::Resul
     }
 }
 
-/// Stops this node if the one that has bootstrapped the cluster has restored something else than it asks for.
+/// Spawns checks that stop this node if the bootstrapping node has restored another backup, or another number of
+/// shards, than this node asks for.
 pub(super) fn spawn_checks(
     config: &Config,
     prepared: &Prepared,
@@ -193,7 +194,8 @@ async fn check_shards(asked: AskedShards, mut states: watch::Receiver<Arc<MetaSt
     }
 }
 
-/// If this node bootstraps a restored cluster, gives its meta replica the restored state, unless that has one.
+/// Installs the restored state in the meta replica, if this node bootstraps a restored cluster and the replica has no
+/// state yet.
 pub(super) async fn seed_meta(
     (config, identity): (&Config, &Identity),
     host: &GroupHost,

@@ -241,7 +241,7 @@ impl Core for Node {
     }
 }
 
-/// What keeps this node from being ready.
+/// Returns the reasons why this node isn't ready.
 fn pending(readiness: &Readiness, gate: &Gate, availability: &Availability) -> Vec<String> {
     let mut pending = readiness.pending();
     if gate.log_stalled() {

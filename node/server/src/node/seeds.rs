@@ -39,7 +39,7 @@ pub(super) async fn probe_seeds(
 }
 
 async fn ask(seed: &str, dialer: &JoinDialer, peer_discovery: &PeerDiscovery) {
-    // Nothing proves this id. Peer discovery verifies it.
+    // Nothing proves the id in this response. Peer discovery verifies it afterwards.
     let introduction = async {
         let channel = connect_to_join(dialer.clone(), seed).await?;
         let response = JoinClient::new(channel)

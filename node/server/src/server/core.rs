@@ -17,15 +17,15 @@ use super::tasks::Tasks;
 pub struct Start {
     /// The configuration, checked.
     pub config: Arc<Config>,
-    /// Where its keys were given; one without an entry has its default.
+    /// Where each key of the configuration was set. A key without an entry has its default.
     pub origins: BTreeMap<String, Origin>,
-    /// Bound already; the core serves its gRPC services on it.
+    /// The gRPC port, which is bound already. The core serves its gRPC services on it.
     pub grpc: GrpcPort,
     /// Where HTTP is served, with the port that was taken if 0 was configured.
     pub http_address: SocketAddr,
     /// Where `grpc` listens.
     pub grpc_address: SocketAddr,
-    /// For the core's own metrics and the budget of bytes in flight.
+    /// The registry for the core's own metrics, which also has the budget of bytes in flight.
     pub metrics: Arc<Metrics>,
     /// Everything that runs in the background is spawned here, by name.
     pub tasks: Tasks,
@@ -35,16 +35,17 @@ pub struct Start {
     pub readiness: Arc<Readiness>,
 }
 
-/// A running database, as the process sees it. The shutdown calls its phases once each, in the order
-/// they stand here, each with a limit on its time: a phase's future is dropped when the limit is
-/// reached, and the next phase begins. No phase is needed for safety: what was acknowledged survives
+/// A running database, as the process sees it.
+///
+/// The shutdown calls its phases once each, in the order in which they are declared here. Each has a time limit, at
+/// which its future is dropped and the next phase begins. No phase is needed for safety: what was acknowledged survives
 /// a kill at any point.
 pub trait Core: Send + Sync {
-    /// What the frontends call.
+    /// Returns the APIs that the frontends call.
     fn apis(&self) -> Apis;
 
-    /// Refuses new client requests on gRPC with `shutting_down` and waits until the running ones are
-    /// answered. Peers' traffic, forwarded writes included, goes on: this node may still lead.
+    /// Refuses new client requests on gRPC with `shutting_down` and waits until the running ones are answered. Peers'
+    /// traffic continues, forwarded writes included, because this node may still lead.
     fn stop_taking(&self) -> BoxFuture<'_, ()>;
 
     /// Hands the leadership of every group that this node leads to a caught-up peer.
@@ -56,6 +57,6 @@ pub trait Core: Send + Sync {
     /// Stops Raft and the gRPC server and closes the database. Tasks are cancelled before it is called.
     fn close(&self) -> BoxFuture<'_, Result<(), String>>;
 
-    /// What the present phase still waits for, for the log: `group 3: no caught-up peer`.
+    /// Returns what the current phase still waits for, for the log, as in `group 3: no caught-up peer`.
     fn still_pending(&self) -> Vec<String>;
 }

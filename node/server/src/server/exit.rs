@@ -17,7 +17,8 @@ impl std::fmt::Display for Removed {
     }
 }
 
-/// The error with which the server ends after `failure`. If a new process can go on, this one is replaced by it.
+/// Returns the error with which the server ends after `failure`. If a restart resolves the failure, it replaces this
+/// process by a new one instead.
 pub(super) fn final_error(failure: &anyhow::Error) -> anyhow::Error {
     if failure.downcast_ref().is_some_and(StartError::needs_restart) {
         restart();

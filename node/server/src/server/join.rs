@@ -22,7 +22,7 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(15);
 /// The pause after no address has admitted the node.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// What admits the node.
+/// The credential with which the node asks to be admitted.
 enum Credential {
     Token(JoinToken),
     Certificate(NodeCertificate),
@@ -30,11 +30,11 @@ enum Credential {
 
 /// Why an address hasn't admitted the node.
 enum Failure {
-    /// Nothing will, until the operator changes something.
+    /// No address will admit the node until the operator changes something.
     Refused(anyhow::Error),
-    /// This address won't, but another may.
+    /// The node won't be admitted at this address, but may be at another.
     WrongAddress(anyhow::Error),
-    /// It may do so later.
+    /// The node may be admitted at this address later.
     Unavailable(anyhow::Error),
 }
 
@@ -52,7 +52,7 @@ impl From<Status> for Failure {
     }
 }
 
-/// The id of this node. If `join` is set and the data directory is empty, the node joins first.
+/// Returns the id of this node. If `join` is set and the data directory is empty, the node joins first.
 pub(super) async fn node_id(config: &Config) -> anyhow::Result<u64> {
     if config.join.0.is_empty() {
         return Ok(config.node_id);
@@ -95,7 +95,8 @@ pub(super) async fn node_id(config: &Config) -> anyhow::Result<u64> {
     Ok(node_id)
 }
 
-/// How many members the data directory knows of; 0 if it can't say. The start reports what is wrong with it.
+/// Returns how many members the data directory knows of, or 0 if that can't be read. The start reports such errors
+/// later.
 pub(super) fn members(config: &Config) -> u64 {
     let read = || {
         let identity = Identity::read(&config.data_dir, config.node_id).ok()??;
@@ -117,7 +118,7 @@ fn prepare(config: &Config, pending: &PendingJoin) -> anyhow::Result<(Credential
         ..AdmitRequest::default()
     };
     let folder = config.certificates_dir.as_deref();
-    // A node that was killed after it had stored its certificate goes on here too, and gets new replica ids.
+    // A node that was killed after it had stored its certificate takes this branch too, and gets new replica ids.
     if let Some(folder) = folder.filter(|folder| NodeKey::is_certified(folder)) {
         let place = || format!("certificates_dir {}", folder.display());
         let certificate = NodeCertificate::open(folder).with_context(place)?;
@@ -215,7 +216,7 @@ async fn ask(
     Ok(response.into_inner())
 }
 
-/// Who the server at `address` says that it is.
+/// Asks the server at `address` who it is, without verifying the answer.
 async fn introduction(address: &str) -> Result<GetAuthoritiesResponse, Failure> {
     let mut client = client(JoinDialer::unverified().map_err(Failure::Refused)?, address).await?;
     // Whoever responds isn't verified, so its refusal must not keep the node from asking the other addresses.
@@ -230,7 +231,8 @@ async fn introduction(address: &str) -> Result<GetAuthoritiesResponse, Failure> 
     }
 }
 
-/// A dialer that reaches the server only if it is who it says, and belongs to the cluster of the credential.
+/// Returns a dialer that connects to the server only if it is who it claims to be, and belongs to the cluster of the
+/// credential.
 fn verifying(credential: &Credential, server: GetAuthoritiesResponse) -> anyhow::Result<JoinDialer> {
     match credential {
         Credential::Token(token) => {
@@ -255,7 +257,7 @@ fn verifying(credential: &Credential, server: GetAuthoritiesResponse) -> anyhow:
 async fn client(dialer: JoinDialer, address: &str) -> Result<JoinClient<Channel>, Failure> {
     match connect_to_join(dialer, address).await {
         Ok(channel) => Ok(JoinClient::new(channel)),
-        // The layers above the cause all say the same.
+        // Only the root cause is shown, because the errors that wrap it all say the same.
         Err(error) => Err(Failure::Unavailable(anyhow!(
             "{}",
             anyhow::Error::new(error).root_cause()

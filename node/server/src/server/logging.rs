@@ -1,4 +1,4 @@
-//! Log lines on standard error. The process outlives whoever reads them.
+//! Writes log lines to standard error. The process keeps running even if their reader goes away.
 
 use std::io::{self, IsTerminal as _, StderrLock, Write};
 use std::os::fd::AsFd;
@@ -22,8 +22,8 @@ use super::targets;
 use crate::own_logs;
 use crate::own_spans::Collector;
 
-/// How long a line waits for a reader that is behind. Shorter than an election, which a node that stands
-/// still would cause.
+/// How long a line waits for a reader that is behind. It is shorter than an election timeout, because a node that
+/// blocks for longer would cause an election.
 const READER_TIMEOUT: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 100_000_000,
@@ -77,12 +77,12 @@ pub(super) fn register(metrics: &Metrics) {
     });
 }
 
-/// The writer of log lines. A write never fails, and never waits for long: a pipe whose
-/// reader has gone, or stands still, must not take the node with it.
+/// The writer of log lines. A write never fails, and never waits for long, because a pipe whose reader has gone or is
+/// stuck must not take the node down.
 pub(super) struct Log<W>(W);
 
 impl Log<StderrLock<'static>> {
-    /// Standard error, until it is dropped.
+    /// Locks standard error until the writer is dropped.
     pub(super) fn stderr() -> Self {
         Log(io::stderr().lock())
     }
@@ -144,7 +144,7 @@ mod tests {
         log.write_all(b"back").unwrap();
         reader.read_exact(&mut held[..4]).unwrap();
         assert_eq!((&held[..4], LOST.get()), (&b"back"[..], lost));
-        // Gone for good.
+        // The reader is gone for good.
         drop(reader);
         log.write_all(&line).unwrap();
         assert_eq!(LOST.get(), lost + 1);

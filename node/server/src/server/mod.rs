@@ -33,8 +33,8 @@ use quorate_sockets::{Services, Sockets};
 use shutdown::Shutdown;
 use signals::Signals;
 
-/// Whether RocksDB computes checksums with the instructions that the CPU has for it. `.cargo/config.toml` says so to a
-/// build in this repository, but not to `cargo install`.
+/// Whether RocksDB computes checksums with the CPU's special instructions. `.cargo/config.toml` enables them for a
+/// build in this repository, but not for `cargo install`.
 const FAST_CHECKSUMS: bool = cfg!(not(any(target_arch = "x86_64", target_arch = "aarch64")))
     || cfg!(all(target_feature = "sse4.2", target_feature = "pclmulqdq"))
     || cfg!(all(target_feature = "crc", target_feature = "aes"));
@@ -58,7 +58,7 @@ impl End {
     }
 }
 
-/// The configuration with numbers for the limits that follow the memory budget.
+/// Returns the configuration with the actual values of the limits that depend on the memory budget.
 fn with_limits_in_force(config: &Config) -> Config {
     let budget = quorate_cluster::memory::MemoryBudget::new(config.memory.budget_bytes.0);
     let mut config = config.clone();
@@ -226,7 +226,8 @@ fn log_start(config: &Config, listeners: &Listeners) {
     }
 }
 
-/// Serves until the guard is dropped. It counts as a running request, so a shutdown waits for its last writes.
+/// Serves the sockets until the returned guard is dropped. That counts as a running request, so a shutdown waits for
+/// their last writes.
 fn serve_sockets(
     sockets: Sockets,
     core: &dyn Core,

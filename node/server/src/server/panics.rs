@@ -8,11 +8,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::logging::Log;
 
-/// Whether everything is closed.
+/// Whether the shutdown has closed everything.
 static CLOSED: AtomicBool = AtomicBool::new(false);
 
-/// From here on a panic ends its thread alone. Everything is closed; a query that outlives that finds no runtime
-/// any more, and nobody waits for it.
+/// Makes a panic end only its own thread from now on. Everything is closed, so a query that is still running finds no
+/// runtime any more, and nobody waits for it.
 pub(super) fn closed() {
     CLOSED.store(true, Ordering::Relaxed);
 }
@@ -36,7 +36,8 @@ pub(super) fn abort_on_panic() {
     }));
 }
 
-/// When a text is cut at a wrong place, Rust's message quotes it. It may be a token, or a file with passwords.
+/// Returns a panic message without the text that it quotes. When a string is sliced at a wrong index, Rust's message
+/// quotes the string, which may be a token, or a file with passwords.
 fn without_sliced_text(message: &str) -> &str {
     let quotes = ["; it is inside ", " of `", " when slicing `"].map(|words| message.find(words));
     &message[..quotes.into_iter().flatten().min().unwrap_or(message.len())]

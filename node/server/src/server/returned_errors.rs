@@ -7,7 +7,7 @@ use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::Layer;
 use tracing_subscriber::layer::Context;
 
-/// Keeps those errors out of the log.
+/// Hides the errors that openraft both logs and returns.
 pub(super) struct HideReturnedErrors;
 
 impl<S: Subscriber> Layer<S> for HideReturnedErrors {

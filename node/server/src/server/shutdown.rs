@@ -14,7 +14,7 @@ use super::tasks::Tasks;
 /// How often the log says what a phase waits for.
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The part of the time that is left which each phase may use, in percent. Later phases always keep some.
+/// The percentage of the remaining time that each phase may use. Later phases always keep some.
 const STOP_TAKING_PERCENT: u32 = 40;
 const HAND_OVER_PERCENT: u32 = 40;
 const FLUSH_PERCENT: u32 = 60;
@@ -38,7 +38,7 @@ impl Shutdown {
         }
     }
 
-    /// Runs every phase. Without a core, the node was still starting.
+    /// Runs every phase. `core` is `None` if the node was still starting.
     pub(super) async fn run(
         &mut self,
         core: Option<&dyn Core>,
@@ -155,7 +155,7 @@ mod tests {
     use super::*;
     use quorate_backend::Apis;
 
-    /// Notes the phases it goes through and never finishes `stuck`.
+    /// A mock core that records the phases that are called, and never finishes the phase `stuck`.
     struct Recorder {
         seen: Arc<Mutex<Vec<&'static str>>>,
         stuck: &'static str,

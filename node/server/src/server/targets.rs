@@ -145,7 +145,7 @@ pub(super) fn of_all_crates(filter: &str) -> String {
     all.join(",")
 }
 
-/// The rest of a directive that names `target` or one of its modules.
+/// Returns the rest of `directive` after `target`, if it names `target` or one of its modules.
 fn below<'a>(directive: &'a str, target: &str) -> Option<&'a str> {
     let rest = directive.strip_prefix(target)?;
     (rest.is_empty() || rest.starts_with(['=', ':', '['])).then_some(rest)
@@ -197,7 +197,7 @@ mod tests {
         ] {
             assert_eq!(of_all_crates(old), format!("{new},{old}"));
         }
-        // An old name wins over the whole server, wherever it stands.
+        // An old target name overrides the directive for the whole server, wherever it is in the filter.
         let all = of_all_crates("quorate_watch=warn,quorate_node=debug");
         assert!(all.find("quorate_ruler=debug").unwrap() < all.find("quorate_ruler=warn").unwrap());
     }

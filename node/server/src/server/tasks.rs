@@ -15,9 +15,9 @@ use tokio_util::sync::CancellationToken;
 /// What the end of a task means.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// The node can't go on without it: its end before the shutdown stops the node.
+    /// The node can't run without the task. If it ends before the shutdown, the node stops.
     Essential,
-    /// It may end when its work is done. Only an error is a failure.
+    /// The task may end when its work is done. Only an error is a failure.
     Passing,
 }
 
@@ -51,12 +51,13 @@ struct State {
 }
 
 impl Tasks {
-    /// No tasks yet.
+    /// Creates an empty registry.
     pub fn new() -> Tasks {
         Tasks::default()
     }
 
-    /// Spawns a task. `make` gets the token that cancels it; after that, an error is only logged.
+    /// Spawns a task. `make` gets the token that cancels it. After the cancellation, an error of the task is only
+    /// logged.
     pub fn spawn<F>(&self, name: impl Into<String>, kind: Kind, make: impl FnOnce(CancellationToken) -> F)
     where
         F: Future<Output = anyhow::Result<()>> + Send + 'static,
@@ -65,7 +66,8 @@ impl Tasks {
         self.spawn_boxed(name.into(), kind, Box::pin(work));
     }
 
-    /// The runtime's code for a task is compiled for each type of future, so all tasks have the same one.
+    /// Spawns a boxed task. The runtime's code for a task is compiled for each type of future, so boxing gives all
+    /// tasks the same type.
     fn spawn_boxed(&self, name: String, kind: Kind, work: BoxFuture<'static, anyhow::Result<()>>) {
         let mut task = Task {
             shared: self.shared.clone(),
@@ -95,7 +97,7 @@ impl Tasks {
         self.shared.stop.cancel();
     }
 
-    /// Cancelled by [`Tasks::stop`].
+    /// Returns the token that [`Tasks::stop`] cancels.
     pub fn stopping(&self) -> &CancellationToken {
         &self.shared.stop
     }
@@ -126,7 +128,7 @@ impl Tasks {
     }
 }
 
-/// A running task; its drop is its end, however it came about.
+/// A guard for a running task. Dropping it records the end of the task, however that came about.
 struct Task {
     shared: Arc<Shared>,
     kind: Kind,
