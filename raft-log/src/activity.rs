@@ -1,5 +1,5 @@
-//! What lets node heartbeats be repeated without a look at each group, so that an idle node's cost doesn't grow with
-//! its groups.
+//! Tracks whether any group has changed. While none has, node heartbeats are repeated without checking each group, so
+//! that an idle node's cost doesn't grow with its groups.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
@@ -8,7 +8,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-/// All groups are looked at again after this time, even if none has reported a change. openraft reports none if it hangs.
+/// All groups are checked again after this time, even if none has reported a change, because openraft reports none if
+/// it hangs.
 pub(crate) const RECHECK_AFTER: Duration = Duration::from_secs(2);
 
 /// Shows whether any group of a node has changed.
@@ -18,12 +19,12 @@ pub(crate) struct Activity {
     rescheduled: Notify,
 }
 
-/// The state of a node's groups at some moment. While it is current, none of them has changed.
+/// Identifies the state of a node's groups at some moment. While a version is current, none of them has changed.
 #[derive(Clone, Copy)]
 pub(crate) struct Version(u64);
 
 impl Activity {
-    /// `stalled` says whether the log's device hangs.
+    /// Creates the tracker. `stalled` says whether the log's device hangs.
     pub(crate) fn new(stalled: watch::Receiver<bool>) -> Self {
         Self {
             changes: AtomicU64::new(0),
@@ -32,12 +33,12 @@ impl Activity {
         }
     }
 
-    /// Notes that a group may no longer be as the last heartbeats said.
+    /// Records that a group may have changed since the last heartbeats were built.
     pub(crate) fn note_change(&self) {
         self.changes.fetch_add(1, SeqCst);
     }
 
-    /// Has the node's timers run at once, because one may end sooner than its group said.
+    /// Makes the node's timers run at once, because one of them may be due sooner than its group has reported.
     pub(crate) fn reschedule(&self) {
         self.rescheduled.notify_one();
     }
@@ -46,7 +47,7 @@ impl Activity {
         self.rescheduled.notified().await;
     }
 
-    /// Take it before looking at the groups.
+    /// Returns the current version. Call this before checking the groups.
     pub(crate) fn version(&self) -> Version {
         Version(self.changes.load(SeqCst))
     }
@@ -56,7 +57,7 @@ impl Activity {
     }
 }
 
-/// When some node heartbeats were last confirmed as a whole. All groups that they name share it.
+/// The time at which a set of node heartbeats was last confirmed as a whole. All groups that they name share it.
 #[derive(Clone)]
 pub(crate) struct SharedTime<I>(Arc<Mutex<Option<I>>>);
 
@@ -79,7 +80,8 @@ impl<I: Ord + Copy> SharedTime<I> {
     }
 }
 
-/// The time of a group's last contact of some kind, by itself or as part of repeated node heartbeats.
+/// The time of a group's last contact of some kind. It is the later of the group's own time and the one that it shares
+/// through repeated node heartbeats.
 pub(crate) struct LastTime<I> {
     own: Option<I>,
     shared: Option<SharedTime<I>>,
@@ -98,7 +100,8 @@ impl<I: Ord + Copy> LastTime<I> {
         self.own = self.own.max(Some(to));
     }
 
-    /// From now on, the time rises with `shared` and no other. Returns whether that is a change.
+    /// Makes the time follow `shared` from now on, instead of any earlier shared time. Returns whether that is a
+    /// change.
     pub(crate) fn share(&mut self, shared: &SharedTime<I>) -> bool {
         let is_new = !self.shared.as_ref().is_some_and(|known| known.is(shared));
         if is_new {

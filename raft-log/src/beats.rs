@@ -1,10 +1,10 @@
-//! The moments at which the timers of a node's groups end together.
+//! Aligns the timers of a node's groups, so that they fire at the same moments.
 
 use std::time::Duration;
 
 use openraft::{AsyncRuntime, Instant};
 
-/// A clock whose multiples of an interval are the same moments for all groups of a node.
+/// A clock that all groups of a node share, so that the multiples of an interval are the same moments for all of them.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Beats<I> {
     start: I,
@@ -29,7 +29,8 @@ impl<I: Instant> Beats<I> {
     }
 }
 
-/// Waits for a beat. A sleep of the runtime may end later, which would be a wake-up of its own.
+/// Waits for a beat. It uses a timeout because a sleep of the runtime may end later, which would cost a separate
+/// wake-up.
 pub(crate) async fn until_beat<R: AsyncRuntime>(beat: R::Instant) {
     let _ = R::timeout_at(beat, std::future::pending::<()>()).await;
 }

@@ -7,7 +7,8 @@ use parking_lot::Mutex;
 
 use crate::runtime::TokioRuntime;
 
-/// Tokens are saved up for this long at most. That makes up for late timers and short pauses of those who take them.
+/// The bucket holds the tokens of at most this much time. That makes up for late timers and short pauses of its
+/// callers.
 const BURST: Duration = Duration::from_millis(250);
 /// The longest sleep, after which a new rate takes effect.
 const LONGEST_SLEEP: Duration = Duration::from_millis(250);
@@ -23,7 +24,7 @@ pub struct TokenBucket<R: AsyncRuntime = TokioRuntime> {
 
 struct Tokens<I> {
     bytes_per_second: u64,
-    /// Negative while bytes that were granted aren't paid for.
+    /// The available tokens. Negative while bytes that were granted aren't paid for yet.
     bytes: f64,
     refilled: I,
 }
@@ -69,7 +70,7 @@ impl<R: AsyncRuntime> TokenBucket<R> {
         self.tokens.lock().bytes_per_second
     }
 
-    /// Changes the rate, also for those who are waiting.
+    /// Changes the rate, also for callers that are waiting.
     pub fn set_rate(&self, bytes_per_second: u64) {
         let mut tokens = self.tokens.lock();
         tokens.refill();

@@ -21,10 +21,10 @@ pub struct Bootstrap {
 pub struct GroupConfig {
     /// Set for the initial voters. Without it, a new replica waits for a leader that adds it.
     pub bootstrap: Option<Bootstrap>,
-    /// The lane in which its entries are written, sent and applied. Default: the high one.
+    /// The lane in which the group's entries are written, sent and applied. Default: the high one.
     pub lane: Lane,
-    /// How often a leader sends heartbeats after one got no response within this time. While all do, it waits up to four
-    /// times as long. A response counts if it comes within the lease. Default 100 ms.
+    /// How often a leader sends heartbeats once one has had no response within this time. While all get responses, it
+    /// waits up to four times as long. A response counts if it comes within the lease. Default 100 ms.
     pub heartbeat_interval_ms: u64,
     /// Shortest election timeout. Default 300 ms.
     pub election_timeout_min_ms: u64,
@@ -46,8 +46,9 @@ pub struct GroupConfig {
     /// [`ProposeError::QuorumLost`]: crate::ProposeError::QuorumLost
     /// [`ReadError::QuorumLost`]: crate::ReadError::QuorumLost
     pub quorum_timeout_ms: u64,
-    /// A follower that the majority doesn't need gets its entries up to this much later, several in one message.
-    /// Commit indexes then wait for the next entries or heartbeat. Default 0: all get both at once.
+    /// A follower that the majority doesn't need gets its entries up to this much later, several in one message. Commit
+    /// indexes then wait for the next entries or heartbeat. Default 0: all followers get entries and commit indexes at
+    /// once.
     pub spare_lag_ms: u64,
     /// Bytes of payload in one AppendEntries message (one entry may exceed it). Default 1 MiB.
     pub max_append_bytes: usize,
@@ -57,11 +58,11 @@ pub struct GroupConfig {
     pub append_ack_timeout_ms: u64,
     /// A snapshot transfer without progress for this long fails. Default 10 s.
     pub snapshot_idle_timeout_ms: u64,
-    /// Once all of a snapshot is sent, how long a receiver may take that doesn't say that it is still installing. Older
-    /// versions never say so. Default 120 s.
+    /// How long a receiver may take to install a snapshot that has been sent completely, unless it reports that it is
+    /// still installing. Older versions never report that. Default 120 s.
     pub snapshot_install_timeout_ms: u64,
-    /// A transfer that can be resumed goes on with a newer snapshot after this time, so that the log behind the older one
-    /// can be purged. The time doubles whenever that happens. Default 30 min.
+    /// After this time, a transfer that can be resumed switches to a newer snapshot, so that the log after the older
+    /// one can be purged. The time doubles whenever that happens. Default 30 min.
     pub snapshot_max_hold_ms: u64,
     /// How long after a snapshot transfer the log that follows it is kept for the receiver. Default 60 s.
     pub purge_hold_ms: u64,
@@ -137,7 +138,7 @@ pub enum ConfigError {
     TooLarge {
         /// Name of the setting.
         setting: &'static str,
-        /// Its value.
+        /// The value of the setting.
         value: usize,
         /// The largest value allowed.
         limit: usize,
@@ -173,11 +174,12 @@ pub enum ConfigError {
 pub const MAX_ROUND_TRIP: Duration = Duration::from_millis(200);
 
 const MAX_INFLIGHT_BYTES: usize = 1 << 30;
-/// The most heartbeat intervals between two heartbeats. Followers wait for that long to learn of the last commit.
+/// The maximum time between two heartbeats, as a multiple of the heartbeat interval. Followers may wait that long to
+/// learn of the last commit.
 const MAX_REST_INTERVALS: u64 = 4;
 
 impl GroupConfig {
-    /// These settings for one of the initial `voters`, which stands for election at once.
+    /// Returns these settings for one of the initial `voters`, which starts an election at once.
     pub fn with_initial_voters(&self, voters: &[ReplicaId]) -> GroupConfig {
         let bootstrap = Bootstrap {
             voters: voters.to_vec(),
@@ -247,7 +249,7 @@ impl GroupConfig {
         Ok(())
     }
 
-    /// openraft's configuration. `elect` is false while the vote guard of a restarted replica holds.
+    /// Returns openraft's configuration. `elect` is false while a restarted replica must not vote yet.
     pub(crate) fn openraft(&self, name: String, elect: bool) -> Result<openraft::Config, ConfigError> {
         self.validate()?;
         let config = openraft::Config {
@@ -283,8 +285,9 @@ impl GroupConfig {
             .map_err(|e| ConfigError::Openraft(e.to_string()))
     }
 
-    /// A follower gets no heartbeat if it acknowledged entries that were sent within this time. It is the heartbeat
-    /// interval, if followers still hear from their leader twice per election timeout.
+    /// Returns the time for which an acknowledgement of entries replaces a heartbeat: a follower gets none if it has
+    /// acknowledged entries that were sent within this time. It equals the heartbeat interval, unless followers would
+    /// then hear from their leader less than twice per election timeout.
     fn heartbeat_suppression_ms(&self) -> u64 {
         // Timers fire late, which delays a heartbeat by less than a quarter of its interval.
         let late = self.heartbeat_interval_ms + self.heartbeat_interval_ms / 4 + 1;
@@ -327,10 +330,10 @@ pub struct LogOptions {
     pub writer: WriterMode,
     /// Bytes of entries of each lane that the writer takes into one batch before it syncs. Default 4 MiB.
     pub max_batch_bytes: usize,
-    /// The same for entries of the low lane before their deadline. Default 256 KiB.
+    /// Bytes of entries of the low lane that the writer takes into one batch before their deadline. Default 256 KiB.
     pub low_batch_bytes: usize,
-    /// Entries of the low lane give way to others for this long at most. It must be far below the election timeout,
-    /// because a heartbeat's reply and a vote wait for the earlier entries of their group. Default 50 ms.
+    /// The longest time for which entries of the low lane wait behind others. It must be far below the election
+    /// timeout, because a heartbeat's reply and a vote wait for the earlier entries of their group. Default 50 ms.
     pub low_deadline: Duration,
     /// Bytes of entries of each lane that may wait for the writer; appends wait beyond it. Default 64 MiB.
     pub max_queue_bytes: usize,
@@ -342,8 +345,8 @@ pub struct LogOptions {
     pub stall_timeout_ms: u64,
     /// If one write or sync takes this long, [`Hooks::on_fatal`](crate::Hooks) is called. Default 2 min.
     pub stall_abort_ms: u64,
-    /// The time, when the log is opened, on a clock whose multiples other periodic work of the node waits for too.
-    /// Heartbeats then share its wake-ups. Default 0.
+    /// The time, at the opening of the log, on the clock to which the node's other periodic work is aligned. Heartbeats
+    /// are aligned to it too, so that they share its wake-ups. Default 0.
     pub tick_time: Duration,
 }
 

@@ -1,5 +1,6 @@
-//! What heartbeats have confirmed of a group's leadership. openraft sees neither node heartbeats nor late responses to
-//! its own, so its lease runs out in a quiescent or a distant group, and this record stands in for it. No read relies on it.
+//! Records how heartbeats have confirmed a group's leadership. openraft sees neither node heartbeats nor late responses
+//! to its own, so its lease runs out in a quiescent or a distant group. This record is used instead. No read relies on
+//! it.
 
 use std::time::Duration;
 
@@ -9,13 +10,13 @@ use parking_lot::Mutex;
 use crate::activity::{LastTime, SharedTime};
 use crate::position::ReplicaId;
 
-/// What a member has accepted.
+/// The kind of heartbeat that a member has accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Source {
     NodeHeartbeat,
-    /// One of openraft's, in time.
+    /// A heartbeat of openraft that was answered in time.
     Heartbeat,
-    /// One of openraft's, after that had stopped waiting.
+    /// A heartbeat of openraft that was answered after openraft had stopped waiting.
     LateHeartbeat,
 }
 
@@ -40,18 +41,19 @@ struct State<I> {
     leadership: LastTime<I>,
     /// On a leader, when it sent what all members last confirmed, apart from absent ones.
     all_members: LastTime<I>,
-    /// On a leader, at most one for each member.
+    /// On a leader, the newest heartbeat that each member has accepted.
     members: Vec<Accepted<I>>,
-    /// One set, or two while they are being changed.
+    /// The voters: one set, or two while they are being changed.
     voters: Vec<Vec<ReplicaId>>,
-    /// A node heartbeat that was sent until then replaces none of openraft's, because those have to reach the members.
+    /// When the group was last woken. A node heartbeat that was sent until then replaces none of openraft's heartbeats,
+    /// because those have to reach the members.
     woken_at: Option<I>,
     /// When a heartbeat of openraft was last answered from this record.
     responded_at: Option<I>,
 }
 
 impl<I: Ord + Copy> State<I> {
-    /// Goes on to `term` if it is newer. Returns whether the record is about it.
+    /// Advances the record to `term` if that is newer. Returns whether the record is now about `term`.
     fn enter(&mut self, term: u64) -> bool {
         if term > self.term {
             (self.term, self.leadership) = (term, LastTime::new(None));
@@ -61,7 +63,7 @@ impl<I: Ord + Copy> State<I> {
         term == self.term
     }
 
-    /// When the leader `own` sent the newest heartbeat that a majority of each set of voters has accepted.
+    /// Returns when the leader `own` sent the newest heartbeat that a majority of each set of voters has accepted.
     fn accepted_by_majority(&self, own: ReplicaId) -> Option<I> {
         let has_accepted = |voter: &&ReplicaId, at: I| {
             **voter == own || (self.members.iter()).any(|one| one.member == **voter && one.sent >= at)
@@ -75,7 +77,7 @@ impl<I: Ord + Copy> State<I> {
 }
 
 impl<R: AsyncRuntime> Confirmations<R> {
-    /// A confirmation counts for the time of a `lease`.
+    /// Creates an empty record. A confirmation is valid for the duration `lease`.
     pub(crate) fn new(own: ReplicaId, lease: Duration) -> Self {
         let state = State {
             term: 0,
@@ -93,7 +95,8 @@ impl<R: AsyncRuntime> Confirmations<R> {
         }
     }
 
-    /// Notes that this follower has confirmed the leader of `term`, and does so again whenever `heard` rises.
+    /// Records that this follower has confirmed the leader of `term`. Each later advance of `heard` counts as another
+    /// confirmation.
     pub(crate) fn follow(&self, term: u64, heard: &SharedTime<R::Instant>) {
         let mut state = self.state.lock();
         if state.enter(term) {
@@ -102,7 +105,8 @@ impl<R: AsyncRuntime> Confirmations<R> {
         }
     }
 
-    /// Notes that all members but the absent ones have confirmed this leader of `term` whenever `confirmed` rises.
+    /// Makes each advance of `confirmed` count as a confirmation of this leader of `term` by all members but the absent
+    /// ones.
     pub(crate) fn lead(&self, term: u64, confirmed: &SharedTime<R::Instant>) {
         let mut state = self.state.lock();
         if state.enter(term) {
@@ -118,8 +122,8 @@ impl<R: AsyncRuntime> Confirmations<R> {
         }
     }
 
-    /// Notes that `member` has accepted what this leader of `term` sent at `sent`. Returns when it sent what a majority
-    /// has last accepted.
+    /// Records that `member` has accepted a heartbeat that this leader of `term` sent at `sent`. Returns the send time
+    /// of the newest heartbeat that a majority has accepted.
     pub(crate) fn note(
         &self,
         term: u64,
@@ -156,8 +160,8 @@ impl<R: AsyncRuntime> Confirmations<R> {
         state.term == term && state.leadership.get().is_some_and(|at| at.elapsed() < self.lease)
     }
 
-    /// Whether openraft need not wait for the response of `member`, because the last thing that it has accepted is of
-    /// this `source`, and was sent within a lease.
+    /// Whether openraft's heartbeat to `member` can be answered from this record, without waiting for the member. That
+    /// holds if the last heartbeat that the member has accepted came from `source`, and was sent within a lease.
     pub(crate) fn response_counts(&self, term: u64, member: ReplicaId, source: Source) -> bool {
         let mut state = self.state.lock();
         let own = (state.members.iter()).find(|one| (one.member, one.source) == (member, source));
@@ -174,7 +178,8 @@ impl<R: AsyncRuntime> Confirmations<R> {
         responses
     }
 
-    /// Whether openraft's acknowledgement of what it sent at `sent` came from the members themselves.
+    /// Whether openraft's acknowledgement of what it sent at `sent` came from the members themselves, and not from this
+    /// record.
     pub(crate) fn came_from_members(&self, sent: R::Instant) -> bool {
         self.state.lock().responded_at.is_none_or(|at| at < sent)
     }

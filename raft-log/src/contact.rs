@@ -14,21 +14,22 @@ use crate::activity::{LastTime, SharedTime};
 /// heartbeat of its leader.
 pub(crate) struct Contact<R: AsyncRuntime> {
     last: Mutex<LastTime<R::Instant>>,
-    /// This replica is the only voter, so it is its own quorum.
+    /// Whether this replica is the only voter, and so its own quorum.
     alone: AtomicBool,
     leads: AtomicBool,
     /// Notified while the quorum is lost.
     overdue: Notify,
     /// Notified after every update that may have lowered [`Contact::age`].
     renewed: Notify,
-    /// Whether a leader was ever heard of.
+    /// Whether this replica has ever heard from a leader.
     heard: AtomicBool,
-    /// When openraft last heard of the leader. It doesn't see node heartbeats.
+    /// When openraft last heard from the leader. openraft doesn't see node heartbeats.
     last_own: Mutex<Option<R::Instant>>,
 }
 
 impl<R: AsyncRuntime> Contact<R> {
-    /// Opening counts as contact with a quorum, because the replica has had no time to hear from its peers.
+    /// Creates the contact of a replica that is being opened. Opening counts as contact with a quorum, because the
+    /// replica has had no time to hear from its peers.
     pub(crate) fn new() -> Self {
         Self {
             last: Mutex::new(LastTime::new(Some(R::Instant::now()))),
@@ -59,7 +60,8 @@ impl<R: AsyncRuntime> Contact<R> {
         last > *self.last_own.lock()
     }
 
-    /// Has repeated node heartbeats count as contact. Returns whether those were others until now.
+    /// Makes the repeated node heartbeats that advance `shared` count as contact. Returns whether `shared` is new to
+    /// this replica.
     pub(crate) fn share(&self, shared: &SharedTime<R::Instant>) -> bool {
         self.last.lock().share(shared)
     }
@@ -78,7 +80,7 @@ impl<R: AsyncRuntime> Contact<R> {
         self.renewed.notify_waiters();
     }
 
-    /// Completes at the first update after this call, even if it is polled later.
+    /// Returns a future that completes at the first update after this call, even if it is polled later.
     pub(crate) fn renewed(&self) -> Notified<'_> {
         self.renewed.notified()
     }
@@ -108,7 +110,7 @@ impl<R: AsyncRuntime> Contact<R> {
         self.alone.store(leads && is_only_voter, Relaxed);
         let has_changed = self.leads.swap(leads, Relaxed) != leads;
         if has_changed && leads {
-            // A majority has just voted for it.
+            // A majority has just voted for this replica.
             self.heard_now();
         }
         self.renewed.notify_waiters();

@@ -20,10 +20,10 @@ use crate::type_config::{Membership, StoredMembership, log_id, position};
 
 const VERSION: u8 = 1;
 
-/// Bytes that are no membership.
+/// Why bytes can't be decoded as a membership.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum MembershipError {
-    /// The bytes end early or go on too long.
+    /// The bytes are truncated, or have trailing bytes.
     #[error("membership of {0} bytes is truncated or has trailing bytes")]
     Length(usize),
     /// Written by a version this one cannot read.
@@ -42,8 +42,8 @@ pub enum MembershipError {
     Invalid(String),
 }
 
-/// Encodes `membership`; `None` as its position means the empty membership before the first entry,
-/// or that the position is that of the entry which carries it.
+/// Encodes `membership` with its position `at`. `None` means either the empty membership before the first entry, or
+/// that the position is that of the entry which carries the membership.
 pub(crate) fn encode(at: Option<LogPosition>, membership: &Membership) -> Bytes {
     let mut out = vec![VERSION];
     match at {
@@ -123,8 +123,8 @@ pub(crate) fn decode_stored(bytes: &[u8]) -> Result<StoredMembership, Membership
     Ok(StoredMembership::new(at.map(log_id), membership))
 }
 
-/// Voters (one set, two while a change is under way) and learners of a membership the state machine
-/// was handed.
+/// Decodes a membership that the state machine was handed. Returns its voters, as one set or two while a change is
+/// under way, and its learners.
 pub fn describe(bytes: &[u8]) -> Result<(Vec<Vec<ReplicaId>>, Vec<ReplicaId>), MembershipError> {
     let (_, membership) = decode(bytes)?;
     let voters = membership

@@ -1,4 +1,4 @@
-//! Runs work that blocks away from the runtime's workers.
+//! Runs blocking work outside of the runtime's worker threads.
 
 use std::io;
 use std::sync::LazyLock;
@@ -21,7 +21,8 @@ pub async fn run_in_lane<T: Send + 'static>(
     lane: Lane,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
-    // Only its blocking pool is used. Threads can't return to the usual priority, so the lanes can't share a pool.
+    // Only the blocking pool of this runtime is used. Threads can't return to the usual priority, so the lanes can't
+    // share a pool.
     static LOW_LANE: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
         Builder::new_current_thread()
             .thread_name("low-lane")
@@ -33,7 +34,7 @@ pub async fn run_in_lane<T: Send + 'static>(
         && let Ok(pool) = &*LOW_LANE
     {
         let work = move || {
-            // Nothing would run a task or a timer on the pool's own runtime.
+            // Enter the caller's runtime, because nothing would run a task or a timer on the pool's own.
             let _entered = caller.enter();
             work()
         };

@@ -10,8 +10,8 @@ pub type GroupId = u32;
 /// log, and that is a split brain.
 pub type ReplicaId = u64;
 
-/// A place in a group's log: an entry is identified by the term of the leader that proposed it and
-/// its index. The first index is 0.
+/// A position in a group's log. An entry is identified by the term of the leader that proposed it and by its index. The
+/// first index is 0.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, serde::Serialize, serde::Deserialize,
 )]

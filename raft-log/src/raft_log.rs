@@ -26,14 +26,17 @@ use crate::net::{
 use crate::position::{GroupId, LogKey, ReplicaId};
 use crate::runtime::TokioRuntime;
 
-/// What the log calls when something died.
+/// The callbacks that the log calls on fatal errors.
 #[derive(Clone)]
 pub struct Hooks {
-    /// A write or sync of the log failed, or never ended. Must end the process in production; the default does.
+    /// Called when a write or sync of the log failed, or never ended. In production it must end the process, as the
+    /// default does.
     pub on_fatal: OnFatal,
-    /// A group stopped because of an error. The default only logs, which happens anyway.
+    /// Called when a group has stopped because of an error. The default does nothing, because the error is logged
+    /// anyway.
     pub on_group_fatal: OnGroupFatal,
-    /// A leader's log lacks what a replica has committed. The replica follows no leader any more. The default logs it.
+    /// Called when a leader's log lacks what a replica has committed. The replica follows no leader from then on. The
+    /// default logs it.
     pub on_contradiction: OnContradiction,
 }
 
@@ -69,7 +72,7 @@ pub struct RaftLog<R: AsyncRuntime = TokioRuntime> {
 }
 
 struct Groups<R: AsyncRuntime> {
-    /// `None` while a group is being opened.
+    /// The open replicas. The value is `None` while a replica is being opened.
     open: HashMap<LogKey, Option<Group<R>>>,
     shut_down: bool,
 }
@@ -284,7 +287,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
         self.groups.read().open.values().flatten().cloned().collect()
     }
 
-    /// Changes whenever a replica is added to [`groups`](Self::groups) or removed from it.
+    /// Returns a receiver that is notified whenever a replica is added to [`groups`](Self::groups) or removed from it.
     pub fn watch_groups(&self) -> watch::Receiver<()> {
         self.groups_changed.subscribe()
     }
@@ -351,8 +354,9 @@ impl<R: AsyncRuntime> RaftLog<R> {
         open.inner.server.snapshot(header, frames).await
     }
 
-    /// True while the log's device hangs: a write or sync takes longer than [`LogOptions::stall_timeout_ms`].
-    /// Groups then refuse proposals and reads, and leaders should hand leadership over.
+    /// Returns a receiver whose value is true while the log's device hangs, which means that a write or sync takes
+    /// longer than [`LogOptions::stall_timeout_ms`]. Groups then refuse proposals and reads, and leaders should hand
+    /// leadership over.
     pub fn stalled(&self) -> watch::Receiver<bool> {
         self.writer.stalled()
     }
@@ -362,8 +366,8 @@ impl<R: AsyncRuntime> RaftLog<R> {
         &self.transfers.bucket
     }
 
-    /// From now on, a large snapshot is received only if it fits into the `free_bytes` of its group, which returns `None` while the free
-    /// space is unknown. Later calls change nothing.
+    /// From now on, receives a large snapshot only if it fits into what `free_bytes` returns for its group. That
+    /// function returns `None` while the free space is unknown. Later calls change nothing.
     pub fn follow_free_space(&self, free_bytes: impl Fn(GroupId) -> Option<u64> + Send + Sync + 'static) {
         self.transfers.free_space.get_or_init(|| Box::new(free_bytes));
     }
@@ -378,12 +382,12 @@ impl<R: AsyncRuntime> RaftLog<R> {
         self.writer.stats()
     }
 
-    /// Gives back disk space of purged entries as far as that is cheap. For a timer of the node.
+    /// Gives back the disk space of purged entries as far as that is cheap. The node should call this periodically.
     pub async fn reclaim(&self) -> io::Result<()> {
         let device = self.device.clone();
         let reclaimed = crate::offload::run_blocking(move || device.reclaim()).await?;
         reclaimed.inspect_err(|error| {
-            // Nothing after the damage could ever be removed, so the disk would fill.
+            // Damage is fatal, because nothing after it could ever be removed, so the disk would fill.
             if error.kind() == io::ErrorKind::InvalidData {
                 (self.hooks.on_fatal)(&format!("the log is damaged: {error}"));
             }

@@ -1,8 +1,8 @@
-//! tokio, with sleeps that end together.
+//! The tokio runtime, with sleeps that are aligned so that they end together.
 //!
-//! Every group has timers for heartbeats, elections and batches. A node with nine groups would wake for each timer
-//! by itself, and a wake-up costs more than the work that follows. Here sleeps end on a grid that all tasks of the
-//! process share.
+//! Every group has timers for heartbeats, elections and batches. A node with nine groups would wake for each timer by
+//! itself, and a wake-up costs more than the work that follows. Here sleeps end on a grid that all tasks of the process
+//! share.
 
 use std::future::Future;
 use std::io;

@@ -101,7 +101,7 @@ impl<R> Ord for TypeConfig<R> {
     }
 }
 
-/// A proposed command: opaque bytes. Prints its length only, openraft logs entries.
+/// A proposed command: opaque bytes. It prints only its length, because openraft logs entries.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Command(pub Bytes);
 
@@ -125,8 +125,8 @@ impl fmt::Debug for Reply {
     }
 }
 
-// openraft built with its `serde` feature asks for these; nothing here calls them, entries travel
-// and are stored in our own formats.
+// openraft requires these traits when it is built with its `serde` feature. Nothing here calls them, because entries
+// are sent and stored in our own formats.
 impl Serialize for Command {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_bytes(&self.0)

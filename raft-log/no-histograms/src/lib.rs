@@ -23,7 +23,7 @@ impl<T> Histogram<T> {
     /// Discards several equal values.
     pub fn record_n(&mut self, _value: u64, _count: u64) {}
 
-    /// The percentiles of no samples.
+    /// Returns the percentiles, which are all zero.
     pub fn percentile_stats(&self) -> PercentileStats {
         PercentileStats::default()
     }
@@ -59,7 +59,7 @@ impl AsciiChart {
         Self
     }
 
-    /// The same chart, because a histogram has nothing to draw.
+    /// Returns the chart unchanged, because a histogram has nothing to draw.
     pub fn add(self, _name: &str, _histogram: Histogram) -> Self {
         self
     }

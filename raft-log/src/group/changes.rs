@@ -17,13 +17,13 @@ use crate::type_config::{log_id, position};
 /// The newest membership in a replica's log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct GroupMembership {
-    /// The entry that holds it; `None` before the replica has any.
+    /// The entry that holds the membership, or `None` before the replica has any.
     pub entry: Option<LogPosition>,
     /// Whether that entry is committed.
     pub is_committed: bool,
-    /// Whether it is a joint configuration.
+    /// Whether the membership is a joint configuration.
     pub is_joint: bool,
-    /// The voters; of a joint configuration, those of both sets.
+    /// The voters. In a joint configuration, these are the voters of both sets.
     pub voters: BTreeSet<ReplicaId>,
     /// The members without a vote.
     pub learners: BTreeSet<ReplicaId>,
@@ -45,20 +45,21 @@ pub enum MembershipChange {
 /// How well a member follows its leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MemberProgress {
-    /// It doesn't respond, or has never heard from a leader.
+    /// The member doesn't respond, or has never heard from a leader.
     Silent,
-    /// It responds, but lacks entries or has many left to apply.
+    /// The member responds, but lacks entries or has many left to apply.
     Lagging,
-    /// It responds, and gets new entries in time.
+    /// The member responds, and gets new entries in time.
     CaughtUp,
 }
 
 /// How far a member may be behind its leader and still count as caught up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MaxLag {
-    /// The time in which it has to get the entries that the leader has.
+    /// The time within which the member has to get the entries that the leader has.
     pub time: Duration,
-    /// How many committed entries it may have left to apply after that. Storing entries can be much faster than applying them.
+    /// How many committed entries the member may have left to apply after that time. Storing entries can be much faster
+    /// than applying them.
     pub unapplied_entries: u64,
 }
 
@@ -111,12 +112,12 @@ impl<R: AsyncRuntime> Group<R> {
         self.change(change, timeout).await
     }
 
-    /// On the leader: how well `member` follows.
+    /// Probes how well `member` follows. Call this on the leader.
     pub async fn progress_of(&self, member: ReplicaId, max_lag: MaxLag) -> MemberProgress {
         if member == self.replica() {
             return MemberProgress::CaughtUp;
         }
-        // In an idle group, a member that has died still has the whole log.
+        // The member is asked directly, because in an idle group one that has died still has the whole log.
         if self.request_last_vote(member).await.is_none() {
             return MemberProgress::Silent;
         }
@@ -139,7 +140,7 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Returns to a leader the index of the last entry that this replica has applied.
+    /// Handles a leader's request for the index of the last entry that this replica has applied.
     pub(crate) fn handle_applied(&self) -> Result<Bytes, NetworkError> {
         let applied = self.applied().map_or(0, |entry| entry.index);
         frame::encode(&applied).map_err(|error| NetworkError::Refused(error.to_string()))

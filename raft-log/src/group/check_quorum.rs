@@ -1,8 +1,8 @@
 //! A leader that no majority responds to stops holding its followers' votes (AVL-1).
 //!
 //! A follower that hears from its leader votes for no other. If that leader can't commit, one such follower may keep a
-//! connected majority from electing. So the leader sends neither heartbeats nor entries until a majority responds again.
-//! It finds that out by asking for their last votes, which renews no lease.
+//! connected majority from electing. So the leader sends neither heartbeats nor entries until a majority responds
+//! again. It finds that out by asking the voters for their last votes, which renews no lease.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,7 +21,8 @@ use crate::position::ReplicaId;
 use crate::type_config::log_id;
 
 impl<R: AsyncRuntime> GroupInner<R> {
-    /// Probes the voters if this replica leads without a quorum. Returns whether it has to send nothing else.
+    /// Probes the voters if this replica leads without a quorum. Returns whether the leader is paused, and must send
+    /// nothing else.
     pub(super) fn check_quorum(self: &Arc<Self>) -> bool {
         if !self.leads_without_quorum() {
             self.peers.flags.is_paused.store(false, Relaxed);
@@ -77,8 +78,9 @@ impl<R: AsyncRuntime> Group<R> {
         false
     }
 
-    /// Has the effect of a rejected heartbeat. openraft sends none once it has offered its leadership, so a leader that
-    /// its successor can't connect to would never learn of it. The vote is sent to nobody, so it elects nobody.
+    /// Moves this replica to the term of `later`, as a rejected heartbeat would. openraft sends no heartbeats once it
+    /// has offered its leadership, so a leader that its successor can't connect to would never learn of that successor.
+    /// The vote is sent to nobody, so it elects nobody.
     async fn enter_term_of(&self, later: LastVote) {
         let vote = StoredVote {
             term: later.term,

@@ -1,12 +1,12 @@
-//! Whether a replica has left its group for good.
+//! Finds out whether a replica has left its group for good.
 //!
-//! A replica that is removed may never hear of it: once the leader has written the entry that removes it, it sends it
-//! nothing more. And it may still be needed. Until the membership without it is committed, the group may need its vote,
-//! or an entry that it alone has. So the replica asks who leads the group now.
+//! A replica that is removed may never learn of it: once the leader has written the entry that removes the replica, it
+//! sends that replica nothing more. And the replica may still be needed. Until the membership without it is committed,
+//! the group may need its vote, or an entry that only it has. So the replica asks whoever leads the group now.
 //!
 //! The response comes from the newest membership of a leader that a majority followed after the request was sent. If
 //! that membership is committed and no change is under way, all later leaders have it, or one that came after it. A
-//! replica id is never added twice, so what has left stays out.
+//! replica id is never added twice, so a replica that has left never comes back.
 
 use std::time::Duration;
 

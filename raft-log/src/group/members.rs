@@ -65,7 +65,7 @@ pub enum TransferError {
     NotTaken {
         /// The target.
         to: ReplicaId,
-        /// How long it had.
+        /// The time that the target was given.
         timeout: Duration,
         /// The leader now.
         leader: Option<ReplicaId>,
@@ -85,7 +85,7 @@ fn describe_lag(matched: Option<u64>, last: Option<u64>) -> String {
 type Changed<R> = ClientWriteResponse<TypeConfig<R>>;
 type ChangeFailed<R> = RaftError<TypeConfig<R>, ClientWriteError<TypeConfig<R>>>;
 
-/// Ends a handover also when the caller gives up.
+/// A guard that ends a handover, even if the caller gives up.
 struct HandOver<'a>(&'a tokio::sync::watch::Sender<bool>);
 
 impl Drop for HandOver<'_> {
@@ -127,9 +127,9 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Hands leadership to `to`. The target must have the whole log first, because openraft's leader gives up for good
-    /// once it offered leadership, and a target that lags could not take it. Proposals wait only once the target has
-    /// shown that it follows: one that is dead or far behind doesn't hold them up.
+    /// Hands leadership to `to`. The target must have the whole log first, because openraft's leader steps down
+    /// permanently once it has offered leadership, and a target that lags could not take over. Proposals are paused
+    /// only once the target has shown that it follows, so one that is dead or far behind doesn't hold them up.
     pub async fn transfer_leader(&self, to: ReplicaId, timeout: Duration) -> Result<(), TransferError> {
         let half = timeout / 2;
         let deadline = R::Instant::now() + half;
@@ -157,8 +157,9 @@ impl<R: AsyncRuntime> Group<R> {
         self.offer(to, half).await
     }
 
-    /// Hands leadership to `to` without the entries that it lacks, for a leader whose links are too slow to send them. The
-    /// target must have all that is committed. Proposals that aren't committed yet get an unknown outcome.
+    /// Hands leadership to `to` without waiting for it to get the entries that it lacks. This is for a leader whose
+    /// links are too slow to send them. The target must have all committed entries. Proposals that aren't committed yet
+    /// get an unknown outcome.
     pub async fn step_down(&self, to: ReplicaId, timeout: Duration) -> Result<(), TransferError> {
         let locked = R::timeout(timeout, self.inner.voters_lock.clone().read_owned()).await;
         let _same_voters = locked.map_err(|_| TransferError::Busy)?;

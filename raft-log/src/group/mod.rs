@@ -130,8 +130,9 @@ pub(crate) struct GroupInner<R: AsyncRuntime> {
     inflight: Arc<Semaphore>,
     /// True while leadership is being handed over: proposals wait.
     handing_over: watch::Sender<bool>,
-    /// Held for writing while the voters change, and for reading during a handover. Leadership that is offered to a replica
-    /// which loses its vote meanwhile is taken by nobody, and a leader that is the only voter would never get it back.
+    /// Held for writing while the voters change, and for reading during a handover. If leadership were offered to a
+    /// replica that loses its vote meanwhile, nobody would take it, and a leader that is the only voter would never get
+    /// it back.
     voters_lock: Arc<RwLock<()>>,
     reads: rounds::ReadRounds<read::ReadResult>,
     /// Held by the task that probes the voters of a leader without a quorum.
@@ -272,18 +273,19 @@ impl<R: AsyncRuntime> Group<R> {
         self.inner.log.replica
     }
 
-    /// The longest round trip across which its voters can elect a leader. With a node's default timeouts, that is
-    /// [`MAX_ROUND_TRIP`](crate::MAX_ROUND_TRIP). The rest of the election timeout is left for storing the vote.
+    /// Returns the longest round trip across which the group's voters can elect a leader. With a node's default
+    /// timeouts, that is [`MAX_ROUND_TRIP`](crate::MAX_ROUND_TRIP). The rest of the election timeout is left for
+    /// storing the vote.
     pub fn max_round_trip(&self) -> Duration {
         Duration::from_millis(self.inner.config.election_timeout_min_ms) * 4 / 5
     }
 
-    /// The newest entry of its log, committed or not.
+    /// Returns the position of the newest entry in this replica's log, committed or not.
     pub fn last_position(&self) -> Option<LogPosition> {
         self.inner.view.bounds().1
     }
 
-    /// The durable state of its state machine, pinned until the reader is dropped.
+    /// Returns the durable state of the state machine, which stays pinned until the reader is dropped.
     pub fn snapshot(&self) -> io::Result<SnapshotOut> {
         self.inner.machine.machine.snapshot()
     }
@@ -293,7 +295,7 @@ impl<R: AsyncRuntime> Group<R> {
         if let Err(error) = self.inner.raft.shutdown().await {
             tracing::warn!(log = %self.inner.log, %error, "the group did not stop cleanly");
         }
-        // openraft doesn't end the streams that wait for them.
+        // Streams that wait for absent members are released here, because openraft doesn't end them.
         self.inner.peers.absent.set(Vec::new());
         self.inner.activity.note_change();
     }

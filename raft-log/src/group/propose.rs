@@ -19,7 +19,7 @@ use crate::type_config::{Command, PermitResponder, position};
 /// A command that is committed and applied on the leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Committed {
-    /// Where it is in the log.
+    /// The position of the command in the log.
     pub position: LogPosition,
     /// The state machine's response.
     pub reply: Bytes,
@@ -36,7 +36,7 @@ pub enum ProposeError {
         /// The limit.
         limit: usize,
     },
-    /// The command is longer than any may be. Nothing was proposed.
+    /// The command is longer than `max_command_bytes`. Nothing was proposed.
     #[error("a command of {bytes} B exceeds the limit of {limit} B (max_command_bytes)")]
     TooLarge {
         /// Length of the command.
@@ -59,7 +59,7 @@ pub enum ProposeError {
     /// The device of this node's log does not respond. Nothing was proposed.
     #[error("the device of this node's log does not answer")]
     Stalled,
-    /// It was proposed, and may or may not be committed, now or later.
+    /// The command was proposed, and may or may not be committed, now or later.
     #[error("outcome unknown: {0}")]
     OutcomeUnknown(String),
     /// The group does not run.
@@ -208,7 +208,8 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Half a heartbeat with a quarter of jitter, so that waiting proposals do not all retry at once.
+    /// Returns a random pause of half a heartbeat interval, give or take a quarter, so that waiting proposals do not
+    /// all retry at once.
     pub(super) fn pause(&self) -> Duration {
         let heartbeat = self.inner.config.heartbeat_interval_ms.max(4);
         Duration::from_millis(heartbeat / 4 + R::thread_rng().next_u64() % (heartbeat / 2))

@@ -39,17 +39,18 @@ type Metrics<R> = RaftMetrics<TypeConfig<R>>;
 
 /// What a group needs of the node's timers while nothing in it changes.
 pub(crate) enum Standing<I> {
-    /// It has to be looked at.
+    /// The group has to be checked each time.
     Active,
-    /// Its part of the node heartbeats may be repeated.
+    /// The group's part of the node heartbeats may be repeated.
     QuiescentLeader,
-    /// Nothing, for as long as this time of its leader's heartbeats keeps rising.
+    /// The group needs nothing for as long as this shared time of its leader's heartbeats keeps advancing.
     QuiescentFollower(SharedTime<I>),
 }
 
 /// The node heartbeats that are being put together, as one group sees them.
 pub(crate) trait NodeHeartbeats<I> {
-    /// It rises whenever all of them were confirmed, apart from those for nodes that are down.
+    /// Returns the time that advances whenever all of these heartbeats are confirmed, apart from those for nodes that
+    /// are down.
     fn confirmed(&self) -> &SharedTime<I>;
 
     /// Whether the node of a member is down. That node gets a heartbeat from now on, even if no group is named in it.
@@ -58,11 +59,11 @@ pub(crate) trait NodeHeartbeats<I> {
     fn add(&mut self, heartbeat: GroupHeartbeat);
 }
 
-/// What a follower makes of its part of a node heartbeat.
+/// A follower's answer to its part of a node heartbeat.
 pub(crate) enum Confirmation {
-    /// It is as the leader says.
+    /// The follower's state matches what the leader says.
     InStep,
-    /// It follows the leader, and passes the heartbeat on to openraft.
+    /// The follower follows the leader, and passes the heartbeat on to openraft.
     CatchingUp,
     /// The leader has to send a heartbeat of its own.
     Refused,
@@ -73,24 +74,25 @@ pub(super) struct Quiescence<R: AsyncRuntime> {
     metrics: WatchReceiverOf<TypeConfig<R>, Metrics<R>>,
     beats: Beats<R::Instant>,
     timers: Mutex<Timers<R::Instant>>,
-    /// Held by the task that hands openraft a heartbeat to send, or one that was received. openraft may hang, and
-    /// neither the node's timers nor a queue of such tasks must wait for it.
+    /// `sending` is held by the task that hands openraft a heartbeat to send, and `receiving` by the one that hands it
+    /// a received heartbeat. openraft may hang, and neither the node's timers nor a queue of such tasks must wait for
+    /// it.
     sending: Arc<Semaphore>,
     receiving: Arc<Semaphore>,
 }
 
 struct Timers<I> {
-    /// `None` unless this replica leads.
+    /// When the next heartbeat is due. `None` unless this replica leads.
     next_heartbeat: Option<I>,
     last_heartbeat: I,
-    /// What was applied at the last heartbeat, if there was work left then.
+    /// The applied index at the last heartbeat, if there was work left then.
     busy_at: Option<Option<u64>>,
     /// The last term in which this replica has offered its leadership to another.
     offered_in: Option<u64>,
     is_ticking: bool,
-    /// Stands in for openraft's own random timeout, which is long over in a quiescent group.
+    /// Replaces openraft's own random election timeout, which has long expired in a quiescent group.
     election_timeout: Duration,
-    /// From when it may campaign, while it hears from no leader.
+    /// The time from which this replica may campaign. It is set while the replica hears from no leader.
     campaign_at: Option<I>,
 }
 
@@ -125,8 +127,9 @@ impl<R: AsyncRuntime> Quiescence<R> {
 }
 
 impl<R: AsyncRuntime> GroupInner<R> {
-    /// openraft's leader gives up for good once it has offered its leadership. Its heartbeats stop, so that the others
-    /// elect a leader even if the offer is lost. Node heartbeats have to stop too.
+    /// Records that this leader has offered its leadership, which stops its node heartbeats. openraft's leader steps
+    /// down permanently after an offer. Its own heartbeats stop, so that the others elect a leader even if the offer is
+    /// lost, and node heartbeats have to stop too.
     pub(super) fn note_offer(&self, is_stepping_down: bool) {
         self.peers.flags.is_stepping_down.store(is_stepping_down, Relaxed);
         let term = self.quiescence.metrics.borrow_watched().current_term;
@@ -178,7 +181,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
         (due.into_iter().chain(quorum_due).fold(beat, Ord::min), standing)
     }
 
-    /// Turns a follower's ticks on by the time that an election could be due. Returns how long that stays right.
+    /// Turns a follower's ticks on by the time that an election could be due. Returns the time until this has to be
+    /// checked again.
     fn run_election_timer(&self, timers: &mut Timers<R::Instant>, now: R::Instant) -> Duration {
         let interval = Duration::from_millis(self.config.heartbeat_interval_ms);
         let silence = match self.contact.is_by_node_heartbeat() {
@@ -199,8 +203,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
         left.unwrap_or(interval)
     }
 
-    /// Two campaigns split the vote if they begin less than half a round trip apart. Between regions, the random part of
-    /// the election timeout is too short to prevent that, so each campaign waits for a random time more.
+    /// Returns an additional random delay for a campaign. Two campaigns split the vote if they begin less than half a
+    /// round trip apart, and between regions, the random part of the election timeout is too short to prevent that.
     fn campaign_pause(&self) -> Duration {
         let status = self.status.borrow();
         let rivals = status
@@ -298,7 +302,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
         (self.peers).note_accepted(heartbeat.term, heartbeat.member, sent, Source::NodeHeartbeat);
     }
 
-    /// Takes this group's part of a node heartbeat. `heard` rises whenever that is repeated.
+    /// Handles this group's part of a node heartbeat. `heard` advances whenever that heartbeat is repeated.
     pub(crate) fn confirm(&self, heartbeat: &GroupHeartbeat, heard: &SharedTime<R::Instant>) -> Confirmation {
         let vote = StoredVote {
             term: heartbeat.term,
@@ -331,7 +335,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
         let timers = &mut *self.quiescence.timers.lock();
         let lacks_commit = self.view.committed() < heartbeat.commit.min(heartbeat.matched)
             && !mutant!("quiescent_follower_misses_commit");
-        // A replica whose ticks are on may be asking for pre-votes, until openraft hears of the leader too.
+        // A replica whose ticks are on may be asking for pre-votes, until openraft hears from the leader too.
         if !lacks_commit && !timers.is_ticking {
             return Confirmation::InStep;
         }
@@ -347,8 +351,9 @@ impl<R: AsyncRuntime> GroupInner<R> {
         Confirmation::CatchingUp
     }
 
-    /// Renews openraft's lease, without which it appends nothing, if node heartbeats have kept the real one. That takes
-    /// no message: the heartbeats for it are answered from [`Confirmations`](crate::confirmations::Confirmations).
+    /// Renews openraft's lease, without which it appends nothing, if node heartbeats have kept the real lease alive. No
+    /// message is sent, because the heartbeats for the renewal are answered from
+    /// [`Confirmations`](crate::confirmations::Confirmations).
     pub(super) async fn renew_lease(&self) {
         let interval = Duration::from_millis(self.config.heartbeat_interval_ms);
         let oldest = self.config.election_timeout_max().saturating_sub(interval);
@@ -372,8 +377,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
         let _ = R::timeout(interval, renewed).await;
     }
 
-    /// Whether openraft's lease lasts only because [`renew_lease`](Self::renew_lease) began it anew, from confirmations
-    /// that have expired since. A leader that is cut off would take entries for twice as long otherwise.
+    /// Whether openraft's lease lasts only because [`renew_lease`](Self::renew_lease) restarted it from confirmations
+    /// that have expired since. Without this check, a leader that is cut off would accept entries for twice as long.
     pub(super) fn is_lease_outdated(&self) -> bool {
         let (metrics, confirmations) = (
             self.quiescence.metrics.borrow_watched(),

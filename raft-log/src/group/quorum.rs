@@ -1,7 +1,7 @@
-//! When a replica has been without a working quorum for too long (RFT-12).
+//! Detects that a replica has been without a working quorum for too long (RFT-12).
 //!
-//! A leader that lost its quorum stays leader: no message deposes it. A follower goes on naming a leader that is
-//! dead. Requests would wait for a majority that may be gone for hours, so they fail after a timeout instead.
+//! A leader that lost its quorum stays leader: no message deposes it. A follower keeps naming a leader that is dead.
+//! Requests would wait for a majority that may be gone for hours, so they fail after a timeout instead.
 
 use std::time::Duration;
 
@@ -20,8 +20,9 @@ pub(super) enum Unavailable {
 }
 
 impl<R: AsyncRuntime> GroupInner<R> {
-    /// The time without contact after which the quorum counts as lost, if the last contact is `age` ago. A replica that
-    /// doesn't lead waits for two elections more, because a dead leader is no lost quorum.
+    /// Returns the time without contact after which the quorum counts as lost. `age` is the time since the last
+    /// contact. A replica that doesn't lead waits for two more elections, because a dead leader doesn't mean that the
+    /// quorum is lost.
     fn quorum_limit(&self, age: Duration) -> Duration {
         let limit = Duration::from_millis(self.config.quorum_timeout_ms);
         if self.contact.leads() {
@@ -29,7 +30,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
         }
         let limit = limit + 2 * self.config.election_timeout_max();
         if age <= limit {
-            // Most calls end here, and are spared a look at the round trips.
+            // Most calls return here, without having to look up the round trips.
             return limit;
         }
         let status = self.status.borrow();
@@ -41,7 +42,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
         limit + allowances.max().unwrap_or_default()
     }
 
-    /// For how long there was no sign of a quorum, if that is too long.
+    /// Returns how long there has been no sign of a quorum, if that exceeds the limit.
     pub(super) fn quorum_lost(&self) -> Option<Duration> {
         let age = self.contact.age();
         (age > self.quorum_limit(age)).then_some(age)
@@ -58,7 +59,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
         }
     }
 
-    /// Ends [`until_quorum_lost`](Self::until_quorum_lost) if it is due, or returns how long that takes at least.
+    /// Wakes [`until_quorum_lost`](Self::until_quorum_lost) if the quorum is lost. Otherwise returns the shortest time
+    /// after which it can be.
     pub(super) fn run_quorum_timer(&self) -> Option<Duration> {
         let age = self.contact.age();
         let left = self.quorum_limit(age).checked_sub(age);
@@ -95,9 +97,9 @@ impl<R: AsyncRuntime> Group<R> {
         self.inner.contact.age()
     }
 
-    /// For how long there was no sign of a quorum, if that is longer than
-    /// [`GroupConfig::quorum_timeout_ms`](crate::GroupConfig::quorum_timeout_ms), and two elections if
-    /// this replica does not lead. Cheap.
+    /// Returns how long there has been no sign of a quorum, if that is longer than
+    /// [`GroupConfig::quorum_timeout_ms`](crate::GroupConfig::quorum_timeout_ms), plus two elections if this replica
+    /// does not lead. This call is cheap.
     pub fn quorum_lost(&self) -> Option<Duration> {
         self.inner.quorum_lost()
     }

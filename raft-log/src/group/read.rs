@@ -41,15 +41,17 @@ pub enum ReadError {
 pub(super) type ReadResult = Result<u64, ReadError>;
 
 impl<R: AsyncRuntime> Group<R> {
-    /// The index up to which a replica must have applied ([`wait_applied`](Self::wait_applied)) so that a read there
-    /// sees everything that was acknowledged, or that a reader of any replica saw, before this call. Confirmed by a
-    /// majority of the voters; asked of the leader if this replica is not it. Concurrent callers share one round.
+    /// Returns the index up to which a replica must have applied ([`wait_applied`](Self::wait_applied)) so that a read
+    /// there sees everything that was acknowledged, or that a reader of any replica saw, before this call. A majority
+    /// of the voters confirms the index. If this replica doesn't lead, it asks the leader. Concurrent callers share one
+    /// round.
     pub async fn read_index(&self, timeout: Duration) -> Result<u64, ReadError> {
         let confirm = |group: Self| async move { group.request_read_index(timeout).await };
         self.in_rounds(timeout, confirm).await
     }
 
-    /// Joins the next round, and another one if that has run out of the shorter time of the caller that made it.
+    /// Joins the next round. If that round times out because the caller that started it had a shorter timeout, joins
+    /// another one.
     async fn in_rounds<F>(&self, timeout: Duration, confirm: impl Fn(Self) -> F + Send + Sync) -> ReadResult
     where
         F: Future<Output = ReadResult> + Send + 'static,

@@ -42,9 +42,9 @@ use crate::type_config::Membership;
 pub struct LastVote {
     /// The replica.
     pub replica: ReplicaId,
-    /// The term that it voted in.
+    /// The term in which the replica voted.
     pub term: u64,
-    /// The replica that it voted for.
+    /// The replica that got the vote.
     pub leader: ReplicaId,
 }
 
@@ -76,8 +76,9 @@ impl<R: AsyncRuntime> Group<R> {
         })
     }
 
-    /// The leader's [`Group::read_index`] for a read that began before `others` were reported. `None` if this replica
-    /// does not lead, or if those votes and its own are no majority; then more voters have to be asked.
+    /// Returns the leader's [`Group::read_index`] for a read that began before the votes `others` were reported.
+    /// Returns `None` if this replica does not lead, or if those votes and its own are no majority, in which case more
+    /// voters have to be asked.
     pub fn read_index_with(&self, others: &[LastVote]) -> Option<u64> {
         if let Some(index) = self.planted_read_index() {
             return Some(index);
@@ -88,7 +89,7 @@ impl<R: AsyncRuntime> Group<R> {
         self.confirmed_read_index(&self.leadership_in_metrics()?, others)
     }
 
-    /// The read index, if these responses and its own vote confirm that this replica leads.
+    /// Returns the read index, if `responses` and this replica's own vote confirm that it leads.
     pub(super) fn confirmed_read_index(&self, lead: &Leadership, responses: &[LastVote]) -> Option<u64> {
         let own = self.last_vote()?;
         if (own.term, own.leader) != (lead.term, own.replica) || lead.voters.is_empty() {
@@ -117,7 +118,7 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Index of the newest entry that this leader knows to be committed, if it is of its own term.
+    /// Returns the index of the newest entry that this leader knows to be committed, if that entry is from `term`.
     pub(super) fn committed_in(&self, term: u64) -> Option<u64> {
         // openraft sends a commit index to followers before it updates the log's view.
         let mut newest = self

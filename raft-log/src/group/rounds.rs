@@ -1,8 +1,8 @@
 //! Batches concurrent reads into rounds of leadership confirmation.
 //!
-//! A caller joins the round that has not started yet, because a running one may have taken its index before the call.
-//! A round belongs to all its callers, and runs while any of them waits. If it ended with the caller that began it, the
-//! one with the least time left would begin each, and on a slow link none would ever finish.
+//! A caller joins the round that has not started yet, because a running one may have taken its index before the call. A
+//! round belongs to all its callers, and runs while any of them waits. If it ended with the caller that began it, the
+//! caller with the least time left would begin each round, and on a slow link none would ever finish.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ type ReadRound<T> = BoxFuture<'static, T>;
 pub(super) struct ReadRounds<T>(Arc<Inner<T>>);
 
 struct Inner<T> {
-    /// The round that still takes callers. It is weak, because a round holds its group.
+    /// The round that callers can still join. The reference is weak, because a round holds its group.
     next: Mutex<Option<WeakShared<ReadRound<T>>>>,
     running: tokio::sync::Mutex<()>,
 }

@@ -21,10 +21,10 @@ use crate::type_config::{TypeConfig, position};
 pub(crate) type OnGroupFatal = Arc<dyn Fn(GroupId, ReplicaId, &str) + Send + Sync>;
 
 /// Watchers are notified of the log's progress at most this often, and of new leaders and members at once. While node
-/// heartbeats keep a group alive and nobody waits, they are notified along with those.
+/// heartbeats keep a group alive and nobody waits, watchers are notified only at the pace of those heartbeats.
 const GATHER: Duration = Duration::from_millis(60);
 
-/// What a replica is in its group.
+/// The role of a replica in its group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Role {
     /// Takes part without a vote, or is not a member.
@@ -46,15 +46,15 @@ pub struct GroupStatus {
     pub group: GroupId,
     /// The replica on this node.
     pub replica: ReplicaId,
-    /// What it is.
+    /// The role of the replica.
     pub role: Role,
     /// The current term.
     pub term: u64,
-    /// The leader it knows of.
+    /// The leader that the replica knows of.
     pub leader: Option<ReplicaId>,
     /// Index of the newest entry.
     pub last_log: Option<u64>,
-    /// The newest entry it knows to be committed.
+    /// The newest entry that the replica knows to be committed.
     pub committed: Option<LogPosition>,
     /// The newest entry applied.
     pub applied: Option<LogPosition>,
@@ -82,11 +82,11 @@ impl GroupStatus {
 /// The part of a [`GroupStatus`] that elections change, and entries don't.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Leadership {
-    /// What this replica is.
+    /// The role of this replica.
     pub role: Role,
     /// The current term.
     pub term: u64,
-    /// The leader it knows of.
+    /// The leader that this replica knows of.
     pub leader: Option<ReplicaId>,
 }
 
@@ -108,7 +108,7 @@ pub enum WaitError {
     Timeout {
         /// What was waited for.
         what: String,
-        /// For how long.
+        /// How long the wait lasted.
         timeout: Duration,
         /// The last state that was seen.
         last: String,
@@ -273,7 +273,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
     }
 }
 
-/// Returns whether `new` differs from what it replaces.
+/// Replaces `last` with `new`, and returns whether they differed.
 fn replace<T: PartialEq>(last: &mut T, new: T) -> bool {
     std::mem::replace(last, new) != *last
 }

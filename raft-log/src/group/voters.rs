@@ -15,8 +15,8 @@ use crate::net::{Control, NetworkError};
 use crate::position::ReplicaId;
 
 impl<R: AsyncRuntime> Group<R> {
-    /// The read index of this leader, as soon as enough voters have said that they follow it; `None` if not enough do, or
-    /// not enough responded.
+    /// Returns the read index of this leader as soon as enough voters have said that they follow it. Returns `None` if
+    /// too few follow it or too few respond.
     pub(super) async fn poll_voters(&self) -> Result<Option<u64>, ReadError> {
         let lead = self.lead().await?;
         if !self.has_committed_in(lead.term).await {
@@ -39,7 +39,7 @@ impl<R: AsyncRuntime> Group<R> {
 
     /// This replica's leadership, read from openraft's core after this call began.
     async fn lead(&self) -> Result<Leadership, ReadError> {
-        // Not `with_raft_state`: it logs an error when the reader has given up.
+        // `with_raft_state` isn't used, because it logs an error when the reader has given up.
         let (reply, received) = tokio::sync::oneshot::channel();
         let sent = self.inner.raft.external_request(|state| {
             let membership = state.membership_state.effective().membership();

@@ -2,12 +2,13 @@
 //!
 //! A *node heartbeat* says, for each group that this node leads and the peer follows, what that group's own heartbeat
 //! would say. The peer compares it with its replica, and answers which groups it can't confirm. Neither side wakes a
-//! group for that, so an idle group is *quiescent*: it has no timer, runs no task, and sends no message. While all groups
-//! of a node are quiescent, the same messages are repeated without a look at them ([`crate::activity`]).
-//! A peer that is down changes nothing in that: its heartbeat only finds out when it is back.
+//! group for that, so an idle group is *quiescent*: it has no timer, runs no task, and sends no message. While all
+//! groups of a node are quiescent, the same messages are repeated without checking the groups ([`crate::activity`]).
+//! That also holds if a peer is down: its heartbeat only serves to find out when it is back.
 //!
-//! Nothing is agreed on for this. A group stays quiescent only for as long as its leader goes on naming it and its
-//! followers go on confirming. Every doubt ends in Raft's own heartbeats or in an election (`group/quiescence.rs`).
+//! The replicas don't negotiate quiescence. A group stays quiescent only for as long as its leader keeps naming it and
+//! its followers keep confirming. In any doubt, the group falls back to Raft's own heartbeats or to an election
+//! (`group/quiescence.rs`).
 
 mod receiver;
 mod sender;
@@ -67,22 +68,22 @@ struct Timers<R: AsyncRuntime> {
     activity: Arc<Activity>,
     beats: Beats<R::Instant>,
     groups: Vec<Weak<GroupInner<R>>>,
-    /// Set if all groups were quiescent at the last look.
+    /// Set if all groups were quiescent at the last check.
     idle: Option<Idle<R>>,
 }
 
-/// All that has to be done while no group changes.
+/// The heartbeats to repeat, and the conditions to watch, while no group changes.
 struct Idle<R: AsyncRuntime> {
     version: Version,
     until: R::Instant,
     /// The time between two rounds.
     rest: Duration,
     round: Arc<HeartbeatRound<R>>,
-    /// When the leaders of the other groups were last heard of, and how long they may be silent.
+    /// For the groups that this node follows: when their leaders were last heard from, and how long they may be silent.
     leaders: Vec<(SharedTime<R::Instant>, Duration)>,
 }
 
-/// The round that is being put together, while it is the turn of one group.
+/// The round that is being put together, while one group adds its heartbeats to it.
 struct Turn<'a, R: AsyncRuntime> {
     group: &'a Arc<GroupInner<R>>,
     sender: &'a HeartbeatSender<R>,

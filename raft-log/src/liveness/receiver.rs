@@ -12,14 +12,14 @@ use crate::net::NetworkError;
 use crate::net::frame::{self, FrameError, GroupHeartbeat, Unconfirmed};
 use crate::position::LogKey;
 
-/// Knows which node heartbeats can be confirmed again without a look at their groups.
+/// Answers node heartbeats, and remembers those that can be confirmed again without checking their groups.
 pub(crate) struct HeartbeatReceiver<R: AsyncRuntime> {
     activity: Arc<Activity>,
-    /// Usually one for each peer.
+    /// The heartbeats that were confirmed, usually one for each peer.
     confirmed: Mutex<Vec<Confirmed<R::Instant>>>,
 }
 
-/// A node heartbeat with which all of its groups were in step.
+/// A node heartbeat that matched the state of all of its groups.
 struct Confirmed<I> {
     payload: Vec<u8>,
     version: Version,
@@ -35,7 +35,7 @@ impl<R: AsyncRuntime> HeartbeatReceiver<R> {
         }
     }
 
-    /// `replica` finds an open replica of this node.
+    /// Returns the response to a node heartbeat. `replica` finds an open replica of this node.
     pub(crate) fn respond(
         &self,
         payload: &[u8],
@@ -53,7 +53,7 @@ impl<R: AsyncRuntime> HeartbeatReceiver<R> {
             known.heard.raise(now);
             return frame::encode(&unconfirmed).map_err(refused);
         }
-        // The groups keep the time that they share, because the node's timers watch it.
+        // The shared time of a known heartbeat is reused, because the node's timers watch it.
         let heard = position.map_or_else(SharedTime::new, |position| confirmed.swap_remove(position).heard);
         confirmed.retain(|known| age(known) < 2 * RECHECK_AFTER);
 

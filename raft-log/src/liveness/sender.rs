@@ -20,9 +20,9 @@ use crate::net::{Control, Network, NetworkError, Target};
 /// The heartbeats for one peer.
 pub(super) struct NodeHeartbeat<R: AsyncRuntime> {
     peer: Peer,
-    /// Whether the peer was down when the groups were named. They then don't count on its response.
+    /// Whether the peer was down when the groups were added. The groups then don't rely on its response.
     is_down: bool,
-    /// Any replica on that peer.
+    /// Any replica on the peer, to address the message.
     target: Target,
     /// Without a response in this time, the next heartbeat is sent early.
     interval: Duration,
@@ -95,7 +95,7 @@ impl<R: AsyncRuntime> NodeHeartbeat<R> {
 /// The heartbeats for all peers.
 pub(super) struct HeartbeatRound<R: AsyncRuntime> {
     pub(super) messages: Vec<NodeHeartbeat<R>>,
-    /// When they were last sent and then confirmed for every group, by every peer that isn't down.
+    /// When the heartbeats were last sent and then confirmed for every group, by every peer that isn't down.
     pub(super) confirmed: SharedTime<R::Instant>,
 }
 
@@ -108,7 +108,7 @@ struct Tally {
     unnotified: Vec<usize>,
 }
 
-/// The way to the peers.
+/// Sends node heartbeats to the peers, and tracks which peers respond.
 pub(super) struct HeartbeatSender<R: AsyncRuntime> {
     network: Arc<dyn Network>,
     activity: Arc<Activity>,
@@ -140,7 +140,8 @@ impl<R: AsyncRuntime> HeartbeatSender<R> {
         self.spawn(round, now, false);
     }
 
-    /// Sends a round again. The groups learn of the responses only if some don't confirm them all.
+    /// Sends a round again. The groups are notified of the responses only if some peer doesn't confirm all of its
+    /// groups.
     pub(super) fn repeat(self: &Arc<Self>, round: &Arc<HeartbeatRound<R>>, now: R::Instant) {
         self.spawn(round, now, true);
     }
@@ -169,7 +170,7 @@ impl<R: AsyncRuntime> HeartbeatSender<R> {
         }
     }
 
-    /// Takes what has come of the message at `position` within one interval.
+    /// Records the response to the message at `position`, or that none came within one interval.
     fn count(
         &self,
         round: &HeartbeatRound<R>,
@@ -199,7 +200,8 @@ impl<R: AsyncRuntime> HeartbeatSender<R> {
         if is_repeat && !tally.has_failed {
             tally.unnotified.push(position);
         } else {
-            // The round's time won't rise now, but the other peers may be a majority.
+            // The round's shared time won't advance now, so the groups are notified directly: the other peers may be a
+            // majority.
             for unnotified in tally.unnotified.drain(..) {
                 round.messages[unnotified].notify_groups(&Ok(Vec::new()), sent, false);
             }
@@ -213,7 +215,8 @@ impl<R: AsyncRuntime> HeartbeatSender<R> {
         }
     }
 
-    /// An older version refuses a node heartbeat as a whole, and its refusal may come too late to be seen.
+    /// Whether the peer may run a version without node heartbeats. Such a version refuses a node heartbeat as a whole,
+    /// and its refusal may come too late to be seen.
     fn may_be_older(&self, peer: Peer, response: &Result<Unconfirmed, NetworkError>) -> bool {
         let mut responsive = self.responsive.lock();
         match response {

@@ -7,7 +7,7 @@ use openraft::Instant;
 
 use crate::net::Target;
 
-/// A peer's node. A replica on an unknown node stands for a node of its own.
+/// The id of a peer's node. A replica on an unknown node counts as a node of its own.
 pub(super) type Peer = Result<u64, Target>;
 
 /// Until a peer has been silent for this long, groups try everything to reach it. Failovers are over by then.
@@ -17,7 +17,7 @@ const DOWN_AFTER: Duration = Duration::from_secs(2);
 struct Failures<I> {
     first: I,
     last: I,
-    /// Without a further failure by then, nothing is known of the peer.
+    /// The failures are forgotten at this time, unless there is another one by then.
     valid_until: I,
 }
 

@@ -55,13 +55,14 @@ enum Device {
 struct Builder {
     device: Device,
     tail_bytes: usize,
-    /// Their directories stay as long: what a database can't write while it is closed ends the process.
+    /// The open databases, each with its directory. A directory must outlive its database, because a failed write while
+    /// the database is being closed ends the process.
     opened: Mutex<Vec<(Arc<DBWithThreadMode<MultiThreaded>>, TempDir)>>,
 }
 
 impl Builder {
-    /// Waits until nobody else uses the databases, and closes them: one that is still being closed when
-    /// the process exits trips over RocksDB's destroyed statics.
+    /// Waits until nobody else uses the databases, and closes them. A database that is still being closed when the
+    /// process exits would use RocksDB's destroyed statics.
     fn close(&self) {
         let deadline = Instant::now() + Duration::from_secs(30);
         for (db, directory) in self.opened.lock().drain(..) {

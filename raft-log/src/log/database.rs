@@ -22,7 +22,7 @@ const PREFETCH_CHOSEN: &str = "Tail prefetch size";
 /// Why a database can't be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum DatabaseError {
-    /// Its write-ahead log can't be used.
+    /// The database's write-ahead log can't be used.
     #[error(transparent)]
     Log(#[from] LogDamage),
     /// RocksDB refused.

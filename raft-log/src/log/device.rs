@@ -19,18 +19,18 @@ pub struct StoredVote {
     pub term: u64,
     /// The candidate, or leader, voted for.
     pub voted_for: ReplicaId,
-    /// Whether a quorum granted it, which makes it a leader.
+    /// Whether a quorum has granted the vote, which makes the candidate the leader.
     pub committed: bool,
 }
 
-/// A row some other part of the node wants written with the next synced batch.
+/// A row that another part of the node wants written with the next synced batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RiderRow {
-    /// Column family it belongs to.
+    /// The column family of the row.
     pub cf: &'static str,
-    /// Its key.
+    /// The key of the row.
     pub key: Vec<u8>,
-    /// Its value; `None` deletes the key.
+    /// The value of the row. `None` deletes the key.
     pub value: Option<Vec<u8>>,
 }
 
@@ -54,7 +54,7 @@ pub enum DeviceOp {
 }
 
 impl DeviceOp {
-    /// The log that it changes; `None` for a rider.
+    /// Returns the log that the operation changes, or `None` for a rider.
     pub(super) fn log(&self) -> Option<LogKey> {
         match self {
             DeviceOp::Append(log, _)
@@ -99,14 +99,14 @@ pub trait LogDevice: Send + Sync + 'static {
     /// on return; `ops` may be empty then.
     fn write(&self, ops: &[DeviceOp], sync: bool) -> io::Result<()>;
 
-    /// Entries of `range` from its start on, without holes, ending before the payloads exceed
-    /// `max_bytes` but with at least one entry if the first one exists.
+    /// Returns consecutive entries from the start of `range`. Stops before the payloads exceed `max_bytes`, but returns
+    /// at least one entry if the first one exists.
     fn read(&self, log: LogKey, range: Range<u64>, max_bytes: usize) -> io::Result<Vec<Record>>;
 
-    /// What is stored of one replica.
+    /// Returns the stored state of one replica's log.
     fn recover(&self, log: LogKey) -> io::Result<RecoveredLog>;
 
-    /// All replicas something is stored of.
+    /// Returns all replicas for which something is stored.
     fn logs(&self) -> io::Result<Vec<LogKey>>;
 
     /// Gives back the space of purged entries as far as that is cheap. Called from any thread.
@@ -119,8 +119,8 @@ pub trait LogDevice: Send + Sync + 'static {
         Ok(())
     }
 
-    /// How long a sync takes in virtual time, for a device under simulation. A real one takes its
-    /// time inside `write`.
+    /// Returns how long a sync takes in virtual time, for a simulated device. A real device spends that time inside
+    /// `write`.
     fn simulated_sync(&self) -> Duration {
         Duration::ZERO
     }

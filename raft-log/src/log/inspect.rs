@@ -1,4 +1,4 @@
-//! Looking at stored logs without opening their groups: nothing is repaired, cut or replayed.
+//! Inspects stored logs without opening their groups. Nothing is repaired, cut or replayed.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,7 +15,7 @@ use crate::log::state_row::Field;
 use crate::membership;
 use crate::position::{LogKey, LogPosition};
 
-/// Problems listed for a log at most; more are counted.
+/// The maximum number of problems that are listed for a log. Further ones are only counted.
 const PROBLEMS_MAX: usize = 100;
 
 /// What is stored of one log.
@@ -23,9 +23,9 @@ const PROBLEMS_MAX: usize = 100;
 pub struct LogReport {
     /// The vote given last.
     pub vote: Option<StoredVote>,
-    /// Known to be committed.
+    /// The last position that is known to be committed.
     pub committed: Option<LogPosition>,
-    /// Purged up to here.
+    /// The last position that is purged.
     pub purged: Option<LogPosition>,
     /// The first entry after the purged ones.
     pub first: Option<LogPosition>,
@@ -33,13 +33,13 @@ pub struct LogReport {
     pub last: Option<LogPosition>,
     /// The number of entries after the purged ones.
     pub entries: u64,
-    /// Bytes of their payloads.
+    /// The total size of the payloads of those entries.
     pub bytes: u64,
     /// Purged entries whose space is not given back yet.
     pub leftovers: u64,
-    /// What is wrong, each with its place; the first hundred.
+    /// The first hundred problems, each with where it was found.
     pub problems: Vec<String>,
-    /// How many there are in all.
+    /// The total number of problems.
     pub problems_total: u64,
 }
 
@@ -121,8 +121,8 @@ impl LogReport {
     }
 }
 
-/// Reads all logs of a database and calls `visit` with each entry that is not purged, until `visit` breaks off. The
-/// reports then cover only what was read. An error means that the database could not be read.
+/// Reads all logs of a database and calls `visit` with each entry that is not purged. If `visit` returns `Break`, the
+/// reports cover only what was read until then. An error means that the database could not be read.
 pub fn inspect_logs(
     db: &Db,
     mut visit: impl FnMut(LogKey, LogPosition, EntryKind, &[u8]) -> ControlFlow<()>,
@@ -158,7 +158,7 @@ pub fn inspect_logs(
     Ok(logs)
 }
 
-/// Reads the journal as far as it is sound, and takes its votes and positions over.
+/// Reads the journal as far as it is intact, and applies its votes and positions to `logs`.
 fn read_journal(db: &Db, logs: &mut BTreeMap<LogKey, LogReport>) -> io::Result<Index> {
     let mut journal = Index::default();
     let read = journal.replay(db);

@@ -12,7 +12,7 @@ use super::device::{DeviceOp, LogDevice, RecoveredLog, StoredVote};
 use super::record::Record;
 use crate::position::{LogKey, LogPosition};
 
-/// The medium: survives the process that mounted it, minus what was not synced.
+/// A simulated disk. It survives the process that mounted it, except for what was not synced.
 #[derive(Clone, Default)]
 pub struct MemDisk {
     shared: Arc<Shared>,
@@ -30,7 +30,7 @@ struct DiskState {
     live: Content,
     /// Written but not synced, in order.
     unsynced: VecDeque<DeviceOp>,
-    /// Counts mounts; a device of an older one is dead.
+    /// The number of mounts so far. A device of an earlier mount fails all operations.
     mounted: u64,
     hold_syncs: bool,
     /// Syncs that wait for `release_syncs` now.
@@ -60,7 +60,7 @@ impl MemDisk {
         Self::default()
     }
 
-    /// Gives the disk to a new process; what an older one still writes is refused.
+    /// Mounts the disk for a new process. Writes of earlier processes are refused from now on.
     pub fn mount(&self) -> Arc<MemDevice> {
         let mut state = self.shared.state.lock();
         state.mounted += 1;
@@ -92,13 +92,13 @@ impl MemDisk {
         self.shared.state.lock().hold_syncs = true;
     }
 
-    /// Lets held syncs go on.
+    /// Lets held syncs continue.
     pub fn release_syncs(&self) {
         self.shared.state.lock().hold_syncs = false;
         self.shared.changed.notify_all();
     }
 
-    /// Blocks until a sync is being held, or `timeout` has passed, and returns which.
+    /// Blocks until a sync is being held, or `timeout` has passed. Returns whether one is held.
     pub fn wait_for_held_sync(&self, timeout: Duration) -> bool {
         let mut state = self.shared.state.lock();
         let _ = self
@@ -113,12 +113,12 @@ impl MemDisk {
         self.shared.state.lock().fail_writes = true;
     }
 
-    /// How long each sync takes in virtual time.
+    /// Sets how long each sync takes in virtual time.
     pub fn set_sync_delay(&self, delay: Duration) {
         self.shared.state.lock().sync_delay = delay;
     }
 
-    /// (writes, syncs) so far.
+    /// Returns the number of writes and the number of syncs so far.
     pub fn operations(&self) -> (u64, u64) {
         let state = self.shared.state.lock();
         (state.writes, state.syncs)

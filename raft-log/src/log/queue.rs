@@ -1,11 +1,11 @@
-//! What waits for the log writer.
+//! The queue of operations that wait for the log writer.
 //!
-//! An operation that must become durable wakes the writer. One that only needs its place in the order, like
-//! a commit index, waits for the next that does: a write of its own would cost a system call and two context
-//! switches for nothing.
+//! An operation that must become durable wakes the writer. One that only has to be written in order, like a commit
+//! index, waits for the next durable operation: a write of its own would cost a system call and two context switches
+//! for nothing.
 //!
-//! A sync takes longer with each byte, so a batch takes few entries of the low lane, and later operations overtake the rest
-//! until their deadline. The operations of one log keep their order, and a rider overtakes nothing (RFT-18).
+//! A sync takes longer with each byte, so a batch takes few entries of the low lane, and later operations overtake the
+//! rest until their deadline. The operations of one log keep their order, and a rider overtakes nothing (RFT-18).
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -37,7 +37,7 @@ pub(super) struct Queue {
 
 #[derive(Default)]
 struct State {
-    /// Each with the `busy` time at which it came.
+    /// The queued operations, each with the value of `busy` at its arrival.
     waiting: VecDeque<(Request, Duration)>,
     /// The time that all batches have taken. It is the clock for deadlines, since nothing waits long while the writer is idle.
     busy: Duration,
@@ -75,7 +75,7 @@ impl Queue {
         if state.closed {
             return false;
         }
-        // The first of several wakes the writer for all.
+        // Only the first urgent operation has to wake the writer.
         let wakes = request.sync && state.urgent == 0;
         state.urgent += usize::from(request.sync);
         let came = state.busy;
@@ -95,7 +95,7 @@ impl Queue {
         self.task.notify_one();
     }
 
-    /// Drops what waits, because nobody will write it.
+    /// Closes the queue and drops the queued operations, because nobody will write them.
     pub(super) fn abandon(&self) {
         let mut state = self.state.lock();
         state.closed = true;
@@ -209,7 +209,8 @@ mod tests {
         })
     }
 
-    /// Group 1 is in the high lane, and later ones in the low lane. Group 0 stands for a rider, and no bytes for a vote.
+    /// Queues an operation. Group 1 is in the high lane, and later groups in the low lane. Group 0 stands for a rider,
+    /// and an operation of 0 bytes for a vote.
     fn push(queue: &Queue, group: u32, bytes: usize) {
         let op = match group {
             0 => DeviceOp::Rider(Vec::new()),

@@ -44,7 +44,7 @@ pub struct Record {
 }
 
 impl Record {
-    /// Bytes this entry counts for in limits: its payload and what surrounds it.
+    /// Returns the bytes that this entry counts for in limits: its payload plus a fixed overhead.
     pub fn cost(&self) -> usize {
         self.payload.len() + 64
     }

@@ -13,10 +13,10 @@ pub(crate) type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 pub(super) struct Request {
     pub(super) op: DeviceOp,
-    /// Whether a caller waits until it is durable.
+    /// Whether a caller waits until the operation is durable.
     pub(super) sync: bool,
     pub(super) bytes: usize,
-    /// Only appends are ever in the low lane.
+    /// The lane of the operation. Only appends are ever in the low lane.
     pub(super) lane: Lane,
     /// Permits of its lane that this request holds.
     pub(super) permits: u32,

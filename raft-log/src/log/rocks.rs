@@ -1,4 +1,5 @@
-//! Logs in two column families of the node's one RocksDB: all of them without a journal, else their old entries.
+//! Stores logs in two column families of the node's one RocksDB. Without a journal these hold the whole logs, and with
+//! one only their old entries.
 
 use std::io;
 use std::ops::Range;
@@ -53,7 +54,7 @@ pub fn tune_database(options: &mut Options) {
     }
     // A recycled WAL file ends in old records, which can't be distinguished from later ones.
     options.set_recycle_log_file_num(0);
-    // The quiet column families hold rows too; without a bound they would pin every WAL file.
+    // The rarely written column families have rows in the WAL too. Without a bound they would pin every WAL file.
     options.set_max_total_wal_size(1 << 30);
     options.set_manual_wal_flush(false);
     // Files that are written in the background are synced as they grow. One large sync at their end would delay the
@@ -330,7 +331,7 @@ impl LogDevice for RocksDevice {
         Ok(())
     }
 
-    /// Drops the files that hold nothing but entries of the log. RocksDB compacts the others some day.
+    /// Drops the files that hold nothing but entries of the log. RocksDB compacts the others eventually.
     fn reclaim_erased(&self, log: LogKey) -> io::Result<()> {
         let (from, to) = (entry_key::from_index(log, 0).to_vec(), entry_key::end(log));
         self.db

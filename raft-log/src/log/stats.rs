@@ -23,9 +23,9 @@ pub struct WriterStats {
     pub sync: Histogram,
     /// Batches written.
     pub batches: u64,
-    /// Operations in them.
+    /// The number of operations in those batches.
     pub operations: u64,
-    /// Bytes of entries in them.
+    /// The bytes of entries in those batches.
     pub bytes: u64,
     /// Operations waiting for the writer now.
     pub queued_operations: u64,
@@ -33,7 +33,7 @@ pub struct WriterStats {
     pub queued_bytes: u64,
     /// True while the device does not respond.
     pub stalled: bool,
-    /// How often that began.
+    /// How many times the device has stalled.
     pub stalls: u64,
     /// True after a failed write. Nothing more is written.
     pub failed: bool,
@@ -61,19 +61,19 @@ impl Counters {
         self.queued_bytes.fetch_add(bytes as u64, Relaxed);
     }
 
-    /// Takes back what [`queued`](Self::queued) counted.
+    /// Undoes what [`queued`](Self::queued) counted.
     pub(crate) fn refused(&self, bytes: usize) {
         self.queued_operations.fetch_sub(1, Relaxed);
         self.queued_bytes.fetch_sub(bytes as u64, Relaxed);
     }
 
-    /// A batch goes to the device now.
+    /// Records that a batch is being written to the device.
     pub(crate) fn writes(&self) {
         // Only the writer changes these two.
         self.writing.store(self.batches.load(Relaxed) + 1, Relaxed);
     }
 
-    /// The batch that the device has not completed yet.
+    /// Returns the number of the batch that the device has not completed yet, if any.
     pub(crate) fn writing(&self) -> Option<u64> {
         Some(self.writing.load(Relaxed)).filter(|batch| *batch != 0)
     }

@@ -29,7 +29,7 @@ pub(crate) struct LogStore<R> {
     lane: Lane,
     /// Bytes of payload [`RaftLogReader::limited_get_log_entries`] returns at most.
     max_append_bytes: usize,
-    /// Only the first store uses it; its clones only read.
+    /// Decides how votes are saved. Only the original store uses this, because its clones only read.
     votes: Votes,
     runtime: PhantomData<fn() -> R>,
 }
@@ -65,7 +65,7 @@ impl<R> LogStore<R> {
     /// Like [`LogView::read`], but an entry that should be there and is not is an error.
     async fn read(&self, range: Range<u64>, max_bytes: usize) -> io::Result<Vec<Record>> {
         let records = self.view.read(range.clone(), max_bytes).await?;
-        // Asked again after the read, because a purge or truncation may have come between.
+        // The bounds are checked after the read, because a purge or truncation may have come between.
         let existing = self.view.existing(&range);
         let found = records.first().map(|record| record.position.index);
         if !existing.is_empty() && found.is_none_or(|found| found > existing.start) {
@@ -220,7 +220,7 @@ impl<R: AsyncRuntime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {
-        // Needs its place in the WAL, not a sync: the append that follows brings one.
+        // A truncation has to be written in order, but needs no sync, because the append that follows brings one.
         let from = self.view.truncate(last.as_ref().map(position));
         self.writer.order(DeviceOp::Truncate(self.view.log, from))
     }

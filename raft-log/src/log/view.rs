@@ -24,7 +24,7 @@ struct State {
     vote: Option<StoredVote>,
     committed: Option<LogPosition>,
     purged: Option<LogPosition>,
-    /// Index of the oldest entry, or of the first one that will be.
+    /// The index of the oldest entry, or of the next one if the log is empty.
     first: u64,
     /// The newest entry, or `purged` if there is none.
     last: Option<LogPosition>,
@@ -33,7 +33,8 @@ struct State {
     tail_bytes: usize,
     /// Entries below this index are not expected to be read again.
     wanted_from: u64,
-    /// Index of the newest membership appended since the log was opened; the highest number once one was cut off.
+    /// The index of the newest membership appended since the log was opened. It is `u64::MAX` once that entry was
+    /// truncated, because the newest is unknown then.
     members: Option<u64>,
     /// Number of the newest append.
     appended: u64,
@@ -99,7 +100,8 @@ impl LogView {
         self.state.lock().committed = committed;
     }
 
-    /// (last purged, last entry or last purged)
+    /// Returns the last purged position, and the position of the last entry. Without entries, both are the last purged
+    /// position.
     pub(crate) fn bounds(&self) -> (Option<LogPosition>, Option<LogPosition>) {
         let state = self.state.lock();
         (state.purged, state.last)
@@ -214,7 +216,7 @@ impl LogView {
         state.first = upto.index + 1;
         if state.last.is_none_or(|last| last.index <= upto.index) {
             state.last = Some(upto);
-            // What is left in memory, if anything, is older than the purge.
+            // Anything that is left in memory is older than the purge.
             state.tail.clear();
             state.tail_bytes = 0;
         }
@@ -255,7 +257,7 @@ impl LogView {
         }
         let mut bytes = 0;
         let mut records = Vec::new();
-        // The tail has no holes, so an entry's place follows from its index.
+        // The tail has no holes, so an entry's offset follows from its index.
         for (record, _) in state
             .tail
             .range((start - in_memory) as usize..(end - in_memory) as usize)

@@ -137,7 +137,7 @@ fn a_membership_is_known_from_its_append_on() {
     assert!(view.has_no_members_after(Some(1)));
     view.truncate(Some(LogPosition::new(1, 1)));
     assert!(view.has_no_members_after(Some(1)));
-    // Which one is the newest now isn't known.
+    // After the truncation, it isn't known which membership is the newest.
     view.truncate(Some(LogPosition::new(1, 0)));
     assert!(!view.has_no_members_after(Some(1)));
 }

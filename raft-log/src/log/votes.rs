@@ -2,10 +2,11 @@
 //!
 //! openraft waits one election timeout for a vote, and then begins the next election. A replica whose sync takes longer
 //! would be late in every one. So from the second election in a row on, a replica stores a future term, and gives its
-//! votes in the terms before that one without a sync. After a crash it starts in the stored term and refuses all of
-//! them, which is all that a stored vote is for (RFT-2).
+//! votes in the terms before that one without a sync. After a crash it starts in the stored term and refuses to vote in
+//! any of the earlier ones, which is all that a stored vote is for (RFT-2).
 //!
-//! The first vote is stored as it is: a replica that starts in a future term unseats its leader.
+//! The vote in the first election is stored as it is, because a replica that starts in a future term unseats its
+//! leader.
 
 use quorate_fault::mutant;
 
@@ -18,9 +19,9 @@ const TERMS_AHEAD: u64 = 16;
 /// What has to happen before a vote counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Saving {
-    /// This is written and synced.
+    /// The given vote has to be written and synced.
     Sync(StoredVote),
-    /// This is queued for the next sync. The stored vote is sufficient until then.
+    /// The given vote is queued for the next sync. The stored vote is sufficient until then.
     Order(StoredVote),
     /// The stored vote is sufficient.
     Nothing,
@@ -62,7 +63,8 @@ impl Votes {
         }
         Saving::Sync(StoredVote {
             term: self.ahead,
-            // A leader that hears of a later vote for itself never steps down, and commits nothing more.
+            // The future vote names this replica, because a leader that learns of a later vote for itself never steps
+            // down, and commits nothing more.
             voted_for: self.replica,
             committed: false,
         })

@@ -1,5 +1,5 @@
-//! Notices a device that does not respond (RFT-12). A hung disk is no error that could be returned: the write just does
-//! not come back, and everything after it waits.
+//! Detects a device that does not respond (RFT-12). A hung disk returns no error: the write just doesn't return, and
+//! everything after it waits.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -88,8 +88,8 @@ impl Watchdog {
         self.every * self.stuck
     }
 
-    /// Looks at the running write. Returns whether the device is stalled: from the timeout on, and until the device
-    /// has worked well for another timeout. A disk that responds only now and then is no better.
+    /// Checks the running write, and returns whether the device is stalled. It counts as stalled from the timeout on,
+    /// until it has worked well for another timeout, because a disk that responds only now and then is no better.
     fn look(&mut self, batch: Option<u64>) -> bool {
         self.stuck = match batch {
             Some(_) if batch == self.batch => self.stuck + 1,
@@ -135,11 +135,11 @@ mod tests {
         let busy: Vec<_> = (1..100).map(Some).collect();
         assert!(!looks(&busy));
         assert!(!looks(&[None; 100]));
-        // The look that finds a batch first says nothing about how long it takes.
+        // The first check that sees a batch says nothing about how long the batch takes.
         assert!(!looks(&[Some(100); 10]));
         assert!(looks(&[Some(100)]));
         assert!(looks(&[Some(100); 50]));
-        // It came back, and has to prove itself.
+        // The device responds again, but counts as stalled until it has worked well for a while.
         assert!(looks(&[None; 3]));
         assert!(looks(&[Some(101); 8]), "nearly as slow as before");
         assert!(looks(&[None; 9]));

@@ -1,8 +1,8 @@
-//! The one writer of a node's log: gathers the operations of all groups, writes them as one batch,
-//! syncs once, then responds in order. While it syncs the next batch gathers in the queue, which also decides what goes first.
+//! The one writer of a node's log: gathers the operations of all groups, writes them as one batch, syncs once, then
+//! responds in order. While it syncs, the next batch accumulates in the queue, which also decides what goes first.
 //!
-//! Every batch is synced before the next is written, also one that nobody waits for. It costs a sync where writes
-//! pause, and lets recovery distinguish a torn tail from corruption (`wal/mod.rs`).
+//! Every batch is synced before the next is written, even one that nobody waits for. That costs an extra sync when
+//! writes pause, and lets recovery distinguish a torn tail from corruption (`wal/mod.rs`).
 
 use std::io;
 use std::sync::Arc;
@@ -150,7 +150,7 @@ impl LogWriter {
         Err(stopped())
     }
 
-    /// True while the device does not respond.
+    /// Returns a receiver whose value is true while the device does not respond.
     pub(crate) fn stalled(&self) -> watch::Receiver<bool> {
         self.stalled.clone()
     }

@@ -23,11 +23,11 @@ use crate::type_config::{
     CommittedLeaderId, Entry, EntryPayload, LogId, Reply, StoredMembership, TypeConfig, log_id, position,
 };
 
-/// Entries applied in one go.
+/// The maximum number of entries that are applied in one batch.
 const APPLY_BATCH_ENTRIES: usize = 64;
 /// Commands with at least this many bytes are applied on another thread than the runtime's worker.
 const APPLY_OFFLOAD_BYTES: usize = 64 << 10;
-/// The same in the low lane. Less takes about as long as waking a thread.
+/// Like `APPLY_OFFLOAD_BYTES`, but for the low lane. Applying fewer bytes takes about as long as waking a thread.
 const LOW_APPLY_OFFLOAD_BYTES: usize = 4 << 10;
 
 type Meta = SnapshotMeta<CommittedLeaderId, ReplicaId, ()>;
@@ -61,7 +61,7 @@ impl MachineState {
         }))
     }
 
-    /// Goes on as if everything up to `position` were applied.
+    /// Continues as if everything up to `position` were applied.
     pub(crate) fn skip_to(&self, position: LogPosition) {
         self.applied.send_replace(Some(position));
     }
@@ -119,7 +119,7 @@ impl SnapshotReader for NoChunks {
     }
 }
 
-/// Bytes that are missing or empty mean that no membership was applied yet.
+/// Decodes a stored membership. Bytes that are missing or empty mean that no membership was applied yet.
 fn decode(bytes: Option<&Bytes>) -> io::Result<StoredMembership> {
     match bytes.filter(|bytes| !bytes.is_empty()) {
         None => Ok(StoredMembership::default()),
@@ -219,7 +219,8 @@ impl<R: AsyncRuntime> RaftStateMachine<TypeConfig<R>> for Machine<R> {
     }
 
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<DurablePosition<R>> {
-        // Before anything is durable there is nothing to report; an error shows when it is built.
+        // Before anything is durable, there is no snapshot to report. An error is left to show when the snapshot is
+        // built.
         match self.state.machine.durable() {
             Ok(Durable { position: None, .. }) if !force => None,
             _ => Some(DurablePosition(Machine::new(self.state.clone(), self.lane))),
@@ -239,7 +240,7 @@ impl<R: AsyncRuntime> RaftStateMachine<TypeConfig<R>> for Machine<R> {
         let at = position(last);
         let bytes = membership::encode_stored(&meta.last_membership);
         let machine = self.state.machine.clone();
-        // Not in the low lane: the switch takes locks that writes and queries wait for.
+        // This doesn't run in the low lane, because switching the state takes locks that writes and queries wait for.
         offload::run_blocking(move || match snapshot {
             SnapshotBody::Incoming(writer) => writer.finish(at, bytes),
             SnapshotBody::Outgoing(mut chunks) => {

@@ -10,7 +10,7 @@ use crate::position::LogPosition;
 
 pub(crate) use adapter::{Machine, MachineState, SnapshotBody};
 
-/// What of a state machine survives a restart.
+/// The part of a state machine's progress that survives a restart.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Durable {
     /// The last entry whose effect is durable; `None` before the first.
@@ -36,27 +36,28 @@ pub enum Payload<'a> {
 /// beside `apply`. Any error stops the group (see [`GroupStatus::fatal`](crate::GroupStatus::fatal)), so
 /// errors are for I/O and corruption only; what is wrong with a command goes into its reply.
 pub trait StateMachine: Send + Sync + 'static {
-    /// What would be left after a restart now. Entries after it are applied again then.
+    /// Returns what would be left after a restart now. The entries after that position would be applied again.
     fn durable(&self) -> io::Result<Durable>;
 
     /// Applies the entry at `position`; positions ascend without holes. Returns the reply, which is
     /// looked at only if `want_reply`.
     fn apply(&self, position: LogPosition, payload: Payload<'_>, want_reply: bool) -> io::Result<Bytes>;
 
-    /// The durable state, pinned until the reader is dropped. Must be quick; the work is in reading.
+    /// Returns the durable state, which stays pinned until the reader is dropped. This must be quick, and leave the
+    /// work to the reader.
     fn snapshot(&self) -> io::Result<SnapshotOut>;
 
     /// Begins to stage a state received from elsewhere. Dropping the writer discards it, apart from what
     /// [`staged`](Self::staged) reports.
     fn begin_install(&self) -> io::Result<Box<dyn SnapshotWriter>>;
 
-    /// Whether its snapshots can be large. Those are throttled, use the low lane, and wait until the receiver has a place
-    /// and disk space for them. Others wait for nothing.
+    /// Whether the machine's snapshots can be large. Large ones are throttled, use the low lane, and wait until the
+    /// receiver has a free slot and disk space for them. Others wait for nothing.
     fn is_large(&self) -> bool {
         false
     }
 
-    /// What it has kept of large snapshots that were interrupted.
+    /// Returns what the machine has kept of large snapshots that were interrupted.
     fn staged(&self) -> io::Result<StagedSnapshot> {
         Ok(StagedSnapshot::default())
     }
@@ -65,25 +66,26 @@ pub trait StateMachine: Send + Sync + 'static {
 /// What a state machine has kept of snapshots that were interrupted.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct StagedSnapshot {
-    /// About how much disk space it takes. The next snapshot reuses or frees that space.
+    /// About how much disk space the staged data takes. The next snapshot reuses or frees that space.
     pub disk_bytes: u64,
-    /// For [`SnapshotReader::resume`] on the sender.
+    /// A description of the staged data, for [`SnapshotReader::resume`] on the sender.
     pub description: Vec<u8>,
 }
 
-/// A durable state on its way out.
+/// A durable state that is to be sent as a snapshot.
 pub struct SnapshotOut {
-    /// The last entry in it.
+    /// The last entry that the state includes.
     pub position: LogPosition,
     /// The membership at that entry; empty if none was applied yet.
     pub membership: Bytes,
-    /// Its content.
+    /// The content of the snapshot.
     pub chunks: Box<dyn SnapshotReader>,
 }
 
 /// Reads the content of a snapshot.
 pub trait SnapshotReader: Send {
-    /// The next piece, at most a few MiB; `None` at the end. A long search returns empty pieces in between.
+    /// Returns the next piece, of at most a few MiB, or `None` at the end. A long search for the next data returns
+    /// empty pieces in between.
     fn next_chunk(&mut self) -> io::Result<Option<Bytes>>;
 
     /// About how much disk space a [large](StateMachine::is_large) snapshot takes.
@@ -102,15 +104,17 @@ pub trait SnapshotReader: Send {
         0
     }
 
-    /// The section that the next piece begins, if it begins one. A backup doesn't read a section that it has already.
+    /// Returns the section that begins with the next piece, if one does. A backup doesn't read a section that it has
+    /// already.
     fn next_section(&self) -> Option<SnapshotSection> {
         None
     }
 
-    /// Leaves out the section that the next piece begins.
+    /// Skips the section that begins with the next piece.
     fn skip_section(&mut self) {}
 
-    /// What the state refers to outside of its pieces, in the terms of its state machine. A backup has to keep that too.
+    /// Returns what the state refers to outside of its pieces, in an encoding of its state machine. A backup has to
+    /// keep that too.
     fn references(&self) -> Vec<u8> {
         Vec::new()
     }
@@ -122,7 +126,8 @@ pub struct SnapshotSection(pub u64);
 
 /// Stages a snapshot.
 pub trait SnapshotWriter: Send {
-    /// Takes the next piece, exactly as the sender's reader gave it. A large snapshot may have more empty ones.
+    /// Stages the next piece, exactly as the sender's reader returned it. A large snapshot may have additional empty
+    /// pieces.
     fn write(&mut self, chunk: Bytes) -> io::Result<()>;
 
     /// Replaces the whole state by the staged one, atomically; durable on return.

@@ -14,7 +14,8 @@ use tokio::sync::Notify;
 
 use crate::position::ReplicaId;
 
-/// Replication is tried this often all the same. It may work where node heartbeats are answered too late to count.
+/// How often replication to an absent member is tried anyway. It may work where node heartbeats are answered too late
+/// to count.
 const RETRY_ABSENT: Duration = Duration::from_secs(15);
 
 /// The absent members of a group that is led here.
@@ -39,7 +40,7 @@ impl AbsentMembers {
         self.members.lock().contains(&member)
     }
 
-    /// Waits while a member is absent, until it is time to try it all the same.
+    /// Waits until `member` is no longer absent, or until it is time to try it anyway.
     pub(super) async fn wait_for<R: AsyncRuntime>(&self, member: ReplicaId) {
         let is_back = async {
             loop {

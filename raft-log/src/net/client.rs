@@ -91,7 +91,8 @@ pub(crate) struct Peer<R: AsyncRuntime> {
     snapshots: SnapshotSender<R>,
     matching: Matching,
     attempts: Attempts,
-    /// Sends AppendEntries as control messages, so that they never wait behind bulk.
+    /// Set on the client for heartbeats. It sends AppendEntries as control messages, so that they never wait behind
+    /// bulk data.
     heartbeats: Option<Arc<Heartbeats<R>>>,
 }
 
@@ -147,7 +148,7 @@ impl<R: AsyncRuntime> NetBackoff<C<R>> for Peer<R> {
 
 /// The requests of a stream that have no response yet.
 struct Unanswered<I> {
-    /// When each was sent.
+    /// When each request was sent.
     sent: Mutex<VecDeque<I>>,
     /// Notified of each request.
     added: Notify,
@@ -167,8 +168,8 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
             return Box::pin(async move { Ok(Box::pin(responses) as Responses<'s, R>) });
         }
         Box::pin(async move {
-            // openraft sleeps out its backoff where it hands over a request, so one must be taken
-            // before anything is tried: a connection that fails first would never back off.
+            // openraft waits out its backoff when it hands over a request, so a request must be taken before anything
+            // is tried. Otherwise a connection that fails first would never back off.
             let mut input = input;
             let Some(mut first) = input.next().await else {
                 return Ok(Box::pin(stream::empty()) as Responses<'s, R>);
@@ -246,7 +247,8 @@ fn with_deadline<R: AsyncRuntime>(
                             return Some((Err(unreachable(NetworkError::Timeout(limit))), None));
                         }
                         Some(_) => continue,
-                        // An idle stream has no timer. A busy one is spared a wake-up for each request.
+                        // An idle stream has no timer. A busy one doesn't get here, which saves it a wake-up for each
+                        // request.
                         None => match R::select2(responses.next(), unanswered.added.notified()).await {
                             Select2::First(next) => next,
                             Select2::Second(()) => continue,

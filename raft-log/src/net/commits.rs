@@ -23,7 +23,7 @@ pub(super) const COMMIT_WAIT: Duration = Duration::from_millis(20);
 pub(crate) struct SentCommitted(Mutex<Option<LogPosition>>);
 
 impl SentCommitted {
-    /// Records a commit index. Call it before that is sent.
+    /// Records a commit index. Call this before the index is sent.
     pub(crate) fn note(&self, sent: Option<LogPosition>) {
         let mut newest = self.0.lock();
         *newest = (*newest).max(sent);
@@ -34,12 +34,12 @@ impl SentCommitted {
     }
 }
 
-/// Lets a commit index ride with the next entries instead of in a message of its own, for at most `wait`.
-/// In a busy group, a spare also gets a pause after each request, in which its entries gather.
+/// Delays a commit index, for at most `wait`, so that it is sent with the next entries instead of in a message of its
+/// own. In a busy group, a spare also gets a pause after each request, in which its entries accumulate.
 ///
-/// openraft notifies followers of each commit at once, which doubles the messages of a group that is busy, and
-/// each message costs both ends about as much as one with entries. A request with entries carries the newest
-/// commit index anyway, and its response stands for all requests before it.
+/// openraft notifies followers of each commit at once, which doubles the messages of a group that is busy, and each
+/// message costs both ends about as much as one with entries. A request with entries carries the newest commit index
+/// anyway, and its response also answers all requests before it.
 pub(super) fn paced<R, S>(
     input: S,
     wait: Option<Duration>,

@@ -22,7 +22,7 @@ pub(crate) type OnContradiction = Arc<dyn Fn(GroupId, ReplicaId, &str) + Send + 
 /// Compares what leaders send with what one replica has committed.
 pub(crate) struct Contradictions {
     view: Arc<LogView>,
-    /// After a crash, the state machine may know of more commits than the log.
+    /// The last applied position. After a crash, the state machine may know of more commits than the log.
     applied: watch::Receiver<Option<LogPosition>>,
     report: OnContradiction,
     found: AtomicBool,
@@ -42,7 +42,7 @@ impl Contradictions {
         }
     }
 
-    /// Refuses entries, or a heartbeat, of another history.
+    /// Refuses entries, or a heartbeat, that belong to another history.
     pub(crate) fn check_append<R: AsyncRuntime>(
         &self,
         request: &AppendEntriesRequest<TypeConfig<R>>,
@@ -53,13 +53,15 @@ impl Contradictions {
     }
 
     /// Refuses a leader of `term` if its log, which contains the positions `named`, lacks what is committed here. After
-    /// one such leader, all are refused: the next one may send a snapshot, which names too few positions to check.
+    /// one such leader, all leaders are refused, because the next one may send a snapshot, which names too few
+    /// positions to check.
     pub(super) fn check(
         &self,
         term: u64,
         named: impl IntoIterator<Item = LogPosition>,
     ) -> Result<(), NetworkError> {
-        // Read before the vote, which is then at least that of the leader who committed it. Older leaders may lack it.
+        // The committed position is read before the vote, so the vote is at least that of the leader who committed it.
+        // Older leaders may lack that entry.
         let committed = self.view.committed().max(*self.applied.borrow());
         let is_current = self.view.vote().is_none_or(|vote| vote.term <= term);
         if let Some(committed) = committed.filter(|_| is_current)
@@ -81,7 +83,7 @@ impl Contradictions {
     }
 }
 
-/// Terms never fall along a log, and an index has one term.
+/// Whether both positions can be in the same log. Terms never decrease along a log, and an index has only one term.
 fn fit_in_one_log(one: LogPosition, other: LogPosition) -> bool {
     one.term == other.term || one.term.cmp(&other.term) == one.index.cmp(&other.index)
 }

@@ -28,15 +28,15 @@ pub(crate) enum Control {
     ReadIndex = 5,
     /// Asks for a voter's last vote. No payload.
     LastVote = 6,
-    /// Whether a replica has left the group.
+    /// Asks whether a replica has left the group.
     Left = 7,
     /// Asks for the index of the last entry that a member has applied. No payload; older versions refuse it.
     Applied = 20,
-    /// A reader waits for what the leader may hold back. No payload; older versions refuse it.
+    /// Tells the leader that a reader waits for what it may be holding back. No payload; older versions refuse it.
     Hurry = 8,
-    /// Whether the replica takes a large snapshot, and what it has staged of one. Older versions refuse it.
+    /// Asks whether the replica accepts a large snapshot, and what it has staged of one. Older versions refuse it.
     SnapshotOffer = 9,
-    /// Whether the replica is receiving or installing a snapshot. No payload; older versions refuse it.
+    /// Asks whether the replica is receiving or installing a snapshot. No payload; older versions refuse it.
     SnapshotProgress = 10,
     /// The heartbeats of many groups, for any replicas on the target's node. Older versions refuse it.
     NodeHeartbeat = 11,
@@ -100,7 +100,7 @@ enum AppendReply {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GroupHeartbeat {
     pub(crate) group: GroupId,
-    /// The replica that it is for.
+    /// The replica that the heartbeat is for.
     pub(crate) member: ReplicaId,
     pub(crate) term: u64,
     pub(crate) leader: ReplicaId,
@@ -121,8 +121,8 @@ pub(crate) struct VoteCall {
 }
 
 impl VoteCall {
-    /// A pre-vote that is older than any real vote. It changes no state, and every release refuses it with its last vote and
-    /// its last entry.
+    /// Returns a pre-vote that is older than any real vote. It changes no state, and every release refuses it with its
+    /// last vote and its last entry.
     pub(crate) fn probe(from: ReplicaId) -> VoteCall {
         VoteCall {
             vote: StoredVote {
@@ -145,7 +145,8 @@ pub(crate) struct VoteReply {
     pub(crate) last: Option<LogPosition>,
 }
 
-/// "Become leader now", or for the others "the leader hands over".
+/// A transfer of leadership. It tells the replica `to` to become leader now, and the others that the leader is handing
+/// over.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TransferCall {
     pub(crate) from: StoredVote,
@@ -167,7 +168,7 @@ pub(crate) enum ReadIndexReply {
     Index(u64),
     NotLeader(Option<ReplicaId>),
     NoQuorum,
-    /// For how many milliseconds no majority was heard of.
+    /// The leader has had no contact with a majority for this many milliseconds.
     QuorumLost(u64),
     Stalled,
 }
@@ -190,7 +191,7 @@ pub(crate) fn from_stored(vote: StoredVote) -> Vote {
     }
 }
 
-/// Version byte and postcard.
+/// Encodes a message as a version byte followed by postcard.
 pub(crate) fn encode<T: Serialize>(message: &T) -> Result<Bytes, FrameError> {
     let out =
         postcard::to_extend(message, vec![VERSION]).map_err(|e| FrameError::Malformed(e.to_string()))?;

@@ -71,7 +71,7 @@ impl<R: AsyncRuntime> Heartbeats<R> {
         let payload = frame::encode_append(request).map_err(unreachable)?;
         let (sent, lease) = (R::Instant::now(), peers.config.election_timeout_max());
         let mut call = (peers.network).control(self.target, Control::Heartbeat as u32, payload, lease);
-        // This has to end before openraft drops the call.
+        // The wait has to end before openraft drops the call.
         let timeout = timeout * 9 / 10;
         let is_usually_late = peers
             .confirmations

@@ -1,7 +1,7 @@
-//! Holds that keep a group's log from being purged under a snapshot transfer.
+//! Holds that keep a group's log from being purged during a snapshot transfer.
 //!
-//! A snapshot that takes longer to transfer than the log behind it is kept is useless on arrival:
-//! the receiver needs entries that are gone, and the next snapshot starts (openraft#1706).
+//! If the log after a snapshot is purged while the snapshot is transferred, the snapshot is useless on arrival: the
+//! receiver needs entries that are gone, and the next snapshot starts.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,12 +20,13 @@ pub(crate) struct PurgeHolds<R: AsyncRuntime> {
 struct Hold<R: AsyncRuntime> {
     /// The snapshot covers up to this index; later entries must stay.
     index: u64,
-    /// `None` while the transfer runs; afterwards when the hold ends by itself.
+    /// When the hold expires. `None` while the transfer runs.
     expires: Option<R::Instant>,
 }
 
 impl<R: AsyncRuntime> PurgeHolds<R> {
-    /// Holds go on for `linger` after a transfer, so that the receiver can catch up from the log.
+    /// Creates an empty set of holds. A hold lasts for `linger` after its transfer, so that the receiver can catch up
+    /// from the log.
     pub(crate) fn new(linger: Duration) -> Self {
         Self {
             holds: Mutex::new(BTreeMap::new()),
@@ -33,15 +34,15 @@ impl<R: AsyncRuntime> PurgeHolds<R> {
         }
     }
 
-    /// Holds the log after `index` while a snapshot that ends there travels to `to`, that is until the
-    /// returned guard is dropped, and `linger` longer.
+    /// Holds the log after `index` while a snapshot that ends there is sent to `to`. The hold lasts until the returned
+    /// guard is dropped, and for `linger` after that.
     pub(crate) fn transfer(&self, to: ReplicaId, index: u64) -> Transfer<'_, R> {
         self.holds.lock().insert(to, Hold { index, expires: None });
         Transfer { holds: self, to }
     }
 
-    /// The highest index at or below `wanted` that may be purged. `matched` returns what the
-    /// group's other replicas have, `last` the newest entry.
+    /// Returns the highest index at or below `wanted` that may be purged. `matched` has the last index of each other
+    /// replica of the group, and `last` is the index of the newest entry.
     pub(crate) fn limit(
         &self,
         wanted: u64,
@@ -53,7 +54,7 @@ impl<R: AsyncRuntime> PurgeHolds<R> {
         holds.retain(|replica, hold| match hold.expires {
             None => true,
             Some(expires) => {
-                // Gone from the group, caught up, or given up on.
+                // The hold ends when the replica has left the group or has caught up, or when the hold expires.
                 let has = matched.get(replica).copied();
                 now < expires && has.is_some_and(|has| has.is_none_or(|has| Some(has) < last))
             }

@@ -24,15 +24,16 @@ pub(super) enum Matching {
     /// The member hasn't responded yet.
     #[default]
     Unknown,
-    /// The member's log ends with this entry of the leader's log, unless the group has sent more snapshots than this.
+    /// The member's log ends with this entry of the leader's log. That holds only while the number of snapshots that
+    /// the group has sent equals the second field.
     EndsAt(LogPosition, u64),
     /// Something was sent, so only the member knows where its log ends.
     Sent,
 }
 
 impl Matching {
-    /// The response to the first request of a stream, if it is known without sending that. Otherwise the request loses the
-    /// entries that the member has.
+    /// Returns the response to the first request of a stream, if it is known without sending the request. Otherwise
+    /// removes the entries that the member has from the request.
     pub(super) async fn respond<R: AsyncRuntime>(
         &mut self,
         peers: &Peers<R>,
@@ -66,7 +67,8 @@ impl Matching {
         if last.index <= end.index {
             return Some(Ok(Some(last)));
         }
-        // Another leader may have overwritten this log between the request's making and the comparison with the member's.
+        // Another leader may have overwritten this log after the request was made and before it was compared with the
+        // member's log.
         if request.entries.iter().any(|entry| entry.log_id == end) || mutant!("foreign_tail_matches") {
             request.entries.retain(|entry| entry.log_id.index > end.index);
             request.prev_log_id = Some(end);
@@ -116,8 +118,8 @@ mod tests {
     use crate::log::StoredVote;
     use crate::type_config::Entry;
 
-    /// A step of the search with the entries 10 to 12 of term 2, for a member whose log ends at `end`. Returns whether it
-    /// is answered with a match, and the indexes that are left to send.
+    /// Runs a step of the search with the entries 10 to 12 of term 2, for a member whose log ends at `end`. Returns
+    /// whether it is answered with a match, and the indexes that are left to send.
     fn step(end: LogPosition, snapshots: u64) -> (Option<bool>, Vec<u64>) {
         let at = |index| log_id(LogPosition::new(2, index));
         let mut request = Request::<TokioRuntime> {

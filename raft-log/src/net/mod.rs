@@ -62,7 +62,7 @@ pub enum NetworkError {
     /// No response in time.
     #[error("no answer within {0:?}")]
     Timeout(Duration),
-    /// The peer answered that it cannot: wrong replica, group stopped, message damaged.
+    /// The peer refused the message: it has no such replica, the group has stopped, or the message is damaged.
     #[error("refused by the peer: {0}")]
     Refused(String),
 }
@@ -77,7 +77,8 @@ impl From<io::Error> for NetworkError {
 /// node of a replica by itself. Everything it returns is reported to openraft as "unreachable", so that
 /// retries back off.
 pub trait Network: Send + Sync + 'static {
-    /// A leader prefers followers of a low rank for its majority. Groups that prefer the same node share messages.
+    /// Returns the rank of a replica. A leader prefers followers of a low rank for its majority. Groups that prefer the
+    /// same node share messages.
     fn rank(&self, target: Target) -> u64 {
         target.replica
     }

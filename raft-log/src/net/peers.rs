@@ -20,9 +20,10 @@ use crate::log::LogView;
 use crate::position::{GroupId, ReplicaId};
 use crate::type_config::TypeConfig;
 
-/// The election timeouts have room for round trips up to this.
+/// The longest round trip that the election timeouts allow for without an allowance.
 const SHORT_ROUND_TRIP: Duration = Duration::from_millis(10);
-/// TCP takes about two round trips to repeat a lost packet, so this leaves room for three losses in a row.
+/// How many round trips a distant member may be silent in addition. TCP takes about two round trips to repeat a lost
+/// packet, so this leaves room for three losses in a row.
 const ROUND_TRIPS_OF_SILENCE: u32 = 6;
 
 /// The other members of a group, as this replica deals with them.
@@ -38,7 +39,7 @@ pub(crate) struct Peers<R: AsyncRuntime> {
     pub(crate) absent: AbsentMembers,
     pub(crate) sent_committed: SentCommitted,
     pub(crate) spares: Arc<Spares<R>>,
-    /// `None` if the group's snapshots are small.
+    /// The node's snapshot transfers, or `None` if the group's snapshots are small.
     pub(crate) transfers: Option<Arc<Transfers<R>>>,
     pub(crate) flags: LeaderFlags,
 }
@@ -52,14 +53,15 @@ pub(crate) struct LeaderFlags {
     pub(crate) is_paused: AtomicBool,
     /// How many snapshots were begun. openraft sends them over other connections than the entries.
     pub(crate) snapshots_sent: AtomicU64,
-    /// This replica has asked for votes.
+    /// Whether this replica has asked for votes.
     pub(crate) has_campaigned: AtomicBool,
-    /// The target of the last offer of leadership is to stand for election with the log that it has.
+    /// Whether the target of the last offer of leadership should start an election with the log that it has, without
+    /// catching up.
     pub(crate) is_stepping_down: AtomicBool,
 }
 
 impl<R: AsyncRuntime> Peers<R> {
-    /// Has the next heartbeat sent early.
+    /// Makes the leader send its next heartbeat early.
     pub(crate) fn note_missed(&self) {
         if !self.flags.has_missed.swap(true, Relaxed) {
             self.activity.reschedule();
@@ -77,7 +79,7 @@ impl<R: AsyncRuntime> Peers<R> {
         }
     }
 
-    /// Sends a request to `member`, and waits for as long as for the response to a heartbeat.
+    /// Sends a request to `member`, with the same timeout as a heartbeat.
     pub(crate) async fn call(
         &self,
         member: ReplicaId,
@@ -107,8 +109,7 @@ impl<R: AsyncRuntime> Peers<R> {
     }
 }
 
-/// Everything that goes wrong on the way is reported as "unreachable": other errors make openraft
-/// try again at once.
+/// Reports any network failure to openraft as "unreachable", because other errors make it retry at once.
 pub(super) fn unreachable<R: AsyncRuntime>(error: impl ToString) -> RPCError<TypeConfig<R>> {
     RPCError::Unreachable(Unreachable::from_string(error))
 }

@@ -37,9 +37,9 @@ pub(crate) struct Server<R: AsyncRuntime> {
     pub(crate) contradictions: Arc<Contradictions>,
     pub(crate) machine: Arc<dyn StateMachine>,
     pub(crate) config: GroupConfig,
-    /// Until then no vote is given, see [`Server::vote`].
+    /// The time before which this replica gives no vote, see [`Server::vote`].
     pub(crate) votes_from: Option<R::Instant>,
-    /// One snapshot is received at a time.
+    /// Held while a snapshot is received, so that only one is received at a time.
     pub(crate) receiving: Arc<tokio::sync::Mutex<()>>,
     pub(crate) log: LogKey,
     pub(crate) view: Arc<LogView>,
@@ -62,7 +62,7 @@ impl<R: AsyncRuntime> Server<R> {
         let requests = requests
             .map(move |bytes| {
                 let request = frame::decode_append::<R>(&bytes)?;
-                // A leader that sends entries sends no heartbeats.
+                // Entries count as contact, because a leader that sends entries sends no heartbeats.
                 if request.vote >= metrics.borrow_watched().vote {
                     contact.heard_now();
                 }
@@ -95,11 +95,12 @@ impl<R: AsyncRuntime> Server<R> {
     pub(crate) async fn heartbeat(&self, payload: Bytes) -> Result<Bytes, NetworkError> {
         let request = frame::decode_append::<R>(&payload).map_err(refused)?;
         self.contradictions.check_append(&request)?;
-        // At its arrival: the response waits for the log to be flushed, which says nothing about the leader.
+        // The contact is recorded on arrival, because the response waits for the log to be flushed, which says nothing
+        // about the leader.
         if request.vote >= self.raft.metrics().borrow_watched().vote {
             self.contact.heard_now();
         }
-        // The stream gives the position that matched, the one-off call does not.
+        // A stream is used because it returns the position that matched, and the single call does not.
         let mut responses = Box::pin(self.raft.stream_append(stream::iter([request])));
         match responses.next().await {
             Some(Ok(response)) => frame::encode_append_reply::<R>(response).map_err(refused),
@@ -110,9 +111,9 @@ impl<R: AsyncRuntime> Server<R> {
 
     /// Handles a vote or pre-vote.
     ///
-    /// A restarted replica forgot when it last heard from the leader, so for one whole lease it may
-    /// not help to elect another: the leader would go on serving reads under a lease that counts
-    /// on this replica (RFT-6). An election the leader itself asked for is exempt.
+    /// A restarted replica has forgotten when it last heard from the leader, so for one whole lease it must not help to
+    /// elect another. Otherwise the leader would keep serving reads under a lease that relies on this replica (RFT-6).
+    /// An election that the leader itself asked for is exempt.
     pub(crate) async fn vote(&self, kind: Control, payload: Bytes) -> Result<Bytes, NetworkError> {
         let call: VoteCall = frame::decode(&payload).map_err(refused)?;
         let guarded = self

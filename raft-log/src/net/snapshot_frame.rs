@@ -18,7 +18,7 @@ const END: u8 = 1;
 /// Announces a large snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Offer {
-    /// About how much disk space it takes.
+    /// About how much disk space the snapshot takes.
     pub(crate) disk_bytes: u64,
     /// Whether the receiver is a voter. An empty replica doesn't know that.
     pub(crate) is_voter: bool,
@@ -33,7 +33,7 @@ pub(crate) struct SnapshotHeader {
     /// The sender's vote: the receiver refuses an old leader before it takes a byte.
     pub(crate) vote: StoredVote,
     pub(crate) position: LogPosition,
-    /// In the format of `membership.rs`.
+    /// The membership, in the format of `membership.rs`.
     pub(crate) membership: Vec<u8>,
 }
 

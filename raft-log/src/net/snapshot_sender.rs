@@ -21,7 +21,7 @@ use crate::config::GroupConfig;
 use crate::machine::SnapshotReader;
 use crate::offload::{run_blocking, run_in_lane};
 
-/// How versions without offers refuse one.
+/// The text with which a version that doesn't know offers refuses one.
 const UNKNOWN_KIND: &str = "unknown kind";
 
 /// Why an attempt ended without the receiver's response. openraft makes another.
@@ -46,8 +46,8 @@ pub(super) struct SnapshotSender<R: AsyncRuntime> {
     config: GroupConfig,
     /// `None` in a group with small snapshots, which wait for nothing.
     transfers: Option<Arc<Transfers<R>>>,
-    /// How long an attempt that can be resumed may hold the log. It doubles each time that it is reached, so that a
-    /// transfer ends even if what can't be staged takes longer than this.
+    /// How long an attempt that can be resumed may hold the log. The limit doubles each time that it is reached, so
+    /// that a transfer ends even if the part that can't be staged takes longer than the limit.
     max_hold: Duration,
     warned: Option<R::Instant>,
 }
@@ -69,7 +69,7 @@ impl<R: AsyncRuntime> SnapshotSender<R> {
         }
     }
 
-    /// Makes one attempt, and returns the receiver's response. `is_voter` says whether the receiver is one.
+    /// Makes one attempt, and returns the receiver's response. `is_voter` says whether the receiver is a voter.
     pub(super) async fn send(
         &mut self,
         header: Bytes,
@@ -94,7 +94,7 @@ impl<R: AsyncRuntime> SnapshotSender<R> {
             }
         }
         if matches!(sent, Err(SendError::Read(_))) {
-            // The next attempt would read everything up to the same damage again.
+            // Pause first, because the next attempt would read everything up to the same damage again.
             R::sleep(self.idle_timeout()).await;
         }
         sent
@@ -173,10 +173,11 @@ impl<R: AsyncRuntime> SnapshotSender<R> {
             .unwrap_or(Err(NetworkError::Timeout(timeout)))
     }
 
-    /// Ends when neither end has made progress for too long, and returns for how long.
+    /// Waits until neither end has made progress for too long, and returns how long that was.
     ///
-    /// A receiver that takes no frames may wait for its own rate, compare staged rows, or install. It gives up by itself
-    /// when it waits for frames in vain, so as long as it says that it is receiving, it is at work.
+    /// A receiver that takes no frames may be waiting for its own rate limit, comparing staged rows, or installing. It
+    /// gives up by itself when no frames come, so as long as it says that it is receiving, it counts as making
+    /// progress.
     async fn stalled(&self, progress: &Progress) -> Duration {
         let idle = self.idle_timeout();
         let mut quiet = Duration::ZERO;
@@ -201,12 +202,12 @@ impl<R: AsyncRuntime> SnapshotSender<R> {
     }
 }
 
-/// How far a transfer is.
+/// The progress of a transfer.
 #[derive(Default)]
 struct Progress {
     /// Frames that the transport has taken.
     frames: AtomicU64,
-    /// Whether the end frame is among them.
+    /// Whether the transport has taken the end frame.
     is_sent: AtomicBool,
     /// Why the local snapshot could not be read.
     failed: Mutex<Option<io::Error>>,
@@ -220,7 +221,8 @@ struct Frames<R: AsyncRuntime> {
     total: Total,
     /// A chunk that waits for the token bucket.
     unpaid: Option<BoxFuture<'static, Bytes>>,
-    /// While it waits, an empty chunk is sent this often, so that the receiver doesn't give up.
+    /// While a chunk waits for the token bucket, an empty chunk is sent this often, so that the receiver doesn't give
+    /// up.
     keep_alive: Duration,
     transfers: Option<Arc<Transfers<R>>>,
     progress: Arc<Progress>,

@@ -17,13 +17,13 @@ use crate::position::ReplicaId;
 pub(crate) struct Spares<R: AsyncRuntime> {
     replicas: Mutex<Vec<ReplicaId>>,
     lag: Duration,
-    /// The pauses of all groups of a node end together.
+    /// The clock on which the pauses of all groups of a node end together.
     beats: Beats<R::Instant>,
     hurry: watch::Sender<()>,
 }
 
 impl<R: AsyncRuntime> Spares<R> {
-    /// Spares get entries up to `lag` later. Zero: there are none.
+    /// Creates the state for spares that get entries up to `lag` later. With a `lag` of zero, there are no spares.
     pub(crate) fn new(lag: Duration, beats: Beats<R::Instant>) -> Self {
         Self {
             replicas: Mutex::default(),
@@ -33,8 +33,9 @@ impl<R: AsyncRuntime> Spares<R> {
         }
     }
 
-    /// Chooses the last followers by `rank`. One that has more entries than an earlier one is needed after all: the
-    /// earlier one is slow or dead. Learners are always spares, except in a joint configuration, which has none.
+    /// Chooses the last followers by `rank` as the spares. Such a follower is no spare if it has more entries than a
+    /// better-ranked one, because that one is then slow or dead. Learners are always spares, except in a joint
+    /// configuration, which has no spares.
     pub(crate) fn choose(
         &self,
         voters: &[Vec<ReplicaId>],
@@ -55,8 +56,8 @@ impl<R: AsyncRuntime> Spares<R> {
         *self.replicas.lock() = spares;
     }
 
-    /// Until when a follower gets nothing more, if it is a spare. After its entries took `idle` to come, a pause would
-    /// gather nothing, and only cost a wake-up.
+    /// Returns until when a follower gets nothing more, if it is a spare. There is no pause if its last entries took
+    /// `idle` to come and that is at least the lag: a pause would collect nothing, and only cost a wake-up.
     pub(super) fn pause_of(&self, follower: ReplicaId, idle: Duration) -> Option<R::Instant> {
         let pauses = idle < self.lag && self.replicas.lock().contains(&follower);
         pauses.then(|| self.beats.next(R::Instant::now(), self.lag))
@@ -90,7 +91,7 @@ mod tests {
     use super::*;
     use crate::TokioRuntime;
 
-    /// Replica 1 leads, and 2, 3 and so on have matched these indexes.
+    /// Returns the spares when replica 1 leads, and replicas 2, 3 and so on have the indexes `matched`.
     fn chosen(voters: &[&[u64]], matched: &[u64]) -> Vec<u64> {
         let spares = Spares::<TokioRuntime>::new(Duration::from_millis(60), Beats::new(Duration::ZERO));
         let voters: Vec<_> = voters.iter().map(|set| set.to_vec()).collect();

@@ -12,8 +12,9 @@ use serde::{Deserialize, Serialize};
 use crate::bucket::TokenBucket;
 use crate::position::{GroupId, LogKey};
 
-/// The large snapshots that a node receives at once. One more is admitted for a voter, so that a group's majority doesn't
-/// wait for moves. Together they fill less than a connection's window, so that they never block a small snapshot.
+/// The maximum number of large snapshots that a node receives at once. One more is admitted for a voter, so that a
+/// group's majority doesn't wait for moves. Together they fill less than a connection's window, so that they never
+/// block a small snapshot.
 const MAX_INSTALLS: usize = 2;
 /// A refusal that repeats is logged this often.
 pub(super) const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -21,7 +22,8 @@ pub(super) const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// The disk space that a snapshot of a group may take, in bytes; `None` while it is unknown.
 pub(crate) type FreeSpace = Box<dyn Fn(GroupId) -> Option<u64> + Send + Sync>;
 
-/// Why a node doesn't take a snapshot now. The leader offers it again. Sent by position: append only.
+/// Why a node doesn't accept a snapshot now. The leader offers it again. Variants are sent by position, so new ones
+/// must be appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub(crate) enum Refusal {
     #[error("the node is receiving other snapshots; this one follows them")]
@@ -36,21 +38,21 @@ pub(crate) enum Refusal {
 /// What a node has done with large snapshots since its start.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct TransferStats {
-    /// Bytes that it sent.
+    /// The bytes that the node has sent.
     pub sent_bytes: u64,
-    /// Bytes that it didn't send, because the receiver had kept them from an earlier attempt.
+    /// The bytes that the node didn't send, because the receiver had kept them from an earlier attempt.
     pub skipped_bytes: u64,
-    /// Bytes that it received.
+    /// The bytes that the node has received.
     pub received_bytes: u64,
-    /// Attempts that it refused because it was receiving other snapshots.
+    /// The attempts that the node refused because it was receiving other snapshots.
     pub deferred: u64,
-    /// Attempts that it refused or broke off for lack of disk space.
+    /// The attempts that the node refused or broke off for lack of disk space.
     pub refused: u64,
 }
 
-/// The place of one incoming snapshot.
+/// The reservation for one incoming snapshot.
 struct Incoming<I> {
-    /// The disk space that it has yet to take.
+    /// The disk space that the snapshot has yet to take.
     needed_bytes: u64,
     /// When an accepted offer lapses; `None` once the snapshot is arriving.
     expires: Option<I>,
@@ -94,7 +96,7 @@ impl<R: AsyncRuntime> Transfers<R> {
         }
     }
 
-    /// Reserves a place and disk space for a snapshot that begins within `begin_timeout`.
+    /// Reserves a slot and disk space for a snapshot that begins within `begin_timeout`.
     pub(super) fn reserve(
         &self,
         log: LogKey,
@@ -173,7 +175,7 @@ impl<R: AsyncRuntime> Transfers<R> {
     }
 }
 
-/// A large snapshot that is arriving. Dropping it frees its place.
+/// A large snapshot that is arriving. Dropping it frees its slot.
 pub(super) struct Admitted<'a, R: AsyncRuntime> {
     transfers: &'a Transfers<R>,
     log: LogKey,
@@ -196,7 +198,8 @@ impl<R: AsyncRuntime> Admitted<'_, R> {
         if transfers.free_bytes(self.log) == Some(0) {
             return Err(transfers.no_space(self.log, needed_bytes + bytes, 0));
         }
-        // An older version would take the pauses for a broken transfer, and begin again.
+        // A sender without offers isn't throttled, because its version would mistake the pauses for a broken transfer,
+        // and begin again.
         if self.was_offered && bytes > 0 {
             transfers.bucket.take(bytes).await;
         }

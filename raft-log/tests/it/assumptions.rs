@@ -12,7 +12,7 @@ use crate::support::network::{HEARTBEAT, NODE_HEARTBEAT, Node, PRE_VOTE};
 
 type Rt = SimRuntime;
 
-/// It is longer than the interval of heartbeats, and shorter than the lease.
+/// The delay of a late response: longer than the interval of heartbeats, and shorter than the lease.
 const LATE: Duration = Duration::from_millis(180);
 const MANY_LEASES: Duration = Duration::from_secs(4);
 
@@ -26,7 +26,7 @@ async fn with_late_heartbeats() -> (Cluster<Rt>, Node) {
     (cluster, leader)
 }
 
-/// A group whose log takes many requests, and its leader.
+/// Returns a group whose log takes many requests to send, and its leader.
 async fn with_long_log() -> (Cluster<Rt>, Node) {
     let mut cluster = Cluster::<Rt>::new(3, WriterMode::Task);
     cluster.config.max_append_entries = 4;
@@ -105,8 +105,8 @@ fn openraft_makes_new_clients_when_a_replica_leads_again() {
     });
 }
 
-/// `matching.rs` answers only the first request of a stream, so each step of openraft's search must have a stream of its own,
-/// and the search must go on after that stream has ended.
+/// `matching.rs` answers only the first request of a stream, so each step of openraft's search must have a stream of
+/// its own, and the search must continue after that stream has ended.
 #[test]
 fn openraft_finishes_its_search_without_the_network() {
     SimRuntime::with_seed(1).block_on(async {

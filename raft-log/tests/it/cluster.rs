@@ -144,7 +144,8 @@ async fn a_leader_reads_with_a_majority_that_follows_it() {
     let follows = |node| cluster.group(node).last_vote().unwrap();
     let group = cluster.group(leader);
     assert_eq!(group.read_index_with(&[follows(rest[0])]), Some(index));
-    // Its own word, also twice, and that of a stranger are no majority; a follower leads nobody.
+    // The leader's own vote, even counted twice, and that of a non-member are no majority. A follower gives no read
+    // index.
     let stranger = LastVote {
         replica: 999,
         ..follows(rest[0])
@@ -171,7 +172,7 @@ async fn a_leader_that_was_replaced_finds_nobody_to_read_with() {
         .iter()
         .map(|node| cluster.group(*node).last_vote().unwrap())
         .collect();
-    // It can't know that it leads no more: what the others say decides.
+    // The old leader can't know that it no longer leads, so the votes of the others decide.
     assert_eq!(
         group.last_vote().map(|own| own.leader),
         Some(cluster.replica(old))
@@ -191,7 +192,8 @@ async fn a_leader_that_restarted_reads_with_nobody_before_it_is_elected_again() 
     cluster.hub.isolate(leader);
     cluster.power_cut(leader, 0).await;
     cluster.start(leader).await;
-    // It knows its own vote, its voters and an entry of its term, but not that "two" was acknowledged.
+    // The restarted leader knows its own vote, its voters and an entry of its term, but not that "two" was
+    // acknowledged.
     let group = cluster.group(leader);
     group.wait_applied(flushed, LIMIT).await.unwrap();
     while group.status().voters.is_empty() {
@@ -230,7 +232,8 @@ async fn flush_and_purge(cluster: &Cluster<Rt>, nodes: &[u64]) {
     }
 }
 
-/// Three nodes, and which of them is down and lacks 50 commands that the others have purged from their logs.
+/// Returns a cluster of three nodes, and the node that is down and lacks 50 commands that the others have purged from
+/// their logs.
 async fn with_a_node_behind() -> (Cluster<Rt>, u64) {
     let (mut cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;
     let lagging = cluster.others(leader)[0];
@@ -250,7 +253,7 @@ async fn a_follower_that_needs_purged_entries_gets_a_snapshot() {
     cluster.start(lagging).await;
     assert_eq!(cluster.converge(&[1, 2, 3]).await.len(), 50);
     assert!(cluster.machine(lagging).snapshots_installed.load(SeqCst) >= 1);
-    // What was installed is durable, and the log goes on behind it after a restart.
+    // What was installed is durable, and the log continues from it after a restart.
     cluster.power_cut(lagging, 0).await;
     cluster.commit("after").await;
     cluster.start(lagging).await;

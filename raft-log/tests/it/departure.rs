@@ -30,7 +30,7 @@ async fn with_a_learner() -> (Cluster<Rt>, Node) {
     (cluster, leader)
 }
 
-/// Asks on the node of the replica, within `limit`.
+/// Asks from the replica's own node whether it has left, with the timeout `limit`.
 async fn has_left(cluster: &Cluster<Rt>, replica: u64, limit: Duration) -> bool {
     let log = cluster.log(cluster.node_of(replica));
     log.has_left(GROUP, replica, &[101, 102, 103], limit).await

@@ -7,7 +7,7 @@ use crate::support::cluster::LIMIT;
 use crate::support::network::Node;
 use crate::{Rt, THREAD};
 
-/// A group whose log takes many requests, and its leader. Only the test changes the leader.
+/// Returns a group whose log takes many requests to send, and its leader. Only the test changes the leader.
 async fn with_long_log() -> (Cluster<Rt>, Node) {
     let mut cluster = Cluster::<Rt>::new(3, THREAD);
     cluster.config.max_append_entries = 4;
@@ -24,7 +24,8 @@ async fn with_long_log() -> (Cluster<Rt>, Node) {
 async fn a_new_leader_sends_no_entries_that_its_followers_have() {
     let (cluster, leader) = with_long_log().await;
     let (successor, third) = (cluster.others(leader)[0], cluster.others(leader)[1]);
-    // The news of a commit ends the shortcut for a follower that the majority didn't need. So only one follower takes part.
+    // Only one follower takes part, because a commit notification ends the shortcut for a follower that the majority
+    // didn't need.
     cluster.hub.isolate(third);
     *cluster.hub.append_frames.lock() = Some(Vec::new());
     let transferred = cluster
@@ -50,7 +51,7 @@ async fn a_new_leader_sends_no_entries_that_its_followers_have() {
 async fn a_follower_whose_last_entries_are_not_the_leaders_loses_them() {
     let (cluster, leader) = with_long_log().await;
     let (deposed, others) = (cluster.group(leader), cluster.others(leader));
-    // Heartbeats go on, because a leader appends nothing without its lease.
+    // Heartbeats still get through, because a leader appends nothing without its lease.
     cluster.hub.stall_bulk(true);
     let end = deposed.status().committed.map(|at| at.index + 40);
     let lost = join_all((0..50).map(|_| deposed.propose("lost".into())));
@@ -64,7 +65,8 @@ async fn a_follower_whose_last_entries_are_not_the_leaders_loses_them() {
     for _ in 0..100 {
         cluster.commit_among(&others, "kept").await;
     }
-    // A leader asks for a follower's last entry only before it has sent anything. So the tail has to meet a new one.
+    // A leader asks for a follower's last entry only before it has sent anything. So the deposed leader's tail has to
+    // reach a new leader.
     let interim = cluster.leader_among(&others).await;
     let successor = others.iter().find(|node| **node != interim).unwrap();
     cluster.hub.hold(&[(interim, leader)]);

@@ -87,7 +87,7 @@ fn many_idle_groups_send_one_message_for_each_pair_of_nodes_and_beat() {
         );
         assert_eq!(other_messages(&cluster), before.1);
 
-        // The heartbeats that its node goes on sending don't stand for a leader that has stopped.
+        // The heartbeats that a node keeps sending must not count for a leader on it that has stopped.
         let ((node, stopped), terms) = (replicas.remove(0), |replicas: &[(Node, Group<Rt>)]| {
             let terms = replicas.iter().map(|(_, replica)| replica.status().term);
             terms.collect::<Vec<_>>()
@@ -112,8 +112,8 @@ fn many_idle_groups_send_one_message_for_each_pair_of_nodes_and_beat() {
     });
 }
 
-/// Node heartbeats that the other group needs gave this one a lease too. Each write then waited a whole interval for answers to
-/// its renewal, which nobody sends.
+/// The node heartbeats of the other group give the single-voter group a lease too. A write must not wait a whole
+/// interval for answers to the renewal of that lease, which nobody sends.
 #[test]
 fn a_write_to_the_only_voter_waits_for_no_heartbeat_on_a_node_with_peers() {
     SimRuntime::with_seed(1).block_on(async {
@@ -311,7 +311,7 @@ fn a_lease_that_was_renewed_from_node_heartbeats_ends_with_their_confirmations()
     });
 }
 
-/// How often the leader has tried to reach `node` by something else than a node heartbeat, in 10 s.
+/// Waits for 10 s, and returns how often the leader has tried to reach `node` with anything but a node heartbeat.
 async fn attempts_to_reach(cluster: &Cluster<Rt>, node: Node) -> u64 {
     let before = cluster.hub.attempts(node);
     Rt::sleep(Duration::from_secs(10)).await;
@@ -358,7 +358,7 @@ fn a_group_is_quiescent_while_a_member_is_down_and_sends_it_the_log_when_it_is_b
     }
 }
 
-/// The heartbeats of one group are confirmed, and must not stand for another one whose other members are down.
+/// The confirmed heartbeats of one group must not count for another group whose other members are down.
 #[test]
 fn a_group_whose_majority_is_down_has_no_quorum_beside_one_that_has() {
     SimRuntime::with_seed(1).block_on(async {

@@ -1,4 +1,4 @@
-//! Up to where to read: what a leader returns, and who has to confirm it.
+//! Read indexes: what a leader returns, and who has to confirm it.
 
 use std::time::Duration;
 
@@ -11,12 +11,12 @@ use crate::support::members::{add_learner, set_voters};
 use crate::support::network::LAST_VOTE;
 use crate::{Rt, THREAD};
 
-/// Answers to entries of a leader that was replaced meanwhile arrive after a read began there, and one of them after the
-/// leader sent another message. They say nothing about the time of the read.
+/// A leader has been replaced. Responses to its entries arrive after a read has begun there, and one of them after the
+/// leader has sent another message. They prove nothing about the time of the read.
 #[tokio::test(flavor = "multi_thread")]
 async fn late_answers_to_entries_confirm_no_read() {
     let mut cluster = Cluster::<Rt>::new(3, THREAD);
-    // Nobody gives up before all that is held back arrived.
+    // No timeout expires before all held messages have arrived.
     cluster.config.quorum_timeout_ms = LIMIT.as_millis() as u64;
     cluster.config.append_ack_timeout_ms = LIMIT.as_millis() as u64;
     let old = cluster.form().await;
@@ -26,7 +26,7 @@ async fn late_answers_to_entries_confirm_no_read() {
         panic!()
     };
 
-    // Both followers store an entry; the leader doesn't hear of it. Then it is cut off.
+    // Both followers store an entry, but their responses are held back. Then the leader is cut off.
     hub.hold_responses(&[(one, old), (other, old)]);
     let group = cluster.group(old);
     let unacknowledged = tokio::spawn({
@@ -67,7 +67,7 @@ async fn late_answers_to_entries_confirm_no_read() {
     hub.release_responses((new, old));
     let notified = appends.wait_for(|appends| appends.get(&link).copied() > sent);
     drop(tokio::time::timeout(LIMIT, notified).await.unwrap().unwrap());
-    // The other answer is not one to that.
+    // The other follower's response is to the entry, and not to that notification.
     hub.release_responses((follower, old));
     let replica = cluster.replica(follower);
     let heard = |status: &GroupStatus| status.matched.get(&replica) == Some(&Some(late));
@@ -92,12 +92,12 @@ async fn a_leader_that_applies_late_sends_no_reader_back() {
     let group = cluster.group(leader);
     let proposed = tokio::spawn({
         let group = group.clone();
-        // So large that it is applied on a thread that may block.
+        // The command is so large that it is applied on a thread that may block.
         async move { group.propose_within(Bytes::from(vec![1; 100_000]), LIMIT).await }
     });
     let follower = cluster.group(cluster.others(leader)[0]);
     follower.wait_applied(before + 1, LIMIT).await.unwrap();
-    // Who read there has seen it.
+    // A reader at the follower has seen the entry.
     assert_eq!(group.applied().map(|at| at.index), Some(before));
     let follows = follower.last_vote().unwrap();
     assert_eq!(group.read_index_with(&[follows]), Some(before + 1));
@@ -136,7 +136,7 @@ async fn while_voters_change_both_majorities_have_to_follow() {
     assert_eq!(group.read_index_with(&[a, b]), None);
     assert_eq!(group.read_index_with(&[follows(204), follows(205)]), None);
     assert_eq!(group.read_index_with(&[a, follows(205)]), Some(index));
-    // Asked by itself, it waits for one of the new voters.
+    // Without supplied votes, the leader waits for one of the new voters.
     let read = tokio::spawn({
         let group = group.clone();
         async move { group.read_index(LIMIT).await }

@@ -1,4 +1,4 @@
-//! The same cluster in virtual time, on one thread: power cuts at arbitrary moments, many seeds.
+//! The test cluster in virtual time, on one thread: power cuts at arbitrary moments, with many seeds.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -132,7 +132,7 @@ fn heartbeats_are_rare_until_one_is_lost() {
             Rt::sleep(Duration::from_secs(9)).await;
             sent() - before
         };
-        // The election is followed by heartbeats off the beat.
+        // The heartbeats just after the election aren't aligned to the beat, so the first period is ignored.
         in_nine_seconds().await;
         let at_rest = in_nine_seconds().await;
         assert!((58..=62).contains(&at_rest), "{at_rest} to two followers");
@@ -189,7 +189,7 @@ fn a_power_cut_amid_slow_elections_takes_no_vote_back() {
             let (mut cluster, dead) = leaderless_with_slow_disks(2).await;
             Rt::sleep(Duration::from_millis(500 + 15 * seed)).await; // virtual: the moment of the cut
             let mut cut = cluster.others(dead);
-            // One may go on, and lead already.
+            // One node may keep running, and may lead already.
             cut.retain(|node| *node != seed % 4);
             for node in cut {
                 let given = cluster.group(node).last_vote().unwrap();

@@ -1,4 +1,4 @@
-//! What power cuts and dying disks leave of logs that RocksDB has written, and what a start makes of it.
+//! What power cuts and failing disks leave of logs that RocksDB has written, and how a start handles that.
 
 use std::fs;
 use std::ops::Range;
@@ -46,7 +46,7 @@ fn entry(index: u64, bytes: usize) -> DeviceOp {
     DeviceOp::Append(LOG, vec![record])
 }
 
-/// Databases whose process was killed, and where the records of its newest log lie.
+/// A database whose process was killed, with the byte ranges of the records in its newest log.
 struct Killed {
     directory: TempDir,
     log: PathBuf,
@@ -54,7 +54,7 @@ struct Killed {
 }
 
 impl Killed {
-    /// After an entry of each length was written.
+    /// Returns a database that was killed after writing one entry of each length.
     fn after(lengths: &[usize]) -> Killed {
         let directory = tempfile::tempdir().unwrap();
         let device = open(directory.path()).unwrap();
@@ -77,7 +77,7 @@ impl Killed {
         fs::read(&self.log).unwrap()
     }
 
-    /// The indexes that are found when the log's content is this instead.
+    /// Opens a copy of the database whose newest log has the content `log`, and returns the indexes that it finds.
     fn reopened(&self, log: &[u8]) -> Result<Vec<u64>, DatabaseError> {
         let copy = tempfile::tempdir().unwrap();
         for file in fs::read_dir(self.directory.path()).unwrap() {
@@ -101,7 +101,7 @@ fn indexes(device: &RocksDevice) -> Vec<u64> {
 /// The newest log and its length.
 fn newest(directory: &Path) -> (PathBuf, usize) {
     let files = fs::read_dir(directory).unwrap().map(|file| file.unwrap().path());
-    // Their numbers have as many digits each.
+    // The file names have the same number of digits, so the greatest name is the newest log.
     let log = files
         .filter(|file| file.extension().is_some_and(|ending| ending == "log"))
         .max();

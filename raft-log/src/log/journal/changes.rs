@@ -1,4 +1,4 @@
-//! What the journal says of a log, on top of what the database has.
+//! The changes that the journal holds for a log, on top of what the database has.
 
 use std::collections::VecDeque;
 use std::io;
@@ -10,7 +10,7 @@ use crate::log::device::{RecoveredLog, StoredVote};
 use crate::log::rocks::damaged;
 use crate::position::{LogKey, LogPosition};
 
-/// Where an entry is.
+/// The location of an entry in the journal.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Location {
     pub segment: u32,
@@ -24,9 +24,10 @@ pub(in crate::log) struct Marks {
     pub vote: Option<StoredVote>,
     pub committed: Option<Option<LogPosition>>,
     pub purged: Option<LogPosition>,
-    /// From this index on, the database's entries are superseded.
+    /// The index from which the journal supersedes the database's entries.
     pub from: Option<u64>,
-    /// Erasures that have not reached the database. While there is one, the database's rows of this log are ignored.
+    /// The number of erasures that have not reached the database. While there is one, the database's rows of this log
+    /// are ignored.
     pub erasures: u32,
 }
 
@@ -58,17 +59,17 @@ impl Marks {
 #[derive(Debug, Default)]
 pub(super) struct Changes {
     pub marks: Marks,
-    /// The places of the entries from `marks.from` on.
+    /// The locations of the entries from `marks.from` on.
     pub places: VecDeque<Location>,
 }
 
 impl Changes {
-    /// The index behind the newest entry.
+    /// Returns the index after that of the newest entry.
     pub(super) fn end(&self) -> u64 {
         self.marks.from.unwrap_or(0) + self.places.len() as u64
     }
 
-    /// Applies a step. Its entry, if it has one, is `at` this byte of `segment`.
+    /// Applies a step. If the step has an entry, that begins at byte `at` of `segment`.
     pub(super) fn take(&mut self, log: LogKey, step: Step, segment: u32, at: u32) -> io::Result<()> {
         match step {
             Step::Entry { index, bytes } => {

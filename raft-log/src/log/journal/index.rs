@@ -20,8 +20,8 @@ pub(in crate::log) struct Index {
 }
 
 impl Index {
-    /// Reads the journal of a database. Gives where the last record begins in the newest segment. After an error, the
-    /// index has what lies before it.
+    /// Reads the journal of a database into the index. Returns the offset of the last record in the newest segment.
+    /// After an error, the index has everything before the error.
     pub(in crate::log) fn replay(&mut self, db: &Db) -> io::Result<u64> {
         let (segments, numbers) = (Segments::of(db), segments::numbers(db)?);
         let mut last_at = 0;
@@ -49,7 +49,7 @@ impl Index {
         Ok(last_at)
     }
 
-    /// Takes the record that begins `at` this byte of `segment`.
+    /// Adds the record that begins at byte `at` of `segment` to the index.
     pub(super) fn take(&mut self, segment: u32, at: u64, record: &[u8]) -> io::Result<()> {
         *self.sizes.entry(segment).or_default() += record.len() as u64;
         for_each_step(record, |log, step, offset| {
@@ -69,13 +69,13 @@ impl Index {
         self.logs.keys().copied()
     }
 
-    /// The indexes of a log's entries.
+    /// Returns the range of indexes of a log's entries in the journal.
     pub(super) fn held(&self, log: LogKey) -> Range<u64> {
         let held = |changes: &Changes| changes.marks.from.unwrap_or(0)..changes.end();
         self.logs.get(&log).map_or(0..0, held)
     }
 
-    /// Where the entries of `range` are, from its start on and until they have `max_bytes`.
+    /// Returns the locations of the entries from the start of `range`, until their size exceeds `max_bytes`.
     pub(super) fn places(&self, log: LogKey, range: Range<u64>, max_bytes: usize) -> Vec<Location> {
         let held = self.held(log);
         let Some(changes) = self.logs.get(&log).filter(|_| held.contains(&range.start)) else {
@@ -108,9 +108,9 @@ impl Index {
         Ok(true)
     }
 
-    /// The oldest segments that are worth removing. Their live entries have to be rewritten, so they qualify only if
-    /// nearly all their entries are purged, or if they hold much purged data on disk. A segment that was closed early
-    /// counts with `segment_bytes`, so that small ones don't pile up.
+    /// Returns the oldest segments that are worth removing. Their live entries have to be rewritten, so they qualify
+    /// only if nearly all their entries are purged, or if they keep much purged data on disk. A segment that was closed
+    /// early counts as `segment_bytes` large, so that small ones don't pile up.
     pub(super) fn spent_segments(&self, segment_bytes: u64) -> Vec<u32> {
         let mut live: BTreeMap<u32, u64> = BTreeMap::new();
         for changes in self.logs.values() {

@@ -4,8 +4,8 @@
 //! copied to a memtable and written twice. The journal appends each batch to a *segment* and only remembers where the
 //! entries are. Before an old segment is removed, the little that is left in it moves to the database.
 //!
-//! So a log is what the database has, changed by all steps in the segments. The database may know of later steps
-//! already. Replaying them gives the same log.
+//! So a log is what the database has, changed by all steps in the segments. The database may already reflect some later
+//! steps, but replaying those again gives the same log.
 
 mod changes;
 mod index;
@@ -47,21 +47,22 @@ pub struct JournalDevice {
     /// Segments up to this one are closed before they are full.
     close_up_to: AtomicU32,
     // Locks are taken in this order.
-    /// Shared by readers, so that no segment goes while they read.
+    /// Held for reading by readers, so that no segment is removed while they read.
     removal: RwLock<()>,
     end: Mutex<End>,
     index: Mutex<Index>,
 }
 
-/// Where is written.
+/// The end of the journal, where records are appended.
 struct End {
     file: Option<File>,
     segment: u32,
     length: u64,
     is_synced: bool,
-    /// They must not become durable before what was written ahead of them.
+    /// The riders that wait for the next sync. They must not become durable before what was written ahead of them.
     riders: Vec<DeviceOp>,
-    /// Whether entries were purged since the last sync. From then on, only the database has what they said.
+    /// Whether entries were purged since the last sync. After a purge, only the database has the effects of those
+    /// entries.
     has_purged: bool,
     sync_marker: SyncMarker,
     encoder: Encoder,
@@ -118,27 +119,30 @@ impl JournalDevice {
         })
     }
 
-    /// Writes to the journal from now on, also after a restart. Versions that don't know it can't follow.
+    /// Writes to the journal from now on, also after a restart. Versions without a journal can't read what is written
+    /// then.
     pub fn begin(&self) {
         self.has_begun.store(true, SeqCst);
     }
 
-    /// Has the next write begin a new segment, so that the present one can be removed when its entries are purged.
+    /// Makes the next write begin a new segment, so that the current one can be removed when its entries are purged.
     pub fn close_segment(&self) {
         let newest = self.index.lock().sizes.keys().last().copied();
         self.close_up_to.store(newest.unwrap_or(0), SeqCst);
     }
 
-    /// Removes the segments that [`Self::close_segment`] has closed, however many of their entries must move to the database for
-    /// it, and deletes there what is purged. It returns false if a later segment is not synced yet, or if `claim` refuses
-    /// the bytes that a segment's entries would take in the database. Each claim is held until they are written.
+    /// Removes the segments that [`Self::close_segment`] has closed, however many of their entries must move to the
+    /// database, and deletes the purged entries from the database. Returns false if a later segment is not synced yet,
+    /// or if `claim` refuses the bytes that a segment's entries would take in the database. Each claim is held until
+    /// those entries are written.
     pub fn remove_closed_segments<Claim>(&self, claim: impl Fn(u64) -> Option<Claim>) -> io::Result<bool> {
         let last = self.close_up_to.load(SeqCst);
         if self.end.lock().segment <= last {
             return Ok(false);
         }
         let mut closed = Vec::from_iter(self.index.lock().sizes.range(..last).map(|(number, _)| *number));
-        // Also if that one is gone: its entries may have moved before they were purged.
+        // `last` is included even if it is removed already, because its entries may have moved to the database before
+        // they were purged.
         closed.push(last);
         for segment in closed {
             if !self.remove_up_to(segment, &claim)? {
@@ -181,7 +185,7 @@ impl JournalDevice {
         self.index.lock().take(end.segment, at, record)
     }
 
-    /// What the database has of a log, unless it was erased since.
+    /// Returns what the database has of a log, or nothing if the log was erased since.
     fn stored(&self, log: LogKey, marks: Marks) -> io::Result<RecoveredLog> {
         match marks.erasures {
             0 => self.database.recover(log),
@@ -214,8 +218,8 @@ impl JournalDevice {
         Ok(found)
     }
 
-    /// Moves what is left in the segments up to this one to the database, and removes them. It returns false, and does
-    /// nothing, while the journal is not synced or `claim` refuses the size of what is left.
+    /// Moves the remaining entries of the segments up to `segment` to the database, and removes those segments. Returns
+    /// false, and does nothing, if the journal is not synced or `claim` refuses the size of those entries.
     fn remove_up_to<Claim>(
         &self,
         mut segment: u32,
@@ -225,7 +229,7 @@ impl JournalDevice {
         let mut logs: Vec<(LogKey, Marks, Vec<Location>)> = Vec::new();
         {
             let (end, index) = (self.end.lock(), self.index.lock());
-            // The database must not learn what a power cut could take back.
+            // The database must not get changes that a power cut could still remove from the journal.
             if !end.is_synced {
                 return Ok(false);
             }
@@ -275,7 +279,8 @@ impl JournalDevice {
     }
 }
 
-/// The changes that record `marks` in the database. Ranges are deleted only where it has entries: each slows its reads.
+/// Returns the operations that record `marks` in the database. Ranges are deleted only where the database has entries,
+/// because each range deletion slows its reads.
 fn catch_up(log: LogKey, marks: Marks, stored: &RecoveredLog) -> impl Iterator<Item = DeviceOp> {
     let cut_from = marks
         .from
@@ -369,12 +374,14 @@ impl LogDevice for JournalDevice {
 
     fn reclaim(&self) -> io::Result<()> {
         let spent = self.index.lock().spent_segments(self.segment_bytes);
-        // One by one: what moves is in memory meanwhile. This is how a full disk gets space back, so it waits for no claim.
+        // Segments are removed one by one, because the entries that move are in memory meanwhile. This is how a full
+        // disk gets space back, so it waits for no claim.
         spent
             .into_iter()
             .try_for_each(|segment| self.remove_up_to(segment, Some).map(drop))?;
         {
-            // Merges of the store rely on their rows too, and the journal doesn't hear of them.
+            // The store's merges rely on their rows being durable too, and they write those without going through the
+            // journal.
             let end = &mut *self.end.lock();
             if end.file.is_some() && end.sync_marker.is_behind() {
                 end.sync_marker.write_row(&self.database, Vec::new())?;

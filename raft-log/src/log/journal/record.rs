@@ -15,7 +15,7 @@ const VERSION: u8 = 1;
 /// without labels are this long.
 const PACK_FROM_BYTES: usize = 4 << 10;
 
-/// A change of one log. The order of this list is stored.
+/// A change of one log. Variants are stored by position, so their order must not change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Step {
     /// An entry, whose bytes follow the step.
@@ -37,7 +37,7 @@ struct EntryHead {
     is_packed: bool,
 }
 
-/// Makes records, in buffers that it keeps.
+/// Encodes records, and reuses its buffers.
 pub(super) struct Encoder {
     record: Vec<u8>,
     head: Vec<u8>,
@@ -77,7 +77,8 @@ impl Encoder {
         Ok((self.record.len() > 1).then_some(&self.record))
     }
 
-    /// An entry has a checksum of its own, because it is read without the rest of its record.
+    /// Appends an entry to the record. An entry has a checksum of its own, because it is read without the rest of its
+    /// record.
     fn entry(&mut self, log: LogKey, entry: &Record) -> io::Result<()> {
         let mut payload = &entry.payload[..];
         if payload.len() >= PACK_FROM_BYTES {
@@ -135,7 +136,7 @@ pub(super) fn for_each_step(
     Ok(())
 }
 
-/// `None` if the entry is damaged.
+/// Decodes an entry. Returns `None` if it is damaged.
 pub(super) fn decode_entry(bytes: &Bytes) -> Option<Record> {
     let (checksum, rest) = bytes.split_first_chunk()?;
     if crc32c::crc32c(rest) != u32::from_le_bytes(*checksum) {

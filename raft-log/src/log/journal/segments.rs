@@ -42,7 +42,8 @@ impl Segments {
         })
     }
 
-    /// An empty segment whose name survives a power cut. A crash may have left one; it never has content.
+    /// Creates an empty segment, and syncs it so that it survives a power cut. A crash may have left a file of that
+    /// name, but never one with content.
     pub(super) fn create(&self, number: u32) -> io::Result<File> {
         fs::create_dir_all(&self.0)?;
         let file = File::create(self.path(number))?;
@@ -65,7 +66,7 @@ impl Segments {
         Ok((file, length))
     }
 
-    /// Removes the segments before `first`, and tails that were cut off them.
+    /// Removes the segments before `first`, and the files with the torn tails that were cut off them.
     pub(super) fn remove_before(&self, first: u32) -> io::Result<()> {
         let number = |path: &Path| path.file_prefix()?.to_str()?.parse::<u32>().ok();
         for file in fs::read_dir(&self.0)? {
@@ -81,7 +82,7 @@ impl Segments {
         Ok(())
     }
 
-    /// The entries at `places`. The first has the index `from`.
+    /// Reads the entries at the locations `places`. The first has the index `from`.
     pub(super) fn entries(
         &self,
         log: LogKey,
@@ -124,7 +125,8 @@ pub(super) fn reserve(file: &File, bytes: u64) {
     );
 }
 
-/// Leaves most of the free space to flushes. A deletion begins a new segment also when the disk is nearly full.
+/// Preallocates at most a quarter of `free_bytes`, to leave most of the free space to flushes. A deletion begins a new
+/// segment even when the disk is nearly full.
 pub(super) fn reserve_of(free_bytes: u64, file: &File, bytes: u64) {
     let bytes = bytes.min(free_bytes / 4);
     // Not every file system supports this. If the disk is full already, the write itself fails.
@@ -142,7 +144,7 @@ pub(super) fn release(file: &File) {
 pub(super) fn uncache(file: &File, added: Range<u64>) {
     const PIECE_BYTES: u64 = 1 << 20;
     if added.start / PIECE_BYTES < added.end / PIECE_BYTES {
-        // Not the last page, which the write would have to read again.
+        // The last page stays cached, because the write would have to read it again.
         let length = NonZeroU64::new(added.start.saturating_sub(1));
         let _ = rustix::fs::fadvise(file, 0, length, rustix::fs::Advice::DontNeed);
     }

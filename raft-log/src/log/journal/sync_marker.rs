@@ -1,8 +1,10 @@
-//! The journal and the database each record how far the other has come, so a start sees if either lost its end (RFT-14).
+//! The journal and the database each record how far the other is synced, so a start detects if either has lost its end
+//! (RFT-14).
 //!
 //! The database has one row with the synced lengths of all segments. Each new row has the next serial number in its
 //! key, and deletes the one before. The file `SYNCED` has that number, and the length of the newest segment. If
-//! RocksDB's write-ahead log loses its end, the number is too low. If it loses an older file, a deleted row is back.
+//! RocksDB's write-ahead log loses its end, the number in the database is too low. If it loses an older file, a deleted
+//! row reappears.
 
 use std::fs::File;
 use std::io;
@@ -24,12 +26,12 @@ pub(super) struct SyncMarker {
     db: Arc<Db>,
     synced: Synced,
     file: Option<File>,
-    /// RocksDB's sequence number while the row is the last thing that it has written.
+    /// The sequence number that RocksDB has as long as the row is its last write.
     sequence: u64,
 }
 
 impl SyncMarker {
-    /// Fails if something that was synced is missing.
+    /// Opens the marker. Fails if something that was synced is missing.
     pub(super) fn open(db: Arc<Db>) -> io::Result<SyncMarker> {
         Ok(SyncMarker {
             synced: check(&db, &[])?,

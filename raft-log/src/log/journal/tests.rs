@@ -30,14 +30,14 @@ fn open(dir: &Path, segment_bytes: u64) -> io::Result<(JournalDevice, Arc<Db>)> 
     Ok((JournalDevice::open(db.clone(), segment_bytes)?, db))
 }
 
-/// In memory if possible: syncs are of no use here.
+/// Returns a temporary directory, in memory if possible, because real syncs are of no use here.
 fn scratch() -> tempfile::TempDir {
     tempfile::tempdir_in("/dev/shm")
         .or_else(|_| tempfile::tempdir())
         .unwrap()
 }
 
-/// Those of an even length can be packed.
+/// Returns an entry with a payload of `bytes`. Payloads of an even length are compressible.
 fn entry(term: u64, index: u64, bytes: usize) -> Record {
     let mut noise = term << 32 | index;
     let next = |_| {
@@ -114,7 +114,8 @@ fn the_space_for_a_move_stays_claimed_until_the_entries_are_written() {
     assert!(device.remove_closed_segments(|_| Some(Claim(&device))).unwrap());
 }
 
-/// Entries that had moved to the database stayed there after their purge, until the next segment was removed.
+/// An entry that has moved to the database must be deleted there after its purge, without waiting for the removal of
+/// the next segment.
 #[test]
 fn removing_closed_segments_also_deletes_what_was_purged_after_it_had_moved() {
     let dir = scratch();
@@ -161,7 +162,7 @@ fn rider() -> DeviceOp {
     }])
 }
 
-/// Why a start is refused. It has to be damage, and still be so at the next start.
+/// Returns why a start is refused. Asserts that the error is damage, and that the next start reports damage too.
 fn refusal(dir: &Path) -> String {
     let [first, _] = [(); 2].map(|()| {
         let error = open(dir, 2_000).err().expect("the damage is noticed");
@@ -395,7 +396,8 @@ proptest! {
         refusal(dir.path());
     }
 
-    /// The file is as at any earlier time, or unreadable, and the unsynced record has lost any end.
+    /// The file `SYNCED` has any of its earlier contents or is unreadable, and the unsynced record is cut off at any
+    /// point.
     #[test]
     fn a_power_cut_is_never_damage(
         synced in 0..7u64,
@@ -445,7 +447,8 @@ fn a_label_that_looks_like_a_record_does_not_make_a_torn_tail_damage() {
 fn segments_of_a_version_that_records_no_lengths_are_taken_over() {
     let (dir, ahead) = (scratch(), scratch());
     let (device, written) = (filled_with(dir.path(), 3), filled(ahead.path()));
-    // That version goes on to segment 5 and removes the first, and leaves the row and the file as they are.
+    // Simulate that version: it writes up to segment 5 and removes the first, and leaves the row and the file as they
+    // are.
     for number in 2..=5 {
         fs::copy(written.segments.path(number), device.segments.path(number)).unwrap();
     }

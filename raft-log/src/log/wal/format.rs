@@ -1,8 +1,8 @@
-//! How RocksDB's logs look: blocks of 32 KiB, filled with fragments of records (`db/log_format.h` there).
+//! The format of RocksDB's logs: blocks of 32 KiB, filled with fragments of records (`db/log_format.h` there).
 //!
-//! A fragment has a checksum, a length and a kind before its bytes, and never crosses the end of a block. Its
-//! write-ahead logs look like this, its manifests, and our journal. The kinds of recycled files don't occur:
-//! [`tune_database`](crate::tune_database) recycles none.
+//! A fragment has a checksum, a length and a kind before its bytes, and never crosses the end of a block. RocksDB's
+//! write-ahead logs and manifests have this format, and so does our journal. The fragment kinds of recycled files don't
+//! occur, because [`tune_database`](crate::tune_database) turns recycling off.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -12,7 +12,7 @@ use quorate_fault::mutant;
 
 /// Bytes of a block.
 pub(super) const BLOCK: usize = 32 << 10;
-/// Bytes before those of a fragment: checksum, length, kind. A shorter rest of a block is left empty.
+/// The size of a fragment's header: checksum, length and kind. If less is left in a block, that rest stays empty.
 pub(super) const HEADER: usize = 7;
 
 /// Which part of a record a fragment is.
@@ -24,7 +24,7 @@ pub(super) enum FragmentKind {
     Last,
 }
 
-/// Part of a record, sound by its checksum.
+/// A part of a record whose checksum is verified.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Fragment<'a> {
     pub(super) part: FragmentKind,
@@ -32,7 +32,8 @@ pub(super) struct Fragment<'a> {
 }
 
 impl<'a> Fragment<'a> {
-    /// The fragment with which `rest`, the rest of a block, begins. `None` if there is no sound one.
+    /// Parses the fragment at the start of `rest`, which is the remainder of a block. Returns `None` if there is no
+    /// valid one.
     pub(super) fn read(rest: &'a [u8]) -> Option<Fragment<'a>> {
         let ([c0, c1, c2, c3, l0, l1, kind], after) = rest.split_first_chunk::<HEADER>()?;
         let part = match kind {
@@ -48,17 +49,17 @@ impl<'a> Fragment<'a> {
             .then_some(Fragment { part, bytes })
     }
 
-    /// Whether a record begins with it.
+    /// Whether this is the first fragment of a record.
     pub(super) fn begins(&self) -> bool {
         matches!(self.part, FragmentKind::Whole | FragmentKind::First)
     }
 
-    /// Whether a record ends with it.
+    /// Whether this is the last fragment of a record.
     pub(super) fn ends(&self) -> bool {
         matches!(self.part, FragmentKind::Whole | FragmentKind::Last)
     }
 
-    /// Bytes that it takes in its block.
+    /// Returns the bytes that the fragment takes in its block.
     pub(super) fn size(&self) -> usize {
         HEADER + self.bytes.len()
     }
@@ -87,7 +88,7 @@ impl Blocks {
         }
     }
 
-    /// The next block and where it begins; a shorter one is the last, and after it comes none.
+    /// Returns the offset and the bytes of the next block, or `None` at the end. Only the last block can be short.
     pub(super) fn next(&mut self) -> io::Result<Option<(u64, &[u8])>> {
         self.block.clear();
         let read = (&self.file).take(BLOCK as u64).read_to_end(&mut self.block)?;
@@ -102,7 +103,8 @@ fn room(at: u64) -> usize {
     BLOCK - (at % BLOCK as u64) as usize
 }
 
-/// Fills `out` with what adds a record to a file of `length`. Gives where its first fragment begins.
+/// Fills `out` with the bytes that append `record` to a file of size `length`. Returns the offset of the record's first
+/// fragment.
 pub(in crate::log) fn frame(mut record: &[u8], length: u64, out: &mut Vec<u8>) -> u64 {
     out.clear();
     if room(length) < HEADER {
@@ -127,14 +129,14 @@ pub(in crate::log) fn frame(mut record: &[u8], length: u64, out: &mut Vec<u8>) -
     begin
 }
 
-/// Where in the file the byte `offset` is of a record whose first fragment begins at `begin`.
+/// Returns the file offset of byte `offset` of a record whose first fragment begins at `begin`.
 pub(in crate::log) fn place_of(begin: u64, offset: usize) -> u64 {
     let beyond = (HEADER + offset).checked_sub(room(begin));
     let headers = 1 + beyond.map_or(0, |beyond| 1 + beyond / (BLOCK - HEADER));
     begin + (offset + headers * HEADER) as u64
 }
 
-/// Reads `bytes` of a record from a [place](place_of) on. No checksum is compared.
+/// Reads `bytes` of a record, starting at the [file offset](place_of) `at`. No checksum is verified.
 pub(in crate::log) fn read_content(file: &File, mut at: u64, bytes: usize) -> io::Result<Vec<u8>> {
     let (mut content, mut done) = (vec![0; bytes], 0);
     while done < bytes {

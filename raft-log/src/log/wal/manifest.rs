@@ -1,4 +1,4 @@
-//! Which write-ahead logs RocksDB still needs, by its manifest.
+//! Reads from RocksDB's manifest which write-ahead logs it still needs.
 
 use std::fs::{self, File};
 use std::io;
@@ -6,8 +6,8 @@ use std::path::Path;
 
 use super::format::{Blocks, Fragment, HEADER};
 
-/// Fields with which an edit of the manifest may begin, by their tags (`db/version_edit.h` there). What is
-/// looked for comes before all others.
+/// The tags of the fields with which an edit of the manifest may begin (`db/version_edit.h` in RocksDB). The field that
+/// is looked for comes before all fields that aren't listed here.
 mod tag {
     pub(super) const COMPARATOR: u64 = 1;
     pub(super) const LOG_NUMBER: u64 = 2;
@@ -18,15 +18,15 @@ mod tag {
     pub(super) const DATABASE_ID: u64 = (1 << 13) + 1;
 }
 
-/// The number of the oldest log whose records are not all in SST files. RocksDB doesn't read older ones, which a
-/// crash may have left behind. 0 if the manifest doesn't say: then all of them count.
+/// Returns the number of the oldest log whose records are not all in SST files. RocksDB doesn't read older ones, which
+/// a crash may have left behind. Returns 0 if the manifest doesn't say, so that all logs count.
 pub(super) fn oldest_needed(database: &Path) -> io::Result<u64> {
     let current = match fs::read_to_string(database.join("CURRENT")) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
         current => current?,
     };
     let mut blocks = match File::open(database.join(current.trim_end())) {
-        // RocksDB says what is wrong with it.
+        // RocksDB reports the missing manifest when it opens the database.
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
         file => Blocks::of(file?),
     };
@@ -46,7 +46,7 @@ pub(super) fn oldest_needed(database: &Path) -> io::Result<u64> {
     Ok(oldest)
 }
 
-/// What an edit says of the oldest log to keep.
+/// Returns the number of the oldest log to keep, if the edit names one.
 fn log_to_keep(mut edit: &[u8]) -> Option<u64> {
     loop {
         match varint(&mut edit)? {

@@ -36,13 +36,13 @@ pub(super) use synced::{JOURNAL, Synced};
 const SECTOR: usize = 512;
 /// This many zeros at the end of a sector count as missing bytes. Entries have fewer in a row, except in a few batches.
 const ZEROS: usize = 32;
-/// Ending of the files that hold what was cut off.
+/// The extension of the files that hold what was cut off.
 const CUT: &str = "cut";
 
 /// Why the write-ahead log of a database can't be used.
 #[derive(Debug, thiserror::Error)]
 pub enum LogDamage {
-    /// What was written later can be read.
+    /// A record can't be read, but a later one can.
     #[error(
         "{} can't be read at byte {at}, but what was written later can, at byte {later_at} of {}: \
          entries that this node has acknowledged are missing", .log.display(), .later.display()
@@ -68,7 +68,7 @@ pub enum LogDamage {
         /// Where the record begins.
         at: u64,
     },
-    /// A segment of the journal ends before what was synced of it.
+    /// A segment of the journal is shorter than its synced length.
     #[error(
         "{} ends at byte {sound_bytes}, but {synced_bytes} bytes of it were synced: it was emptied or shortened, and \
          entries that this node has acknowledged are missing", .log.display()
@@ -76,12 +76,12 @@ pub enum LogDamage {
     Shortened {
         /// The damaged segment.
         log: PathBuf,
-        /// Up to here it can be read.
+        /// The length up to which the segment can be read.
         sound_bytes: u64,
-        /// Up to here it was synced.
+        /// The length up to which the segment was synced.
         synced_bytes: u64,
     },
-    /// The file system refused.
+    /// A file system operation failed.
     #[error("the write-ahead log in {}: {cause}", .database.display())]
     Io {
         /// The database.
@@ -96,19 +96,19 @@ pub enum LogDamage {
 pub struct TornTail {
     /// The log.
     pub log: PathBuf,
-    /// Up to here it is sound.
+    /// The length up to which the log is intact.
     pub sound_bytes: u64,
     /// The number of bytes after that.
     pub torn_bytes: u64,
 }
 
-/// Finds the torn tail of a database that is not open, if there is one; of several logs when the newer ones hold
-/// nothing that can be read. Changes nothing.
+/// Finds the torn tail of a database that is not open, if there is one. The tail spans several logs if the newer ones
+/// hold nothing that can be read. Changes nothing.
 pub fn torn_tail(database: &Path) -> Result<Vec<TornTail>, LogDamage> {
     torn_tail_within(database, usize::MAX)
 }
 
-/// The same, but of the journal only the `newest_segments` are read.
+/// Like `torn_tail`, but reads only the last `newest_segments` segments of the journal.
 pub(super) fn torn_tail_within(database: &Path, newest_segments: usize) -> Result<Vec<TornTail>, LogDamage> {
     let failed = |cause| LogDamage::Io {
         database: database.to_owned(),
@@ -140,7 +140,7 @@ pub(super) fn torn_tail_within(database: &Path, newest_segments: usize) -> Resul
     Ok(torn)
 }
 
-/// The same of logs that were written one after another.
+/// Finds the torn tail in a sequence of logs that were written one after another.
 fn torn_of(
     logs: Vec<PathBuf>,
     synced_bytes: impl Fn(&Path) -> Option<u64>,
@@ -192,15 +192,15 @@ fn torn_of(
     Ok(torn)
 }
 
-/// Cuts torn tails off the logs of a database that is not open, and keeps them in files beside. Such files of logs
-/// that are gone by now are removed.
+/// Cuts torn tails off the logs of a database that is not open, and keeps each in a file next to its log. Such files
+/// are removed if their logs are gone by now.
 pub(super) fn cut(database: &Path, torn: &[TornTail]) -> io::Result<()> {
     for old in files(database, CUT)? {
         if !old.with_extension("").exists() {
             fs::remove_file(old)?;
         }
     }
-    // A crash in between must leave a log that has a torn tail, so the newest goes first.
+    // The newest tail is cut first, so that a crash in between still leaves a log with a torn tail.
     torn.iter().rev().try_for_each(TornTail::cut)
 }
 
@@ -236,7 +236,7 @@ fn number_of(log: &Path) -> Option<u64> {
     log.file_stem()?.to_str()?.parse().ok()
 }
 
-/// The files of a directory with this ending; none if the directory isn't there.
+/// Returns the files of a directory that have this extension, or none if the directory doesn't exist.
 fn files(directory: &Path, ending: &str) -> io::Result<Vec<PathBuf>> {
     let entries = match fs::read_dir(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
@@ -257,13 +257,13 @@ struct Unreadable {
     at: u64,
     /// Where the next readable record begins.
     later: Option<u64>,
-    /// Whether bytes are missing from there to the end of the log.
+    /// Whether bytes are missing between the unreadable record and the end of the log.
     lacks: bool,
 }
 
 fn first_unreadable(log: File, synced_bytes: Option<u64>) -> io::Result<Option<Unreadable>> {
     let mut blocks = Blocks::of(log);
-    // Where the record begins whose last fragment has not come yet.
+    // The offset of the record whose last fragment hasn't been read yet.
     let mut begun = None;
     let mut found: Option<Unreadable> = None;
     while let Some((block_at, block)) = blocks.next()? {
@@ -282,7 +282,8 @@ fn first_unreadable(log: File, synced_bytes: Option<u64>) -> io::Result<Option<U
         }
         if let Some(found) = &mut found {
             found.lacks |= lacks_bytes(block, from);
-            // Only past the synced length: before it, a damaged length could hide acknowledged records.
+            // A torn fragment is skipped only past the synced length. Before it, a damaged length could hide
+            // acknowledged records.
             if synced_bytes.is_some_and(|synced| synced <= found.at) {
                 from += torn_fragment(block, from).unwrap_or(0);
             }
@@ -299,7 +300,7 @@ fn first_unreadable(log: File, synced_bytes: Option<u64>) -> io::Result<Option<U
     })))
 }
 
-/// Reads fragments as long as they are sound and follow from each other. Gives where they end in the block.
+/// Reads fragments as long as they are valid and in a valid order. Returns the offset in the block at which they end.
 fn read_records(block_at: u64, block: &[u8], begun: &mut Option<u64>) -> usize {
     let mut from = 0;
     while let Some(fragment) = Fragment::read(block.get(from..).unwrap_or_default())
@@ -315,7 +316,7 @@ fn read_records(block_at: u64, block: &[u8], begun: &mut Option<u64>) -> usize {
     from
 }
 
-/// Whether the log ends before the fragment with which `rest` begins.
+/// Whether the fragment at the start of `rest` extends past the end of the log.
 fn runs_over_end(rest: &[u8]) -> bool {
     match rest.first_chunk::<HEADER>() {
         Some([_, _, _, _, l0, l1, _]) => HEADER + usize::from(u16::from_le_bytes([*l0, *l1])) > rest.len(),
@@ -323,8 +324,8 @@ fn runs_over_end(rest: &[u8]) -> bool {
     }
 }
 
-/// The size of the fragment at `from`, if its header has reached the disk and some of its bytes have not. What looks
-/// like a record in there is a part of an entry, a label for example.
+/// Returns the size of the fragment at `from`, if its header has reached the disk and some of its bytes have not.
+/// Anything inside it that looks like a record is only a part of an entry, a label for example.
 fn torn_fragment(block: &[u8], from: usize) -> Option<usize> {
     let [_, _, _, _, l0, l1, 1..=4] = block.get(from..)?.first_chunk::<HEADER>()? else {
         return None;
@@ -336,8 +337,8 @@ fn torn_fragment(block: &[u8], from: usize) -> Option<usize> {
     (from + size <= BLOCK && is_torn).then_some(size)
 }
 
-/// Whether pages, or what was to be added to a page, never reached the disk: they read as zeros, up to the end of
-/// a sector at least.
+/// Whether some bytes after `from` never reached the disk. Pages, or additions to a page, that were lost read as zeros
+/// up to the end of a sector at least.
 fn lacks_bytes(block: &[u8], from: usize) -> bool {
     let (before, first) = (from / SECTOR * SECTOR, from % SECTOR);
     let mut sectors = block.get(before..).unwrap_or_default().chunks(SECTOR);
@@ -348,8 +349,8 @@ fn lacks_bytes(block: &[u8], from: usize) -> bool {
     })
 }
 
-/// Where a readable record begins in a block, at `from` or behind. Lengths can't be trusted after a damaged fragment,
-/// so it may be anywhere. Later fragments of a record that began before don't count.
+/// Returns the offset of the first readable record in a block, at or after `from`. Lengths can't be trusted after a
+/// damaged fragment, so the record may begin anywhere. Later fragments of a record that began earlier don't count.
 fn record_in(block: &[u8], from: usize) -> Option<usize> {
     let mut at = from;
     while at + HEADER <= block.len() {

@@ -8,7 +8,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// The folder of the journal, in that of the database.
+/// The name of the journal's directory within that of the database.
 pub(in crate::log) const JOURNAL: &str = "journal";
 const VERSION: u8 = 1;
 
@@ -17,7 +17,7 @@ const VERSION: u8 = 1;
 pub(in crate::log) struct Synced {
     /// The number of the newest row of this kind that the database has.
     pub serial: u64,
-    /// Bytes, by segment.
+    /// The synced length in bytes, by segment.
     pub lengths: BTreeMap<u32, u64>,
 }
 
@@ -33,7 +33,7 @@ impl Synced {
         bytes
     }
 
-    /// `None` if the bytes are damaged.
+    /// Decodes the record. Returns `None` if the bytes are damaged.
     pub(in crate::log) fn decode(bytes: &[u8]) -> Option<Synced> {
         let (serial, rest) = bytes.get(1..)?.split_first_chunk()?;
         let lengths = rest.chunks_exact(12).filter_map(|pair| {
@@ -47,7 +47,8 @@ impl Synced {
         (synced.encode() == bytes).then_some(synced)
     }
 
-    /// What the file says. It says nothing if a power cut or an older version has left none that can be read.
+    /// Reads the file. Returns the default, which claims nothing, if a power cut or an older version has left no
+    /// readable file.
     pub(in crate::log) fn read_file(database: &Path) -> io::Result<Synced> {
         match fs::read(path(database)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Synced::default()),

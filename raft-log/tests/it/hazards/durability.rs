@@ -1,4 +1,4 @@
-//! What is written before what is said, and what may be forgotten.
+//! What has to be durable before a replica responds, and what it may forget.
 
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
@@ -161,8 +161,8 @@ async fn a_state_machine_behind_the_purge_is_refused_at_open() {
     );
 }
 
-/// A leader that lost its term writes what nobody else has; a snapshot of the next term replaces it; the power goes
-/// after the snapshot is durable, and before the log's cut is.
+/// A deposed leader has entries that nobody else has, and a snapshot of the next term replaces them. The power fails
+/// after the snapshot is durable, and before the truncation of the log is.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_contradicts_an_installed_snapshot_is_dropped_at_open() {
     let (mut cluster, old) = Cluster::<Rt>::formed(3, THREAD).await;
@@ -231,7 +231,7 @@ async fn a_replica_that_lost_acknowledged_entries_gets_them_again() {
     cluster.shutdown().await;
 }
 
-/// RFT-15. The leader and one follower commit entries. The follower forgets them, and goes on with the third replica.
+/// RFT-15. The leader and one follower commit entries. The follower forgets them, and continues with the third replica.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_follows_no_leader_that_lacks_its_committed_entries() {
     let (mut cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;

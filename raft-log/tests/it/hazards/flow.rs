@@ -1,4 +1,4 @@
-//! What waits for what, and how much of it.
+//! Flow control: which messages may wait for which, and how much may be in flight.
 
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::{Duration, Instant};
@@ -116,7 +116,7 @@ async fn an_expired_lease_is_waited_out_on_the_same_node() {
     // Nobody can be elected, and the leader hears from nobody.
     cluster.hub.lose(&[VOTE, PRE_VOTE]);
     cluster.hub.isolate(leader);
-    // Taken while the lease lasts; refused, in the end as "no quorum", when it is over.
+    // Proposals are accepted while the lease lasts. After that they are refused, in the end with "no quorum".
     let expired = async {
         loop {
             match group
@@ -154,7 +154,8 @@ async fn an_unreachable_peer_is_not_hammered() {
     while started.elapsed() < Duration::from_secs(2) {
         group.propose("x".into()).await.unwrap();
     }
-    // 25 to 50 ms at first, up to a second later: about ten tries in two seconds, thousands without.
+    // The backoff is 25 to 50 ms at first, and up to a second later. That makes about ten tries in two seconds, instead
+    // of thousands.
     let tries = cluster.hub.opened_streams.load(SeqCst) - before;
     assert!((1..=40).contains(&tries), "{tries} tries in two seconds");
     cluster.shutdown().await;

@@ -19,7 +19,7 @@ async fn a_restarted_replica_gives_no_vote_for_one_lease() {
     let (mut cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;
     cluster.commit("one").await;
     let voter = cluster.others(leader)[0];
-    // A real request of the last election, to be sent again; both kinds of it look the same.
+    // Replay a real request of the last election. Votes and pre-votes have the same payload.
     let question = cluster.hub.recorded(VOTE)[0].1.clone();
     let asked = [PRE_VOTE, VOTE].map(|kind| (kind, question.clone()));
     for node in cluster.ids() {
@@ -168,7 +168,7 @@ async fn a_replica_that_lags_is_offered_no_leadership_and_holds_no_proposal_up()
         cluster.group(leader).transfer_leader(999, LIMIT).await,
         Err(TransferError::NotVoter(999))
     ));
-    // It still leads, at once.
+    // The leader still leads, and accepts a proposal at once.
     cluster.group(leader).propose("two".into()).await.unwrap();
     cluster.shutdown().await;
 }

@@ -1,4 +1,4 @@
-//! One test per hazard of the consensus library that this crate removes. Each fails without it.
+//! One test for each hazard of the consensus library that this crate guards against. Each test fails without its guard.
 
 mod durability;
 mod flow;

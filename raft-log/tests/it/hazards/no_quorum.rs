@@ -24,7 +24,8 @@ async fn lone_survivor(leads: bool) -> (Cluster<Rt>, u64) {
     (cluster, survivor)
 }
 
-/// The status is gathered for some milliseconds, so a quorum is found a little after it works.
+/// Waits until the group has its quorum again. The status is published with a delay of some milliseconds, so the quorum
+/// shows a little after it works.
 async fn found_again(group: &Group<Rt>) {
     let found = async {
         while group.quorum_lost().is_some() {
@@ -60,7 +61,7 @@ async fn a_leader_without_quorum_says_so_soon() {
     );
     assert!(started.elapsed() < SOON, "after {:?}", started.elapsed());
     assert!(group.quorum_lost().is_some());
-    // Known by now: nobody waits any more.
+    // The loss of the quorum is known by now, so calls fail without waiting.
     let started = Instant::now();
     let read = group.read_index(LONG_TIMEOUT).await;
     assert!(matches!(read, Err(ReadError::QuorumLost(_))), "{read:?}");

@@ -1,4 +1,4 @@
-//! A device that does not respond: no error comes, only silence.
+//! A device that hangs instead of returning an error.
 
 use std::time::{Duration, Instant};
 
@@ -26,7 +26,7 @@ async fn a_leader_whose_disk_hangs_hands_over_and_recovers() {
     let (group, log) = (cluster.group(leader), cluster.log(leader));
     let mut stalled = log.stalled();
     cluster.disk(leader).hold_syncs();
-    // Under way when the disk hangs: its followers may commit it, it must not wait for ever here.
+    // This proposal is in flight when the disk hangs. The followers may commit it, but it must not wait forever here.
     let under_way = tokio::spawn({
         let group = group.clone();
         async move { group.propose_within("two".into(), LONG_TIMEOUT).await }
@@ -91,7 +91,7 @@ async fn a_hung_follower_disk_does_not_stop_the_others() {
         .await
         .unwrap()
         .unwrap();
-    // Its leader is well, and it hears from it: a hung disk is no lost quorum.
+    // The follower hears from a healthy leader, so its hung disk is no lost quorum.
     let until = Instant::now() + Duration::from_millis(3 * cluster.config.quorum_timeout_ms);
     while Instant::now() < until {
         cluster.group(leader).propose("x".into()).await.unwrap();

@@ -15,7 +15,7 @@ use super::machine::{MachineDisk, TestMachine};
 use super::network::{Hub, Link, Node};
 
 pub const GROUP: u32 = 1;
-/// Long enough for a loaded machine; conditions end waits, not this.
+/// The timeout of waits, long enough for a loaded machine. A wait normally ends with its condition, long before this.
 pub const LIMIT: Duration = Duration::from_secs(60);
 
 pub struct Cluster<R: AsyncRuntime> {
@@ -243,12 +243,12 @@ impl<R: AsyncRuntime> Cluster<R> {
         }
     }
 
-    /// Proposes on whoever leads until it is committed; returns the command's place.
+    /// Proposes a command on whichever node leads until it is committed, and returns its index.
     pub async fn commit(&self, command: impl Into<Bytes>) -> u64 {
         self.commit_among(&self.running(), command).await
     }
 
-    /// The same on the leader that these nodes agree on.
+    /// Like `commit`, but on the leader that `nodes` agree on.
     pub async fn commit_among(&self, nodes: &[Node], command: impl Into<Bytes>) -> u64 {
         let command = command.into();
         let done = async {

@@ -37,7 +37,7 @@ impl MachineDisk {
         self.0.lock().clone()
     }
 
-    /// Holds what another one does, as after an installed snapshot.
+    /// Copies the durable state of another disk, as an installed snapshot would.
     pub fn copy_from(&self, other: &MachineDisk) {
         let applied = other.load();
         *self.0.lock() = applied;
@@ -103,7 +103,7 @@ impl TestMachine {
         self.live.lock().clone()
     }
 
-    /// Whether apply stands still. The thread that applies is blocked.
+    /// Pauses or resumes `apply`. While it is paused, the thread that applies is blocked.
     pub fn pause(&self, paused: bool) {
         *self.paused.lock() = paused;
         self.resumed.notify_all();

@@ -27,9 +27,9 @@ pub const NODE_HEARTBEAT: u32 = 11;
 pub struct Hub<R: AsyncRuntime> {
     state: Mutex<State<R>>,
     pub opened_streams: AtomicU64,
-    /// The lanes of those streams.
+    /// The lanes of the opened append streams.
     pub lanes: Mutex<HashSet<Lane>>,
-    /// The frames of those streams, once a test has put a list here.
+    /// Records the frames of the append streams, once a test has put a list here.
     pub append_frames: Mutex<Option<Vec<Bytes>>>,
     /// Frames of snapshots delivered.
     pub snapshot_frames: watch::Sender<u64>,
@@ -43,9 +43,9 @@ struct State<R: AsyncRuntime> {
     lost: BTreeSet<u32>,
     /// Control kinds that every node refuses, as if it didn't know them.
     unknown: BTreeSet<u32>,
-    /// From whom to whom messages wait.
+    /// The links, as pairs of sender and receiver, on which messages are held back.
     held: watch::Sender<BTreeSet<(Node, Node)>>,
-    /// From whom to whom answers to AppendEntries wait.
+    /// The links, as pairs of sender and receiver, on which responses to AppendEntries are held back.
     held_responses: watch::Sender<BTreeSet<(Node, Node)>>,
     /// How many AppendEntries were sent, held or not.
     appends: watch::Sender<BTreeMap<(Node, Node), u64>>,
@@ -132,7 +132,7 @@ impl<R: AsyncRuntime> Hub<R> {
         state.held.send_modify(|held| held.extend(links));
     }
 
-    /// Holds back answers to AppendEntries on these links, from who answers to who asked.
+    /// Holds back responses to AppendEntries on these links. Each link leads from the responder to the requester.
     pub fn hold_responses(&self, links: &[(Node, Node)]) {
         let state = self.state.lock();
         state.held_responses.send_modify(|held| held.extend(links));
@@ -187,7 +187,7 @@ impl<R: AsyncRuntime> Hub<R> {
             .collect()
     }
 
-    /// How often a node was tried with something else than a node heartbeat.
+    /// Returns how often `node` was contacted with anything but a node heartbeat.
     pub fn attempts(&self, node: Node) -> u64 {
         let heartbeats = self.recorded(NODE_HEARTBEAT);
         let state = self.state.lock();
