@@ -18,7 +18,8 @@ pub enum ValueRef<'a> {
     Int(i64),
     /// A floating-point number.
     Float(f64),
-    /// Bytes, a map, a nested or empty array, or no value. It exists, and compares with nothing.
+    /// Bytes, a map, a nested or empty array, or no value. Such a value passes `Test::Exists`, but every comparison
+    /// with it is false.
     Other,
 }
 
@@ -43,7 +44,8 @@ impl ValueRef<'_> {
         }
     }
 
-    /// `None` if the types differ, or for NaN. An integer is compared with a float as a float.
+    /// Compares two values. Returns `None` if the types differ, or for NaN. An integer is compared with a float as a
+    /// float.
     pub fn compare(self, other: ValueRef<'_>) -> Option<Ordering> {
         match (self, other) {
             (ValueRef::Text(left), ValueRef::Text(right)) => Some(left.cmp(right)),
@@ -75,7 +77,7 @@ pub enum Comparison {
 }
 
 impl Comparison {
-    /// Whether it holds between two values.
+    /// Whether the comparison holds between two values.
     pub fn holds(self, left: ValueRef<'_>, right: ValueRef<'_>) -> bool {
         left.compare(right).is_some_and(|order| match self {
             Comparison::Equal => order.is_eq(),
@@ -95,13 +97,13 @@ pub enum Test {
     Exists,
     /// The value is on the left of the comparison.
     Compare(Comparison, Value),
-    /// It is a string that the whole expression matches.
+    /// The value is a string that the expression matches as a whole.
     Matches(GoRegex),
-    /// It is a string that the expression doesn't match.
+    /// The value is a string that the expression doesn't match.
     DoesNotMatch(GoRegex),
-    /// It is a string that contains this one. A deletion may have it only from format level 7 on.
+    /// The value is a string that contains the given text. A deletion may use this test only from format level 7 on.
     Contains(Text),
-    /// The same, without regard to the case of ASCII letters.
+    /// Like `Contains`, but ignores the case of ASCII letters.
     ContainsIgnoringCase(Text),
 }
 
@@ -114,7 +116,7 @@ impl Test {
             (Test::Matches(regex), ValueRef::Text(text)) => regex.is_match(text),
             (Test::DoesNotMatch(regex), ValueRef::Text(text)) => !regex.is_match(text),
             (Test::Contains(part), ValueRef::Text(text)) => text.contains(&**part),
-            // A search for an id compares it with many others, which needs no copies.
+            // A search for an id compares it with many other ids. They are no longer than it, so no copies are needed.
             (Test::ContainsIgnoringCase(part), ValueRef::Text(text)) if text.len() <= part.len() => {
                 text.eq_ignore_ascii_case(part)
             }
@@ -138,7 +140,7 @@ pub enum Filter<F> {
     Any(Vec<Filter<F>>),
     /// A value of the field passes the test.
     Test(F, Test),
-    /// This doesn't hold. A deletion may have it only from format level 7 on.
+    /// The inner condition doesn't hold. A deletion may use a negation only from format level 7 on.
     Not(Box<Filter<F>>),
 }
 
@@ -167,7 +169,7 @@ impl<F> Filter<F> {
     /// Matches every record.
     pub const EVERY_RECORD: Filter<F> = Filter::All(Vec::new());
 
-    /// [`Filter::All`] without needless nesting.
+    /// Builds a [`Filter::All`] without needless nesting.
     pub fn all(filters: impl IntoIterator<Item = Filter<F>>) -> Filter<F> {
         let mut flat = Vec::new();
         for filter in filters {
@@ -180,7 +182,7 @@ impl<F> Filter<F> {
         <[_; 1]>::try_from(flat).map_or_else(Filter::All, |[only]| only)
     }
 
-    /// [`Filter::Any`] without needless nesting.
+    /// Builds a [`Filter::Any`] without needless nesting.
     pub fn any(filters: impl IntoIterator<Item = Filter<F>>) -> Filter<F> {
         let mut flat = Vec::new();
         for filter in filters {
@@ -193,12 +195,12 @@ impl<F> Filter<F> {
         <[_; 1]>::try_from(flat).map_or_else(Filter::Any, |[only]| only)
     }
 
-    /// A value of `field` equals `value`.
+    /// Builds the condition that a value of `field` equals `value`.
     pub fn equal(field: F, value: impl Into<Value>) -> Filter<F> {
         Filter::Test(field, Test::Compare(Comparison::Equal, value.into()))
     }
 
-    /// The same condition, with its fields named in another way.
+    /// Returns a copy of the condition in which `rename` has converted each field.
     pub fn map<G>(&self, rename: fn(&F) -> G) -> Filter<G> {
         let each = |filters: &[Filter<F>]| filters.iter().map(|filter| filter.map(rename)).collect();
         match self {
@@ -209,7 +211,7 @@ impl<F> Filter<F> {
         }
     }
 
-    /// Whether it has a [`Filter::Not`].
+    /// Whether the condition contains a [`Filter::Not`].
     pub fn has_negation(&self) -> bool {
         match self {
             Filter::All(filters) | Filter::Any(filters) => filters.iter().any(Filter::has_negation),

@@ -12,30 +12,30 @@ pub const UNKNOWN_SERVICE: &str = "unknown_service";
 pub struct Stream {
     /// The attributes of the resource.
     pub resource: Vec<Attribute>,
-    /// How many further ones were dropped.
+    /// The number of resource attributes that were dropped.
     pub dropped_resource_attributes: u32,
     /// The schema of the resource.
     pub resource_schema_url: Text,
     /// The name of the instrumentation scope.
     pub scope_name: Text,
-    /// Its version.
+    /// The version of the instrumentation scope.
     pub scope_version: Text,
-    /// Its attributes.
+    /// The attributes of the instrumentation scope.
     pub scope_attributes: Vec<Attribute>,
-    /// How many further ones were dropped.
+    /// The number of scope attributes that were dropped.
     pub dropped_scope_attributes: u32,
     /// The schema of the scope and its records.
     pub scope_schema_url: Text,
 }
 
 impl Stream {
-    /// The name of its service.
+    /// Returns the name of the stream's service.
     pub fn service(&self) -> &str {
         let name = find(&self.resource, SERVICE_NAME).and_then(Value::as_text);
         name.unwrap_or(UNKNOWN_SERVICE)
     }
 
-    /// About how much memory it takes.
+    /// Estimates the memory that the stream takes, in bytes.
     pub fn memory_bytes(&self) -> usize {
         let urls = text_bytes(&self.resource_schema_url) + text_bytes(&self.scope_schema_url);
         let scope = text_bytes(&self.scope_name) + text_bytes(&self.scope_version);

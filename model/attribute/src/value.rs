@@ -45,7 +45,7 @@ impl Attribute {
         Attribute { key, value }
     }
 
-    /// About how much memory it takes if it shares none.
+    /// Estimates the bytes that the attribute takes if it shares no memory with others.
     pub fn memory_bytes(&self) -> usize {
         size_of::<Text>() + ALLOCATION_BYTES + self.key.len() + self.value.memory_bytes()
     }
@@ -61,7 +61,7 @@ pub fn find<'a>(attributes: &'a [Attribute], key: &str) -> Option<&'a Value> {
 }
 
 impl Value {
-    /// The string, if it is one.
+    /// Returns the string, or `None` if the value has another type.
     pub fn as_text(&self) -> Option<&str> {
         match self {
             Value::Text(text) => Some(text),
@@ -69,7 +69,7 @@ impl Value {
         }
     }
 
-    /// About how much memory it takes if it shares none.
+    /// Estimates the bytes that the value takes if it shares no memory with others.
     pub fn memory_bytes(&self) -> usize {
         let content = match self {
             Value::Empty | Value::Bool(_) | Value::Int(_) | Value::Float(_) => return size_of::<Value>(),
@@ -90,7 +90,7 @@ impl Value {
     }
 }
 
-/// For people. Strings are quoted only within arrays and maps, and bytes are hexadecimal.
+/// Formats the value for people to read. Strings are quoted only within arrays and maps, and bytes are hexadecimal.
 impl fmt::Display for Value {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let comma = |at: usize| if at > 0 { "," } else { "" };
@@ -139,16 +139,17 @@ impl From<bool> for Value {
     }
 }
 
-/// The first value of a field in each of some rows. An array is one value.
+/// A dictionary-encoded column that holds the first value of one field for each row. An array counts as one value.
 #[derive(Debug, Clone)]
 pub struct Column {
-    /// `None` stands for a missing field. Each is used, and some may be equal.
+    /// The dictionary. `None` stands for a missing field. Every entry is used by some row, and entries need not be
+    /// distinct.
     pub values: Vec<Option<Value>>,
-    /// For each row, the place of its value in `values`.
+    /// For each row, the index of its value in `values`.
     pub codes: Vec<u32>,
 }
 
-/// About how much memory a text takes on the heap.
+/// Estimates the bytes that a text takes on the heap.
 pub fn text_bytes(text: &Text) -> usize {
     if text.is_empty() {
         0
@@ -157,7 +158,7 @@ pub fn text_bytes(text: &Text) -> usize {
     }
 }
 
-/// About how much memory a list of attributes takes on the heap.
+/// Estimates the bytes that a list of attributes takes on the heap.
 pub fn list_bytes(attributes: &[Attribute]) -> usize {
     attributes.iter().map(Attribute::memory_bytes).sum()
 }

@@ -19,7 +19,8 @@ pub enum LineField {
     AnyValue,
 }
 
-/// A condition that the store evaluates exactly. Its index serves equality, and [`quorate_attribute::Test::Contains`] of the text.
+/// A condition that the store evaluates exactly. The store's index speeds up tests for equality, and
+/// [`quorate_attribute::Test::Contains`] on the text.
 pub type LineFilter = Filter<LineField>;
 
 /// Whether a line passes a filter. This defines what the store's columns and index must agree with.
@@ -49,9 +50,9 @@ pub fn matches(filter: &LineFilter, line: &Line) -> bool {
 /// The columns that a query reads besides times and streams.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Needs {
-    /// Whether it reads the texts.
+    /// Whether the query reads the texts.
     pub text: bool,
-    /// The names of the metadata that it reads; `None` for all.
+    /// The names of the metadata that the query reads, or `None` for all.
     pub metadata: Option<Vec<Text>>,
 }
 
@@ -66,11 +67,11 @@ impl Needs {
 /// Some lines as columns. A column that the query doesn't [need](Needs) is empty.
 #[derive(Debug, Default)]
 pub struct LineBatch {
-    /// The time of each line, in nanoseconds since the Unix epoch. They are in no order.
+    /// The time of each line, in nanoseconds since the Unix epoch. The lines are not sorted.
     pub times_ns: Vec<u64>,
     /// The streams of the lines.
     pub streams: Vec<Arc<LineStream>>,
-    /// For each line, the place of its stream in `streams`.
+    /// For each line, the index of its stream in `streams`.
     pub stream_codes: Vec<u32>,
     /// The texts, one after the other.
     pub texts: String,
@@ -78,7 +79,7 @@ pub struct LineBatch {
     pub text_ends: Vec<usize>,
     /// The distinct pairs in the lines' own metadata.
     pub metadata: Vec<Label>,
-    /// The places in `metadata` of the pairs of all lines, line by line.
+    /// The metadata pairs of all lines, line by line, as indexes into `metadata`.
     pub metadata_codes: Vec<u32>,
     /// Where the pairs of each line end in `metadata_codes`.
     pub metadata_ends: Vec<usize>,
@@ -98,7 +99,7 @@ impl LineBatch {
         &self.texts[range(&self.text_ends, row)]
     }
 
-    /// The places in [`LineBatch::metadata`] of a line's own metadata.
+    /// Returns a line's own metadata, as indexes into [`LineBatch::metadata`].
     #[inline]
     pub fn metadata_of(&self, row: usize) -> &[u32] {
         &self.metadata_codes[range(&self.metadata_ends, row)]

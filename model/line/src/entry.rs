@@ -19,18 +19,18 @@ pub enum Direction {
 pub struct Entry {
     /// Nanoseconds since the Unix epoch.
     pub time_ns: u64,
-    /// Its text.
+    /// The text of the line.
     pub text: String,
-    /// The labels of its stream.
+    /// The labels of the line's stream.
     pub labels: Vec<Label>,
-    /// Its structured metadata.
+    /// The structured metadata of the line.
     pub metadata: Vec<Label>,
     /// The labels that stages have added or changed.
     pub parsed: Vec<Label>,
 }
 
 impl Entry {
-    /// About how much memory it takes if it shares none.
+    /// Estimates the bytes that the entry takes if it shares no memory with others.
     pub fn memory_bytes(&self) -> usize {
         let labels = [&self.labels, &self.metadata, &self.parsed].into_iter().flatten();
         let labels = labels.map(|(name, value)| size_of::<Label>() + name.len() + value.len());

@@ -11,7 +11,8 @@ pub const SERVICE_NAME: &str = "service_name";
 pub const DETECTED_LEVEL: &str = "detected_level";
 /// What a query appends to the name of metadata or of a parsed label, if the stream has a label of that name.
 pub const EXTRACTED: &str = "_extracted";
-/// What a label takes besides its texts, if it shares neither.
+/// The bytes that a label takes in addition to the content of its name and value, if it shares neither with other
+/// labels.
 const LABEL_BYTES: usize = size_of::<Label>() + 64;
 
 /// A name and a value.
@@ -25,7 +26,7 @@ pub struct LineStream {
     key: u64,
 }
 
-/// Of two labels with one name, the first stays.
+/// Sorts labels by name. If two have the same name, the first is kept.
 fn sorted(mut labels: Vec<Label>) -> Vec<Label> {
     labels.sort_by(|one, other| one.0.cmp(&other.0));
     labels.dedup_by(|later, earlier| later.0 == earlier.0);
@@ -38,7 +39,8 @@ fn memory_bytes(labels: &[Label]) -> usize {
 }
 
 impl LineStream {
-    /// Sorts both lists by name, and keeps the first of equal names. A label with an empty value is no label.
+    /// Creates a stream. Sorts both lists by name, and keeps the first of equal names. Labels with an empty value are
+    /// dropped.
     pub fn new(mut labels: Vec<Label>, metadata: Vec<Label>) -> LineStream {
         labels.retain(|(_, value)| !value.is_empty());
         let (labels, metadata) = (sorted(labels), sorted(metadata));
@@ -53,23 +55,23 @@ impl LineStream {
         }
     }
 
-    /// Its labels, by name.
+    /// Returns the stream's labels, sorted by name.
     pub fn labels(&self) -> &[Label] {
         &self.labels
     }
 
-    /// The shared metadata, by name. A line's own metadata of the same name takes precedence.
+    /// Returns the shared metadata, sorted by name. A line's own metadata of the same name takes precedence.
     pub fn metadata(&self) -> &[Label] {
         &self.metadata
     }
 
-    /// A hash of its labels that begins with a hash of its service, so that similar lines are stored together. It is a part
-    /// of the formats.
+    /// Returns a hash of the stream's labels. Its highest bits are a hash of the service, so that similar lines are
+    /// stored together. The stored formats depend on this hash.
     pub fn key(&self) -> u64 {
         self.key
     }
 
-    /// About how much memory it takes.
+    /// Estimates the memory that the stream takes, in bytes.
     pub fn memory_bytes(&self) -> usize {
         size_of::<LineStream>() + memory_bytes(&self.labels) + memory_bytes(&self.metadata)
     }
@@ -78,18 +80,18 @@ impl LineStream {
 /// A log line.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Line {
-    /// Its stream.
+    /// The stream that the line belongs to.
     pub stream: Arc<LineStream>,
     /// Nanoseconds since the Unix epoch.
     pub time_ns: u64,
-    /// Its text, which may have several lines.
+    /// The text, which may contain line breaks.
     pub text: String,
-    /// Its own structured metadata. The names are distinct, and their order has no meaning.
+    /// The line's own structured metadata. The names are distinct, and their order has no meaning.
     pub metadata: Vec<Label>,
 }
 
 impl Line {
-    /// About how much memory it takes without its stream.
+    /// Estimates the bytes that the line takes, without its stream.
     pub fn memory_bytes(&self) -> usize {
         size_of::<Line>() + self.text.len() + memory_bytes(&self.metadata)
     }

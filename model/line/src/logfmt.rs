@@ -1,11 +1,11 @@
-//! Reads `key=value key="a value"` in place, and goes on after a malformed pair.
+//! Reads `key=value key="a value"` in place, and continues after a malformed pair.
 
 use crate::quoted;
 
-/// The letters of the escapes in a value.
+/// The characters that may follow a backslash in a value.
 const ESCAPES: &[u8] = b"\"'\\/bfnrtu";
 
-/// What is wrong, in the words that Loki shows in `__error_details__`.
+/// A syntax error, in the words that Loki shows in `__error_details__`.
 #[derive(Debug, thiserror::Error)]
 #[error("logfmt syntax error at pos {} : {what}", .at + 1)]
 pub struct LogfmtError {
@@ -59,7 +59,7 @@ impl<'a> Pairs<'a> {
         error
     }
 
-    /// The next key and its value. `buffer` is for values with escapes.
+    /// Returns the next key and its value. A value with escapes is decoded into `buffer`.
     pub fn read<'b>(&mut self, buffer: &'b mut Vec<u8>) -> Result<Option<(&'a str, &'b str)>, LogfmtError>
     where
         'a: 'b,

@@ -2,9 +2,9 @@
 
 use quorate_series::quote::read_escape;
 
-/// How many bytes come before the first that is one of `ends` or is less than `below`, which is at most 128.
+/// Counts the bytes before the first byte that is one of `ends` or is less than `below`. `below` must be at most 128.
 ///
-/// It reads eight bytes at a time. Runs are too short for `memchr` to gain what a call costs.
+/// The function reads eight bytes at a time. Runs are too short for `memchr` to make up for the cost of calling it.
 #[inline(always)]
 pub fn run<const N: usize>(text: &[u8], ends: [u8; N], below: u8) -> usize {
     let each = |byte: u8| u64::from_le_bytes([byte; 8]);
@@ -39,7 +39,7 @@ pub fn split(text: &[u8], quote: u8) -> Option<(&[u8], &[u8])> {
     }
 }
 
-/// What the content of a string says, with the escapes of JSON and of Go. An unknown escape stands for itself.
+/// Decodes the escapes of JSON and of Go in the content of a string. An unknown escape is left as it is.
 #[inline]
 pub fn unescaped<'a>(content: &'a [u8], buffer: &'a mut Vec<u8>) -> &'a [u8] {
     let lenient = |after, out: &mut Vec<u8>| {
@@ -54,7 +54,7 @@ pub fn unescaped<'a>(content: &'a [u8], buffer: &'a mut Vec<u8>) -> &'a [u8] {
     }
 }
 
-/// The same, but a content with an unknown escape stands for itself as a whole.
+/// Like `unescaped`, but returns the whole content unchanged if it has an unknown escape.
 #[inline]
 pub fn unescaped_if_valid<'a>(content: &'a [u8], buffer: &'a mut Vec<u8>) -> &'a [u8] {
     match copy_if_escaped(content, buffer, escape) {
@@ -63,7 +63,8 @@ pub fn unescaped_if_valid<'a>(content: &'a [u8], buffer: &'a mut Vec<u8>) -> &'a
     }
 }
 
-/// Whether `content` has escapes. If so, it is in `buffer`, with what `read` appends for each. `None` if `read` fails.
+/// Returns whether `content` has escapes. If so, copies it to `buffer`, and calls `read` to append the decoded form of
+/// each escape. Returns `None` if `read` fails.
 #[inline(always)]
 fn copy_if_escaped<'a>(
     mut content: &'a [u8],
@@ -84,13 +85,15 @@ fn copy_if_escaped<'a>(
     Some(true)
 }
 
-/// What the content of a string of JSON says; `None` if an escape is wrong. Only one with escapes is copied into `buffer`.
+/// Decodes the content of a JSON string, or returns `None` if an escape is invalid. The content is copied into `buffer`
+/// only if it has escapes.
 #[inline]
 pub fn strictly_unescaped<'a>(content: &'a str, buffer: &'a mut Vec<u8>) -> Option<&'a str> {
     with_escapes(content, b"\"\\/bfnrtu", buffer)
 }
 
-/// The same with the escapes that begin with these letters, none of which stands for a single byte above ASCII.
+/// Like `strictly_unescaped`, but accepts the escapes that begin with one of `letters`. None of these escapes may stand
+/// for a single byte above ASCII.
 #[inline]
 pub(crate) fn with_escapes<'a>(content: &'a str, letters: &[u8], buffer: &'a mut Vec<u8>) -> Option<&'a str> {
     let strict = |after: &'a [u8], out: &mut Vec<u8>| {

@@ -7,8 +7,8 @@ use crate::histogram::Histogram;
 
 /// Timestamps (Unix milliseconds) and values of one series, in strictly increasing time order.
 ///
-/// The first two vectors always have the same length. Values keep their exact bits, stale markers included. Samples
-/// that are histograms are few or none in most series, so they stand aside: a series without them costs nothing more.
+/// The first two vectors always have the same length. Values keep their exact bits, stale markers included. Most series
+/// have few histogram samples or none, so these are kept in a separate list, which costs a series without them nothing.
 #[derive(Clone, Debug, Default)]
 pub struct SampleColumns {
     /// Unix milliseconds, strictly increasing.
@@ -18,7 +18,8 @@ pub struct SampleColumns {
     pub values: Vec<f64>,
     /// The samples that are histograms, each with its index in the columns, ascending.
     pub histograms: Vec<(usize, Arc<Histogram>)>,
-    /// The last histogram before the columns, if it was at hand: it shows whether the first one is a reset.
+    /// The last histogram before the columns, if it was available. It shows whether the first histogram in the columns
+    /// is a counter reset.
     pub lead: Option<Arc<Histogram>>,
     /// The start timestamp of each sample in Unix milliseconds, 0 where it is unknown. Empty if no sample has one.
     pub starts: Vec<i64>,
@@ -78,7 +79,7 @@ impl SampleColumns {
         }
     }
 
-    /// Takes out the samples that are histograms, with their timestamps; numbers are left.
+    /// Removes the histogram samples and returns them with their timestamps. The float samples remain.
     pub fn take_histograms(&mut self) -> Vec<(i64, Arc<Histogram>)> {
         let histograms = std::mem::take(&mut self.histograms);
         if histograms.is_empty() {
@@ -96,7 +97,7 @@ impl SampleColumns {
         taken
     }
 
-    /// Forgets the samples and keeps the memory.
+    /// Removes all samples and keeps the allocated memory.
     #[inline]
     pub fn clear(&mut self) {
         self.timestamps.clear();
@@ -106,7 +107,8 @@ impl SampleColumns {
         self.starts.clear();
     }
 
-    /// Takes the starts of these samples from those of a hidden series; see `__start_timestamp__`.
+    /// Sets the start timestamp of each sample to the value that `hidden_series` has at the same time, or to 0 if it
+    /// has none. See `__start_timestamp__`.
     pub fn set_starts(&mut self, hidden_series: &SampleColumns) {
         self.starts.clear();
         if hidden_series.is_empty() {
@@ -121,7 +123,7 @@ impl SampleColumns {
         }));
     }
 
-    /// Whether the counter began anew between the sample before the one at `index` and that one, as its starts say.
+    /// Whether the start timestamps show that the counter was reset between the samples at `index - 1` and `index`.
     pub fn began_anew(&self, index: usize) -> bool {
         let Some([start_before, start]) = self.starts_up_to(index) else {
             return false;
@@ -134,7 +136,8 @@ impl SampleColumns {
         match start.cmp(&time_before) {
             Ordering::Less => false,
             Ordering::Greater => true,
-            // Each sample counts from the one before, or the start is unknown and so was the one before.
+            // The sample starts where the previous one ended. That is a reset, unless the previous start was unknown:
+            // then this one counts as unknown too.
             Ordering::Equal => start_before != 0 && start_before < time_before,
         }
     }
@@ -148,7 +151,7 @@ impl SampleColumns {
         })
     }
 
-    /// The starts of the sample before the one at `index` and of that one, if any are known of the series.
+    /// Returns the start timestamps of the samples at `index - 1` and `index`, if the series has start timestamps.
     fn starts_up_to(&self, index: usize) -> Option<[i64; 2]> {
         let two = self.starts.get(index.checked_sub(1)?..=index)?;
         two.try_into().ok()
@@ -247,14 +250,14 @@ mod tests {
             (columns.began_anew(1), columns.start_overlaps(1))
         };
         for (starts, expected) in [
-            // The same counter, or one of which nothing is known.
+            // The counter continues, or its start is unknown.
             ([10, 10], (false, false)),
             ([10, 0], (false, false)),
             ([0, 200], (false, false)),
             ([0, 300], (false, false)),
             ([10, 150], (true, false)),
             ([0, 101], (true, false)),
-            // From the sample before on.
+            // The second sample starts at the time of the first.
             ([10, 100], (true, false)),
             ([0, 100], (false, false)),
             ([100, 100], (false, false)),

@@ -2,26 +2,27 @@
 
 use crate::quote::quote;
 
-/// Why a text is no duration, in Go's words.
+/// Why a text is not a valid duration, in Go's words.
 #[derive(Debug, thiserror::Error)]
 pub enum DurationError {
-    /// It is malformed, or too long for 64 bits.
+    /// The text is malformed, or the duration doesn't fit in 64 bits.
     #[error("time: invalid duration {}", quote(.0.as_bytes()))]
     Invalid(String),
-    /// A number in it has no unit.
+    /// A number in the text has no unit.
     #[error("time: missing unit in duration {}", quote(.0.as_bytes()))]
     NoUnit(String),
-    /// The unit, and the text.
+    /// A unit is unknown. The fields are the unit and the whole text.
     #[error("time: unknown unit {} in duration {}", quote(.0.as_bytes()), quote(.1.as_bytes()))]
     Unit(String, String),
 }
 
 const SECOND_NS: i64 = 1_000_000_000;
 const DAY_NS: i64 = 86_400 * SECOND_NS;
-/// Further digits are less than a nanosecond, even of a year.
+/// The number of digits of a fraction that are read. Further digits amount to less than a nanosecond, even if the unit
+/// is a year.
 const FRACTION_DIGITS: usize = 18;
 
-/// Splits a text where its characters end to belong.
+/// Splits a text before the first character for which `belongs` is false.
 pub fn split_while(text: &str, belongs: impl Fn(char) -> bool) -> (&str, &str) {
     text.split_at(text.find(|next| !belongs(next)).unwrap_or(text.len()))
 }

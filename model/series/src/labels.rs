@@ -153,7 +153,8 @@ pub fn canonical_pairs(bytes: &[u8]) -> impl Iterator<Item = LabelPair<'_>> {
     CanonicalPairs(bytes)
 }
 
-/// What is left of canonical bytes. Not a closure: that would be a call for each pair.
+/// Iterates over the labels in the remaining canonical bytes. This is a struct because a closure would cost a call for
+/// each pair.
 struct CanonicalPairs<'a>(&'a [u8]);
 
 impl<'a> Iterator for CanonicalPairs<'a> {
@@ -234,7 +235,7 @@ impl<'a> IntoIterator for &'a Labels {
 impl Ord for Labels {
     /// Prometheus's `labels.Compare`: pairwise by name, then value; a prefix comes first.
     fn cmp(&self, other: &Self) -> Ordering {
-        // Sets that are compared mostly begin alike. Labels that lie within equal bytes are skipped.
+        // Sets that are compared usually have a common prefix. The labels that lie within it are skipped.
         let words = self.0.as_chunks::<8>().0.iter().zip(other.0.as_chunks::<8>().0);
         let equal = 8 * words.take_while(|(own, other)| own == other).count();
         let from: usize = canonical_pairs(&self.0[..equal])

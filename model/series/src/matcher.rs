@@ -39,12 +39,12 @@ pub struct MatcherError {
     pub source: GoRegexError,
 }
 
-/// Values that are known by name.
+/// The values that a matcher lists explicitly.
 #[derive(Clone, Copy, Debug)]
 pub enum Values<'a> {
-    /// A single one.
+    /// A single value.
     One(&'a str),
-    /// Those of a regular expression.
+    /// The values that a regular expression lists.
     Many(&'a Texts),
 }
 
@@ -65,7 +65,7 @@ impl<'a> Values<'a> {
         }
     }
 
-    /// Each once.
+    /// Returns each value once.
     pub fn iter(self) -> impl Iterator<Item = &'a str> {
         let (one, many) = match self {
             Values::One(value) => (Some(value), None),
@@ -120,7 +120,7 @@ impl Matcher {
         &self.value
     }
 
-    /// What its regular expression takes in memory, bytes; 0 without one.
+    /// Returns the bytes of memory that the matcher's regular expression takes, or 0 if it has none.
     pub fn regex_bytes(&self) -> usize {
         self.regex.as_ref().map_or(0, GoRegex::memory_bytes)
     }
@@ -140,13 +140,14 @@ impl Matcher {
         self.matches("")
     }
 
-    /// The only values that pass, if they are known by name: of `=`, and of `=~` with a list of them.
+    /// Returns the only values that pass, if they can be listed. That is the case for `=`, and for `=~` with a list of
+    /// values.
     pub fn values(&self) -> Option<Values<'_>> {
         self.positive_values().filter(|_| !self.is_negative())
     }
 
-    /// The values that the positive form of this matcher (`=` for `!=`, `=~` for `!~`) accepts, when they are known by
-    /// name.
+    /// Returns the values that the positive form of this matcher (`=` for `!=`, `=~` for `!~`) accepts, if they can be
+    /// listed.
     pub fn positive_values(&self) -> Option<Values<'_>> {
         match &self.regex {
             None => Some(Values::One(&self.value)),
@@ -154,7 +155,7 @@ impl Matcher {
         }
     }
 
-    /// What the values begin with that the positive form accepts, when there are fewer such beginnings than `max`.
+    /// Returns the prefixes of the values that the positive form accepts, if there are several but fewer than `max`.
     pub fn positive_starts(&self, max: usize) -> Option<impl Iterator<Item = Start<'_>>> {
         self.regex.as_ref().and_then(|regex| regex.starts(max))
     }

@@ -26,7 +26,7 @@ pub enum MetricType {
 }
 
 impl MetricType {
-    /// By their numbers in Prometheus's remote write.
+    /// All types, in the order of their numbers in Prometheus's remote write.
     pub const ALL: [Self; 8] = [
         Self::Unknown,
         Self::Counter,
@@ -38,7 +38,7 @@ impl MetricType {
         Self::StateSet,
     ];
 
-    /// As Prometheus's API names it.
+    /// Returns the name of the type in Prometheus's API.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Unknown => "unknown",
@@ -56,10 +56,10 @@ impl MetricType {
 /// The metadata of a metric family.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Metadata {
-    /// What its values mean.
+    /// The type of the family.
     pub kind: MetricType,
     /// The help text.
     pub help: String,
-    /// The unit of its values.
+    /// The unit of the family's values.
     pub unit: String,
 }

@@ -3,14 +3,14 @@
 /// What is needed of the series that match. The default is everything.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Needs<'a> {
-    /// Of each series, only the newest sample in the window is looked at: it may come alone.
+    /// The reader uses only the newest sample of each series in the window, so the others may be left out.
     pub newest_only: bool,
-    /// Only labels with these names are looked at, and not the order of the series: others may be left out, and the
-    /// series come in any order.
+    /// The reader uses only the labels with these names, and doesn't depend on the order of the series. Other labels
+    /// may be left out, and the series may come in any order.
     pub labels: Option<&'a [String]>,
-    /// With `newest_only` and `labels`: no value is looked at, only how many series have one. Series that are left with
-    /// the same labels may come as one, unless their newest sample is a stale marker.
+    /// Together with `newest_only` and `labels`: the reader uses no values, and only counts the series that have one.
+    /// Series whose remaining labels are equal may be returned as one, unless their newest sample is a stale marker.
     pub count_only: bool,
-    /// Start timestamps are not looked at.
+    /// The reader doesn't use start timestamps.
     pub without_starts: bool,
 }

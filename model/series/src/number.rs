@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-/// Below this, floats hold every integer, 2^53.
+/// 2^53. Floats represent every integer below it exactly.
 const EXACT_INTEGERS: f64 = 9_007_199_254_740_992.0;
 
 fn push_integer(out: &mut String, value: u64) {
@@ -34,11 +34,12 @@ pub fn push_decimal(out: &mut String, value: f64) {
     if magnitude < EXACT_INTEGERS && magnitude.fract() == 0.0 {
         push_integer(out, magnitude as u64);
     } else if (1e-5..EXACT_INTEGERS).contains(&magnitude) {
-        // In this range it writes no exponent. Of two texts that are as short and as near it takes the even one, as
-        // Go does.
+        // In this range `zmij` writes no exponent. If two texts are equally short and equally close to the value, it
+        // chooses the even one, as Go does.
         out.push_str(zmij::Buffer::new().format_finite(magnitude));
     } else {
-        // Rust's `Display` is as short, without exponent. Out here no two texts are as near.
+        // Rust's `Display` also writes the shortest digits, and never an exponent. Outside the range above there are no
+        // ties between two texts.
         let _infallible = write!(out, "{magnitude}");
     }
 }

@@ -3,12 +3,12 @@
 /// Why a quoted string can't be read; offsets are bytes from the opening quote.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct QuoteError {
-    /// In Go's words.
+    /// The error message, in Go's words.
     pub message: String,
 }
 
-/// Reads the string literal at the start of `text`, which begins with `"`, `'` or a backtick. Answers its bytes and
-/// its length with the quotes.
+/// Reads the string literal at the start of `text`, which begins with `"`, `'` or a backtick. Returns the decoded
+/// bytes, and the length of the literal including its quotes.
 pub fn read_quoted(text: &str) -> Result<(Vec<u8>, usize), QuoteError> {
     let bytes = text.as_bytes();
     let Some(&delimiter) = bytes.first() else {
@@ -35,7 +35,7 @@ pub fn read_quoted(text: &str) -> Result<(Vec<u8>, usize), QuoteError> {
     }
 }
 
-/// Reads what follows a backslash, pushes what it stands for and answers how many bytes it took.
+/// Reads the escape that follows a backslash, appends its value to `value`, and returns how many bytes it read.
 pub fn read_escape(text: &[u8], delimiter: u8, value: &mut Vec<u8>) -> Result<usize, QuoteError> {
     let Some(kind) = first_char(text) else {
         return Err(error("escape sequence not terminated"));

@@ -10,8 +10,8 @@ pub const DAY_MS: i64 = 24 * HOUR_MS;
 /// shows that the clocks were set back. The value is part of format level 7, because replicas apply entries by it.
 pub const MAX_CLOCK_LAG_MS: i64 = 5 * 60_000;
 
-/// A time in milliseconds since the Unix epoch as a date, as RFC 3339 has it: `2026-11-21T12:00:00.5Z`. Beyond the year
-/// 9999 it stays a number.
+/// Formats a time in Unix milliseconds as an RFC 3339 date, such as `2026-11-21T12:00:00.5Z`. A time beyond the year
+/// 9999 is written as a number.
 pub fn show_time_ms(timestamp_ms: i64) -> String {
     Timestamp::from_millisecond(timestamp_ms)
         .map_or_else(|_| format!("{timestamp_ms} ms"), |time| time.to_string())

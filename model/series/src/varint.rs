@@ -26,7 +26,7 @@ pub fn zigzag(value: i64) -> u64 {
     ((value << 1) ^ (value >> 63)) as u64
 }
 
-/// What [`zigzag`] was given.
+/// Reverses [`zigzag`].
 #[inline]
 pub fn unzigzag(value: u64) -> i64 {
     ((value >> 1) as i64) ^ -((value & 1) as i64)
@@ -90,14 +90,15 @@ impl<'a> Reader<'a> {
             self.at += 2;
             return Some(u64::from(first & 0x7f) | u64::from(*second) << 7);
         }
-        // On a copy, so that callers can keep the reader in registers.
+        // Work on a copy, so that callers can keep the reader in registers.
         let mut long = *self;
         let value = long.varint_long();
         self.at = long.at;
         value
     }
 
-    /// [`Self::varint`] for a column of numbers whose lengths are unpredictable: no branch depends on them.
+    /// Like [`Self::varint`], but for a column of numbers whose lengths are unpredictable. No branch depends on the
+    /// length.
     #[inline(always)]
     pub fn varint_of_column(&mut self) -> Option<u64> {
         let word = self.bytes.get(self.at..).and_then(<[u8]>::first_chunk);
@@ -134,7 +135,7 @@ impl<'a> Reader<'a> {
         None
     }
 
-    /// What [`put_i64`] wrote.
+    /// Reads what [`put_i64`] wrote.
     #[inline]
     pub fn varint_i64(&mut self) -> Option<i64> {
         self.varint().map(unzigzag)

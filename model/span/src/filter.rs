@@ -33,7 +33,7 @@ impl Scope {
         Scope::Link,
     ];
 
-    /// Its word in TraceQL.
+    /// Returns the scope's keyword in TraceQL.
     pub const fn name(self) -> &'static str {
         match self {
             Scope::Resource => "resource",
@@ -56,7 +56,7 @@ impl Scope {
     }
 }
 
-/// A property of a span. Those of events and links, and arrays, have several values.
+/// A property of a span. Properties of events and links can have several values, and so can arrays.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Field {
     /// The name of the operation.
@@ -79,7 +79,7 @@ pub enum Field {
     ParentId,
     /// The name of the instrumentation scope.
     ScopeName,
-    /// Its version.
+    /// The version of the instrumentation scope.
     ScopeVersion,
     /// The name of an event.
     EventName,

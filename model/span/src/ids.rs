@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// Why a text is no id.
+/// Why a text is not a valid id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("expected a {what} id of 1 to {digits} hexadecimal digits, found {found:?}")]
 pub struct IdError {
@@ -21,12 +21,12 @@ macro_rules! id {
         pub struct $name(pub $number);
 
         impl $name {
-            /// The id that OTLP gives as these bytes; `None` if their number is wrong.
+            /// Converts the bytes of an id in OTLP. Returns `None` if their length is wrong.
             pub fn from_bytes(bytes: &[u8]) -> Option<$name> {
                 Some($name(<$number>::from_be_bytes(bytes.try_into().ok()?)))
             }
 
-            /// The bytes of OTLP.
+            /// Returns the id as OTLP encodes it.
             pub fn to_bytes(self) -> [u8; $digits / 2] {
                 self.0.to_be_bytes()
             }
@@ -44,7 +44,7 @@ macro_rules! id {
             }
         }
 
-        /// Leading zeros may be missing, because Jaeger and Tempo leave them out.
+        /// Parses an id. Leading zeros may be missing, because Jaeger and Tempo leave them out.
         impl FromStr for $name {
             type Err = IdError;
 

@@ -1,12 +1,12 @@
-//! Zipkin's tracers give the client and the server of a call the same span id.
+//! Separates spans that share an id. Zipkin's tracers give the client and the server of a call the same span id.
 
 use std::collections::{HashMap, HashSet};
 
 use crate::ids::SpanId;
 use crate::span::{Kind, Span};
 
-/// Makes each server span that has the id of a client span the child of that client, with the lowest unused id and with the
-/// children of the shared id. Jaeger and Tempo do the same before they show a trace.
+/// Makes each server span that has the id of a client span a child of that client. The server span gets the lowest
+/// unused id, and takes over the children of the shared id. Jaeger and Tempo do the same before they show a trace.
 pub fn separate_shared_ids(trace: &mut [Span]) {
     let clients = trace.iter().filter(|span| span.kind == Kind::Client);
     let clients: HashSet<SpanId> = clients.map(|span| span.span_id).collect();
@@ -34,7 +34,7 @@ mod tests {
     use super::Kind::{Client, Internal, Server};
     use super::*;
 
-    /// Each span is its kind, its id, and its parent's id or 0.
+    /// Runs `separate_shared_ids` on spans that are given as their kind, their id, and their parent's id or 0.
     fn separated<const N: usize>(spans: [(Kind, u64, u64); N]) -> [(u64, u64); N] {
         let mut spans = spans.map(|(kind, id, parent)| Span {
             kind,

@@ -24,12 +24,12 @@ macro_rules! numbered {
                 $name::ALL.get(usize::try_from(number).ok()?).copied()
             }
 
-            /// Its word in TraceQL.
+            /// Returns the value's keyword in TraceQL.
             pub const fn name(self) -> &'static str {
                 match self { $($name::$variant => $word,)+ }
             }
 
-            /// The value with this word.
+            /// Returns the value that has this keyword in TraceQL.
             pub fn from_name(name: &str) -> Option<$name> {
                 $name::ALL.iter().copied().find(|value| value.name() == name)
             }
@@ -45,13 +45,13 @@ numbered!(
         Unspecified = 0, "unspecified";
         /// Work within one process.
         Internal = 1, "internal";
-        /// It handles a request.
+        /// The span handles a request.
         Server = 2, "server";
-        /// It sends a request.
+        /// The span sends a request.
         Client = 3, "client";
-        /// It sends a message.
+        /// The span sends a message.
         Producer = 4, "producer";
-        /// It handles a message.
+        /// The span handles a message.
         Consumer = 5, "consumer";
     }
 );
@@ -62,9 +62,9 @@ numbered!(
         /// The sender didn't say.
         #[default]
         Unset = 0, "unset";
-        /// It succeeded.
+        /// The operation succeeded.
         Ok = 1, "ok";
-        /// It failed.
+        /// The operation failed.
         Error = 2, "error";
     }
 );
@@ -74,41 +74,41 @@ numbered!(
 pub struct Event {
     /// Nanoseconds since the Unix epoch.
     pub time_ns: u64,
-    /// Its name.
+    /// The name of the event.
     pub name: Text,
-    /// Its attributes.
+    /// The attributes of the event.
     pub attributes: Vec<Attribute>,
-    /// How many further ones were dropped.
+    /// The number of the event's attributes that were dropped.
     pub dropped_attributes: u32,
 }
 
 /// A reference to another span.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Link {
-    /// The trace of that span.
+    /// The trace of the linked span.
     pub trace_id: TraceId,
-    /// That span.
+    /// The id of the linked span.
     pub span_id: SpanId,
-    /// Its W3C `tracestate`.
+    /// The W3C `tracestate` of the linked span.
     pub trace_state: Text,
     /// OTLP's flags.
     pub flags: u32,
     /// The attributes of the link.
     pub attributes: Vec<Attribute>,
-    /// How many further ones were dropped.
+    /// The number of the link's attributes that were dropped.
     pub dropped_attributes: u32,
 }
 
 /// One operation of a trace.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Span {
-    /// Where it comes from.
+    /// The resource and instrumentation scope that the span comes from.
     pub stream: Arc<Stream>,
-    /// Its trace.
+    /// The id of the span's trace.
     pub trace_id: TraceId,
-    /// Its id.
+    /// The id of the span.
     pub span_id: SpanId,
-    /// Its parent. That span may be missing, and parents may form a cycle.
+    /// The id of the parent span. That span may be missing, and parents may form a cycle.
     pub parent_id: Option<SpanId>,
     /// The W3C `tracestate`.
     pub trace_state: Text,
@@ -116,42 +116,42 @@ pub struct Span {
     pub flags: u32,
     /// The name of the operation.
     pub name: Text,
-    /// Its role.
+    /// The role of the span in a request.
     pub kind: Kind,
-    /// Nanoseconds since the Unix epoch, by the sender's clock.
+    /// When the span began, in nanoseconds since the Unix epoch, by the sender's clock.
     pub start_ns: u64,
-    /// How long it took.
+    /// How long the operation took, in nanoseconds.
     pub duration_ns: u64,
-    /// Its outcome.
+    /// The outcome of the operation.
     pub status: Status,
     /// What the sender says about an error.
     pub status_message: Text,
-    /// Its attributes.
+    /// The attributes of the span.
     pub attributes: Vec<Attribute>,
-    /// How many further ones were dropped.
+    /// The number of attributes that were dropped.
     pub dropped_attributes: u32,
-    /// Its events.
+    /// The events that happened during the span.
     pub events: Vec<Event>,
-    /// How many further ones were dropped.
+    /// The number of events that were dropped.
     pub dropped_events: u32,
-    /// Its links.
+    /// The links to other spans.
     pub links: Vec<Link>,
-    /// How many further ones were dropped.
+    /// The number of links that were dropped.
     pub dropped_links: u32,
 }
 
 impl Span {
-    /// The name of its service.
+    /// Returns the name of the span's service.
     pub fn service(&self) -> &str {
         self.stream.service()
     }
 
-    /// When it ended, in nanoseconds since the Unix epoch.
+    /// Returns when the span ended, in nanoseconds since the Unix epoch.
     pub fn end_ns(&self) -> u64 {
         self.start_ns.saturating_add(self.duration_ns)
     }
 
-    /// About how much memory it takes without its stream, if it shares none.
+    /// Estimates the bytes that the span takes without its stream, if it shares no memory with others.
     pub fn memory_bytes(&self) -> usize {
         let event = |one: &Event| size_of::<Event>() + text_bytes(&one.name) + list_bytes(&one.attributes);
         let link =

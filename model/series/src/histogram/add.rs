@@ -9,16 +9,16 @@ use super::{CounterResetHint, Histogram, Span};
 #[error("cannot apply this operation on histograms with a mix of exponential and custom bucket schemas")]
 pub struct IncompatibleSchemas;
 
-/// What had to be settled to add two histograms.
+/// The conflicts that had to be resolved to add two histograms.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Reconciled {
-    /// One says that there was a counter reset, the other that there was none.
+    /// One histogram says that there was a counter reset, and the other that there was none.
     pub counter_reset_collision: bool,
     /// Custom bounds differed; those that both have were kept.
     pub custom_bounds: bool,
 }
 
-/// A histogram whose counts are of some kind of number.
+/// A histogram that is generic over the type of its counts, so that sums can be plain or compensated.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sum<T> {
     pub(super) hint: CounterResetHint,
@@ -49,7 +49,7 @@ impl Sum<f64> {
         }
     }
 
-    /// The histogram of these parts.
+    /// Converts the sum back into a histogram.
     pub(super) fn into_histogram(self) -> Histogram {
         Histogram {
             counter_reset_hint: self.hint,
@@ -103,7 +103,7 @@ impl<T: Number> Sum<T> {
         collides
     }
 
-    /// Says whether bounds differed.
+    /// Adds `sign` times the custom buckets of `other`. Returns whether the bounds differed.
     fn add_custom(&mut self, other: &Histogram, sign: f64) -> bool {
         let theirs = Side::of(other.positive_spans.clone(), other.positive_buckets.clone());
         if self.custom_values == other.custom_values {
@@ -136,10 +136,11 @@ impl<T: Number> Sum<T> {
         self.negative.add(&negative, sign, zero);
     }
 
-    /// Widens the zero bucket until it is one that both can have; returns what `other` has in it.
+    /// Widens the zero bucket to a threshold that suits both histograms. Returns the count that `other` has in the
+    /// widened bucket.
     fn reconcile_zero_bucket(&mut self, other: &Histogram) -> f64 {
         let (mut their_count, mut their_threshold) = (other.zero_count, other.zero_threshold);
-        // Ends because a threshold only grows, and only to the bounds of buckets.
+        // The loop ends because a threshold only grows, and only to the bounds of buckets.
         while their_threshold != self.zero_threshold {
             if self.zero_threshold > their_threshold {
                 (their_count, their_threshold) = other.zero_bucket_view().widened(self.zero_threshold);
@@ -173,8 +174,8 @@ pub(super) struct ZeroBucket<'a, T> {
 }
 
 impl<T: Number> ZeroBucket<'_, T> {
-    /// The count, and the threshold, of a zero bucket that reaches to `threshold` at least: it never cuts a populated
-    /// bucket.
+    /// Returns the count and the threshold of the zero bucket after widening it to at least `threshold`. The threshold
+    /// is raised further if it would cut through a populated bucket.
     pub(super) fn widened(&self, mut threshold: f64) -> (T, f64) {
         if threshold == self.threshold {
             return (self.count, threshold);
@@ -192,7 +193,7 @@ impl<T: Number> ZeroBucket<'_, T> {
                         if !content.is_zero() {
                             threshold = upper;
                             if !is_first {
-                                // The other side has to be done again.
+                                // The threshold has grown, so the positive side has to be counted again.
                                 continue 'widen;
                             }
                         }
@@ -205,7 +206,7 @@ impl<T: Number> ZeroBucket<'_, T> {
     }
 }
 
-/// The bounds that both have.
+/// Returns the bounds that are in both lists.
 pub(super) fn common_bounds(a: &[f64], b: &[f64]) -> Vec<f64> {
     a.iter()
         .copied()
@@ -230,7 +231,7 @@ impl Histogram {
         self.add_signed(other, 1.0)
     }
 
-    /// Subtracts another histogram, as [`Histogram::add`].
+    /// Subtracts another histogram. Layouts and errors are handled as in [`Histogram::add`].
     pub fn sub(&mut self, other: &Histogram) -> Result<Reconciled, IncompatibleSchemas> {
         self.add_signed(other, -1.0)
     }
@@ -242,7 +243,7 @@ impl Histogram {
         outcome
     }
 
-    /// Multiplies all counts and the sum. By a negative factor it becomes a gauge.
+    /// Multiplies all counts and the sum. A negative factor makes the histogram a gauge.
     pub fn scale(&mut self, factor: f64) {
         if factor < 0.0 {
             self.counter_reset_hint = CounterResetHint::Gauge;
@@ -250,7 +251,8 @@ impl Histogram {
         self.counts_mut().for_each(|count| *count *= factor);
     }
 
-    /// Divides all counts and the sum. By a negative divisor it becomes a gauge; by zero it loses its buckets.
+    /// Divides all counts and the sum. A negative divisor makes the histogram a gauge, and a divisor of zero removes
+    /// its buckets.
     pub fn divide(&mut self, divisor: f64) {
         if divisor < 0.0 {
             self.counter_reset_hint = CounterResetHint::Gauge;
@@ -300,8 +302,8 @@ impl Histogram {
         *self = sum.into_histogram();
     }
 
-    /// Whether both hold the same counts in the same buckets, bit by bit. What is known of counter resets doesn't
-    /// matter. This is what `==` of PromQL and `changes` go by; it expects compact histograms.
+    /// Whether both histograms hold the same counts in the same buckets, bit by bit. Counter reset hints are ignored.
+    /// PromQL's `==` and `changes` use this comparison. Both histograms must be compact.
     pub fn same_counts(&self, other: &Histogram) -> bool {
         let same = |a: f64, b: f64| a.to_bits() == b.to_bits();
         let all_same =

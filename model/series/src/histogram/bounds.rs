@@ -50,7 +50,7 @@ fn power_of_two(exponent: i64) -> f64 {
 /// `fraction * 2^exponent`, with the rounding of C's ldexp where the result is subnormal.
 fn scale(fraction: f64, exponent: i64) -> f64 {
     let exponent = exponent.clamp(-2200, 2200) as i32;
-    // In two steps, each of which is exact but for the last that may round or overflow.
+    // Extreme exponents are applied in two steps. The first is exact, and only the second may round or overflow.
     if exponent > 1000 {
         fraction * 2f64.powi(1000) * 2f64.powi((exponent - 1000).min(1000))
     } else if exponent < -1000 {

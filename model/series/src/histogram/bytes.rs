@@ -6,7 +6,7 @@
 use super::{CounterResetHint, Histogram, HistogramError, Span};
 use crate::varint::{Reader, put_i64, put_u64, unzigzag, zigzag};
 
-/// The first byte.
+/// The format version, which is stored in the first byte.
 const VERSION: u8 = 1;
 
 /// Bits of the second byte; the lowest two are the counter reset hint.
@@ -15,7 +15,7 @@ const ZERO_THRESHOLD_IS_ZERO: u8 = 1 << 3;
 const ZERO_THRESHOLD_IS_DEFAULT: u8 = 1 << 4;
 const KNOWN_FLAGS: u8 = 0b1_1111;
 
-/// The default of clients: 2^-128.
+/// The zero threshold that clients use by default: 2^-128.
 const DEFAULT_ZERO_THRESHOLD: f64 = 1.0 / (1_u128 << 127) as f64 / 2.0;
 
 /// Integers up to here are exact as floats.
@@ -24,10 +24,10 @@ const MAX_EXACT: f64 = (1_u64 << 53) as f64;
 /// Why bytes are not a histogram.
 #[derive(Clone, PartialEq, Debug, thiserror::Error)]
 pub enum HistogramDecodeError {
-    /// The first byte is unknown to this program.
+    /// The version in the first byte is unknown to this program.
     #[error("a histogram has format {0}, which this program does not know")]
     UnknownVersion(u8),
-    /// The bytes end before the histogram does, go on after it, or contradict themselves.
+    /// The bytes end before the histogram does, continue after it, or contradict themselves.
     #[error("a histogram is cut or malformed")]
     Malformed,
     /// The histogram has an impossible layout.
@@ -73,7 +73,7 @@ impl Histogram {
         self.custom_values.iter().for_each(|value| put_f64(out, *value));
     }
 
-    /// Reads what [`Histogram::encode`] wrote: all of `bytes`.
+    /// Reads what [`Histogram::encode`] wrote. The histogram must take up all of `bytes`.
     pub fn decode(bytes: &[u8]) -> Result<Histogram, HistogramDecodeError> {
         match bytes.first() {
             None => return Err(HistogramDecodeError::Malformed),
@@ -123,7 +123,7 @@ fn put_buckets(out: &mut Vec<u8>, buckets: &[f64], integral: bool) {
     }
 }
 
-/// Everything after the version; `None` if it can't be.
+/// Decodes everything after the version byte. Returns `None` if the bytes are malformed.
 fn read(bytes: &[u8]) -> Option<Histogram> {
     let mut reader = Reader::new(bytes);
     let flags = reader.u8().filter(|flags| flags & !KNOWN_FLAGS == 0)?;

@@ -55,8 +55,8 @@ impl Histogram {
             .map(|(index, count)| self.negative_bucket(index, count))
     }
 
-    /// All buckets by ascending bounds, the zero bucket only if something is in it. Buckets that reach into the zero
-    /// bucket end there.
+    /// Returns all buckets by ascending bounds. The zero bucket is included only if it isn't empty. Buckets that
+    /// overlap the zero bucket are cut off at its edge.
     pub fn ascending(&self) -> impl Iterator<Item = Bucket> + '_ {
         let zero = Some(self.zero_bucket()).filter(|zero| zero.count > 0.0);
         let negative = self.negative_descending().map(|bucket| self.outside_zero(bucket));
@@ -64,7 +64,7 @@ impl Histogram {
         negative.chain(zero).chain(positive)
     }
 
-    /// All buckets by descending bounds, as [`Histogram::ascending`].
+    /// Like [`Histogram::ascending`], but by descending bounds.
     pub fn descending(&self) -> impl Iterator<Item = Bucket> + '_ {
         let zero = Some(self.zero_bucket()).filter(|zero| zero.count > 0.0);
         let positive = self.positive_descending().map(|bucket| self.outside_zero(bucket));
@@ -122,7 +122,7 @@ mod tests {
             let mut down: Vec<Bucket> = histogram.descending().filter(|bucket| !bucket.count.is_nan()).collect();
             down.reverse();
             prop_assert_eq!(&up, &down);
-            // A wide zero bucket swallows others.
+            // A wide zero bucket can cover other buckets, so the order is checked only without one.
             prop_assert!(histogram.zero_threshold > 0.0 || up.is_sorted_by(|a, b| a.upper <= b.upper));
         }
     }

@@ -1,8 +1,8 @@
 //! Native histograms: samples that hold a whole distribution.
 //!
-//! A histogram counts observations in exponential buckets of a resolution called schema, mirrored for negative
-//! numbers around a zero bucket, or in custom buckets between explicit bounds. Only populated stretches of buckets,
-//! *spans*, are kept. What operations do is what Prometheus does, to the bit as far as its sources show.
+//! A histogram counts observations in exponential buckets of a resolution called schema, mirrored for negative numbers
+//! around a zero bucket, or in custom buckets between explicit bounds. Only populated runs of buckets, *spans*, are
+//! kept. Operations give the same results as in Prometheus, to the bit as far as its sources show.
 
 mod add;
 mod bounds;
@@ -39,19 +39,19 @@ pub const FINEST_SCHEMA: i32 = 52;
 /// What is known of a counter reset between a histogram and the one before it in its series.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Hash)]
 pub enum CounterResetHint {
-    /// Nothing: compare them.
+    /// Nothing is known, so the two histograms have to be compared.
     #[default]
     Unknown,
     /// There was a reset.
     Reset,
-    /// There was none.
+    /// There was no reset.
     NotReset,
     /// The series is a gauge: counts may fall.
     Gauge,
 }
 
 impl CounterResetHint {
-    /// Its number in stored forms and in Prometheus's messages: from 0 to 3.
+    /// Returns the hint's number, from 0 to 3, as used in stored formats and in Prometheus's messages.
     pub fn code(self) -> u8 {
         match self {
             CounterResetHint::Unknown => 0,
@@ -61,7 +61,7 @@ impl CounterResetHint {
         }
     }
 
-    /// The hint with a number.
+    /// Returns the hint whose number is `code`.
     pub fn of_code(code: u8) -> Option<CounterResetHint> {
         Some(match code {
             0 => CounterResetHint::Unknown,
@@ -120,7 +120,7 @@ impl Histogram {
         }
     }
 
-    /// Whether it is a stale marker.
+    /// Whether the histogram is a stale marker.
     pub fn is_stale(&self) -> bool {
         self.sum.to_bits() == crate::STALE_NAN_BITS
     }
@@ -130,7 +130,7 @@ impl Histogram {
         self.schema == CUSTOM_SCHEMA
     }
 
-    /// Whether all but the counts, the sum and the hint is the same, bit for bit.
+    /// Whether the two histograms are equal, bit for bit, in everything but their counts, sums and hints.
     pub fn has_layout_of(&self, other: &Histogram) -> bool {
         self.schema == other.schema
             && self.zero_threshold.to_bits() == other.zero_threshold.to_bits()
@@ -141,7 +141,7 @@ impl Histogram {
             && same_bits(&self.custom_values, &other.custom_values)
     }
 
-    /// What it takes in memory, bytes.
+    /// Returns the memory that the histogram takes, in bytes.
     pub fn memory_bytes(&self) -> usize {
         let spans = self.positive_spans.len() + self.negative_spans.len();
         let floats = self.positive_buckets.len() + self.negative_buckets.len() + self.custom_values.len();
@@ -149,7 +149,7 @@ impl Histogram {
     }
 }
 
-/// Bits of all numbers: a NaN equals itself, zero does not equal minus zero.
+/// Compares the bits of all numbers, so a NaN equals itself, and zero does not equal minus zero.
 impl PartialEq for Histogram {
     fn eq(&self, other: &Histogram) -> bool {
         self.counter_reset_hint == other.counter_reset_hint

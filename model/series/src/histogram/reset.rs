@@ -6,8 +6,8 @@ use super::side::Side;
 use super::{CounterResetHint, Histogram};
 
 impl Histogram {
-    /// Whether a counter was reset between `previous` and this. A hint that says so decides; else the two are compared,
-    /// whether or not they are gauges.
+    /// Whether a counter was reset between `previous` and this histogram. A hint that answers the question decides.
+    /// Otherwise the two are compared, whether or not they are gauges.
     pub fn detect_reset(&self, previous: &Histogram) -> bool {
         match self.counter_reset_hint {
             CounterResetHint::Reset => true,
@@ -16,7 +16,7 @@ impl Histogram {
         }
     }
 
-    /// Whether this can't be what `previous` has grown to.
+    /// Whether this histogram cannot have resulted from adding observations to `previous`.
     fn has_fallen(&self, previous: &Histogram) -> bool {
         if self.count < previous.count || self.uses_custom_buckets() != previous.uses_custom_buckets() {
             return true;
@@ -39,7 +39,7 @@ impl Histogram {
                 |_| true,
             );
         }
-        // A counter never gets finer, nor its zero bucket narrower.
+        // Without a reset, the schema never gets finer and the zero bucket never gets narrower.
         if self.schema > previous.schema || self.zero_threshold < previous.zero_threshold {
             return true;
         }
@@ -65,7 +65,7 @@ impl Histogram {
 }
 
 impl Histogram {
-    /// Whether a count is less than that of the same place in `previous`, which has the same layout.
+    /// Whether any count is less than the corresponding count in `previous`, which has the same layout.
     fn any_count_fell(&self, previous: &Histogram) -> bool {
         let fell = |now: &[f64], before: &[f64]| now.iter().zip(before).any(|(now, before)| now < before);
         self.zero_count < previous.zero_count
@@ -73,10 +73,12 @@ impl Histogram {
             || fell(&self.negative_buckets, &previous.negative_buckets)
     }
 
-    /// The hint of a sample that is read back from storage, as Prometheus's chunks give it: a gauge stays one; a sample
-    /// that can have grown from `previous`, the sample just before it in its series, is known not to be a reset; of
-    /// any other nothing is known, because what lies between may be lost. `previous` is `None` if there is no sample
-    /// before or if it is a number.
+    /// Returns the hint of a sample that is read back from storage, as Prometheus's chunks give it.
+    ///
+    /// A gauge stays a gauge. A sample that can have grown from `previous` is known not to be a reset. For any other
+    /// sample the hint is unknown, because samples in between may have been lost.
+    ///
+    /// `previous` is the sample just before this one in its series, or `None` if there is none or if it is a float.
     pub fn stored_hint(&self, previous: Option<&Histogram>) -> CounterResetHint {
         if self.counter_reset_hint == CounterResetHint::Gauge {
             return CounterResetHint::Gauge;
@@ -100,7 +102,7 @@ impl Histogram {
     }
 }
 
-/// Whether a bucket holds less than before. Only those whose index `counts` do.
+/// Whether any bucket holds less than before. Only buckets whose index `counts` accepts are compared.
 fn falls(now: &Side<f64>, before: &Side<f64>, counts: impl Fn(i64) -> bool) -> bool {
     let mut now = now.iter().filter(|(index, _)| counts(*index)).peekable();
     for (index, count_before) in before.iter().filter(|(index, _)| counts(*index)) {

@@ -7,7 +7,7 @@ use super::bounds::exponential_bound;
 pub(super) trait Number: Copy + Default {
     /// Adds a plain number.
     fn add(&mut self, increment: f64);
-    /// Adds another of its kind.
+    /// Adds another number of the same type.
     fn merge(&mut self, other: Self);
     /// Whether nothing was counted.
     fn is_zero(self) -> bool;
@@ -84,7 +84,7 @@ impl<T: Number> Side<T> {
         forward(&self.spans, &self.buckets)
     }
 
-    /// Appends a bucket. Those of one index, which must not fall, become one.
+    /// Appends a bucket, or merges it into the last one if it has the same index. Indexes must not decrease.
     fn push(&mut self, index: i64, content: T) {
         match (self.buckets.last_mut(), self.spans.last_mut()) {
             (Some(last), _) if index < self.end => {
@@ -93,7 +93,7 @@ impl<T: Number> Side<T> {
             }
             (_, Some(span)) if index == self.end && span.length < u32::MAX => span.length += 1,
             _ => self.spans.push(Span {
-                // Indices of valid layouts fit.
+                // The offset fits in an `i32` if the layout is valid.
                 offset: i32::try_from(index - self.end).unwrap_or(i32::MAX),
                 length: 1,
             }),
@@ -102,7 +102,8 @@ impl<T: Number> Side<T> {
         self.buckets.push(content);
     }
 
-    /// The side with each bucket put where `place` says; places must not fall.
+    /// Returns a copy in which each bucket has the index that `place` maps its index to. The new indexes must not
+    /// decrease.
     fn moved(&self, place: impl Fn(i64) -> i64) -> Side<T> {
         let mut moved = Side::with_capacity(self.buckets.len());
         self.iter()
@@ -110,12 +111,13 @@ impl<T: Number> Side<T> {
         moved
     }
 
-    /// The side at a coarser schema.
+    /// Converts the side from `schema` to the coarser schema `target`.
     pub(super) fn reduced(&self, schema: i32, target: i32) -> Side<T> {
         self.moved(|index| ((index - 1) >> (schema - target)) + 1)
     }
 
-    /// Custom buckets at fewer bounds, each of which is among `bounds`.
+    /// Merges custom buckets with the bounds `bounds` into buckets with the bounds `fewer`, which must be a subset of
+    /// `bounds`.
     pub(super) fn with_bounds(&self, bounds: &[f64], fewer: &[f64]) -> Side<T> {
         self.moved(|index| {
             let bound = usize::try_from(index).ok().and_then(|index| bounds.get(index));
@@ -127,7 +129,7 @@ impl<T: Number> Side<T> {
         })
     }
 
-    /// Keeps the buckets that `keep` says by index and content.
+    /// Keeps the buckets for whose index and content `keep` returns true.
     pub(super) fn retain(&mut self, keep: impl Fn(i64, T) -> bool) {
         let mut kept = Side::with_capacity(self.buckets.len());
         for (index, content) in self.iter() {

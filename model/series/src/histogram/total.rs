@@ -4,7 +4,7 @@ use super::add::{IncompatibleSchemas, Reconciled, Sum};
 use super::side::{Number, Side};
 use super::{Histogram, Span};
 
-/// A sum and what rounding lost of it: Neumaier's variant of Kahan's method.
+/// A sum together with its accumulated rounding error, for Neumaier's variant of Kahan summation.
 #[derive(Clone, Copy, Debug, Default)]
 struct Compensated {
     sum: f64,
@@ -115,12 +115,12 @@ impl Sum<Compensated> {
 pub struct HistogramSum(Sum<Compensated>);
 
 impl HistogramSum {
-    /// The sum of one.
+    /// Starts a sum with its first histogram.
     pub fn first(histogram: &Histogram) -> HistogramSum {
         HistogramSum(Sum::of(histogram))
     }
 
-    /// Adds another. After an error nothing has changed.
+    /// Adds another histogram. After an error the sum is unchanged.
     pub fn add(&mut self, histogram: &Histogram) -> Result<Reconciled, IncompatibleSchemas> {
         self.0.add(histogram, 1.0)
     }
@@ -130,7 +130,7 @@ impl HistogramSum {
         self.0.total()
     }
 
-    /// What it takes in memory, bytes.
+    /// Returns the memory that the sum takes, in bytes.
     pub fn memory_bytes(&self) -> usize {
         self.0.memory_bytes()
     }
@@ -139,20 +139,20 @@ impl HistogramSum {
 /// As long as all that was added is below this, no sum of it can overflow.
 const FAR_FROM_OVERFLOW: f64 = 1e307;
 
-/// The mean of histograms: the sum divided by their number, for as long as no sum overflows; from then on the
-/// incremental mean.
+/// The mean of histograms. It is computed as the sum divided by their number until a sum would overflow, and as an
+/// incremental mean from then on.
 #[derive(Clone, Debug)]
 pub struct HistogramMean {
     /// The sum, or the mean once `incremental`.
     value: Sum<Compensated>,
     count: f64,
     incremental: bool,
-    /// Not less than any number in `value` before it is incremental.
+    /// An upper bound of all numbers in `value`, as long as `incremental` is false.
     bound: f64,
 }
 
 impl HistogramMean {
-    /// The mean of one.
+    /// Starts a mean with its first histogram.
     pub fn first(histogram: &Histogram) -> HistogramMean {
         HistogramMean {
             value: Sum::of(histogram),
@@ -162,7 +162,7 @@ impl HistogramMean {
         }
     }
 
-    /// Takes another in. After an error the mean is useless.
+    /// Adds another histogram. After an error the mean must not be used.
     pub fn add(&mut self, histogram: &Histogram) -> Result<Reconciled, IncompatibleSchemas> {
         self.count += 1.0;
         if !self.incremental {
@@ -197,7 +197,7 @@ impl HistogramMean {
         mean.total()
     }
 
-    /// What it takes in memory, bytes.
+    /// Returns the memory that the mean takes, in bytes.
     pub fn memory_bytes(&self) -> usize {
         self.value.memory_bytes()
     }

@@ -5,24 +5,24 @@ use super::{Bucket, Histogram};
 /// Which observations stay.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Keep {
-    /// Those below the value.
+    /// The observations below the value.
     Below,
-    /// Those above the value.
+    /// The observations above the value.
     Above,
 }
 
-/// How observations are taken to be spread within a bucket.
+/// How observations are assumed to be distributed within a bucket.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Spread {
     Linear,
     Exponential,
 }
 
-/// What stays of one bucket.
+/// The part of one bucket that remains after trimming.
 #[derive(Clone, Copy, PartialEq, Debug)]
 struct Rest {
     count: f64,
-    /// The middle of where they are.
+    /// The midpoint of the range in which the remaining observations lie.
     midpoint: f64,
 }
 
@@ -32,8 +32,8 @@ const NOTHING: Rest = Rest {
 };
 
 impl Histogram {
-    /// Removes the observations on one side of `value`. Those of the bucket in which it lies are shared out by
-    /// interpolation. If anything was removed, count and sum are estimated anew from the buckets.
+    /// Removes the observations on one side of `value`. The bucket that contains `value` is divided by interpolation.
+    /// If anything was removed, the count and the sum are estimated again from the buckets.
     pub fn trim(&mut self, value: f64, keep: Keep) {
         let spread = if self.uses_custom_buckets() {
             Spread::Linear
@@ -76,7 +76,8 @@ impl Histogram {
         }
     }
 
-    /// The zero bucket reaches to one side only if the histogram has observations on that side alone.
+    /// Returns what remains of the zero bucket. If the histogram has observations on only one side of zero, the zero
+    /// bucket is assumed to lie on that side too.
     fn rest_of_zero_bucket(&self, value: f64, keep: Keep) -> Rest {
         let has_counts = |buckets: &[f64]| buckets.iter().any(|count| *count != 0.0);
         let (has_positive, has_negative) = (
@@ -124,7 +125,7 @@ fn rest(bucket: Bucket, value: f64, keep: Keep, spread: Spread) -> Rest {
     }
 }
 
-/// What stays of a bucket in which `value` lies.
+/// Returns what remains of a bucket that contains `value`.
 fn split(bucket: Bucket, value: f64, keep: Keep, spread: Spread) -> Rest {
     let Bucket {
         lower, upper, count, ..
@@ -136,7 +137,7 @@ fn split(bucket: Bucket, value: f64, keep: Keep, spread: Spread) -> Rest {
         return split_lowest(bucket, value, keep);
     }
     if upper == f64::INFINITY && spread == Spread::Linear {
-        // Nothing is known of how far up the highest bucket's observations are.
+        // The highest bucket has no upper bound, so nothing is known about how large its observations are.
         return match keep {
             Keep::Below => NOTHING,
             Keep::Above => Rest {
@@ -148,7 +149,7 @@ fn split(bucket: Bucket, value: f64, keep: Keep, spread: Spread) -> Rest {
     let below = match spread {
         Spread::Linear => (value - lower) / (upper - lower),
         Spread::Exponential if lower < 0.0 => {
-            // Mirrored: what is below is farther from zero.
+            // A negative bucket is mirrored: its lower observations are farther from zero.
             1.0 - share_of_logs(-upper, -lower, -value)
         }
         Spread::Exponential => share_of_logs(lower, upper, value),
@@ -165,7 +166,8 @@ fn split(bucket: Bucket, value: f64, keep: Keep, spread: Spread) -> Rest {
     }
 }
 
-/// The lowest custom bucket has no lower end. It is taken to begin at zero if it ends above, and else to be all below.
+/// Returns what remains of the lowest custom bucket, which has no lower bound. If its upper bound is positive, the
+/// bucket is assumed to begin at zero. Otherwise all its observations are assumed to be below `value`.
 fn split_lowest(bucket: Bucket, value: f64, keep: Keep) -> Rest {
     let Bucket { upper, count, .. } = bucket;
     let begins_at_zero = upper > 0.0;
@@ -186,7 +188,7 @@ fn split_lowest(bucket: Bucket, value: f64, keep: Keep) -> Rest {
     }
 }
 
-/// How far `value` is on the way from `lower` to `upper`, on a logarithmic scale.
+/// Returns the position of `value` between `lower` and `upper` as a fraction, on a logarithmic scale.
 fn share_of_logs(lower: f64, upper: f64, value: f64) -> f64 {
     (value.log2() - lower.log2()) / (upper.log2() - lower.log2())
 }

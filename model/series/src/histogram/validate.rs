@@ -14,11 +14,11 @@ pub enum HistogramError {
     /// A span begins before the end of the one before it.
     #[error("{side}span number {number} with offset {offset}: histogram has a span whose offset is negative")]
     SpanOffset {
-        /// Which side, with what separates it from the rest.
+        /// The prefix of the message that names the side, including its separator.
         side: &'static str,
-        /// Counted from 1.
+        /// The number of the span, counted from 1.
         number: usize,
-        /// Its offset.
+        /// The offset of the span.
         offset: i32,
     },
     /// There are more or fewer counts than buckets in spans.
@@ -27,17 +27,17 @@ pub enum HistogramError {
          buckets than provided"
     )]
     SpansBuckets {
-        /// Which side, with what separates it from the rest.
+        /// The prefix of the message that names the side, including its separator.
         side: &'static str,
-        /// Buckets of the spans.
+        /// The number of buckets that the spans cover.
         needed: u64,
-        /// Counts.
+        /// The number of counts that the histogram has.
         found: usize,
     },
     /// The spans reach further than any bucket may.
     #[error("{0}spans reach beyond the last possible bucket")]
     SpanRange(&'static str),
-    /// No zero bucket is that wide.
+    /// The zero threshold is not a possible width of a zero bucket.
     #[error("histogram has a zero threshold of {0}, which must be a number that is not negative")]
     ZeroThreshold(f64),
     /// A bucket's count is below zero.
@@ -46,9 +46,9 @@ pub enum HistogramError {
          count is negative"
     )]
     NegativeBucket {
-        /// Which side, with what separates it from the rest.
+        /// The prefix of the message that names the side, including its separator.
         side: &'static str,
-        /// Counted from 1.
+        /// The number of the bucket, counted from 1.
         number: usize,
         /// The count.
         count: f64,
@@ -88,7 +88,7 @@ pub enum HistogramError {
     CustomBounds {
         /// How many bounds there are.
         bounds: usize,
-        /// How many there should be, less one.
+        /// The total length of the spans.
         length: u64,
     },
     /// Custom buckets have no zero bucket.
@@ -112,9 +112,9 @@ pub enum HistogramError {
          equal the number of observations found in the buckets (in absence of NaN)"
     )]
     CountMismatch {
-        /// In buckets.
+        /// The number of observations in the buckets.
         found: f64,
-        /// In all.
+        /// The total count that the histogram states.
         count: f64,
     },
     /// The counts of an integer histogram don't add up.
@@ -123,9 +123,9 @@ pub enum HistogramError {
          be at least the number of observations found in the buckets"
     )]
     CountTooSmall {
-        /// In buckets.
+        /// The number of observations in the buckets.
         found: f64,
-        /// In all.
+        /// The total count that the histogram states.
         count: f64,
     },
 }
@@ -135,8 +135,8 @@ const NEGATIVE: &str = "negative side: ";
 const CUSTOM: &str = "custom buckets: ";
 
 impl Histogram {
-    /// Checks all that is expected of a float histogram that comes from outside. Counts need not add up, because
-    /// floats don't.
+    /// Validates a float histogram that comes from outside. The counts need not add up, because sums of floats are
+    /// inexact.
     pub fn validate(&self) -> Result<(), HistogramError> {
         self.check_layout()?;
         check_counts(&self.negative_buckets, NEGATIVE)?;

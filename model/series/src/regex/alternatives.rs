@@ -1,19 +1,20 @@
 //! Matches texts against many sequences at once, without an automaton.
 //!
-//! The sequences are sorted, so those that begin alike are neighbours: a text is followed from character to character by
-//! narrowing them down. A dot in a list of hosts matches any character, so that several ways may have to be followed;
-//! how many at most is known beforehand.
+//! The sequences are sorted, so those with a common prefix are adjacent. Each character of the text narrows the range
+//! of candidates. A dot in a list of hosts matches any character, so several branches may have to be followed. The
+//! worst case is computed in advance.
 
 use regex_syntax::hir::ClassUnicode;
 use smallvec::{SmallVec, smallvec};
 
 use super::list::{ANY, CLASS, Item, List};
 
-/// The most steps that a text may take; what takes more gets an automaton.
+/// The most steps that matching a text may take. An expression that could take more is compiled to an automaton.
 const STEPS_MAX: usize = 4096;
-/// The same for sequences that may begin anywhere in the text, from each place.
+/// Like `STEPS_MAX`, but for sequences that may begin anywhere in the text. The limit applies to each starting
+/// position.
 const STEPS_FROM_ANYWHERE_MAX: usize = 512;
-/// Classes of so few characters are different cases of a letter, mostly.
+/// The most characters in a narrow class. Such a class usually holds the different cases of one letter.
 const NARROW_MAX: u32 = 4;
 
 /// Sorted sequences of characters and classes.
@@ -23,29 +24,29 @@ pub(super) struct Alternatives {
     classes: Vec<ClassUnicode>,
 }
 
-/// Neighbours that a text has matched so far.
+/// A range of adjacent sequences that match the text so far.
 #[derive(Clone, Copy)]
 struct Candidates {
     first: usize,
-    /// The one after the last.
+    /// The index after the last sequence of the range.
     end: usize,
-    /// Bytes of the sequences that are matched…
+    /// How many bytes of the sequences have been matched.
     depth: usize,
-    /// …and bytes of the text.
+    /// How many bytes of the text have been matched.
     at: usize,
 }
 
-/// What matches may begin with.
+/// A prefix that matching texts may begin with.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Start<'a> {
-    /// The first letters of what matches.
+    /// The characters of the prefix.
     pub text: &'a str,
-    /// Whether nothing follows it.
+    /// Whether the prefix is the whole matching text, so that nothing may follow it.
     pub is_all: bool,
 }
 
 impl Alternatives {
-    /// `None` if matching could take too many steps.
+    /// Sorts and deduplicates the sequences of `list`. Returns `None` if matching could take too many steps.
     pub(super) fn new(list: &List, classes: Vec<ClassUnicode>) -> Option<Alternatives> {
         let mut sequences: Vec<(&[u8], Item)> = list.sequences().collect();
         sequences.sort_unstable_by_key(|(bytes, item)| (*bytes, item.tail()));
@@ -96,13 +97,14 @@ impl Alternatives {
         false
     }
 
-    /// Follows the text's own characters, and adds the ways through classes to `open`.
+    /// Follows the branch that has the text's literal characters, and returns whether it matches. Branches through
+    /// classes are added to `open`.
     fn follow(&self, text: &str, mut place: Candidates, open: &mut SmallVec<[Candidates; 8]>) -> bool {
         loop {
             if place.end - place.first == 1 {
                 return self.is_rest(text, place);
             }
-            // What ends here comes first.
+            // Sequences that end at this depth sort first.
             while place.first < place.end && self.sequence(place.first).len() == place.depth {
                 if self.may_follow(self.list.items[place.first], &text[place.at..]) {
                     return true;
@@ -113,7 +115,7 @@ impl Alternatives {
                 return false;
             };
             let next = |at: usize| self.sequence(at)[place.depth];
-            // Classes come last.
+            // Sequences that continue with a class sort last.
             if next(place.end - 1) == CLASS {
                 let literals = partition(place.first, place.end, |at| next(at) < CLASS);
                 self.open_classes(
@@ -191,7 +193,7 @@ impl Alternatives {
         class == ANY || has(&self.classes[usize::from(class)], character)
     }
 
-    /// Whether this may come after a sequence.
+    /// Whether `rest` may follow the sequence of `item`.
     fn may_follow(&self, item: Item, rest: &str) -> bool {
         match item.tail() {
             None => rest.is_empty(),
@@ -200,10 +202,11 @@ impl Alternatives {
         }
     }
 
-    /// What matches begin with, none twice as a rule; `None` when they may begin with anything.
+    /// Returns the prefixes that matching texts begin with, usually without duplicates. Returns `None` if a match may
+    /// begin with anything.
     pub(super) fn starts(&self) -> Option<impl Iterator<Item = Start<'_>>> {
         let mut covered: Option<&str> = None;
-        // From the end, since a class comes after everything that it covers.
+        // Iterate backwards, because a sequence with a class sorts after all those that its prefix covers.
         let starts = (0..self.len()).rev().filter_map(move |at| {
             let text = start_of(self.sequence(at));
             if covered.is_some_and(|covered| text.starts_with(covered)) {
@@ -218,12 +221,12 @@ impl Alternatives {
         (!self.list.anywhere).then_some(starts)
     }
 
-    /// At least as many as [`Self::starts`] gives.
+    /// Returns an upper bound of the number of prefixes that [`Self::starts`] returns.
     pub(super) fn starts_max(&self) -> usize {
         self.len()
     }
 
-    /// What all matches begin with.
+    /// Returns the prefix that all matches share.
     pub(super) fn prefix(&self) -> &str {
         if self.list.anywhere || self.len() == 0 {
             return "";
@@ -257,7 +260,7 @@ fn has(class: &ClassUnicode, character: char) -> bool {
     after > 0 && character <= ranges[after - 1].end()
 }
 
-/// The first place that `before` doesn't hold for; it holds for none after it.
+/// Returns the first index in `first..end` for which `before` is false. It must be false for all later indexes too.
 fn partition(mut first: usize, mut end: usize, before: impl Fn(usize) -> bool) -> usize {
     while first < end {
         let middle = first.midpoint(end);
@@ -274,17 +277,18 @@ fn shared(a: &[u8], b: &[u8]) -> usize {
     a.iter().zip(b).take_while(|(a, b)| a == b).count()
 }
 
-/// Counts the steps that the worst text takes: wherever sequences part, at one character of their own, one of the narrow
-/// classes and all the wide ones.
+/// Counts the steps that matching takes in the worst case. Wherever sequences diverge, a text can follow one literal
+/// character, one of the narrow classes, and all of the wide classes.
 struct Steps {
     is_narrow: Vec<bool>,
 }
 
-/// Where sequences part.
+/// A point at which sequences diverge.
 #[derive(Default)]
 struct Fork {
     depth: usize,
-    /// The steps after the worst character, the worst narrow class, and all others.
+    /// The steps in the worst branch that begins with a literal character. `narrow` is the worst branch of a narrow
+    /// class, and `wide` is the sum of all other branches.
     character: usize,
     narrow: usize,
     wide: usize,
@@ -314,14 +318,14 @@ impl Steps {
         }
     }
 
-    /// Of sorted sequences.
+    /// Returns the worst-case number of steps for `sequences`, which must be sorted.
     fn of(&self, sequences: &[(&[u8], Item)]) -> usize {
         let mut forks = vec![Fork::default()];
         for (at, (sequence, item)) in sequences.iter().enumerate() {
             let next = sequences.get(at + 1).map_or(&[][..], |(next, _)| next);
             let mut same = shared(sequence, next);
             if same > 0 && sequence[same - 1] == CLASS {
-                // They have different classes here.
+                // The two sequences have different classes here.
                 same -= 1;
             }
             // The steps from `bottom` on.
@@ -345,16 +349,16 @@ impl Steps {
     fn of_tail(item: Item) -> usize {
         match item.tail() {
             None | Some(ANY) => 1,
-            // The rest of the text is looked at.
+            // The rest of the text has to be scanned.
             Some(_) => 32,
         }
     }
 
-    /// Adds the way from the fork to `bottom` and the steps after it.
+    /// Adds a branch to `fork`: the bytes of `sequence` from the fork to `bottom`, and `steps` further steps.
     fn add(&self, mut fork: Fork, sequence: &[u8], bottom: usize, steps: usize) -> Fork {
         let steps = steps.saturating_add(bottom - fork.depth);
         match sequence.get(fork.depth) {
-            // It ends at the fork, or goes on after it.
+            // The sequence ends at the fork. In the other cases it continues after it.
             None => fork.wide = fork.wide.saturating_add(steps),
             Some(&CLASS) => {
                 let class = usize::from(sequence[fork.depth + 1]);

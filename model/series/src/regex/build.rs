@@ -1,12 +1,12 @@
-//! What the parser makes of an expression's parts.
+//! The builders that the parser calls for the parts of an expression.
 
 use regex_syntax::hir::{Capture, Class, ClassBytes, ClassBytesRange, ClassUnicode, Hir, Look, Repetition};
 
-/// How often a piece comes.
+/// How often a piece is repeated.
 #[derive(Clone, Copy)]
 pub(super) struct Count {
     pub(super) min: u32,
-    /// `None`: any number.
+    /// The most repetitions, or `None` if there is no limit.
     pub(super) max: Option<u32>,
     pub(super) greedy: bool,
 }
@@ -14,10 +14,10 @@ pub(super) struct Count {
 /// Puts pieces together, from the inside out.
 pub(super) trait Build {
     type Piece;
-    /// Alternatives that are gathered; none at first.
+    /// Collects alternatives. The default value holds none.
     type Many: Default;
 
-    /// Characters that mean themselves; at least one.
+    /// Builds a piece from literal characters. `text` is not empty.
     fn literal(&mut self, text: &str) -> Self::Piece;
     fn class(&mut self, class: ClassUnicode) -> Self::Piece;
     fn look(&mut self, look: Look) -> Self::Piece;
@@ -28,7 +28,7 @@ pub(super) trait Build {
     fn alternation(&mut self, many: Self::Many) -> Self::Piece;
 }
 
-/// Makes what an automaton is compiled from.
+/// Builds the HIR from which an automaton is compiled.
 pub(super) struct ToHir;
 
 impl Build for ToHir {
@@ -80,8 +80,8 @@ impl Build for ToHir {
     }
 }
 
-/// Any character of a text that is UTF-8: a byte that begins one, and those that go on. Telling the valid ones apart
-/// would take several times the states.
+/// Returns an expression for any one character of a valid UTF-8 text: a leading byte and its continuation bytes.
+/// Accepting only valid encodings would take several times as many states.
 fn any_character() -> Hir {
     let bytes = |low, high| Hir::class(Class::Bytes(ClassBytes::new([ClassBytesRange::new(low, high)])));
     let more = Repetition {

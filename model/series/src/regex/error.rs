@@ -10,13 +10,13 @@ pub enum GoRegexError {
     Syntax {
         /// What is wrong, in Go's words.
         reason: &'static str,
-        /// The part of the expression it is about.
+        /// The part of the expression that the error refers to.
         fragment: String,
     },
     /// The text is longer than [`MAX_PATTERN_BYTES`].
     #[error("the regular expression has {0} bytes, more than {MAX_PATTERN_BYTES}; shorten it")]
     TooLong(usize),
-    /// The text is longer than [`MAX_AUTOMATON_PATTERN_BYTES`] and takes an automaton.
+    /// The text is longer than [`MAX_AUTOMATON_PATTERN_BYTES`] and needs an automaton.
     #[error(
         "the regular expression has {0} bytes; more than {MAX_AUTOMATON_PATTERN_BYTES} may only have one that lists \
          alternatives, without repetitions within them"

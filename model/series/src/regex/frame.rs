@@ -1,4 +1,4 @@
-//! What the parser holds of the groups that are open.
+//! The parser's state for the groups that are open.
 
 use super::build::Build;
 
@@ -30,17 +30,17 @@ impl<P> Node<P> {
 
 /// An open group, or the whole expression at the bottom of the stack.
 pub(super) struct Frame<B: Build> {
-    /// What to do at the closing parenthesis.
+    /// The index and name of the group if it captures, for use at the closing parenthesis.
     pub(super) capture: Option<(u32, Option<String>)>,
     /// Flags to restore at the closing parenthesis.
     pub(super) outer_flags: Flags,
     alternatives: B::Many,
-    /// How many there are, and the highest counts in them.
+    /// The number of alternatives. `repeat` and `depth` are the highest values among them.
     count: usize,
     pub(super) repeat: u32,
     pub(super) depth: usize,
     pub(super) sequence: Vec<Node<B::Piece>>,
-    /// Characters that come after `sequence` and mean themselves.
+    /// Literal characters that come after `sequence`.
     pub(super) text: String,
 }
 
@@ -70,7 +70,7 @@ impl<B: Build> Frame<B> {
         self.sequence.push(node);
     }
 
-    /// What a repetition refers to.
+    /// Removes and returns the last piece, which a repetition operator applies to.
     pub(super) fn take_last(&mut self, build: &mut B) -> Option<Node<B::Piece>> {
         let Some(last) = self.text.pop() else {
             return self.sequence.pop();
@@ -79,7 +79,7 @@ impl<B: Build> Frame<B> {
         Some(Node::plain(build.literal(last.encode_utf8(&mut [0; 4]))))
     }
 
-    /// The alternative that ends here.
+    /// Ends the current alternative and returns it.
     pub(super) fn take_sequence(&mut self, build: &mut B) -> B::Piece {
         self.finish_text(build);
         self.count += 1;

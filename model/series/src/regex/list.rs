@@ -4,7 +4,7 @@ use regex_syntax::hir::{ClassUnicode, ClassUnicodeRange, Look};
 
 use super::build::{Build, Count};
 
-/// In a sequence: a class of characters follows, by its number. No byte of UTF-8.
+/// In a sequence, marks that the next byte is the number of a character class. This byte never occurs in UTF-8.
 pub(super) const CLASS: u8 = 0xff;
 /// The number of the class that has every character.
 pub(super) const ANY: u8 = 0;
@@ -12,11 +12,12 @@ pub(super) const ANY: u8 = 0;
 const NONE: u8 = u8::MAX;
 /// The most bytes that the sequences of an expression may have together.
 const LIST_BYTES_MAX: usize = 16 << 20;
-/// The most bytes that are written on the way there.
+/// The most bytes that may be written while the sequences are built.
 const WORK_BYTES_MAX: usize = 64 << 20;
-/// The most sequences that concatenating two lists of alternatives may produce…
+/// The most sequences that concatenating two lists of alternatives may produce, unless one list is short (see `FEW`).
 const PRODUCT_MAX: usize = 4096;
-/// …unless there are so few on one side: a port may follow each of many hosts, or not.
+/// `PRODUCT_MAX` doesn't apply if one of the lists has at most this many sequences. For example, an optional port may
+/// follow each of many hosts.
 const FEW: usize = 16;
 
 /// Where a sequence ends, and what may come after it.
@@ -43,7 +44,7 @@ pub(super) struct List {
     /// The sequences, one after the other.
     pub(super) bytes: Vec<u8>,
     pub(super) items: Vec<Item>,
-    /// Whether anything may come before them.
+    /// Whether any text may come before a sequence.
     pub(super) anywhere: bool,
     /// Whether nothing may come before, as `^` says.
     at_start: bool,
@@ -66,7 +67,7 @@ impl From<Option<List>> for Piece {
 }
 
 impl List {
-    /// The one sequence that these bytes are.
+    /// Returns a list with `bytes` as its only sequence.
     fn one(bytes: Vec<u8>, tail: u8) -> List {
         let end = bytes.len() as u32;
         List {
@@ -76,7 +77,7 @@ impl List {
         }
     }
 
-    /// The empty text.
+    /// Returns the list that matches only the empty text.
     fn empty() -> List {
         List::one(Vec::new(), NONE)
     }
@@ -137,7 +138,7 @@ impl List {
         Some(())
     }
 
-    /// Puts `next` behind each sequence.
+    /// Appends `next` to each sequence. Returns `None` if the result can't be represented as a list.
     fn then(mut self, mut next: List) -> Option<List> {
         let (first, last) = (self.is_empty_text(), next.is_empty_text());
         if (next.at_start && !first) || (self.at_end && !last) {
@@ -173,7 +174,7 @@ impl List {
         Some(list)
     }
 
-    /// Each sequence with each of `next` behind it.
+    /// Concatenates each sequence with each sequence of `next`. Returns `None` if the result would be too large.
     fn times(&self, next: &List) -> Option<List> {
         let (ours, theirs) = (self.items.len(), next.items.len());
         let bytes = self.bytes.len().saturating_mul(theirs) + next.bytes.len().saturating_mul(ours);
@@ -198,7 +199,7 @@ impl List {
         Some(all)
     }
 
-    /// As often as a count with an upper end says.
+    /// Repeats the list from `min` to `max` times.
     fn repeated(&self, min: u32, max: u32) -> Option<List> {
         if self.anywhere || self.at_start || self.at_end {
             return None;
@@ -218,7 +219,7 @@ impl List {
 
 /// Makes [`List`]s.
 pub(super) struct Lister {
-    /// By number.
+    /// The character classes, indexed by their numbers.
     pub(super) classes: Vec<ClassUnicode>,
     /// How many more bytes may be written for repetitions and products.
     bytes_left: usize,
@@ -242,7 +243,9 @@ impl Lister {
         }
     }
 
-    /// Gives up for good when a part can't be listed, as the whole can't be then, or when it takes too much work.
+    /// Charges the size of `list` to the work budget. Once the budget is used up, this and all later pieces are
+    /// `Unlisted`. A part that can't be listed uses up the whole budget, because the expression can't be listed then
+    /// either.
     fn spend(&mut self, list: Option<List>) -> Piece {
         let bytes = list.as_ref().map_or(usize::MAX, |list| list.bytes.len());
         self.bytes_left = self.bytes_left.saturating_sub(bytes);
@@ -268,7 +271,7 @@ impl Lister {
     }
 
     fn join(pieces: Vec<Piece>) -> Option<List> {
-        // Single sequences are put together first: a list is copied once for all that is behind it.
+        // Consecutive single sequences are joined first, so that a list is copied only once for all of them.
         let (mut all, mut run) = (List::empty(), List::empty());
         for piece in pieces {
             if let (Piece::Class(class), [item @ Item { tail: NONE, .. }]) = (&piece, &mut *run.items)
@@ -288,7 +291,7 @@ impl Lister {
         all.then(run)
     }
 
-    /// The class of the only character that a piece has.
+    /// Returns the number of the class that `piece` stands for, if the piece matches exactly one character.
     fn character(&mut self, piece: &Piece) -> Option<u8> {
         match piece {
             Piece::Class(class) => Some(*class),

@@ -36,7 +36,7 @@ pub use texts::Texts;
 
 /// The longest expression accepted, in bytes. Reading one takes some fifty times its length in memory at worst.
 pub const MAX_PATTERN_BYTES: usize = 2 << 20;
-/// The longest one that takes an automaton, in bytes: that isn't just a list of alternatives.
+/// The longest expression accepted if it needs an automaton, in bytes. A plain list of alternatives needs none.
 pub const MAX_AUTOMATON_PATTERN_BYTES: usize = 128 << 10;
 /// The most memory the compiled automaton of one expression may take.
 const NFA_BYTES_MAX: usize = 8 << 20;
@@ -77,7 +77,7 @@ impl GoRegex {
         &self.inner.pattern
     }
 
-    /// What it takes in memory, bytes. Compiling takes time in proportion.
+    /// Returns the memory that the expression takes, in bytes. The time to compile it is proportional to this.
     pub fn memory_bytes(&self) -> usize {
         self.inner.shape.memory_bytes() + self.inner.pattern.len()
     }
@@ -106,7 +106,7 @@ impl GoRegex {
         }
     }
 
-    /// What the texts that match begin with, when there are several such beginnings but fewer than `max`.
+    /// Returns the prefixes that matching texts begin with, if there are several but fewer than `max`.
     pub fn starts(&self, max: usize) -> Option<impl Iterator<Item = Start<'_>>> {
         match &self.inner.shape {
             Shape::Alternatives(alternatives) if (2..max).contains(&alternatives.starts_max()) => {
@@ -126,7 +126,7 @@ impl GoRegex {
     }
 }
 
-/// Without an automaton, if the expression allows it.
+/// Compiles `pattern` to a form that needs no automaton, if the expression allows it.
 fn as_list(pattern: &str) -> Result<Option<Shape>, GoRegexError> {
     let mut lister = Lister::new();
     let parsed = parse::parse(pattern, &mut lister)?;

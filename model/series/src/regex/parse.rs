@@ -166,7 +166,7 @@ impl<'p, 'b, B: Build> Parser<'p, 'b, B> {
         }
     }
 
-    /// Takes the next character as itself.
+    /// Consumes the next character as a literal.
     fn literal_char(&mut self) {
         let mut chars = self.rest.chars();
         if let Some(c) = chars.next() {

@@ -9,7 +9,8 @@ use super::{GoRegex, GoRegexError, compile, expand, parse_hir};
 pub struct Replacement {
     regex: GoRegex,
     template: String,
-    /// What finds the groups, and their names by number. Without a reference in the template nothing has to be found.
+    /// The automaton that finds the groups, and the names of the groups by number. `None` if the template has no
+    /// reference, because no group has to be found then.
     groups: Option<(meta::Regex, Vec<Option<String>>)>,
 }
 
@@ -28,7 +29,7 @@ impl Replacement {
         })
     }
 
-    /// What comes in the place of the whole `text`; `None` when it does not match. `$1x` is the group named `1x`. An
+    /// Returns the replacement for the whole `text`, or `None` if it does not match. `$1x` is the group named `1x`. An
     /// unknown group is empty.
     pub fn of(&self, text: &str) -> Option<String> {
         if !self.regex.is_match(text) {

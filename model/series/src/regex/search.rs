@@ -9,7 +9,7 @@ use super::{GoRegexError, compile_part, expand, parse_hir};
 #[derive(Debug)]
 pub struct Search {
     regex: meta::Regex,
-    /// By number.
+    /// The names of the groups, indexed by group number.
     group_names: Vec<Option<String>>,
 }
 

@@ -7,9 +7,9 @@ use super::alternatives::Alternatives;
 use super::list::{ANY, CLASS, List};
 use super::texts::Texts;
 
-/// The most texts that are written out for classes: `[ab]c` is `ac` and `bc`.
+/// The most texts that classes may be expanded to. For example, `[ab]c` expands to `ac` and `bc`.
 const WRITTEN_OUT_MAX: usize = 4096;
-/// The most characters of a class that is written out.
+/// The most characters that a class may have to be expanded.
 const WRITTEN_OUT_CLASS_MAX: usize = 64;
 
 /// What an expression, anchored at both ends, accepts.
@@ -23,16 +23,16 @@ pub(super) enum Shape {
     Texts(Texts),
     /// One of these sequences.
     Alternatives(Alternatives),
-    /// What an automaton says.
+    /// The texts that an automaton accepts.
     Automaton {
         regex: Box<meta::Regex>,
-        /// Every match has it; often empty.
+        /// A prefix that every match has. It is often empty.
         prefix: String,
     },
 }
 
 impl Shape {
-    /// `None` if matching takes an automaton.
+    /// Returns the shape of a list, or `None` if matching needs an automaton.
     pub(super) fn of_list(list: &List, classes: Vec<ClassUnicode>) -> Option<Shape> {
         if let [only] = *list.items
             && only.tail() == Some(ANY)
@@ -120,7 +120,7 @@ fn write_out(sequence: &[u8], characters: &[Option<Vec<char>>], all: &mut Vec<St
     (all.len() <= WRITTEN_OUT_MAX).then_some(())
 }
 
-/// What all matches of an expression begin with, as far as it is written at its beginning.
+/// Returns the literal with which the expression begins, and which is therefore a prefix of all matches.
 pub(super) fn prefix(hir: &Hir) -> &str {
     match hir.kind() {
         HirKind::Literal(literal) => std::str::from_utf8(&literal.0).unwrap_or_default(),

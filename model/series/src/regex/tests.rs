@@ -273,7 +273,7 @@ fn expansion() {
     );
 }
 
-/// The expression's automaton, whatever else it could be matched with.
+/// Compiles `pattern` to an automaton, even if it could be matched without one.
 fn automaton(pattern: &str) -> Option<meta::Regex> {
     compile(parse_hir(pattern).ok()?.piece).ok()
 }

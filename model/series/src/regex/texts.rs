@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// Texts in order, each once.
+/// A sorted list of distinct texts.
 #[derive(Default, PartialEq, Eq)]
 pub struct Texts {
     text: String,
@@ -40,12 +40,12 @@ impl Texts {
         &self.text[start as usize..self.ends[at] as usize]
     }
 
-    /// In order.
+    /// Returns the texts in ascending order.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &str> + ExactSizeIterator {
         (0..self.len()).map(|at| self.get(at))
     }
 
-    /// Whether a text is among them.
+    /// Whether the list contains `text`.
     pub fn contains(&self, text: &str) -> bool {
         let (mut low, mut high) = (0, self.len());
         while low < high {
