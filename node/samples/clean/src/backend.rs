@@ -1,4 +1,4 @@
-//! What cleaning needs of its node.
+//! The interface through which cleaning uses its node.
 
 use std::sync::Arc;
 
@@ -48,13 +48,13 @@ pub struct Put {
 pub trait Backend: Send + Sync {
     /// Milliseconds since the Unix epoch.
     fn now_ms(&self) -> i64;
-    /// Whether most nodes agree with that time.
+    /// Whether the clocks of most nodes agree with `now_ms`.
     fn is_clock_trusted(&self) -> bool;
-    /// Whether all nodes read the YAML that this version reads.
+    /// Whether all nodes can read all the YAML that this version can.
     fn reads_all_yaml(&self) -> bool;
     /// Whether all nodes know the section `lines`.
     fn knows_lines(&self) -> bool;
-    /// The revision of the last change of any document. Each change has its own.
+    /// Returns the revision of the last change to any document. Every change gets a revision of its own.
     fn revision(&self) -> u64;
     /// Sleeps until there is a later revision.
     fn changed(&self, since: u64) -> BoxFuture<'_, ()>;
@@ -64,7 +64,8 @@ pub trait Backend: Send + Sync {
     fn ha_pairs(&self, tenant: &str) -> Vec<Arc<str>>;
     /// Reads a document locally.
     fn document(&self, tenant: &str, key: Key<'_>) -> Result<Option<Document>, ApiError>;
-    /// Changes a document, and waits briefly until local reads show it. Returns `false` if it has another revision than expected.
+    /// Changes a document, and waits briefly until local reads show the change. Returns `false` if the document doesn't
+    /// have the expected revision.
     fn put<'a>(&'a self, tenant: &'a str, key: Key<'a>, put: Put) -> BoxFuture<'a, Result<bool, ApiError>>;
     /// Sets how long a tenant's samples are kept.
     fn set_retention(&self, tenant: String, retention_ms: u64) -> BoxFuture<'_, Result<(), ApiError>>;
@@ -76,7 +77,7 @@ pub trait Backend: Send + Sync {
     fn read(&self, caller: Caller, params: RawParams) -> BoxStream<'static, Result<RawPart, ApiError>>;
 }
 
-/// What all steps of cleaning work with.
+/// The state that all steps of cleaning share on a node.
 pub(crate) struct Node {
     pub backend: Arc<dyn Backend>,
     pub write: Arc<dyn WriteApi>,

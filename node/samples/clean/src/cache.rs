@@ -14,9 +14,10 @@ use crate::file::Cleaning;
 
 /// The memory of a table entry and its [`Action`], without texts.
 const ENTRY_BYTES: usize = 128;
-/// Running the rules for this many series takes milliseconds.
+/// The number of series for which running the rules takes milliseconds.
 const MANY_SERIES: usize = 500;
-/// A full cache evicts one of this many parts. Series arrive in cycles, so LRU would evict the entry that is needed next.
+/// The cache is divided into this many parts, and evicts a whole part when it is full. Series arrive in cycles, so LRU
+/// would evict the entry that is needed next.
 const PARTS: u128 = 16;
 
 /// What cleaning does with a series. By default it is stored as it is.
@@ -30,7 +31,7 @@ pub(crate) struct Action {
 }
 
 impl Action {
-    /// `servers` lets the series of one replica share its name.
+    /// Runs the rules on a series. `servers` interns HA replicas, so that the series of one replica share its name.
     fn of(raw_labels: &[u8], cleaning: &Cleaning, servers: &mut HashSet<Arc<HaReplica>>) -> Action {
         // The write path refuses invalid labels, and says why.
         let Some(sent) = labels_of(raw_labels) else {
@@ -66,7 +67,7 @@ impl Action {
     }
 }
 
-/// Parses labels even if they exceed the tenant's limits, because a rule may be meant to bring them within these.
+/// Parses labels even if they exceed the tenant's limits, because a rule may be meant to bring them within the limits.
 pub(crate) fn labels_of(raw_labels: &[u8]) -> Option<Labels> {
     const WIDE: DecodeLimits = DecodeLimits {
         max_labels_per_series: 4_096,
@@ -104,7 +105,7 @@ impl Cache {
         node.metrics.cache_bytes.set(0);
     }
 
-    /// The action of each series. The `revision` identifies the file among those of all tenants.
+    /// Returns the action for each series. `revision` identifies the file among the files of all tenants.
     pub(crate) fn actions(
         &self,
         node: &Node,

@@ -31,7 +31,7 @@ use crate::request::Request;
 const MAX_DIAGNOSTICS: usize = 20;
 /// The most tenants that a node aggregates for at once.
 const MAX_CONCURRENT_AGGREGATIONS: usize = 2;
-/// Lines that take more memory are cleaned for long enough to delay samples.
+/// Cleaning a request whose lines take this much memory runs long enough to delay samples.
 const LONG_REQUEST_BYTES: usize = 16 << 10;
 
 /// Cleaning on one node.
@@ -43,7 +43,7 @@ pub struct Cleaner {
     aggregating: Semaphore,
 }
 
-/// A file, ready for use.
+/// A tenant's file, parsed and ready for use.
 struct Tenant {
     revision: u64,
     applied_ms: i64,
@@ -68,7 +68,7 @@ impl Cleaner {
         }
     }
 
-    /// Adds its metrics to those of the process.
+    /// Registers the metrics of cleaning.
     pub fn register(&self, registry: &mut Registry) {
         self.node.metrics.register(registry);
     }
@@ -110,7 +110,8 @@ impl Cleaner {
         })
     }
 
-    /// What the tenant's file leaves of a request. `None` if it has no rules for lines.
+    /// Applies the tenant's rules for lines to a request, and returns what remains. Returns `None` if the tenant has no
+    /// such rules.
     pub fn clean_lines(
         &self,
         tenant: &Arc<str>,
@@ -265,7 +266,7 @@ impl CleaningApi for Cleaner {
                     )
                     .await?;
             }
-            // Applying the same file again keeps its time, and so changes nothing.
+            // Applying the same file again keeps its `applied_ms`, and so changes nothing.
             let (old, _) = documents::get::<File>(backend, &tenant, Key::File)?;
             let file = old.filter(|old| old.yaml == yaml).unwrap_or(File {
                 applied_ms: backend.now_ms(),

@@ -1,8 +1,9 @@
 //! HA deduplication: elects the replica of a Prometheus HA pair whose samples are stored (CLN-1).
 //!
-//! The elected replica has a lease on the times of samples, and renews it before it stores later ones. A standby's
-//! request is not acknowledged before the elected replica is well past it. So the standby still has all that may be
-//! missing when it takes over, and the lease says until when it must look at what is stored.
+//! The elected replica holds a lease on sample timestamps, and renews it before it stores later samples. A standby's
+//! request is not acknowledged until the elected replica is well past the request's timestamps. So when the standby
+//! takes over, it still has every sample that may be missing, and the lease tells it up to which time it must compare
+//! its samples with the stored ones.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,7 +51,7 @@ pub(crate) enum Decision {
         overlap_ms: i64,
     },
     Drop,
-    /// The samples are needed if the elected replica sends nothing until `takeover_ms`.
+    /// The samples are held back, because they are needed if the elected replica sends nothing until `takeover_ms`.
     Hold {
         takeover_ms: i64,
     },
@@ -84,7 +85,8 @@ impl Deduplication {
         Some(server)
     }
 
-    /// The decision on samples up to `newest_ms`, or the election that has to be replicated before they are stored.
+    /// Decides what to do with samples up to `newest_ms`. Returns `Err` with a new election if that has to be
+    /// replicated before the samples are stored.
     fn decide(
         &self,
         known: Option<Election>,
@@ -104,7 +106,7 @@ impl Deduplication {
         let known = known.ok_or_else(first)?;
         let takeover_ms = known.renewed_ms + self.failover_timeout_ms;
         match known.replica == replica {
-            // A write has to end before a standby can take over and look at what is stored.
+            // Renew early, because a write has to finish before a standby can take over and read what is stored.
             true if newest_ms <= known.lease_ms && now_ms > takeover_ms - self.failover_timeout_ms / 2 => {
                 Err(Election {
                     renewed_ms: now_ms,
@@ -146,12 +148,12 @@ pub(crate) struct Elections {
     locks: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
 }
 
-/// What elections need to know of a request.
+/// The parts of a write request that elections need.
 pub(crate) struct ElectionRequest<'a> {
     pub node: &'a Node,
     pub settings: &'a Deduplication,
     pub caller: &'a Caller,
-    /// The replicas that sent its series, each with the timestamp of its newest sample.
+    /// The replicas that sent the request's series, each with the timestamp of its newest sample.
     pub servers: HashMap<&'a HaReplica, i64>,
     /// Whether the request also has series that belong to no pair.
     pub has_others: bool,
@@ -159,7 +161,8 @@ pub(crate) struct ElectionRequest<'a> {
 }
 
 impl Elections {
-    /// The replicas whose samples are stored, each with the end of its overlap. A request that waits is charged to `held`.
+    /// Returns the replicas whose samples are to be stored, each with the end of its overlap. While a request waits,
+    /// its memory is charged to `held`.
     pub(crate) async fn elected<'a>(
         &self,
         request: &ElectionRequest<'a>,

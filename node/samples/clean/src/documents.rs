@@ -18,17 +18,18 @@ pub(crate) struct File {
     pub yaml: String,
 }
 
-/// The elected replica of an HA pair. The first two times are from the clocks of nodes, the others are timestamps of samples.
+/// The elected replica of an HA pair. `elected_ms` and `renewed_ms` come from the clocks of nodes. The other times are
+/// timestamps of samples.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Election {
     pub replica: String,
     pub elected_ms: i64,
     pub renewed_ms: i64,
-    /// No node stores later samples without changing this first.
+    /// The end of the lease. A node must extend it before it stores later samples.
     pub lease_ms: i64,
-    /// All samples up to here count as stored, so those of the standby are not needed.
+    /// All samples up to this time count as stored, so the standby's samples are not needed.
     pub complete_ms: i64,
-    /// Up to here, samples may overlap with those of a replica that was elected before.
+    /// Up to this time, samples may overlap with those of a replica that was elected before.
     pub overlap_ms: i64,
 }
 
@@ -42,7 +43,8 @@ pub(crate) struct Progress {
     pub problem: Option<(i64, String)>,
 }
 
-/// Whether a stored time is so far ahead that the clocks must have been set back since. One slow clock proves nothing.
+/// Whether a stored time is so far ahead that the clocks must have been set back since. This node's clock alone proves
+/// nothing, so it must be trusted.
 pub(crate) fn is_from_future(backend: &dyn Backend, time_ms: i64) -> bool {
     time_ms.saturating_sub(backend.now_ms()) > MAX_CLOCK_LAG_MS
         && backend.is_clock_trusted()

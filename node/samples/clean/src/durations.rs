@@ -3,7 +3,7 @@
 use quorate_series::show_duration_ms;
 use quorate_yaml::Fields;
 
-/// Keeps all sums of times far from overflow.
+/// The longest duration accepted. It keeps all sums of times far from overflow.
 const LONGEST_MS: i64 = 30 * 86_400_000;
 
 pub(crate) fn parse_ms(text: &str, min_ms: i64) -> Result<i64, String> {
@@ -17,7 +17,7 @@ pub(crate) fn parse_ms(text: &str, min_ms: i64) -> Result<i64, String> {
     }
 }
 
-/// The default is raised to `min_ms`, which may follow from other keys.
+/// Reads a duration of at least `min_ms`. A smaller default is raised to `min_ms`, which may depend on other keys.
 pub(crate) fn duration_ms(fields: &mut Fields<'_>, key: &str, min_ms: i64, default_ms: i64) -> i64 {
     fields
         .read(key, |text| parse_ms(text, min_ms))

@@ -31,7 +31,7 @@ pub(crate) struct Kept {
 }
 
 impl Cleaning {
-    /// Reads a file. One that is a list holds rules of aggregation, as in VictoriaMetrics.
+    /// Reads a file. If the whole file is a list, its items are rules of aggregation, as in VictoriaMetrics.
     pub fn read(text: &str) -> Result<Cleaning, Vec<Diagnostic>> {
         Diagnostics::gather(text, |root, diagnostics| {
             let mut cleaning = Cleaning::default();
@@ -55,7 +55,7 @@ impl Cleaning {
                 fields.finish();
                 aggregation
             };
-            // The samples that a standby brings at a takeover must not be too late.
+            // The samples that a standby sends at a takeover must still be in time for aggregation.
             let min_delay_ms = cleaning
                 .deduplication
                 .as_ref()
@@ -112,7 +112,8 @@ impl Cleaning {
         self.is_list
     }
 
-    /// Whether a rule of aggregation takes any series, whatever its other labels, that has this name after relabelling.
+    /// Whether a rule of aggregation may take a series that has this name after relabelling, for some values of its
+    /// other labels.
     pub fn may_aggregate(&self, metric: &str) -> bool {
         let accepts = |set: &Vec<Matcher>| {
             let mut of_name = set.iter().filter(|matcher| matcher.name() == METRIC_NAME_LABEL);

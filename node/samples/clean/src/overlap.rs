@@ -1,10 +1,12 @@
-//! Finds the samples of an elected replica to leave out, because those of the replica before it cover the same time.
+//! Finds the samples of an elected replica that must be left out because the previously elected replica covers the same
+//! time.
 
 use std::ops::RangeInclusive;
 
 use crate::stored::Sample;
 
-/// Stored samples that are further apart have a gap between them. Queries look back as far by default.
+/// Stored samples that are further apart than this have a gap between them. This equals the default lookback of
+/// queries.
 pub(crate) const GAP_MS: i64 = 300_000;
 
 /// The times at which a series' samples are not wanted, in order.
@@ -22,7 +24,7 @@ impl LeftOut {
     }
 }
 
-/// The stored samples of a series, as runs without a gap: when each begins, and its last sample.
+/// The stored samples of a series, as runs without a gap. Each run has its start time and its last sample.
 #[derive(Default)]
 pub(crate) struct Runs(Vec<(i64, Sample)>);
 
@@ -37,11 +39,12 @@ impl Runs {
         }
     }
 
-    /// What has to be left out of `sent`, so that its samples only continue a run and never mix with one.
+    /// Returns the times to leave out of `sent`, so that its samples only continue a run and never interleave with one.
     pub(crate) fn left_out(&self, mut sent: Vec<Sample>, max_skew_ms: i64) -> LeftOut {
         sent.sort_by_key(|(time_ms, _)| *time_ms);
         let times = |&(first_ms, (last_ms, last_value)): &(i64, Sample)| {
-            // A lower value just after the last one may have been read before it, and would look like a counter's reset.
+            // A lower value just after the last stored sample may have been scraped before it, and would look like a
+            // counter reset.
             let later = &sent[sent.partition_point(|(time_ms, _)| *time_ms <= last_ms)..];
             let next = later
                 .iter()

@@ -22,7 +22,8 @@ use crate::stored::{self, Sample};
 
 /// A sample further in the future than this is ignored when the progress of its replica is determined.
 const AHEAD_MS: i64 = 60_000;
-/// New labels may make a request larger. At this multiple of the largest request, the rest goes into another write.
+/// New labels may make a request larger. Once it reaches this multiple of the largest request size, the rest goes into
+/// another write.
 const GROWTH: usize = 4;
 
 pub(crate) struct Request<'a> {
@@ -35,7 +36,7 @@ pub(crate) struct Request<'a> {
     pub actions: Vec<Arc<Action>>,
 }
 
-/// What is left of a request, or of as much as goes into one write.
+/// What remains of a request after cleaning, or as much of that as fits into one write.
 struct Sorted {
     plain: LentBatch,
     inputs: LentBatch,
@@ -107,7 +108,7 @@ impl Request<'_> {
             self.store_inputs(&inputs)
         );
         outcome.report.add(report);
-        // Kept inputs are counted once.
+        // Inputs that are also stored as normal series are counted only once.
         if !self.keeps_input() {
             outcome.report.add(aside.report);
         } else if outcome.report.rejections.is_empty() {
@@ -129,7 +130,7 @@ impl Request<'_> {
         self.batch.iter().zip(self.actions.iter().map(Arc::as_ref))
     }
 
-    /// Sets for each series of a pair which of its samples are not wanted. `None` drops the whole series.
+    /// Sets, for each series of an HA pair, which of its samples are left out. `None` drops the whole series.
     async fn deduplicate(
         &self,
         settings: &Deduplication,
@@ -162,7 +163,8 @@ impl Request<'_> {
                 }
             }
         }
-        // Our clock is the last resort: it is later at each resend, so the elected server never gets past it.
+        // This node's clock is only the last resort. It is later at each resend, so the elected server would never get
+        // past it.
         for (server, newest_ms) in &mut request.servers {
             if *newest_ms == i64::MIN && ahead.contains(server) {
                 *newest_ms = now_ms;
@@ -218,7 +220,7 @@ impl Request<'_> {
         Ok(())
     }
 
-    /// Sorts the series from the position `from` on, until there are enough for one write.
+    /// Distributes the series from the position `from` on to the batches, until there are enough for one write.
     fn sort(&self, left_out: &[Option<LeftOut>], from: usize) -> Result<Sorted, ApiError> {
         let Request {
             node, caller, batch, ..
@@ -242,7 +244,8 @@ impl Request<'_> {
             let left_out = left_out.as_ref().filter(|_| !action.is_dropped);
             let wanted = |time_ms| left_out.is_some_and(|times| !times.contains(time_ms));
             if !left_out.is_some_and(LeftOut::is_empty) {
-                // They count as duplicates, because senders compare these numbers with what they sent.
+                // Samples that are left out count as duplicates, because senders compare these numbers with what they
+                // sent.
                 let unwanted = samples(series).filter(|(time_ms, _)| !wanted(*time_ms)).count() as u64;
                 report.duplicates += unwanted;
                 report.histograms += series
@@ -310,7 +313,8 @@ impl Request<'_> {
         }
     }
 
-    /// Acknowledges only what was stored before its window is read (CLN-2).
+    /// Stores the inputs of aggregation. An input is acknowledged only if it was stored before its window is read
+    /// (CLN-2).
     async fn store_inputs(&self, inputs: &Batch) -> WriteOutcome {
         let Some(aggregation) = self.cleaning.aggregation.as_ref().filter(|_| !inputs.is_empty()) else {
             return WriteOutcome::default();
@@ -342,7 +346,8 @@ impl Request<'_> {
     }
 }
 
-/// Native histograms are not aggregated, so they are stored.
+/// Whether a series is an input of aggregation. Native histograms are not aggregated, so they are stored as normal
+/// series.
 fn is_input(series: SeriesRef<'_>, action: &Action) -> bool {
     action.is_input && series.histograms().len() == 0
 }

@@ -16,7 +16,8 @@ const SERIES_PER_READ: usize = 2_000;
 /// A timestamp in milliseconds and a value.
 pub(crate) type Sample = (i64, f64);
 
-/// The samples from the first to the last millisecond, of series that any set selects. Without any set, all are read.
+/// Reads the samples of the series that any set of matchers selects, from the first to the last millisecond inclusive.
+/// Without any set, all series are read.
 pub(crate) fn read(
     backend: &dyn Backend,
     caller: &Caller,
@@ -68,7 +69,7 @@ pub(crate) async fn visit(
     Ok(())
 }
 
-/// One selector for all of these series, and few others.
+/// Returns one selector that matches all of these series, and few others.
 fn covering(series: &[Labels]) -> Vec<Matcher> {
     let matcher = |(name, first): (&str, &str)| {
         let values: BTreeSet<&str> = series

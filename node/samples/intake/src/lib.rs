@@ -1,8 +1,8 @@
 //! The steps between a request's bytes and the write path, which HTTP, gRPC and sockets share: take a batch, decode
 //! into it, charge its memory, store it and count what was skipped.
 //!
-//! A frontend reads the request, calls [`receive`] with its decoder, and turns the outcome into its protocol's response.
-//! [`spans`] and [`lines`] have the same for records.
+//! A frontend reads the request, calls [`receive`] with its decoder, and turns the outcome into its protocol's
+//! response. The modules [`spans`] and [`lines`] have the corresponding steps for spans and log lines.
 
 pub mod lines;
 pub mod records;
@@ -26,20 +26,21 @@ pub struct Request<'a> {
     pub caller: &'a Caller,
     /// The memory that the request holds already. It is released when the write has ended.
     pub charge: Charge,
-    /// What depends on the protocol.
+    /// The options that depend on the protocol.
     pub options: Options,
 }
 
 /// The ways in which protocols differ.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Options {
-    /// How many bytes the decoder parses. From [`LARGE_BODY_BYTES`] on, it does so without blocking other tasks.
+    /// How many bytes the decoder parses. From [`LARGE_BODY_BYTES`] on, decoding runs where it doesn't block other
+    /// tasks.
     pub encoded_bytes: usize,
     /// Whether the samples may be older than the newest one of their series.
     pub backfill: bool,
     /// Whether the write may wait for others.
     pub pace: Pace,
-    /// Whether the charge stands for the batch too, because the batch takes the place of an uncompressed request.
+    /// Whether the existing charge covers the batch too, because the batch replaces an uncompressed request in memory.
     pub charge_covers_batch: bool,
     /// Whether a batch without series always succeeds. A decoder with state needs this, since a retry would make it
     /// count its input twice.
@@ -98,7 +99,7 @@ pub async fn receive(
         outcome.failure = None;
     }
 
-    // A request that failed comes again, and is counted then.
+    // A request that failed will be sent again, and is counted then.
     if let (Some(decoded), None) = (&decoded, &outcome.failure) {
         metrics.count_skipped(protocol, decoded.skipped);
     }

@@ -7,9 +7,9 @@ use quorate_records_api::LineApi;
 
 use crate::records::Request;
 
-/// What the decoder needs to know beside the body.
+/// What the decoder needs to know besides the body.
 pub struct Options<'a> {
-    /// What the body is written in.
+    /// The format of the body.
     pub format: LineFormat,
     /// Names and values from the URL.
     pub parameters: &'a [(String, String)],

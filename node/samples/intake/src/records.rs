@@ -8,12 +8,12 @@ use quorate_runtime::{Encoding, off_worker_at_low_priority};
 
 /// Decoded records may take this many times `write.max_decompressed_bytes`, since they are larger than their protobuf.
 const MEMORY_FACTOR: usize = 2;
-/// A larger body takes long enough to delay the samples that wait for the same worker or core.
+/// Decoding a body of this size takes long enough to delay the samples that wait for the same worker or core.
 const LONG_BODY_BYTES: usize = 64 << 10;
-/// The same for a compressed body. Records shrink to about an eighth.
+/// Like `LONG_BODY_BYTES`, but for a compressed body. Records compress to about an eighth.
 const LONG_COMPRESSED_BYTES: usize = LONG_BODY_BYTES / 8;
 
-/// What a frontend knows of a request beside its body and its format.
+/// What a frontend knows about a request besides its body and its format.
 pub struct Request {
     /// The tenant, and the deadline of the write.
     pub caller: Caller,
@@ -54,7 +54,8 @@ impl Request {
                 unpacked = Some(plain);
             }
             let plain = unpacked.as_deref().unwrap_or(sent);
-            // A part is charged in advance, so that a node without room doesn't spend the time to decode.
+            // Part of the result's memory is charged in advance, so that a node without room doesn't spend the time to
+            // decode.
             charge.grow_by_held(plain.len())?;
             let decoded = decode(plain, max_bytes, decoder)?;
             charge.grow_by_held(memory_bytes(&decoded).saturating_sub(plain.len()))?;
@@ -66,7 +67,8 @@ impl Request {
 /// Calls `decoder` with a body that is not compressed, and with the most memory that its records may take.
 ///
 /// # Errors
-/// Those of `decoder`.
+///
+/// If `decoder` fails.
 pub fn decode<T: Send>(
     body: &[u8],
     max_decompressed_bytes: usize,

@@ -46,7 +46,7 @@ impl Activity {
         );
     }
 
-    /// Counts a query that waits, until it is dropped.
+    /// Counts a query as waiting until the returned guard is dropped.
     pub(super) fn wait(&self) -> Counted {
         Counted::new(&self.waiting)
     }
@@ -61,14 +61,15 @@ impl Activity {
         }
     }
 
-    /// Each running query's share of `threads`, at least one. `ignored` of the running queries don't count.
+    /// Returns each running query's share of `threads`, which is at least one. `ignored` is the number of running
+    /// queries that don't count.
     pub(super) fn share_of(&self, threads: usize, ignored: usize) -> usize {
         let running = usize::try_from(self.running.get()).unwrap_or(1);
         (threads / running.saturating_sub(ignored).max(1)).max(1)
     }
 }
 
-/// Counted in a gauge until it is dropped.
+/// A guard that is counted in a gauge until it is dropped.
 pub(super) struct Counted(Gauge);
 
 impl Counted {
@@ -86,16 +87,16 @@ impl Drop for Counted {
 
 /// A permit among the concurrent queries. Dropping it frees the permit and counts the outcome.
 pub(super) struct QueryPermit {
-    // Stops counting as running before another query may begin.
+    // This field is dropped before the permit, so the query stops counting as running before another one may begin.
     _running: Counted,
     ended: Family<OutcomeLabels, Counter>,
-    /// Stays `canceled` unless the query says how it ended.
+    /// How the query ended. It stays `canceled` unless the query reports another outcome.
     outcome: &'static str,
     _permit: Permit,
 }
 
 impl QueryPermit {
-    /// The query is answered.
+    /// Counts the query as successful.
     pub(super) fn succeeded(&mut self) {
         self.outcome = "success";
     }
@@ -171,7 +172,7 @@ impl Drop for SetOnDrop {
     }
 }
 
-/// What a client sees of an error of the engine.
+/// Converts an error of the engine to the error that a client sees.
 pub(super) fn eval_error(error: EvalError) -> ApiError {
     let code = match &error {
         EvalError::Execution(_) => ErrorCode::Execution,
@@ -246,7 +247,7 @@ mod tests {
         running.await.unwrap();
         assert_eq!((activity.running.get(), queue.stats().running), (1, 1));
         query.abort();
-        // Comes back when the thread has ended.
+        // The permit becomes available when the thread has ended.
         let permit = queue.acquire("a", None).await.unwrap();
         assert_eq!(activity.running.get(), 0);
         let count = |outcome| activity.ended.get_or_create(&OutcomeLabels { outcome }).get();

@@ -16,7 +16,7 @@ fn sent<M: Message + Default>(message: &M) -> Result<M, SourceError> {
     M::decode(message.encode_to_vec().as_slice()).map_err(SourceError::new)
 }
 
-/// Series as another node gets them.
+/// Reads series through the messages that another node would receive.
 pub fn read_by_message(
     selected: Vec<Box<dyn SeriesCursor>>,
 ) -> Result<Vec<Box<dyn SeriesCursor>>, SourceError> {

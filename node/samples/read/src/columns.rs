@@ -1,4 +1,4 @@
-//! Columns as they travel between nodes: packed by the codecs of storage, a few bytes a sample.
+//! Columns as they are sent between nodes: packed by the codecs of storage, at a few bytes per sample.
 
 use std::sync::Arc;
 
@@ -24,14 +24,14 @@ pub(super) struct Packer {
 }
 
 impl Packer {
-    /// A column of times or steps.
+    /// Packs a column of times or steps.
     pub(super) fn ints(&mut self, column: &[i64]) -> bytes::Bytes {
         let mut packed = Vec::new();
         self.ints.encode(column, &mut packed);
         packed.into()
     }
 
-    /// A column of values, to the bit.
+    /// Packs a column of values without loss.
     pub(super) fn values(&mut self, column: &[f64]) -> bytes::Bytes {
         self.bits.clear();
         self.bits.extend(column.iter().map(|value| value.to_bits()));
@@ -43,7 +43,7 @@ impl Packer {
     }
 }
 
-/// A native histogram as it travels.
+/// Packs a native histogram for sending.
 pub(super) fn pack_histogram(histogram: &Histogram) -> bytes::Bytes {
     let mut encoded = Vec::new();
     histogram.encode(&mut encoded);
@@ -57,7 +57,7 @@ pub(super) struct Unpacker {
 }
 
 impl Unpacker {
-    /// The `count` numbers of a column; memory for them is taken at once.
+    /// Unpacks a column of `count` integers. The memory for all of them is allocated at once.
     pub(super) fn ints(&self, packed: &[u8], count: usize) -> Result<Vec<i64>, String> {
         let mut column = Vec::new();
         ints::decode_all(packed, count, &mut column).map_err(|e| e.to_string())?;
@@ -75,7 +75,7 @@ impl Unpacker {
     }
 }
 
-/// A native histogram that travelled.
+/// Unpacks a native histogram that another node has sent.
 pub(super) fn unpack_histogram(packed: &[u8]) -> Result<Arc<Histogram>, String> {
     Histogram::decode(packed).map(Arc::new).map_err(|e| e.to_string())
 }

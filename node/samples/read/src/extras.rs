@@ -1,11 +1,11 @@
-//! What is asked of a shard about exemplars and metadata, and what it responds.
+//! Requests to a shard for exemplars and metadata, and its responses.
 
 use std::collections::BTreeMap;
 
 use quorate_series::{Matcher, Metadata, SeriesExemplars};
 use quorate_storage::{Shard, StorageError};
 
-/// What is asked of every shard that may have some of it.
+/// A request that is sent to every shard that may have matching exemplars or metadata.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum ExtrasQuery {
     /// The exemplars of series that pass all matchers of any set, within the inclusive window of Unix milliseconds.
@@ -19,7 +19,7 @@ pub(super) enum ExtrasQuery {
     },
     /// The metadata of one family, or of all.
     Metadata {
-        /// Its name.
+        /// The name of the family, or `None` for all.
         family: Option<String>,
     },
 }
@@ -34,7 +34,8 @@ pub(super) struct ShardExtras {
 }
 
 impl ExtrasQuery {
-    /// Asks a replica. Takes some milliseconds at most: what is kept is bounded, and in memory.
+    /// Runs the query on a replica. This takes a few milliseconds at most, because exemplars and metadata are bounded
+    /// in size and kept in memory.
     pub(super) fn read(&self, tenant: &str, shard: &Shard) -> Result<ShardExtras, StorageError> {
         Ok(match self {
             ExtrasQuery::Exemplars {

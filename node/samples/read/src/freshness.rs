@@ -1,8 +1,8 @@
-//! Upper bounds of the staleness of local replicas. They poll the leaders' read index, and count from when the poll was
-//! sent.
+//! Upper bounds of the staleness of local replicas. The node polls the leaders for their read indexes. Once a replica
+//! has applied such an index, its age counts from when that poll was sent.
 //!
-//! Times are counted since the machine started, including the time in which it slept. `Instant` doesn't include
-//! sleep, so a machine that wakes up would take its replicas for as fresh as when it fell asleep.
+//! Times are counted since the machine started, including the time in which it slept. `Instant` doesn't include sleep,
+//! so a machine that wakes up would consider its replicas as fresh as when it fell asleep.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,13 +22,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The poll interval while no query asks for staleness. A query that needs a fresher replica then asks the leader
 /// itself.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// How long after the last such query polling slows down.
+/// How long after the last query that asked for staleness polling slows down.
 const IDLE_AFTER: Duration = Duration::from_secs(10);
 
 /// Time since the machine started, asleep or not.
 fn since_start() -> Duration {
     let now = clock_gettime(ClockId::Boottime);
-    // Neither is ever negative.
+    // Neither field is ever negative.
     Duration::new(now.tv_sec.unsigned_abs(), now.tv_nsec.unsigned_abs() as u32)
 }
 
@@ -42,13 +42,13 @@ struct Poll {
 struct ShardPolls {
     /// The newest poll that the replica has caught up with.
     reached: Option<Poll>,
-    /// The newest poll.
+    /// The poll that the replica has yet to catch up with.
     pending: Option<Poll>,
 }
 
 impl ShardPolls {
-    /// Takes a poll's response. A response still waited for is kept until it is reached, or a replica that
-    /// is always a little behind would never look fresh.
+    /// Records the response to a poll. A pending poll is not replaced until the replica has reached it. Otherwise a
+    /// replica that is always a little behind would never look fresh.
     fn polled(&mut self, poll: Poll, applied: u64) {
         self.settle(applied);
         if self.pending.is_none() {
@@ -87,8 +87,9 @@ pub struct Freshness {
 }
 
 impl Freshness {
-    /// Every write acknowledged longer ago than this is visible in the local replica of `shard`,
-    /// which has applied `applied`. `None`: not known, as the leader was not heard of yet.
+    /// Returns an upper bound of the age of the local replica of `shard`, which has applied up to `applied`. Every
+    /// write acknowledged longer ago is visible in the replica. Returns `None` if the age is unknown, because the
+    /// leader has not responded yet.
     pub fn age(&self, shard: u32, applied: u64) -> Option<Duration> {
         let now = since_start();
         let before = std::mem::replace(&mut *self.asked.write(), now);
@@ -133,7 +134,7 @@ impl Freshness {
         }
     }
 
-    /// Takes the read indexes that a poll for the shards `wanted`, which are sorted, has found.
+    /// Records the read indexes that a poll has found for the shards `wanted`, which must be sorted.
     fn note(&self, shards: &Shards, wanted: &[u32], sent: Duration, found: BTreeMap<u32, u64>) {
         let mut polls = self.polls.write();
         polls.retain(|shard, _| wanted.binary_search(shard).is_ok());
@@ -162,7 +163,7 @@ mod tests {
         let mut polls = ShardPolls::default();
         polls.polled(poll(0, 10), 9);
         assert!(polls.reached.is_none());
-        // Later responses do not push the goal away.
+        // Later responses don't replace the pending poll.
         polls.polled(poll(1, 20), 9);
         polls.settle(15);
         assert_eq!(polls.reached.map(|p| p.index), Some(10));
@@ -184,7 +185,7 @@ mod tests {
             let seconds: f64 = text.split(' ').next().unwrap().parse().unwrap();
             Duration::from_secs_f64(seconds)
         };
-        // It counts in hundredths.
+        // The kernel counts in hundredths of a second.
         let step = Duration::from_millis(10);
         let (before, now, after) = (uptime(), since_start(), uptime());
         assert!(

@@ -20,7 +20,7 @@ use super::session::Level;
 pub(super) struct Selection<'a> {
     /// The tenant.
     pub tenant: &'a str,
-    /// A series must pass all of them.
+    /// A series must pass all of these matchers.
     pub matchers: &'a [Matcher],
     /// Oldest sample, ms, inclusive.
     pub start_ms: i64,
@@ -126,7 +126,7 @@ pub(super) fn reported<T>(
     Ok((found, read))
 }
 
-/// What a client sees of a storage error.
+/// Converts a storage error to the error that a client sees.
 pub(super) fn storage_error(error: &StorageError) -> ApiError {
     match error {
         StorageError::TooMuch { .. } => {

@@ -1,10 +1,12 @@
 //! The memory that all queries of a node share.
 //!
-//! A query reserves memory as it grows. The largest one may always grow up to the limit of one query. The others share a
-//! fixed amount and wait when it is used up. So one query always goes on, and none fails because others run.
-//! While a query waits, those of tenants that hold more memory than its tenant don't grow, except for the largest.
+//! A query reserves memory as it grows. The largest one may always grow up to the limit of one query. The others share
+//! a fixed amount and wait when it is used up. So one query always makes progress, and none fails because others run.
+//! While a query waits, the queries of tenants that hold more memory than its tenant don't grow, except for the
+//! largest.
 //!
-//! These rules hold for each [`Tier`] by itself, so no query of local data waits for memory that a read of the archive holds.
+//! These rules hold for each [`Tier`] by itself, so no query of local data waits for memory that a read of the archive
+//! holds.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,28 +23,30 @@ use quorate_query::value::{Abort, EvalError, LimitKind};
 use super::activity::{aborted, eval_error};
 use super::tier::Tier;
 
-/// A query that takes no more than this never waits, and is answered by a node that is short of memory too.
+/// A query that takes no more than this never waits, and is answered even by a node that is short of memory.
 const SMALL_BYTES: u64 = 2 << 20;
 /// The least that is reserved at a time, so that the lock is seldom taken.
 const MIN_BYTES: u64 = 128 << 10;
 /// A query stops waiting this long before its deadline, so that its client gets an error about memory and not a timeout.
 const BEFORE_DEADLINE: Duration = Duration::from_millis(100);
-/// All queries but the largest share this part of the budget.
+/// All queries but the largest share the budget divided by this.
 const BUDGET_PER_SHARED_BYTE: u64 = 6;
-/// Reads of the archive share this part of that amount in addition.
+/// Reads of the archive have an additional amount to share, which is the shared amount divided by this.
 const SHARED_PER_ARCHIVE_BYTE: u64 = 2;
-/// The threads of a query may select this part of the shared amount at once, and of the limit of one query.
+/// Limits what the threads of a query may select at once: both the shared amount and the limit of one query are divided
+/// by this.
 const BYTES_PER_SELECTED_BYTE: u64 = 8;
 
-/// What memory is for. The largest lease of each of the first three purposes may always grow: a query waits for its
-/// parts, which must not wait for queries, and rules must not wait for dashboards.
+/// What a lease's memory is used for. The largest lease of each of the first three purposes may always grow. The
+/// purposes are separate because a query waits for its parts, so parts must not wait for queries, and because rules
+/// must not wait for dashboards.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Purpose {
     Query,
-    /// What a replica does for a query.
+    /// The work that a replica does for a query.
     Part,
     Rule,
-    /// What other nodes have sent for a query that doesn't account for it yet.
+    /// Data that other nodes have sent for a query, and that the query doesn't account for yet.
     Received,
     /// A result that is being sent.
     Response,
@@ -54,7 +58,7 @@ pub struct QueryMemory {
     budget: Arc<MemoryBudget>,
     per_query_bytes: u64,
     shared_bytes: u64,
-    /// By [`Tier`].
+    /// One ledger for each [`Tier`].
     ledgers: Mutex<[Ledger; 2]>,
     changed: Condvar,
     next_id: AtomicU64,
@@ -62,7 +66,7 @@ pub struct QueryMemory {
 
 #[derive(Debug, Default)]
 struct Ledger {
-    /// By the numbers of the leases.
+    /// The leases, by their numbers.
     leases: BTreeMap<u64, Held>,
     /// The purpose and the tenant of each thread that waits for memory.
     waiting: Vec<(Purpose, Arc<str>)>,
@@ -97,8 +101,8 @@ impl Ledger {
         leases.map(|(id, held)| (*id, held.bytes))
     }
 
-    /// Whether a tenant that holds less memory waits for more. Only leases of one purpose yield to each other, because
-    /// a query may be waiting for its parts.
+    /// Whether another tenant that holds less memory is waiting for more. Only leases of the same purpose yield to each
+    /// other, because a query may be waiting for its parts.
     fn must_yield(&self, lease: &Lease) -> bool {
         let held_by = |tenant: &Arc<str>| -> u64 {
             let leases = self.leases.values().filter(|held| held.tenant == *tenant);
@@ -133,7 +137,7 @@ impl QueryMemory {
         usize::try_from(bytes).unwrap_or(usize::MAX)
     }
 
-    /// An empty lease for what a replica of another kind reads.
+    /// Returns an empty lease for what a replica of logs or traces reads for a query.
     pub fn lease_for_part(self: &Arc<Self>, tenant: &str, deadline: Instant) -> Arc<Lease> {
         self.lease(Purpose::Part, tenant, deadline)
     }
@@ -143,7 +147,7 @@ impl QueryMemory {
         self.lease_in(Tier::Local, purpose, tenant, deadline)
     }
 
-    /// The same for a read that may be of the archive.
+    /// Like `lease`, but in a given tier, for a read that may need the archive.
     pub(crate) fn lease_in(
         self: &Arc<Self>,
         tier: Tier,
@@ -194,7 +198,7 @@ impl QueryMemory {
         self.budget.note_queries(ledgers.iter().map(bytes).sum());
     }
 
-    /// An error if the process is larger than the budget and all that queries may add to it.
+    /// Fails if the process is larger than the budget plus all that queries may add to it.
     fn check_resident(&self) -> Result<(), ApiError> {
         let (resident, budget) = (self.budget.resident(), self.budget.bytes());
         if resident
@@ -257,12 +261,12 @@ impl Received {
 pub struct Lease {
     memory: Arc<QueryMemory>,
     id: u64,
-    /// Its tier, which changes only under the lock of the ledgers.
+    /// Whether the lease is in the tier of the archive. This changes only under the lock of the ledgers.
     is_of_archive: AtomicBool,
     purpose: Purpose,
     tenant: Arc<str>,
     deadline: Instant,
-    /// As in the ledger, and changed only under its lock.
+    /// A copy of the lease's size in the ledger. It changes only under the lock of the ledgers.
     bytes: AtomicU64,
     canceled: AtomicBool,
 }
@@ -280,8 +284,8 @@ impl Lease {
         }
     }
 
-    /// Counts its memory among that of the reads of the archive, for a read that finds out only on its way that it needs
-    /// the store. It never waits.
+    /// Moves the lease to the tier of the archive, for a read that discovers only while it runs that it needs the
+    /// store. This never waits.
     pub fn move_to_archive(&self) {
         if self.tier() == Tier::Archive {
             return;
@@ -298,8 +302,8 @@ impl Lease {
         self.grow(bytes, QueryMemory::admits)
     }
 
-    /// The same without waiting, for what another node sends. That node holds memory until it is taken, so nodes that
-    /// waited here could wait for each other.
+    /// Like `grow_to`, but without waiting, for data that another node sends. That node holds memory until its data is
+    /// received, so nodes that waited here could deadlock.
     pub(crate) fn receive(&self, bytes: u64) -> Result<(), ApiError> {
         self.grow(bytes, |_, _, _, _| true)
     }
@@ -321,7 +325,7 @@ impl Lease {
         }
         let wanted = (bytes + MIN_BYTES.max(bytes / 16)).min(memory.per_query_bytes);
         let mut ledgers = memory.ledgers.lock();
-        // Another thread of the query may have got it meanwhile.
+        // Another thread of the query may have reserved the memory meanwhile.
         while bytes > self.bytes.load(Relaxed) {
             if wanted > SMALL_BYTES {
                 memory.check_resident()?;
@@ -356,7 +360,7 @@ impl Lease {
         }
     }
 
-    /// The query is evaluated, and its result takes `bytes` until it is sent.
+    /// Turns the lease of an evaluated query into one for its result, which takes `bytes` until it is sent.
     pub(crate) fn keep_for_response(&self, bytes: u64) {
         self.set(&mut self.memory.ledgers.lock(), Purpose::Response, bytes);
     }

@@ -1,6 +1,6 @@
-//! The queues of the read path. Work that another kind waits for has a queue of its own: with shared permits, nodes that
-//! wait for each other's parts would deadlock, and a tenant's dashboards would delay its rules and scrapes.
-//! Reads of the archive have their own too, because they keep their permits for as long as the store hangs.
+//! The queues of the read path. Work that another kind of work waits for has its own queue. With shared permits, nodes
+//! that wait for each other's parts would deadlock, and a tenant's dashboards would delay its rules and scrapes. Reads
+//! of the archive have their own queues too, because they keep their permits for as long as the store hangs.
 
 use quorate_runtime::{Bound, FairQueue, QueueOptions, Reserve};
 
@@ -11,25 +11,26 @@ const SLOTS_PER_RESERVED_SLOT: usize = 8;
 
 #[derive(Debug)]
 pub(crate) struct Queues {
-    /// What clients ask for, directly or through an analysis.
+    /// The queries of clients, sent directly or through an analysis.
     pub(crate) queries: FairQueue,
-    /// What scraping and aggregation read.
+    /// The reads of scraping and aggregation.
     pub(crate) internal_queries: FairQueue,
     /// The parts of queries that this node's replicas evaluate.
     pub(crate) query_parts: FairQueue,
-    /// The same for rules.
+    /// The parts of rules that this node's replicas evaluate.
     pub(crate) rule_parts: FairQueue,
     /// All queries that may read the archive, apart from those of rules.
     pub(crate) archive_queries: FairQueue,
-    /// Their parts, and the archived samples that other nodes read from this node's replicas.
+    /// The parts of queries that may read the archive, and reads of archived samples from this node's replicas by other
+    /// nodes.
     pub(crate) archive_query_parts: FairQueue,
     /// The parts of rules that may read the archive.
     pub(crate) archive_rule_parts: FairQueue,
 }
 
 impl Queues {
-    /// Only clients need a limit on waiting requests. The others are bounded by the queries, rules and targets that
-    /// cause them.
+    /// Creates the queues. Only those of clients need a limit on waiting requests. The others are bounded by the
+    /// queries, rules and targets that cause their requests.
     pub(crate) fn new(max_concurrent: usize, max_waiting_per_tenant: Bound) -> Queues {
         let options = |name, requests| QueueOptions {
             max_running: Bound::set_by("read.max_concurrent", max_concurrent),

@@ -64,7 +64,8 @@ pub struct Reader {
     indexes: Arc<ReadIndexes>,
     freshness: Arc<Freshness>,
     router: Router,
-    /// For reads of the archive, so that a slow store doesn't make a node look slow or failed to the other reads.
+    /// A separate router for reads of the archive, so that a slow store doesn't make a node look slow or failed to the
+    /// other reads.
     archive_router: Router,
     options: ReaderOptions,
     queues: Queues,
@@ -162,8 +163,8 @@ impl Reader {
         &self.options.select
     }
 
-    /// Reads of later samples don't wait for the store. `None` if no read does. This node may hold no replica of a shard,
-    /// so what is due counts too.
+    /// Returns the time up to which samples may be archived, or `None` if none are. Reads of later samples don't wait
+    /// for the store. This node may hold no replica of a shard, so days that are due for archiving count too.
     pub(super) fn archived_until_ms(&self) -> Option<i64> {
         let view = self.view.get()?;
         let local_ms = view.tenants.limit(&LOCAL_RETENTION, None, &view.limits);
@@ -177,7 +178,7 @@ impl Reader {
         Tier::of(oldest_ms, SystemClock.now_ms(), || self.archived_until_ms())
     }
 
-    /// The same for a read of this node's replica of a shard. `None` stands for a read of no samples.
+    /// Like `tier`, but for a read of this node's replica of a shard. `oldest_ms` is `None` for a read of no samples.
     pub(super) fn tier_here(&self, shard: u32, oldest_ms: Option<i64>) -> Tier {
         let archived_until_ms = || self.shards.get(shard)?.storage().archived_until_ms();
         Tier::of(
@@ -205,8 +206,8 @@ impl Reader {
         .await
     }
 
-    /// Whether this node's own replica of a shard is read if it can be. It depends on `view` alone, so that a query
-    /// decides alike from its start to its end, also while the shard moves.
+    /// Whether this node's own replica of a shard is preferred for reads. The answer depends on `view` alone, so that
+    /// it stays the same throughout a query, even while the shard moves.
     pub(super) fn reads_here(&self, view: &View, shard: u32) -> bool {
         let is_preferred = |group| quorate_routing::is_preferred(group, &view.members, self.peers.own());
         self.options.policy == ReplicaPolicy::LocalFirst
@@ -219,7 +220,8 @@ impl Reader {
         error.code == ErrorCode::ArchiveUnavailable && session.avoid_own(self.peers.own())
     }
 
-    /// Whether parts of a query over these shards are better evaluated where the shards are: not if all are here.
+    /// Whether parts of a query over these shards should be evaluated at the shards' replicas. That is not the case if
+    /// all shards are local.
     pub(super) fn pushes_down(&self, view: &View, shards: &[u32]) -> bool {
         self.options.push_down && !shards.iter().all(|shard| self.reads_here(view, *shard))
     }
@@ -321,7 +323,7 @@ impl Reader {
         .await
     }
 
-    /// Reads at one replica after the other until one responds.
+    /// Tries a read at one replica after another until one responds.
     async fn at_a_replica<T, F: Future<Output = Result<T, ApiError>>>(
         &self,
         session: &Session,
@@ -344,7 +346,7 @@ impl Reader {
         let may_catch_up = || async move {
             match session.level_of(shard) {
                 Level::Linearizable => true,
-                // If the leader doesn't respond either, the replicas' error stands.
+                // If the leader doesn't respond either, the replicas' error is returned.
                 Level::Bounded(_) => session.strengthen(&self.indexes, shard).await.unwrap_or(false),
                 Level::Local => false,
             }
@@ -414,7 +416,7 @@ impl Reader {
         Ok(found)
     }
 
-    /// What has changed in a shard after an entry; replicas are chosen as for [`Reader::read`].
+    /// Returns what has changed in a shard after a log index. Replicas are chosen as for [`Reader::read`].
     pub(super) async fn changed_since(
         &self,
         session: &Session,
@@ -433,7 +435,7 @@ impl Reader {
         .await
     }
 
-    /// The same from this node's replica, which satisfies the read level.
+    /// Like `changed_since`, but asks this node's replica, which must satisfy the read level.
     pub(super) fn own_changes(
         &self,
         replica: &ShardReplica,
@@ -447,7 +449,7 @@ impl Reader {
         })
     }
 
-    /// This node's replica, once it satisfies the read level, and that level.
+    /// Waits until this node's replica satisfies the read level, and returns the replica and that level.
     async fn own_replica(
         &self,
         session: &Session,
@@ -511,7 +513,8 @@ impl Reader {
                 return Ok(texts.into_iter().map(str::to_owned).collect());
             }
             let (replica, level) = self.own_replica(session, query.shard).await?;
-            // Every stored series has a name. To prove it, the index would join the postings of all names.
+            // Every stored series has a name, so that matcher is dropped. To evaluate it, the index would join the
+            // postings of all names.
             let mut matchers = query.matchers.to_vec();
             matchers.retain(|matcher| !selects_any_name(matcher));
             let (tenant, sets) = (&session.tenant, [matchers]);

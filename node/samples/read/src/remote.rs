@@ -17,9 +17,9 @@ use super::session::{Session, ShardQuery};
 
 /// A series that came from another node.
 pub(super) struct RemoteCursor {
-    /// Its labels.
+    /// The labels of the series.
     pub labels: Labels,
-    /// Its samples.
+    /// The samples of the series.
     pub columns: SampleColumns,
 }
 
@@ -133,7 +133,7 @@ fn unpack(unpacker: &mut Unpacker, series: &ShardSeries) -> Result<SampleColumns
     })
 }
 
-/// A series as it is sent.
+/// Packs a series for sending to another node.
 pub(super) fn shard_series(packer: &mut Packer, labels: &Labels, columns: &SampleColumns) -> ShardSeries {
     let histograms = columns.histograms.iter();
     let (at, histograms) = histograms

@@ -11,7 +11,7 @@ use quorate_storage::Changed;
 use super::replica_request::{Head, request_replica};
 use super::session::Session;
 
-/// Asks `target` for what has changed in its replica after an entry.
+/// Asks `target` what has changed in its replica after a log index.
 pub(super) async fn read(
     peers: &Peers,
     session: &Session,

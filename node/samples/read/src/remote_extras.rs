@@ -16,10 +16,10 @@ use super::extras::{ExtrasQuery, ShardExtras};
 use super::replica_request::{Head, request_replica};
 use super::session::Session;
 
-/// Texts and labels after which a message is closed, in bytes.
+/// A message is closed once it holds this many bytes of texts and labels.
 const MESSAGE_BYTES: usize = 256 << 10;
 
-/// Asks `target` for what its replica has.
+/// Asks `target` for the exemplars or metadata of its replica.
 pub(super) async fn read(
     peers: &Peers,
     session: &Session,
@@ -151,7 +151,7 @@ fn sent_family((family, metadata): (String, Metadata)) -> FamilyMetadata {
     }
 }
 
-/// What was found, in messages of bounded size. The last one is not marked as such.
+/// Splits a shard's response into messages of bounded size. The last message is not marked as the last.
 pub(super) fn messages(found: ShardExtras) -> Vec<ReadExtrasResponse> {
     let mut all = vec![ReadExtrasResponse::default()];
     let mut bytes = 0;

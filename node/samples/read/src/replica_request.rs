@@ -78,7 +78,8 @@ impl RemoteReplica<'_> {
         })
     }
 
-    /// Notes what was read, once the whole response is here: the indexes applied before and after, and the age.
+    /// Records a read in the session once the whole response has arrived: the indexes applied before and after the
+    /// read, and the replica's age.
     pub(super) fn note(&self, (applied_before, applied_after): (u64, u64), staleness_ms: Option<u64>) {
         self.peers.answered(self.target.node);
         self.session.note(ShardRead {
@@ -103,7 +104,8 @@ pub(super) fn level_asked(max_staleness_ms: Option<u64>, min_applied: u64) -> Le
     }
 }
 
-/// Converts a peer's status. A query error keeps the text that it would have locally; any other names the node.
+/// Converts a peer's status to an error. A query error keeps the text that it would have locally. Any other error names
+/// the node.
 fn failed(node: u64, status: &Status) -> ApiError {
     let code = match code_of(status) {
         // The table of peers has forgotten a removed node, or doesn't have a new one yet.

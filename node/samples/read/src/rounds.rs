@@ -20,13 +20,14 @@ use crate::session::Session;
 
 /// The most shards that one query reads concurrently.
 pub(crate) const SHARDS_AT_A_TIME: usize = 16;
-/// A round has at most this many times the shards of the one before, because a few small shards say little of the others.
+/// A round has at most this many times the shards of the one before, because a few small shards say little about the
+/// others.
 const GROWTH: usize = 4;
 /// The results of one round should take no more memory than this.
 const ROUND_BYTES: usize = 8 << 20;
 /// Reading shards together gains little until a round has waited this long.
 const LONG_WAIT: Duration = Duration::from_millis(20);
-/// A shard that takes less work than this is read sooner than another thread starts and ends.
+/// A shard that takes less work than this is read in less time than it takes to start and join a thread.
 const WORK_FOR_THREADS: Duration = Duration::from_micros(300);
 
 /// The results of `read` for `shards`, in their order. Those of missing shards are empty. It blocks while it reads.
@@ -61,9 +62,9 @@ struct Rounds<I> {
     threads: usize,
     /// The most shards of the next round on several threads.
     most_on_threads: usize,
-    /// What the results of a round on several threads may take.
+    /// The memory that the results of a round on several threads may take.
     bytes_for_threads: usize,
-    /// Whether reading a shard has taken enough work for a thread.
+    /// Whether reading a shard has taken enough work to be worth a thread.
     is_much_work: bool,
 }
 
@@ -119,7 +120,7 @@ impl<I: Iterator<Item = u32>> Rounds<I> {
         (self.bytes_for_threads / self.largest_bytes).min(self.most_on_threads.min(SHARDS_AT_A_TIME))
     }
 
-    /// Blocks while it reads.
+    /// Reads the next round on several threads, and blocks until it is done.
     fn next_on_threads<T: Send, F: Future<Output = Result<T, ApiError>>>(
         &mut self,
         runtime: &Handle,
@@ -146,7 +147,8 @@ impl<I: Iterator<Item = u32>> Rounds<I> {
     }
 }
 
-/// Also returns for how long `work` was pending. A local read works on this thread, so it can't overlap with another.
+/// Awaits `work`, and also returns for how long it was pending. A local read runs on this thread, so it can't overlap
+/// with another.
 async fn with_wait<T>(work: impl Future<Output = T>) -> (T, Duration) {
     let (mut work, mut waited, mut paused) = (pin!(work), Duration::ZERO, Instant::now());
     let done = poll_fn(|context| {
@@ -182,7 +184,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_distant_node_whose_replicas_lag_does_not_wait_for_each_shard_in_turn() {
-        // It waits one round trip for its own replica, and another one for the other node's.
+        // The query waits one round trip for its own replica, and another one for the other node's.
         let (began, delay) = (Instant::now(), Duration::from_millis(810));
         assert_eq!(rounds_of(8, delay, 1_000).await, [1, 4, 3]);
         assert_eq!(began.elapsed(), 3 * delay);

@@ -23,8 +23,8 @@ use super::tier::{Tier, oldest_read_ms};
 
 /// How long the leaders may take for their read indexes, elections included.
 const READ_INDEX_WITHIN: Duration = Duration::from_secs(5);
-/// How long the rules of a group may go on fitting series after their time is up, as after a failover. Two weeks of
-/// 100,000 series take about two minutes of a slow core.
+/// How long the rules of a group may continue to fit series after their time is up, for example after a failover. Two
+/// weeks of 100,000 series take about two minutes of a slow core.
 const FIT_WITHIN: Duration = Duration::from_secs(300);
 
 impl RuleQueries for Queries {
@@ -109,7 +109,8 @@ fn oldest_ms(query: &ParsedQuery, time_ms: i64, limits: QueryLimits) -> i64 {
     oldest_read_ms(&query.expr, (time_ms, time_ms, 0), limits.lookback_ms)
 }
 
-/// The inner error is the rule's own. The outer one means that the cluster can't answer.
+/// Evaluates the query of one rule. The inner error is the rule's own. The outer one means that the cluster can't
+/// answer.
 fn evaluate(
     rule: &RuleQuery,
     source: &ClusterSource,
@@ -124,7 +125,7 @@ fn evaluate(
     match evaluated {
         Ok(evaluated) => Ok(Ok(evaluated.value)),
         Err(error) if error.code == ErrorCode::Canceled => Err(error),
-        // A retry would hold up the other rules of its group for as long as the store is away.
+        // A retry would hold up the other rules of its group for as long as the store is unavailable.
         Err(error) if error.code == ErrorCode::ArchiveUnavailable => Ok(Err(error)),
         // A rule that timed out would do so again, and a retry would hold up its group for ever.
         Err(error) if error.code.retryable() && !is_late() => Err(error),

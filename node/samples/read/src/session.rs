@@ -22,7 +22,8 @@ const READ_INDEX_AGAIN: Duration = Duration::from_secs(1);
 /// The read level of a query, with its bound.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Level {
-    /// Sees every write acknowledged, and all that any response had shown, before it began.
+    /// The query sees every write that was acknowledged before it began, and everything that any response had shown by
+    /// then.
     Linearizable,
     /// Sees every write acknowledged longer ago than this.
     Bounded(Duration),
@@ -31,7 +32,7 @@ pub enum Level {
 }
 
 impl Level {
-    /// As reported to the client.
+    /// Returns the level as it is reported to the client.
     pub fn reported(self) -> ReadLevel {
         match self {
             Level::Linearizable => ReadLevel::Linearizable,
@@ -41,12 +42,12 @@ impl Level {
     }
 }
 
-/// What of a shard to read.
+/// What to read from a shard.
 #[derive(Debug, Clone, Copy)]
 pub struct ShardQuery<'a> {
     /// The shard.
     pub shard: u32,
-    /// A series must pass all of them.
+    /// A series must pass all of these matchers.
     pub matchers: &'a [Matcher],
     /// Oldest sample, ms, inclusive.
     pub start_ms: i64,
@@ -54,7 +55,7 @@ pub struct ShardQuery<'a> {
     pub end_ms: i64,
     /// Which labels and samples the query needs. A replica on another node sends everything.
     pub needs: Needs<'a>,
-    /// Labels only, or samples too.
+    /// Whether samples are read too, or only labels.
     pub samples: bool,
     /// Whether the samples won't be read again soon. This node's replica then keeps them out of the block cache.
     pub is_read_once: bool,
@@ -64,9 +65,9 @@ pub struct ShardQuery<'a> {
 pub struct Session {
     /// Whether the query is that of a rule.
     pub(super) is_rule: bool,
-    /// Whether it may read the archive.
+    /// Whether the query may read the archive.
     pub(super) tier: Tier,
-    /// It reads no older samples. `None` if it reads none.
+    /// The query reads no samples older than this. `None` if it reads no samples.
     pub(super) oldest_ms: Option<i64>,
     /// Whether this node has failed to read the archive, so that only other replicas are asked.
     avoids_own: AtomicBool,
@@ -82,7 +83,7 @@ pub struct Session {
     /// Why shards are missing from the response.
     missing: Mutex<BTreeMap<u32, String>>,
     min_applied: Mutex<BTreeMap<u32, u64>>,
-    /// By shard and the node read.
+    /// The reads so far, by shard and by the node that was read.
     done: Mutex<BTreeMap<(u32, u64), ShardRead>>,
     received: Mutex<Weak<Received>>,
     received_bytes: Counter,
@@ -134,7 +135,7 @@ impl Session {
         })
     }
 
-    /// The same session for a query that reads samples from `oldest_ms` on.
+    /// Sets the tier and the time of the oldest sample that the query reads.
     pub(super) fn reading_from(self, oldest_ms: i64, tier: Tier) -> Session {
         Session {
             oldest_ms: Some(oldest_ms),
@@ -143,7 +144,7 @@ impl Session {
         }
     }
 
-    /// The reads of one of the rules that are evaluated together, with the same read indexes.
+    /// Returns a session for one of the rules that are evaluated together. It has the same read indexes as this one.
     pub(super) fn for_rule(&self, deadline: Instant) -> Session {
         Session {
             is_rule: true,
@@ -163,8 +164,10 @@ impl Session {
         }
     }
 
-    /// Has further reads leave out the replicas of this node, `own`, and says whether it has read one. A local read opens the
-    /// archive only during the evaluation, when the router can't try another replica any more.
+    /// Makes further reads avoid the replicas of this node, `own`, and returns whether it did. That happens only if the
+    /// session has read such a replica and accepts no partial result.
+    ///
+    /// A local read opens the archive only during the evaluation, when the router can no longer try another replica.
     pub(super) fn avoid_own(&self, own: u64) -> bool {
         // A partial response would lack the shards that only this node can serve, and hide the store's error.
         let is_worth = !self.partial && self.done.lock().keys().any(|(_, node)| *node == own);
@@ -199,7 +202,7 @@ impl Session {
         }
     }
 
-    /// What is missing from the response.
+    /// Returns warnings about what is missing from the response.
     pub fn warnings(&self) -> Vec<String> {
         let missing = self.missing.lock();
         let text =
@@ -222,8 +225,8 @@ impl Session {
     }
 
     /// Asks the leader of `shard` for its read index, so that a replica can satisfy a `bounded` read although none
-    /// knows its age. This happens after a start, when no replica has heard of a leader yet. False if there is
-    /// nothing to strengthen.
+    /// knows its age. This happens after a start, before any replica has had contact with a leader. Returns `false` if
+    /// the shard's level is not `bounded`.
     pub async fn strengthen(&self, indexes: &ReadIndexes, shard: u32) -> Result<bool, ApiError> {
         if !matches!(self.level_of(shard), Level::Bounded(_)) {
             return Ok(false);
@@ -257,7 +260,7 @@ impl Session {
         }
     }
 
-    /// Notes a read. A second read of the same replica widens what the first one noted.
+    /// Records a read. A second read of the same replica is merged into the record of the first.
     pub fn note(&self, read: ShardRead) {
         let mut done = self.done.lock();
         let known = done.entry((read.shard, read.node)).or_insert(read);

@@ -3,11 +3,12 @@
 use quorate_ring::{Ring, target_key, target_keys};
 use quorate_series::{Matcher, Values};
 
-/// For more targets than this, all shards are asked: many touch most of them anyway.
+/// If a selector names more targets than this, all shards are asked, because so many targets touch most shards anyway.
 const TARGETS_MAX: usize = 64;
 
-/// The shards that may hold series matching `matchers`, ascending: those of some scrape targets when job and instance
-/// are fixed, else all of `shards`. Dashboards fix them with `=~`, to one value or to several.
+/// Returns the shards that may hold series matching `matchers`, in ascending order. If the matchers fix `job` and
+/// `instance`, these are the shards of those scrape targets, and otherwise all of `shards`. Dashboards fix the two
+/// labels with `=~`, to one value or to several.
 pub(super) fn shards_of(ring: &Ring, shards: &[u32], tenant: &str, matchers: &[Matcher]) -> Vec<u32> {
     let touched = matching_shards(ring, tenant, matchers);
     touched.unwrap_or_else(|| shards.to_vec())

@@ -63,8 +63,8 @@ impl ClusterSource {
         shards
     }
 
-    /// Runs `read`. If it fails because this node can't read the archive, it runs again on the replicas of other nodes. The
-    /// error is this node's in any case.
+    /// Runs `read`. If it fails because this node can't read the archive, runs it again on the replicas of other nodes.
+    /// If that fails too, the first error is returned.
     pub(super) fn or_at_others<T>(
         &self,
         mut read: impl FnMut() -> Result<T, ApiError>,
@@ -83,7 +83,7 @@ impl ClusterSource {
         self.select_in(self.shards_of(request.matchers), request)
     }
 
-    /// The same in these shards.
+    /// Like `select_by_shard`, but only in the given shards.
     pub(super) fn select_in(
         &self,
         shards: Vec<u32>,
@@ -134,7 +134,7 @@ impl Changing for ClusterSource {
 
     fn changed_since(&self, entries: &[(u32, u64)], window_ms: (i64, i64)) -> Option<Vec<Changed>> {
         let ask = |since: &(u32, u64)| self.reader.changed_since(&self.session, *since, window_ms);
-        // A replica's error is ignored here, because the query meets it when it reads.
+        // A replica's error is ignored here, because the query gets the same error when it reads.
         self.runtime.block_on(try_join_all(entries.iter().map(ask))).ok()
     }
 }
@@ -183,7 +183,8 @@ impl Stored for ClusterSource {
         times: (i64, i64, i64),
         options: &EvalOptions<'_>,
     ) -> Result<value::Evaluated, EvalError> {
-        // Other nodes find a part by its place in the text of the query, so this is a query of its own.
+        // Other nodes identify a part by its position in the text of the query, so the expression is parsed as a query
+        // of its own.
         let query = self.query.as_ref().filter(|_| self.evaluates_parts());
         let query = query.and_then(|query| ParsedQuery::parse(expr.to_string(), query.features).ok());
         let source = ClusterSource {
@@ -194,7 +195,7 @@ impl Stored for ClusterSource {
             runtime: self.runtime.clone(),
             threads: options.threads,
             query: query.map(Arc::new),
-            // Two weeks of samples would replace what dashboards read, and the fits are cached instead.
+            // Two weeks of samples would evict the blocks that dashboards read. The fits are cached instead.
             is_read_once: true,
         };
         let expr = source.query.as_ref().map_or(expr, |query| &query.expr);
@@ -252,14 +253,14 @@ impl Source for ClusterSource {
         let evaluated = self.runtime.block_on(unless_aborted(request.abort, evaluated));
         let has_baseline = || query.expr.calls(FunctionSpec::has_baseline);
         match evaluated {
-            // The engine must meet the failure itself to treat it as a gap in the past.
+            // The engine must run into the failure itself to treat it as a gap in the history.
             Err(error) if error.code == ErrorCode::Execution && has_baseline() => Ok(None),
             other => other.map_err(SourceError::new),
         }
     }
 }
 
-/// Waits for what other nodes work on, and stops it when the query is to stop.
+/// Awaits work on other nodes, and cancels it if the query is aborted.
 async fn unless_aborted<T>(
     abort: &(dyn Fn() -> Option<Abort> + Sync),
     work: impl Future<Output = Result<T, ApiError>>,
@@ -285,8 +286,8 @@ impl Default for Evaluated {
     }
 }
 
-/// Has a part evaluated for each shard; responses come in the order of `shards`. `None` if some shard's series have to be
-/// read instead.
+/// Evaluates a part at each shard, and returns the responses in the order of `shards`. Returns `None` if some shard's
+/// series have to be read instead.
 async fn evaluate_in_shards(
     reader: &Reader,
     session: &Session,

@@ -21,7 +21,7 @@ pub struct TenantLimits {
 }
 
 impl TenantLimits {
-    /// For the node's own reads.
+    /// No limits, for the node's own reads.
     pub(crate) const NONE: TenantLimits = TenantLimits {
         max_running: Bound::NONE,
         max_range_ms: None,
@@ -62,7 +62,7 @@ impl TenantLimits {
         self.check_length(range_ms, "give a later start or an earlier end")
     }
 
-    /// The same for a step of a query that reads whole steps.
+    /// Like `check_range`, but checks the step of a query that reads whole steps.
     pub fn check_step(&self, step_ms: u64) -> Result<(), ApiError> {
         self.check_length(
             || i64::try_from(step_ms).unwrap_or(i64::MAX),
@@ -92,7 +92,7 @@ impl TenantLimits {
 /// The longest time range that one selector of a query reads. An offset moves that range and doesn't lengthen it.
 /// `lookback_ms` is what an instant selector adds.
 pub(crate) fn longest_range_ms(expr: &Expr, query: DurationContext, lookback_ms: i64) -> i64 {
-    // The evaluation reports a duration that has no value.
+    // A duration that can't be resolved counts as 0 here. The evaluation reports the error.
     let millis = |duration: &DurationValue| duration.resolve_ms(query).unwrap_or(0);
     // With `@`, all steps read the same samples.
     let unless_pinned = |steps_ms: i64, is_pinned: bool| if is_pinned { 0 } else { steps_ms };
@@ -111,7 +111,8 @@ pub(crate) fn longest_range_ms(expr: &Expr, query: DurationContext, lookback_ms:
                 steps_ms =
                     unless_pinned(steps_ms, subquery.at.is_some()).saturating_add(millis(&subquery.range));
             }
-            // It reads two weeks, but limits that were chosen for the one week of earlier releases must still admit it.
+            // Such a function reads two weeks but counts as one, so that limits that were chosen for the one week of
+            // earlier releases still admit it.
             Expr::Call(call) if call.func.has_baseline() => {
                 steps_ms = steps_ms.saturating_add(WEEK as i64 * POINT_MS);
             }

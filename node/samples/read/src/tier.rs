@@ -11,15 +11,15 @@ use quorate_statistics::history::REACH_MS;
 /// Where the data of a read may be. Each tier has its own queues and its own share of the memory for queries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Tier {
-    /// All of it is on the nodes.
+    /// All of the data is on the nodes.
     Local,
-    /// Some of it may be in the archive.
+    /// Some of the data may be in the archive.
     Archive,
 }
 
 impl Tier {
-    /// The tier of a read of samples from `oldest_ms` on. `archived_until_ms` isn't called for a read of the last day, which
-    /// no `local_retention` moves.
+    /// Returns the tier of a read of samples from `oldest_ms` on. `archived_until_ms` isn't called for a read within
+    /// the last day, because no `local_retention` archives that day.
     pub(crate) fn of(oldest_ms: i64, now_ms: i64, archived_until_ms: impl FnOnce() -> Option<i64>) -> Tier {
         if oldest_ms < now_ms - DAY_MS && archived_until_ms().is_some_and(|until_ms| oldest_ms <= until_ms) {
             Tier::Archive
@@ -51,7 +51,7 @@ pub(crate) fn oldest_read_ms(expr: &Expr, times: (i64, i64, i64), lookback_ms: i
         step_ms,
         range_ms: end_ms.saturating_sub(start_ms),
     };
-    // The evaluation reports a duration that has no value.
+    // A duration that can't be resolved counts as 0 here. The evaluation reports the error.
     let millis = |duration: &DurationValue| duration.resolve_ms(query).unwrap_or(0);
     let moved = |first_ms: i64, at: Option<At>, offset: Option<&DurationValue>| {
         let first_ms = match at {

@@ -1,6 +1,6 @@
-//! Notes what each tenant reads through this node, so that the analyzer can tell which metrics nobody reads.
+//! Records what each tenant reads through this node, so that the analyzer can tell which metrics nobody reads.
 //!
-//! What is noted may select more than what was read, but never less.
+//! The recorded selectors may match more series than were read, but never fewer.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,16 +13,16 @@ use quorate_series::{MatchOp, Matcher};
 use tokio::sync::Notify;
 
 const NAME: &str = "__name__";
-/// What `info` looks up unless its second argument names other metrics.
+/// The metric that `info` looks up unless its second argument names other metrics.
 const TARGET_INFO: &str = "target_info";
 /// About what an entry takes beyond its text.
 const ENTRY_BYTES: usize = 80;
-/// The entries of one tenant: about 17,000 metrics.
+/// The memory limit for the entries of one tenant, which is enough for about 17,000 metrics.
 const MAX_TENANT_BYTES: usize = 2 << 20;
-/// The entries of all tenants.
+/// The memory limit for the entries of all tenants.
 const MAX_BYTES: usize = 32 << 20;
 const MAX_TENANTS: usize = 10_000;
-/// One tenant may have one in this many of the entries that [`Usage::limit_entries`] allows.
+/// One tenant may use the number of entries that [`Usage::limit_entries`] allows, divided by this.
 const TENANT_SHARE: usize = 4;
 /// Stored entries count towards the limits for this long, which bounds the number of series that store them.
 const KEPT_MS: i64 = 24 * 60 * 60 * 1_000;
@@ -36,7 +36,7 @@ pub enum Read {
     Selector(String),
     /// All series, as in an export.
     Everything,
-    /// Something that there was no room to note.
+    /// A read that there was no room to record.
     Unknown,
 }
 
@@ -51,7 +51,8 @@ impl Read {
             return names.iter().map(|name| Read::Metric(name.to_owned())).collect();
         }
         let narrowing = matchers.iter().filter(|matcher| !passes_all(matcher));
-        // The variables of dashboards give the other labels too many values.
+        // Only matchers of the name and of `job` are kept if there are any, because dashboard variables give other
+        // labels too many values.
         let is_coarse =
             |matcher: &&Matcher| [NAME, "job"].contains(&matcher.name()) && !matcher.matches_empty();
         let mut kept: Vec<Matcher> = narrowing.clone().filter(is_coarse).cloned().collect();
@@ -112,7 +113,7 @@ fn passes_all(matcher: &Matcher) -> bool {
 pub struct LastRead {
     /// The tenant.
     pub tenant: Arc<str>,
-    /// What it read.
+    /// What the tenant read.
     pub read: Read,
     /// Unix milliseconds.
     pub time_ms: i64,
@@ -168,8 +169,8 @@ impl Usage {
         }
     }
 
-    /// Notes a listing of series or labels. The variables of dashboards name a metric in theirs, and depend on it. Other
-    /// listings only browse.
+    /// Records a listing of series or labels, if its selector names a metric. The listings of dashboard variables do
+    /// so, and depend on that metric. Other listings only browse.
     pub(crate) fn note_listing(&self, tenant: &Arc<str>, sets: &[Vec<Matcher>]) {
         let is_named = |set: &&Vec<Matcher>| {
             set.iter()
@@ -182,7 +183,7 @@ impl Usage {
         self.note(tenant, reads.collect(), SystemClock.now_ms());
     }
 
-    /// Notes reads. Those that don't fit are noted as [`Read::Unknown`].
+    /// Records reads. Those that don't fit are recorded as [`Read::Unknown`].
     pub fn note(&self, tenant: &Arc<str>, reads: Vec<Read>, time_ms: i64) {
         if reads.is_empty() {
             return;

@@ -5,10 +5,10 @@ use tokio::sync::{Notify, watch};
 /// Why deleted samples may still be on the disk.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CleaningError {
-    /// The node began to stop first.
+    /// The node began to stop before the pass ended.
     #[error("it is stopping")]
     Stopping,
-    /// A step failed; the others were taken.
+    /// A step failed. The other steps were carried out.
     #[error("{0}")]
     Failed(String),
 }
@@ -30,7 +30,7 @@ pub(crate) struct Cleanings {
 }
 
 impl Cleanings {
-    /// Waits for the end of a pass that begins after this call. The pass goes on if the caller gives up.
+    /// Waits for the end of a pass that begins after this call. The pass continues if the caller gives up.
     pub(crate) async fn request(&self) -> Result<(), CleaningError> {
         let mut request = 0;
         self.progress.send_modify(|progress| {
@@ -44,18 +44,18 @@ impl Cleanings {
         error.map_or(Ok(()), Err)
     }
 
-    /// Waits for a request that came since this last returned.
+    /// Waits for a request that has arrived since this method last returned.
     pub(crate) async fn news(&self) {
         self.news.notified().await;
     }
 
-    /// The last request, unless it is answered.
+    /// Returns the number of the last request, unless it is answered already.
     pub(crate) fn waiting(&self) -> Option<u64> {
         let progress = self.progress.borrow();
         (progress.asked > progress.answered).then_some(progress.asked)
     }
 
-    /// Serves the requests up to this one.
+    /// Answers all requests up to the number `request`.
     pub(crate) fn complete(&self, request: u64, error: Option<CleaningError>) {
         self.progress
             .send_modify(|progress| (progress.answered, progress.error) = (request, error));

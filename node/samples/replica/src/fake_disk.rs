@@ -12,7 +12,7 @@ pub struct FakeDisk {
 }
 
 impl FakeDisk {
-    /// The free space at which its compactions stop.
+    /// The free space at which compactions stop.
     pub const FLOOR_BYTES: u64 = 100;
 
     /// A disk with this much free space.

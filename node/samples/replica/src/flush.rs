@@ -1,5 +1,5 @@
-//! The steps of a flush and of a merge: rows that nothing refers to, one synced row that switches to them, and
-//! then the log that they made superfluous is purged.
+//! The steps of a flush and of a merge. First, rows are written that nothing refers to yet. Then one synced row
+//! switches to them. Finally, the log entries that they made superfluous are purged.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -14,11 +14,11 @@ use super::{NoSpaceToFlush, Resources, ShardReplica};
 /// Log entries kept after a flush, so that a replica that is only a little behind catches up from the
 /// log and needs no snapshot.
 pub const KEEP_ENTRIES: u64 = 512;
-/// How long a purge is waited for. It is held up while entries are sent to another replica.
+/// How long to wait for a purge. A purge is held up while entries are sent to another replica.
 const PURGE_WAIT: Duration = Duration::from_secs(1);
 
-/// Flushes a shard. `written` is called when the rows are written that nothing refers to yet. The index up to
-/// which the shard is durable then; `None` if there was nothing to flush, or the process is stopping.
+/// Flushes a shard. `written` is called once the new rows are written, before anything refers to them. Returns the
+/// index up to which the shard is durable, or `None` if there was nothing to flush or the process is stopping.
 pub async fn flush<R: AsyncRuntime>(
     shard: &Arc<Shard>,
     log: &RaftLog<R>,
@@ -32,8 +32,8 @@ pub async fn flush<R: AsyncRuntime>(
     make_durable(shard, pending, log).await
 }
 
-/// Puts a merged generation in place of its inputs. Whether it took effect: not if the replica was dropped
-/// meanwhile, or the process is stopping.
+/// Replaces the inputs of a merge with the merged generation. Returns `false` if that took no effect, because the
+/// replica was dropped meanwhile or the process is stopping.
 pub async fn swap<R: AsyncRuntime>(
     shard: &Arc<Shard>,
     merged: CompactedBlock,
@@ -48,7 +48,7 @@ pub async fn swap<R: AsyncRuntime>(
     Ok(make_durable(shard, pending, log).await?.is_some())
 }
 
-/// Lets the row of a flush or a merge ride the log's next batch, then shows the result to readers.
+/// Writes the row of a flush or a merge with the log's next batch, then makes the result visible to readers.
 async fn make_durable<R: AsyncRuntime>(
     shard: &Arc<Shard>,
     pending: PendingFlush,
@@ -80,7 +80,7 @@ pub(crate) async fn flush_and_purge(
     Ok(())
 }
 
-/// Does [`flush`] for a replica on this node, and takes what was flushed off its count of unflushed bytes.
+/// Runs [`flush`] for a replica on this node, and subtracts what was flushed from its count of unflushed bytes.
 pub async fn flush_replica(replica: &ShardReplica, log: &RaftLog) -> Result<Option<u64>, StorageError> {
     // What is applied from here on may be in the flush already; counting it again only makes the next
     // flush come a little early.
@@ -97,7 +97,7 @@ pub async fn flush_replica(replica: &ShardReplica, log: &RaftLog) -> Result<Opti
 /// A flush that failed ends the process, because the log alone would grow without bound.
 pub async fn purge_after_flush(group: &Group, flushed: Result<Option<u64>, impl Display>) {
     let index = flushed.unwrap_or_else(|error| {
-        // Not a panic with a backtrace: the cause is the disk, and it is named.
+        // A panic with a backtrace would not help: the cause is the disk, and the message names it.
         tracing::error!(group = group.group(), %error, "a flush failed; stopping so that nothing is lost");
         std::process::abort()
     });
@@ -106,7 +106,7 @@ pub async fn purge_after_flush(group: &Group, flushed: Result<Option<u64>, impl 
     }
 }
 
-/// Purges also the entries that are kept otherwise, as they may hold deleted samples.
+/// Purges all flushed entries, including those that are normally kept, because they may hold deleted samples.
 pub(crate) async fn purge_flushed(replica: &ShardReplica) {
     let flushed = replica.storage().durable().position.map_or(0, |at| at.index);
     purge_through(replica.group(), flushed.saturating_sub(1)).await;
@@ -121,12 +121,12 @@ pub async fn purge_through(group: &Group, index: u64) {
         .map(Option::unwrap_or_default);
     if let Some(upto) = purge(group, matched.fold(index, u64::min)).await {
         let is_done = |status: &GroupStatus| status.purged.is_some_and(|purged| purged.index >= upto);
-        // If it takes longer, the space comes back with the timer that reclaims it.
+        // If the purge takes longer, the timer that reclaims log space frees it later.
         let _ = group.wait_for("the purge", PURGE_WAIT, is_done).await;
     }
 }
 
-/// The index up to which the group is going to purge.
+/// Starts a purge, and returns the index up to which the group is going to purge.
 async fn purge(group: &Group, upto: u64) -> Option<u64> {
     group.purge(upto).await.unwrap_or_else(|e| {
         tracing::warn!(group = group.group(), error = %e, "the log was not purged; the next flush tries again");
@@ -134,7 +134,7 @@ async fn purge(group: &Group, upto: u64) -> Option<u64> {
     })
 }
 
-/// Has a shard do something that blocks.
+/// Runs a blocking operation on a shard, on a thread that may block.
 async fn blocking<T: Send + 'static>(
     shard: &Arc<Shard>,
     work: impl FnOnce(&Arc<Shard>) -> T + Send + 'static,

@@ -1,4 +1,4 @@
-//! Puts a storage shard under a Raft group.
+//! Adapts a storage shard to the state machine of a Raft group.
 
 use std::io;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use quorate_storage::{ApplyOutcome, Shard, ShardSnapshot, SnapshotInstall, Stora
 
 use super::encode_outcome;
 
-/// Is notified of what a state machine does. A node uses it to count bytes, and the simulation to compare replicas.
+/// An observer of what a state machine does. A node uses it to count bytes, and the simulation to compare replicas.
 pub trait Observer: Send + Sync + 'static {
     /// An entry was applied.
     fn applied(&self, position: LogPosition, entry: &Payload<'_>, outcome: &ApplyOutcome) -> io::Result<()>;
@@ -37,12 +37,12 @@ pub trait Observer: Send + Sync + 'static {
 pub struct Unflushed(AtomicU64);
 
 impl Unflushed {
-    /// How many there are.
+    /// Returns the number of unflushed bytes.
     pub fn bytes(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// Notes that `bytes` of them are flushed.
+    /// Subtracts `bytes` that have been flushed.
     pub(crate) fn flushed(&self, bytes: u64) {
         self.0.fetch_sub(bytes, Ordering::Relaxed);
     }
@@ -70,7 +70,8 @@ impl<O: Observer> ShardMachine<O> {
     }
 }
 
-/// `raft-log` and `storage` don't know each other; their positions are the same two numbers.
+/// Converts a log position. `raft-log` and `storage` don't depend on each other, so each has its own type for the same
+/// two numbers.
 fn to_storage(position: LogPosition) -> quorate_storage::LogPosition {
     quorate_storage::LogPosition {
         term: position.term,
@@ -164,7 +165,7 @@ impl SnapshotReader for Chunks {
     }
 
     fn next_chunk(&mut self) -> io::Result<Option<Bytes>> {
-        // SCB-1. Refusing the snapshot itself would stop the Raft group, which also takes one to purge its log.
+        // SCB-1. Refusing to take the snapshot would stop the Raft group, which also takes one to purge its log.
         if let Some(damage) = self.1.damage() {
             return Err(io(damage));
         }

@@ -1,5 +1,5 @@
-//! Compaction: merging of flushed generations, and rewriting them without deleted samples: one shard at a time, at a bounded rate,
-//! beside everything else.
+//! Compaction: merges flushed generations, and rewrites them without deleted samples. It works in the background on one
+//! shard at a time, at a bounded rate.
 
 use std::io;
 use std::sync::Arc;
@@ -58,15 +58,16 @@ impl CompactionStats {
 
 /// The disk space that purged entries of a node's logs still take.
 pub trait LogSpace: Send + Sync {
-    /// Makes it possible to remove all that is written so far, once it is purged.
+    /// Closes the current segment, so that all that was written so far can be removed once it is purged.
     fn close_segment(&self);
-    /// Removes the closed segments now, also those with entries that are not purged. False if it has to be called again. Blocks.
+    /// Removes the closed segments now, including those with entries that are not purged. Returns `false` if it has to
+    /// be called again. This call blocks.
     fn remove_closed_segments(&self) -> io::Result<bool>;
-    /// Gives back what reclaiming the logs leaves. Blocks.
+    /// Frees the disk space that is still in use after the logs were reclaimed. This call blocks.
     fn release(&self) -> io::Result<()>;
 }
 
-/// What a job leaves to be put in place, or why it failed.
+/// The merged block of a job, which has yet to replace its inputs, or why the job failed.
 type Outcome = Result<Option<(Arc<ShardReplica>, CompactedBlock)>, String>;
 
 /// Work on a thread that may block.
@@ -74,7 +75,7 @@ struct Job {
     handle: JoinHandle<Outcome>,
     /// Set once the job has ended.
     outcome: Option<Outcome>,
-    /// `None` for an ordinary merge.
+    /// The step of a pass that the job belongs to, or `None` for an ordinary merge.
     step: Option<Step>,
 }
 
@@ -92,7 +93,7 @@ pub(crate) struct Merges {
     has_failed: bool,
     /// When an ordinary merge has last failed.
     ordinary_failed_at: Option<Instant>,
-    /// The shard that was merged last; the next one has its turn.
+    /// The shard that was merged last. The search for the next merge starts after it.
     last: u32,
     /// Ordinary merges since the last step of a pass.
     ordinary: usize,
@@ -127,8 +128,8 @@ impl Merges {
         self.running.is_none() && !self.has_failed && self.passes.is_idle()
     }
 
-    /// Waits until there is a step to take: a job has ended, a pass goes on, or somebody asks for one. It may be given
-    /// up at any time.
+    /// Waits until there is a step to take: a job has ended, a pass has further steps, or a pass is requested. The
+    /// future may be cancelled at any time.
     pub(crate) async fn news(&mut self) {
         let has_steps = self.passes.current.is_some() || self.shards.cleanings.waiting().is_some();
         if has_steps && self.running.is_none() && !self.has_failed {
@@ -147,8 +148,8 @@ impl Merges {
         }
     }
 
-    /// Applies the result of a job that is done, and begins the next. The caller does not flush
-    /// meanwhile: a shard takes one change at a time.
+    /// Applies the result of a job that is done, and begins the next. The caller must not flush meanwhile, because a
+    /// shard accepts only one change at a time.
     pub(crate) async fn step(&mut self, all: &[Arc<ShardReplica>]) {
         let request = self.shards.cleanings.waiting();
         let presses = |replica: &Arc<ShardReplica>| is_pressing(replica.storage().tombstone_bytes());
@@ -194,7 +195,7 @@ impl Merges {
         }
     }
 
-    /// Returns whether one was due.
+    /// Begins an ordinary merge for the next shard that needs one. Returns whether one was due.
     fn begin_ordinary(&mut self, all: &[Arc<ShardReplica>]) -> bool {
         if self
             .ordinary_failed_at
@@ -244,7 +245,8 @@ impl Merges {
         }
     }
 
-    /// Returns whether the disk had space for the flush. Otherwise the pass fails, and goes on with the other replicas.
+    /// Flushes a replica, and returns whether the disk had space for that. If not, the pass is marked as failed, but
+    /// continues with the other replicas.
     async fn flush(&mut self, replica: &ShardReplica) -> bool {
         let flushed = flush_and_purge(replica, &self.log, &*self.resources).await;
         if let (Err(error), Some(pass)) = (flushed, &mut self.passes.current) {
@@ -254,8 +256,8 @@ impl Merges {
         flushed.is_ok()
     }
 
-    /// Flushes first: that makes deletions durable, and only then are series retired and the cuts of tenants moved
-    /// for a merge.
+    /// Queues the steps of the pass for a replica. The replica is flushed first: that makes deletions durable, and only
+    /// then are series retired and the cuts of tenants moved for a merge.
     async fn list(&mut self, replica: &ShardReplica) {
         if !self.flush(replica).await {
             return;
@@ -338,7 +340,7 @@ impl Merges {
         });
     }
 
-    /// Returns whether the job succeeded.
+    /// Applies the result of a finished job. Returns whether the job succeeded.
     async fn take_up(&mut self, job: Job) -> bool {
         match job.outcome {
             Some(Ok(Some((replica, merged)))) => {
@@ -373,12 +375,12 @@ impl Merges {
         }
     }
 
-    /// Returns whether it took effect.
+    /// Replaces the inputs of a merge with its result. Returns whether that took effect.
     async fn put_in_place(&self, replica: &ShardReplica, merged: CompactedBlock) -> bool {
         let (inputs, samples) = (merged.inputs() as u64, merged.samples());
         let swapped = swap(replica.storage(), merged, &self.log).await;
         let took_effect = swapped.unwrap_or_else(|error| {
-            // Like a flush that fails: the cause is the disk.
+            // As with a failed flush, the cause is the disk.
             tracing::error!(shard = replica.id(), %error, "a merge failed; stopping so that nothing is lost");
             std::process::abort();
         });

@@ -1,4 +1,4 @@
-//! What apply decided about the parts of an entry, as bytes through the log's reply.
+//! Encodes the outcome of applying the parts of an entry, because the log's reply carries only bytes.
 
 use bytes::Bytes;
 use quorate_storage::{ApplyOutcome, EntryError, PartOutcome};

@@ -11,13 +11,13 @@ use super::resources::Resources;
 
 /// A merge waits when it is this far ahead of its rate.
 const AHEAD: Duration = Duration::from_millis(20);
-/// While it waits, it looks this often whether it still has to.
+/// How often a waiting merge checks whether it still has to wait.
 const WAIT_STEP: Duration = Duration::from_millis(100);
 
 /// The rate limit for all merges of a node.
 #[derive(Clone)]
 pub(crate) struct Throttle {
-    /// Encoded bytes read in a second at most.
+    /// The most encoded bytes that merges read per second.
     bytes_per_second: u64,
     is_lifted: Arc<AtomicBool>,
     resources: Arc<dyn Resources>,
@@ -34,7 +34,7 @@ impl Throttle {
         }
     }
 
-    /// Sets whether merges run at full speed. This holds for one that is running too.
+    /// Sets whether merges run at full speed. This also applies to a merge that is already running.
     pub(crate) fn lift(&self, is_lifted: bool) {
         self.is_lifted.store(is_lifted, Ordering::Relaxed);
     }
@@ -61,7 +61,7 @@ pub(crate) struct Pace {
     read: u64,
     /// The free disk space at which the merge stops, so that the journal can still be written.
     floor_bytes: u64,
-    /// Whether it has stopped for that reason.
+    /// Whether the merge has stopped because the free space fell to `floor_bytes`.
     pub(crate) has_filled_disk: bool,
     throttle: Throttle,
 }
@@ -76,7 +76,7 @@ impl Pace {
         }
         while !self.throttle.is_stopped() {
             if self.throttle.is_lifted.load(Ordering::Relaxed) {
-                // What is read now is not made up for later.
+                // Restart the count, so that what is read at full speed doesn't cause a wait later.
                 (self.started, self.read) = (Instant::now(), 0);
             }
             let due = Duration::from_secs_f64(self.read as f64 / self.throttle.bytes_per_second as f64);
@@ -116,7 +116,7 @@ mod tests {
         for _ in 0..4 {
             assert!(pace.read(32 << 10).is_continue());
         }
-        // An eighth of a second's bytes took nearly as long.
+        // Reading the bytes allowed for an eighth of a second took nearly that long.
         assert!(pace.started.elapsed() >= Duration::from_millis(100));
         // This would take twelve days.
         let waiting = std::thread::spawn(move || (pace.read(1 << 40), pace));

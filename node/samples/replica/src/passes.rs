@@ -1,7 +1,7 @@
 //! When deleted and expired samples are removed from the disk, and in which steps.
 //!
-//! A pass goes once over the days of all local replicas that wait. Deletions that come meanwhile wait for the next
-//! pass, so a stream of them does not have one day rewritten again and again.
+//! A pass goes once over the days of all local replicas that have something to remove. Deletions that arrive meanwhile
+//! wait for the next pass, so that a stream of deletions does not cause one day to be rewritten again and again.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
@@ -11,9 +11,9 @@ use quorate_raft_log::ReplicaId;
 /// While the tombstones of a shard take this much memory, its leader holds further deletions back. That is about
 /// 180,000 deletions of one series each. The meta row, which has to fit into a frame of a snapshot, takes less.
 pub const MAX_TOMBSTONE_BYTES: u64 = 32 << 20;
-/// From here on passes are not throttled, so that deletions seldom have to wait.
+/// From this size of tombstones on, passes are not throttled, so that deletions seldom have to wait.
 const UNTHROTTLED_BYTES: u64 = MAX_TOMBSTONE_BYTES / 2;
-/// From here on one pass follows the other.
+/// From this size of tombstones on, passes run without a pause between them.
 const CONTINUOUS_BYTES: u64 = MAX_TOMBSTONE_BYTES / 16;
 /// A pass waits this long for further deletions.
 const GATHER: Duration = Duration::from_secs(5);
@@ -27,11 +27,11 @@ const MIN_PAUSE: Duration = Duration::from_secs(30);
 pub(crate) enum Step {
     /// Flush a replica and list its days.
     List(ReplicaId),
-    /// Rewrite a day of it.
+    /// Rewrite one day of a replica.
     Rewrite(ReplicaId, i64),
-    /// Flush it, at most this number of times, until its index has no labels of deleted series.
+    /// Flush a replica, at most this number of times, until its index has no labels of deleted series.
     FlushIndex(ReplicaId, u32),
-    /// Purge its log and compact its labels, if that is worth it.
+    /// Purge a replica's log and compact its labels, if that is worth it.
     Compact(ReplicaId),
     /// Give back the space of the logs.
     Release,
@@ -41,19 +41,19 @@ pub(crate) enum Step {
 #[derive(Debug)]
 pub(crate) struct Pass {
     pub(crate) steps: VecDeque<Step>,
-    /// The last request that it answers; `None` in the background.
+    /// The last request that the pass answers, or `None` for a background pass.
     pub(crate) request: Option<u64>,
     /// The first thing that went wrong.
     pub(crate) failure: Option<String>,
     began: Instant,
 }
 
-/// What a replica has waiting.
+/// The work that a replica has waiting for a pass.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Backlog {
     pub(crate) replica: ReplicaId,
     pub(crate) tombstone_bytes: u64,
-    /// Whether it has tombstones, labels of deleted series, or days that a tenant's retention has passed.
+    /// Whether the replica has tombstones, labels of deleted series, or days that a tenant's retention has passed.
     pub(crate) waits: bool,
 }
 
@@ -128,7 +128,7 @@ impl Passes {
         let has_paused = self
             .ended
             .is_none_or(|(at, pause)| now.duration_since(at) >= pause);
-        // What has failed would fail again at once.
+        // After a failure the pause is kept, because the pass would fail again at once.
         let is_continuous =
             !self.has_failed && waiting().any(|backlog| backlog.tombstone_bytes >= CONTINUOUS_BYTES);
         if is_continuous || (has_gathered && has_paused) {
@@ -151,8 +151,9 @@ impl Passes {
         *fullest = bytes.max(*fullest);
     }
 
-    /// Whether a replica with this number of bytes of samples left is compacted now: when somebody asks, or when a quarter
-    /// has gone. It costs a rewrite of all its labels, and a snapshot for a replica that is away.
+    /// Whether to compact a replica that has `bytes` of samples left. That is done on request, or when it has shrunk by
+    /// a quarter. A compaction costs a rewrite of all the replica's labels, and a snapshot for any replica that is
+    /// offline.
     pub(crate) fn compacts(&mut self, replica: ReplicaId, bytes: u64) -> bool {
         let fullest = self.fullest.get(&replica).copied().unwrap_or_default();
         let compacts = self.is_requested() || bytes < fullest - fullest / 4;

@@ -27,7 +27,7 @@ pub trait Resources: Send + Sync {
 pub struct NoSpaceToFlush {
     /// What the flush may write, with a margin for the journal.
     pub needed_bytes: u64,
-    /// What other flushes haven't claimed.
+    /// The free space that other flushes haven't claimed.
     pub free_bytes: u64,
 }
 

@@ -24,16 +24,17 @@ pub struct FlushPolicy {
     pub interval: Duration,
     /// Log bytes after which a shard is flushed before its time.
     pub log_bytes: u64,
-    /// Encoded bytes that the merging of what was flushed reads in a second at most.
+    /// The most encoded bytes that merges read per second.
     pub compaction_rate: u64,
 }
 
 /// While memory is tight, a shard is flushed at this interval, if its log has this size.
 const RELIEF_INTERVAL: Duration = Duration::from_secs(10);
 const RELIEF_BYTES: u64 = 1 << 20;
-/// Between two looks at what is due.
+/// The interval between two checks of what is due.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Between two searches for merges while no shard applies an entry. A search plans for every shard.
+/// The interval between two searches for merges while no shard applies an entry. A search computes a plan for every
+/// shard.
 const QUIET_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Flushes the local shards in turn until cancelled, earlier while memory or disk space is tight.
@@ -85,7 +86,7 @@ pub async fn run_flushes(
         let unflushed: u64 = all.iter().map(|replica| replica.unflushed_bytes()).sum();
         let still_holds = |(at, bytes): (Instant, u64)| bytes == unflushed && at.elapsed() < QUIET_INTERVAL;
         if has_news || !found_nothing.is_some_and(still_holds) {
-            // The step that ends a pass doesn't search.
+            // The step that ends a pass doesn't search for merges.
             let was_idle = merges.is_idle();
             merges.step(&all).await;
             found_nothing = (was_idle && merges.is_idle()).then(|| (Instant::now(), unflushed));

@@ -50,7 +50,7 @@ impl ShardReplica {
         self.unflushed.bytes()
     }
 
-    /// About the most that a flush writes now.
+    /// Estimates the most bytes that a flush would write now.
     pub fn flush_bytes(&self) -> u64 {
         /// What an ended series takes in an index block.
         const INDEXED_SERIES_BYTES: u64 = 128;
@@ -63,7 +63,7 @@ impl ShardReplica {
         self.unflushed.flushed(bytes);
     }
 
-    /// Selections that this replica responded.
+    /// Returns the number of selections that this replica has served.
     pub fn reads(&self) -> u64 {
         self.reads.load(Ordering::Relaxed)
     }
@@ -101,8 +101,8 @@ impl ShardReplica {
 
 /// The open shard replicas of this node.
 ///
-/// Of one shard there can be two for a while: one that is leaving, and its successor. The older one, with the lower id,
-/// is read and written until it has left. The other is filled meanwhile.
+/// A shard can have two replicas here for a while: one that is leaving, and its successor. The older one, with the
+/// lower id, is read and written until it has left. The other is filled meanwhile.
 #[derive(Default)]
 pub struct Shards {
     open: RwLock<BTreeMap<(u32, ReplicaId), Arc<ShardReplica>>>,
@@ -147,19 +147,20 @@ impl Shards {
         self.open.read().values().cloned().collect()
     }
 
-    /// Has a replica flushed soon. A flush by the caller could collide with a compaction, whose work would be lost.
+    /// Requests that a replica be flushed soon. A flush by the caller could collide with a compaction, whose work would
+    /// be lost.
     pub fn request_flush(&self, replica: &ShardReplica) {
         replica.is_flush_requested.store(true, Ordering::Relaxed);
         self.requests.notify_one();
     }
 
-    /// Has a compaction that has become due begin without delay.
+    /// Requests that a compaction that has become due begin without delay.
     pub fn request_compaction(&self) {
         self.requests.notify_one();
     }
 
     /// Removes from the disk, at full speed, what all replicas have deleted so far, and what tenants' retentions hide.
-    /// The work goes on if the caller gives up.
+    /// The work continues if the caller gives up.
     pub async fn clean(&self) -> Result<(), CleaningError> {
         self.cleanings.request().await
     }

@@ -13,15 +13,17 @@ use quorate_raft_log::{GroupStatus, Role};
 use quorate_replica::decode_outcome;
 use quorate_storage::{PartOutcome, check_part, encode_write_entry};
 
-/// A node's own metrics take some ten KiB. A larger part than this is admitted as any other.
+/// The largest part that gets the exemption for a node's own metrics, which take some ten KiB. A larger part is
+/// admitted like any other.
 const MAX_OWN_PART_BYTES: usize = 1 << 20;
 
 /// Where the samples of a write come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
-    /// Any client. These writes are refused while their shard has no room.
+    /// Any client. Such writes are refused while their shard has no room.
     Outside,
-    /// A node's own metrics, which must be stored to report that shortage. Each node sends one batch of them at a time.
+    /// A node's own metrics. They are stored even if the shard has no room, because they report that shortage. Each
+    /// node sends one batch of them at a time.
     OwnMetrics,
 }
 
@@ -34,7 +36,7 @@ impl Origin {
 /// A committed and applied part.
 #[derive(Debug, Clone)]
 pub struct Committed {
-    /// What apply decided.
+    /// The outcome of applying the part.
     pub outcome: PartOutcome,
     /// Term of the entry.
     pub term: u64,
@@ -73,7 +75,7 @@ impl Batchers {
         self.batchers.submit(replica, part).await
     }
 
-    /// Parts that wait for a shard.
+    /// Returns the number of parts that wait for a shard.
     pub fn depth(&self, shard: u32) -> usize {
         self.batchers.depth(shard)
     }

@@ -59,8 +59,9 @@ impl ShardCommands {
         &self.leaders
     }
 
-    /// Deletes samples from every one of `shards`. Returns once each leader has applied it. After an error
-    /// some shards may have done so, or do so until the deadline; deleting again takes what was written since, too.
+    /// Deletes samples from every one of `shards`, and returns once each leader has applied the deletion. After an
+    /// error, some shards may have applied it, or may still do so until the deadline. Repeating the deletion also
+    /// removes what was written since.
     pub async fn delete(
         &self,
         shards: impl Iterator<Item = u32>,
@@ -227,7 +228,8 @@ impl ShardCommands {
         }
     }
 
-    /// The future is boxed because it is recursive: one shard's request causes requests to others.
+    /// Sends a quota request to the leader of a shard. The future is boxed because it is recursive: one shard's request
+    /// causes requests to others.
     fn request_quota(
         &self,
         shard: u32,

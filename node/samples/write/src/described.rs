@@ -34,7 +34,7 @@ impl DescribedFamilies {
         }
     }
 
-    /// What is remembered at `now`.
+    /// Returns the remembered families, after expiring those that are too old at `now`.
     pub(super) fn at(&self, now: Instant) -> RwLockReadGuard<'_, State> {
         let state = self.state.read();
         if now.saturating_duration_since(state.since) < RECHECK_INTERVAL {

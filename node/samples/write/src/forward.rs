@@ -29,7 +29,7 @@ impl Forwarder {
         Forwarder(Exchanges::new(peers, Purpose::Forward))
     }
 
-    /// Commits a part at `node`. An error may hide a commit; sending the part again is harmless.
+    /// Commits a part at `node`. After an error the part may still have been committed. Sending it again is harmless.
     pub async fn send(
         &self,
         node: u64,

@@ -49,11 +49,11 @@ impl WriteFrontend {
         self.path.cached_series()
     }
 
-    /// Stores this node's own metrics, whatever the memory budget and the tenant's rate say: alerts about overload
-    /// read them. It is no part of [`WriteApi`], so no frontend can reach it.
+    /// Stores this node's own metrics, regardless of the memory budget and the tenant's rate, because alerts about
+    /// overload read them. The method is not part of [`WriteApi`], so no frontend can reach it.
     ///
-    /// The future is boxed, so that it is compiled here. An `async fn` is compiled again in the caller's crate, which is
-    /// optimised for size, and the first write starts the batching and forwarding tasks that all later writes use.
+    /// The future is boxed, so that it is compiled here. An `async fn` is compiled again in the caller's crate, which
+    /// is optimised for size, and the first write starts the batching and forwarding tasks that all later writes use.
     pub fn store_own_metrics<'a>(
         &'a self,
         caller: &'a Caller,

@@ -1,8 +1,8 @@
 //! Lets writes that nobody waits for share a replication batch.
 //!
 //! At a low rate, nearly all the cost of a write is that of its batch. So such writes wait for a common moment on the
-//! node that has received them, and then travel to their leaders together. The moments go by the wall clock, like the
-//! ticks of the leaders' batchers.
+//! node that has received them, and are then sent to their leaders together. The moments are aligned to the wall clock,
+//! like the ticks of the leaders' batchers.
 
 use std::time::{Duration, Instant};
 
@@ -10,8 +10,8 @@ use quorate_cluster::groups::BatchLimits;
 use quorate_ingest::Pace;
 use quorate_runtime::{unix_time, until_multiple};
 
-/// A sender must have been idle for this many times the longest wait. A sender that is held up sends its next request
-/// sooner than that, and so stops waiting.
+/// A write waits only if its sender has been idle for this many times the longest wait. A sender that is slowed down by
+/// the wait sends its next request sooner than that, so its writes stop waiting.
 const IDLE_FACTOR: u32 = 5;
 /// Background writes wait up to this many times `write.idle_linger`.
 const BACKGROUND_FACTOR: u32 = 5;
@@ -20,12 +20,13 @@ const BACKGROUND_FACTOR: u32 = 5;
 #[derive(Debug, Clone, Copy)]
 pub struct IdleLinger {
     longest: Duration,
-    /// Writes go on this long before a tick, so that they reach their leaders in time for it.
+    /// Writes are released this long before a tick, so that they reach their leaders in time for it.
     lead: Duration,
 }
 
 impl IdleLinger {
-    /// `longest` is `write.idle_linger`. The leaders close their entries by `batches`.
+    /// Creates the policy. `longest` is `write.idle_linger`, and `batches` are the limits by which the leaders close
+    /// their entries.
     pub fn new(longest: Duration, batches: &BatchLimits) -> IdleLinger {
         IdleLinger {
             longest,
@@ -33,7 +34,7 @@ impl IdleLinger {
         }
     }
 
-    /// Waits for the next moment at which writes of this pace go on, unless that would endanger the deadline.
+    /// Waits for the next moment at which writes of this pace are released, unless that would endanger the deadline.
     pub(crate) async fn wait(&self, pace: Pace, deadline: Instant) {
         if pace == Pace::Prompt {
             return;

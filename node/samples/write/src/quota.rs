@@ -20,7 +20,7 @@ use quorate_storage::{ACTIVITY_SPAN_MS, HeldQuota, Quota, encode_quota_entry, en
 const RESERVED_FOR: Duration = Duration::from_secs(1);
 /// Longest wait for the other shards to return quota.
 const RECLAIM_TIMEOUT: Duration = Duration::from_secs(3);
-/// How often a request reclaims quota and loses it to other requests, before its sender has to retry.
+/// How many times a request may reclaim quota and lose it to other requests before its sender has to retry.
 const MAX_RECLAIMS: u32 = 8;
 /// The initial interval for polling a condition that has no notification.
 const PAUSE: Duration = Duration::from_millis(4);
@@ -36,7 +36,8 @@ struct Demand {
     /// Serializes requests, so that concurrent ones don't each take a share. Holds the start time of the last search
     /// that found the limit used up.
     turn: tokio::sync::Mutex<Option<Instant>>,
-    /// The number of series that the shard will have when the waiting write is in, and until when that is expected.
+    /// The number of series that the shard will have once the waiting write is applied, and until when they are
+    /// reserved.
     reserved: Mutex<Option<(u64, Instant)>>,
 }
 
@@ -137,7 +138,7 @@ impl Quotas {
         Ok(!view.tenants.is_before(request.epoch) && (request.meta_index == 0 || has_entry()))
     }
 
-    /// Brings the limits of the cluster into the shard's log, and returns the view that they are from.
+    /// Writes the cluster's limits that the shard lacks into its log, and returns the view that they are from.
     async fn enter(&self, replica: &ShardReplica) -> Result<Arc<View>, ApiError> {
         let view = self.view.known()?;
         for entry in missing_limits(replica.storage(), &view, || self.gate.stamp())? {
@@ -201,7 +202,7 @@ impl Quotas {
                 return Err(ApiError::new(ErrorCode::Overloaded, what));
             }
             if reclaims > 0 {
-                // Other leaders may not have heard yet that the rest is given out.
+                // Other leaders may not know yet that the rest of the limit has been granted.
                 tokio::time::sleep(RECLAIM_PAUSES.ceiling(reclaims)).await;
             }
             let began = Instant::now();
@@ -231,7 +232,7 @@ impl Quotas {
         for (response, shard) in join_all(asked).await.into_iter().zip(view.shards()) {
             match response {
                 Ok(true) => return Ok(true),
-                // It may have unused quota, so the write is not refused for good.
+                // The shard that failed may have unused quota, so the write is not refused permanently.
                 Err(e) if view.tenants.granted(tenant, shard) > view.tenants.returned(tenant, shard) => {
                     found = Err(e);
                 }
@@ -241,8 +242,8 @@ impl Quotas {
         found
     }
 
-    /// Returns the quota that a tenant doesn't use on this shard; it takes no entry if there is none. Whether the meta
-    /// group may have quota to give out now.
+    /// Gives back the quota that a tenant doesn't use on this shard. If there is none, no log entry is needed. Returns
+    /// whether the meta group may have quota to grant now.
     async fn give_back(&self, replica: &ShardReplica, tenant: &str, view: &View) -> Result<bool, ApiError> {
         let (shard, storage) = (replica.id(), replica.storage());
         let held = self.held(replica, tenant, view).await?;
@@ -259,7 +260,7 @@ impl Quotas {
             tokio::time::sleep(PAUSE).await;
         };
         let now_ms = self.gate.stamp()?;
-        // Series become inactive only when an entry takes the log's time into another span.
+        // Series become inactive only when an entry advances the log's time into another activity span.
         let is_behind = now_ms.div_euclid(ACTIVITY_SPAN_MS) > storage.now_ms().div_euclid(ACTIVITY_SPAN_MS);
         if held.unused(active) > 0 || (active > 0 && is_behind) {
             propose(replica, encode_quota_return_entry(now_ms, tenant, held.epoch)).await?;
@@ -281,8 +282,8 @@ impl Quotas {
         }
     }
 
-    /// A tenant's quota according to the shard's log, in the epoch of `view`. If it has none, the quota is set to its
-    /// current number of series, so that the reported number stays valid.
+    /// Returns a tenant's quota according to the shard's log, in the epoch of `view`. If the tenant has none, the quota
+    /// is set to its current number of series, so that the reported number stays valid.
     async fn held(&self, replica: &ShardReplica, tenant: &str, view: &View) -> Result<HeldQuota, ApiError> {
         let epoch = view.quota_epoch();
         if let Some(held) = replica.storage().held_quota(tenant, epoch) {
@@ -360,7 +361,7 @@ async fn propose(replica: &ShardReplica, entry: bytes::Bytes) -> Result<(), ApiE
 
 fn unexpected(reply: Reply) -> ApiError {
     match reply {
-        // Another epoch, most likely, which this node is about to learn of.
+        // The most likely cause is a new epoch, which this node is about to learn of.
         Reply::Refused(why) => ApiError::new(ErrorCode::Starting, why),
         other => {
             let what = format!("the meta group answered {other:?} about a quota");

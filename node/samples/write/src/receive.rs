@@ -28,13 +28,14 @@ use super::series_cache::{KnownSeries, SeriesCache};
 use super::serve::commit_here;
 use super::{Batchers, Committed, Origin, ShardCommands};
 
-/// Attempts for a part whose shard seems to have lost its quorum. Only this node may be cut off from it.
+/// The number of attempts for a part whose shard seems to have lost its quorum. It may be only this node that is cut
+/// off from the shard.
 const LOST_TRIES: u32 = 2;
-/// Attempts of "send labels": one for stale ids, one more for ids retired meanwhile, and some for quotas of
-/// series that others use up meanwhile.
+/// How many times a part may be sent again with labels: once for stale ids, once more for ids that were retired
+/// meanwhile, and a few times for quotas of series that others use up meanwhile.
 const LABEL_ATTEMPTS: u32 = 8;
 
-/// Batches of at least this size are placed on a thread that may block: it takes some milliseconds.
+/// Batches of at least this size are placed on a thread that may block, because that takes some milliseconds.
 const LARGE_BATCH_SAMPLES: usize = 50_000;
 
 /// New series: position in the request, key in the cache, and what the shard said.
@@ -61,7 +62,7 @@ pub struct WritePath {
 /// How a node takes writes.
 #[derive(Debug, Clone)]
 pub struct WriteOptions {
-    /// Series whose ids it remembers.
+    /// The most series whose ids the node caches.
     pub cached_series: usize,
     /// Limits of whole requests. The limits of one series are replicated instead.
     pub request_limits: DecodeLimits,
@@ -181,7 +182,8 @@ impl WritePath {
             name_label_limit(refused, tenant);
         }
         let queues = queues_of(placed.parts);
-        // The wait comes after the work on the samples, which would keep the parts of a batch apart.
+        // The wait comes after the work on the samples. If that work came after the wait, it would delay the parts that
+        // should share a batch by different amounts.
         if !queues.is_empty() {
             self.linger.wait(batch.pace(), deadline).await;
         }
@@ -291,7 +293,7 @@ impl WritePath {
                     report_rejection(&mut outcome.report.rejections, rejection, view, placer.tenant);
                 }
             }
-            // They are in ascending order.
+            // The unknown ids are in ascending order.
             let unknown = &committed.outcome.unknown_ids;
             if unknown.is_empty() && !more_quota {
                 continue;
@@ -322,7 +324,7 @@ impl WritePath {
         (outcome, learnt)
     }
 
-    /// Whether series that the tenant had no quota for can be registered now, because there is more of it.
+    /// Requests more quota for series that the tenant had none for, and returns whether they can be registered now.
     async fn more_quota(
         &self,
         placer: &Placer<'_>,
@@ -351,7 +353,8 @@ impl WritePath {
             .await
     }
 
-    /// Has the shard's leader commit a part. With a `term`, that must be this node in that term, and it is tried once.
+    /// Commits a part at the shard's leader. If `term` is given, the leader must be this node in that term, and there
+    /// is only one attempt.
     async fn commit(
         &self,
         view: &View,
@@ -395,7 +398,7 @@ impl WritePath {
     }
 }
 
-/// The parts by shard, each shard's in their order. Those with start timestamps are apart.
+/// Groups the parts by shard, and keeps their order. Parts with start timestamps get separate queues.
 fn queues_of(parts: Vec<ShardPart>) -> Vec<Vec<ShardPart>> {
     let mut queues: Vec<Vec<ShardPart>> = Vec::with_capacity(parts.len());
     for part in parts {

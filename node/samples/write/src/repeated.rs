@@ -1,11 +1,11 @@
 //! Counts each sample of a request once, although some are sent to their shard twice.
 //!
-//! An inactive series takes old samples by its id, but needs its labels for a recent one. The node then sends all its
-//! samples again, and the shard reports the old ones a second time.
+//! An inactive series accepts old samples by its id, but needs its labels for a recent one. The node then sends all the
+//! series' samples again, and the shard reports the old ones a second time.
 
 use quorate_storage::PartOutcome;
 
-/// How many samples of a part the shard has neither stored, found nor refused.
+/// Returns how many samples of a part the shard has not stored, recognized as duplicates or refused.
 pub(super) fn undecided(samples: u64, outcome: &PartOutcome) -> u64 {
     let refused: u64 = outcome.rejections.iter().map(|rejection| rejection.samples).sum();
     samples.saturating_sub(outcome.stored + outcome.duplicates + refused)
@@ -21,7 +21,8 @@ impl Repeated {
         self.0 += resent.saturating_sub(undecided);
     }
 
-    /// Removes them from the outcome of a part that was sent again. They are duplicates there, or were refused.
+    /// Deducts the repeated samples from the outcome of a part that was sent again, in which they appear as duplicates
+    /// or as refused.
     pub(super) fn deduct_from(&mut self, outcome: &mut PartOutcome) {
         let refused = outcome
             .rejections

@@ -1,10 +1,9 @@
-//! Remembers which id a series has, by the hash of its label bytes as they arrived, so that labels
-//! are neither sorted nor compared again. Only a cache: a miss costs time, a stale id is answered
-//! "send labels" by the shard.
+//! Remembers which id a series has, by the hash of its label bytes as they arrived, so that labels are neither sorted
+//! nor compared again. This is only a cache: a miss costs time, and the shard answers a stale id with "send labels".
 //!
-//! Senders repeat themselves: the series of a scrape come in the same order every time. So series are kept in the order
-//! in which they were learnt, and the one after the last hit is tried first: the memory is read from front to back,
-//! where a hash table would miss the CPU's caches for every series.
+//! The series of a scrape come in the same order every time. So series are kept in the order in which they were learnt,
+//! and the one after the last hit is tried first. Memory is then read from front to back, whereas a hash table would
+//! miss the CPU's caches for every series.
 
 use std::num::NonZeroU16;
 use std::time::{Duration, Instant};
@@ -14,19 +13,20 @@ use parking_lot::{RwLock, RwLockReadGuard};
 
 /// A generation with fewer series is not worth ending before it is full.
 const GENERATION_MIN: usize = 1 << 16;
-/// A larger one ends after this time, so that series that nobody sends any more are forgotten.
+/// A generation with at least `GENERATION_MIN` series ends after this time, so that series that nobody sends any more
+/// are forgotten.
 const GENERATION_AGE_MAX: Duration = Duration::from_secs(2 * 3600);
 
 /// Where a series lives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct KnownSeries {
-    /// Its shard.
+    /// The shard of the series.
     pub shard: u32,
-    /// Its id in that shard.
+    /// The id of the series in its shard.
     pub id: u64,
 }
 
-/// A bounded map from hash to series. When it is full, or much of it is stale, the older half of it goes.
+/// A bounded map from hash to series. When it is full, or much of it is stale, its older half is dropped.
 pub struct SeriesCache {
     state: RwLock<State>,
     per_generation: usize,
@@ -37,7 +37,7 @@ struct State {
     young: Generation,
     old: Generation,
     epoch: u64,
-    /// How many entries `young` may have before [`SeriesCache::forget_stale`] asks again.
+    /// How many entries `young` may have before [`SeriesCache::forget_stale`] asks for the number of open series again.
     expected: usize,
 }
 
@@ -52,11 +52,11 @@ struct Generation {
     entries: Vec<Entry>,
     /// Positions in `entries` by key.
     index: HashTable<u32>,
-    /// When [`SeriesCache::forget_stale`] first saw it with [`GENERATION_MIN`] series.
+    /// When [`SeriesCache::forget_stale`] first saw this generation with [`GENERATION_MIN`] series.
     since: Option<Instant>,
 }
 
-/// Without padding: a node has millions.
+/// A cached series. The struct has no padding, because a node has millions of them.
 #[repr(C, packed(2))]
 struct Entry {
     key: u128,
@@ -115,7 +115,8 @@ impl SeriesCache {
     }
 
     /// Drops the older generation if the younger one is old, or twice as large as the number of series that take
-    /// samples. `open_series` says that number, if this node can tell. Series that are in use move on as they are found.
+    /// samples. `open_series` returns that number, if this node can tell. Series that are in use move to the younger
+    /// generation when they are looked up.
     pub(super) fn forget_stale(&self, now: Instant, open_series: impl FnOnce() -> Option<u64>) {
         let is_old = |state: &State| {
             state
@@ -207,7 +208,7 @@ impl Generation {
 /// The look-ups of one request.
 pub(super) struct LookUp<'a> {
     state: RwLockReadGuard<'a, State>,
-    /// Where the next series should be.
+    /// The position at which the next series is expected.
     expected: u32,
     /// The second guess: the entry after the last series that was not where it was expected.
     strayed: u32,

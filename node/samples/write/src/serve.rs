@@ -27,7 +27,7 @@ pub fn serve_forwards(
     view: Arc<CurrentView>,
     parts: Streaming<ForwardRequest>,
 ) -> BoxStream<'static, Result<ForwardResponse, Status>> {
-    // A task for each part would cost a wake-up for each, and part the replies that are ready together.
+    // A task for each part would cost a wake-up for each, and would separate replies that are ready together.
     let parts = parts.map_while(Result::ok);
     let replies = parts.map(move |part| {
         let (leaders, batchers, view) = (leaders.clone(), batchers.clone(), view.clone());
@@ -103,7 +103,8 @@ async fn commit(
     commit_here(batchers, &replica, request.part, origin, wait).await
 }
 
-/// The shard that a request names. Samples in the log of another kind of group would stop all its replicas for good.
+/// Returns the shard that a request names, and fails if the group is not a shard. Samples in the log of another kind of
+/// group would stop all its replicas permanently.
 fn shard_of(request: &ForwardRequest) -> Result<u32, ApiError> {
     if is_shard(request.shard) {
         return Ok(request.shard);

@@ -1,5 +1,5 @@
-//! Aggregates the windows of a tenant one after the other (CLN-2). It keeps nothing in memory between them, so any node
-//! can go on at any moment, and doing a window twice changes nothing.
+//! Aggregates the windows of a tenant one after the other (CLN-2). Nothing is kept in memory between windows, so any
+//! node can take over at any moment, and aggregating a window twice changes nothing.
 
 use std::time::{Duration, Instant};
 
@@ -102,11 +102,11 @@ impl Aggregator<'_> {
             .map(|rule| (progress.done_ms.div_euclid(rule.interval_ms) + 1) * rule.interval_ms);
         let end_ms = ends.min().unwrap_or(now_ms);
         if now_ms < aggregation.due_ms(end_ms) {
-            // The clock may jump during a longer wait.
+            // The wait is capped, because the clock may jump during a longer one.
             return Ok((aggregation.due_ms(end_ms) - now_ms).min(MAX_WAIT_MS));
         }
         if !backend.owns_aggregation(tenant) {
-            // The owner makes progress meanwhile, so the step begins again.
+            // The current owner makes progress during the wait, so the step starts over afterwards.
             backend.aggregation_acquired(tenant).await;
             return Ok(0);
         }
@@ -229,7 +229,8 @@ impl Aggregator<'_> {
         Ok(stored.await?.refusals())
     }
 
-    /// The last finite sample of each series, as far back as inputs are kept. Most are near, so it looks there first.
+    /// Returns the last finite sample of each series before `before_ms`, looking as far back as inputs are kept. Most
+    /// such samples are recent, so shorter ranges are read first.
     async fn last_before(
         &self,
         tenant: &str,

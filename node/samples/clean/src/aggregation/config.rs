@@ -9,7 +9,7 @@ use crate::backend::{Backend, Key};
 use crate::documents::{self, Progress};
 use crate::durations::duration_ms;
 
-/// How long a write may take whose samples arrived at the last moment.
+/// The time allowed for a write whose samples arrived just before their window closed.
 const WRITE_MS: i64 = 1_000;
 /// How far the clock of the node that aggregates may be ahead of the others.
 const CLOCK_SKEW_MS: i64 = 1_000;
@@ -63,7 +63,7 @@ impl Aggregation {
         aggregation
     }
 
-    /// The oldest timestamp that an input may have now.
+    /// Returns the oldest timestamp that an input may have if it arrives now.
     pub(crate) fn open_ms(&self, backend: &dyn Backend, tenant: &str) -> Result<i64, ApiError> {
         // Raising the delay must not reopen a finished window.
         let (progress, _) = documents::get::<Progress>(backend, tenant, Key::Progress)?;
@@ -73,12 +73,12 @@ impl Aggregation {
             .max(backend.now_ms() - self.delay_ms))
     }
 
-    /// Whether no node has begun to read the window of a sample.
+    /// Whether a sample is in time for its window, which means that no node has begun to read that window.
     pub(crate) fn is_in_time(&self, sample_ms: i64, now_ms: i64) -> bool {
         sample_ms >= now_ms - self.delay_ms - WRITE_MS
     }
 
-    /// When a window is read.
+    /// Returns the time at which the window that ends at `end_ms` is read.
     pub(super) fn due_ms(&self, end_ms: i64) -> i64 {
         end_ms + self.delay_ms + WRITE_MS + CLOCK_SKEW_MS
     }

@@ -1,4 +1,4 @@
-//! The arithmetic: the results of one group's inputs in one window.
+//! Computes the results of one group's inputs in one window.
 
 use crate::stored::Sample;
 
@@ -70,7 +70,7 @@ impl Output {
         }
     }
 
-    /// Whether a window adds to the result before it.
+    /// Whether the output is a running total, to which each window adds.
     pub(super) fn is_total(self) -> bool {
         matches!(self, Output::Total | Output::TotalPrometheus)
     }
@@ -95,7 +95,7 @@ pub(super) struct Rise {
     increase: f64,
 }
 
-/// A counter that fell has begun at zero again.
+/// Returns the increase of a counter between two values. A counter that fell is assumed to have restarted at zero.
 fn increase(from: f64, to: f64) -> f64 {
     if to >= from { to - from } else { to }
 }
@@ -122,7 +122,7 @@ pub(super) struct Group {
     max: f64,
     last: Sample,
     increase: f64,
-    /// The first values of counters that are new.
+    /// The sum of the first values of new counters.
     beginnings: f64,
     rates: f64,
     rate_sum: f64,
@@ -150,7 +150,8 @@ impl Group {
         }
     }
 
-    /// Adds a counter. One that has no sample `before` and appears at `new_from_ms` or later is taken to have started at zero.
+    /// Adds a counter. If it has no sample `before` and appears at `new_from_ms` or later, it is assumed to have
+    /// started at zero.
     pub(super) fn add_rise(&mut self, rise: &Rise, before: Option<Sample>, new_from_ms: i64) {
         if before.is_none() && rise.first.0 >= new_from_ms {
             self.beginnings += rise.first.1;
@@ -164,7 +165,7 @@ impl Group {
         }
     }
 
-    /// The result of an output. For a total, it is only what this window adds.
+    /// Returns the result of an output. For a total, this is only the amount that this window adds.
     pub(super) fn value(&self, output: Output) -> Option<f64> {
         Some(match output {
             _ if self.samples == 0.0 && !output.is_total() => return None,

@@ -8,7 +8,7 @@ use quorate_yaml::Fields;
 use super::group::Output;
 use crate::durations::{duration_ms, parse_ms};
 
-/// Keys that are refused unless they are off, with the reason.
+/// Keys that are refused unless they are turned off, each with the reason.
 const UNSUPPORTED: [(&str, &str); 4] = [
     (
         "dedup_interval",
@@ -24,7 +24,7 @@ const UNSUPPORTED: [(&str, &str); 4] = [
 
 #[derive(Debug)]
 pub(crate) struct Rule {
-    /// The name in messages.
+    /// The name of the rule in messages.
     pub(super) name: String,
     pub selectors: Selectors,
     pub(super) interval_ms: i64,
@@ -108,7 +108,8 @@ impl Rule {
         self.outputs.iter().map(|(output, _)| *output)
     }
 
-    /// Whether a sample may be a result that has another name than its inputs. Results have the time of a window's end.
+    /// Whether a sample of `metric` at `time_ms` may be a result of this rule whose name differs from that of its
+    /// inputs. The timestamp of a result is always the end of a window.
     pub(crate) fn may_have_named(&self, metric: &str, time_ms: i64) -> bool {
         let relabels = !self.input_relabelling.is_empty() || !self.output_relabelling.is_empty();
         let has_suffix = |(_, suffix): &(Output, String)| !suffix.is_empty() && metric.ends_with(suffix);

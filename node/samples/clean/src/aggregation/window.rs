@@ -15,7 +15,8 @@ pub(super) struct Window<'a> {
     rule: &'a Rule,
     /// The first millisecond after the window.
     end_ms: i64,
-    /// Counters that appear earlier may be old ones that the rule didn't match before.
+    /// The time from which a counter that appears counts as new. One that appears earlier may be an old counter that
+    /// the rule didn't match before.
     new_from_ms: i64,
     groups: HashMap<Labels, Group>,
     /// Counters whose sample before the window was not read, each with its group.
@@ -24,7 +25,7 @@ pub(super) struct Window<'a> {
 }
 
 impl<'a> Window<'a> {
-    /// The rule has had its inputs since `since_ms`.
+    /// Creates the window that ends at `end_ms`. `since_ms` is the time since which the rule has received its inputs.
     pub(super) fn new(rule: &'a Rule, end_ms: i64, since_ms: i64) -> Window<'a> {
         let new_from_ms = if rule.ignore_first_sample_ms == 0 {
             i64::MIN
@@ -103,7 +104,7 @@ impl<'a> Window<'a> {
         }
     }
 
-    /// The counters that are new, or have paused.
+    /// Returns the counters that have no sample before the window yet, because they are new or have paused.
     pub(super) fn unmatched(&self) -> Vec<Labels> {
         self.unmatched.iter().map(|(input, ..)| input.clone()).collect()
     }

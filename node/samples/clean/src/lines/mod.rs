@@ -14,9 +14,10 @@ use quorate_yaml::{Fields, Node};
 use self::redaction::Redaction;
 use self::selection::{Selection, Selector};
 
-/// The most rules of each kind. Every line passes all of them, and the redactions that apply to it are the bits of a word.
+/// The most rules of each kind. Every line is tested against all of them, and the redactions that apply to a line are
+/// kept as the bits of a `u64`.
 const MAX_RULES: usize = u64::BITS as usize;
-/// Replacements may add this much to a line, and to its stream, so that it still fits into an entry of a log.
+/// The most bytes that replacements may add to a line, and to its stream, so that it still fits into a Raft log entry.
 const MAX_GROWTH_BYTES: usize = 4 << 10;
 
 /// The section `lines` of a cleaning file.
@@ -26,11 +27,11 @@ pub(crate) struct LineRules {
     redactions: Vec<Redaction>,
 }
 
-/// What is left of a request.
+/// What remains of a request after the rules have run.
 #[derive(Debug)]
 pub(crate) struct Cleaned {
     pub request: DecodedLines,
-    /// How many of its lines have changed.
+    /// The number of lines that redaction has changed.
     pub redacted: u64,
 }
 
@@ -57,7 +58,8 @@ impl LineRules {
         }
     }
 
-    /// All conditions see a line as it was sent. `None` if the deadline passes.
+    /// Drops and redacts the lines of a request. All conditions test a line as it was sent. Returns `None` if the
+    /// deadline passes.
     pub(crate) fn apply(&self, sent: &DecodedLines, deadline: Option<Instant>) -> Option<Cleaned> {
         let mut drops = Vec::from_iter(self.drops.iter().map(Selection::selector));
         let conditions = self
@@ -110,7 +112,7 @@ impl LineRules {
 /// The redaction of one line, or of one stream.
 struct Pass<'a> {
     rules: &'a [Redaction],
-    /// A bit for each rule.
+    /// A bit for each rule, which is set if the rule applies.
     applying: u64,
     spare_bytes: usize,
     has_changed: bool,
@@ -128,7 +130,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// `None` if the value stays as it is.
+    /// Returns the redacted value, or `None` if it is unchanged.
     fn value(&mut self, name: Option<&str>, sent: &str) -> Option<String> {
         let (mut changed, max_bytes) = (None::<String>, sent.len() + self.spare_bytes);
         for (_, rule) in (0..)

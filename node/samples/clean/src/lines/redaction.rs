@@ -7,7 +7,8 @@ use super::selection::Selection;
 
 const REDACTED: &str = "[redacted]";
 const MAX_REPLACEMENT_BYTES: usize = 256;
-/// The search for each match may read the whole rest of a value, so this bounds its matches times its length.
+/// The limit on the number of matches in a value times the value's length. The search for each match may read the whole
+/// rest of the value.
 const MAX_SEARCHED_BYTES: usize = 256 << 20;
 /// A string in quotes. A line that was truncated may end within it.
 const STRING: &str = r#""(?:[^"\\]|\\.)*"?"#;
@@ -81,7 +82,7 @@ impl Redaction {
         rule
     }
 
-    /// What becomes of a text, or of the value of a name. `None` if nothing in it is hidden.
+    /// Redacts a line's text, or the value of the field `name`. Returns `None` if there is nothing to hide.
     pub(super) fn apply(&self, name: Option<&str>, value: &str, has_truncated: &mut bool) -> Option<String> {
         let is_hidden = |name: &str| self.names.iter().any(|hidden| has_word(name, hidden));
         // These two hold the fields beyond the limits, as a JSON object.
@@ -108,7 +109,7 @@ impl Redaction {
     }
 }
 
-/// Where the first match beyond [`MAX_SEARCHED_BYTES`] begins.
+/// Returns where the first match begins that exceeds the limit of [`MAX_SEARCHED_BYTES`].
 fn start_of_surplus(regex: &Search, text: &str) -> Option<usize> {
     let max_matches = MAX_SEARCHED_BYTES / text.len().max(1);
     let surplus = (max_matches < text.len()).then(|| regex.automaton().find_iter(text).nth(max_matches));
@@ -122,7 +123,8 @@ fn normalized(name: &str) -> String {
         .to_ascii_lowercase()
 }
 
-/// Decoders join the keys of nested objects with `_`, so `login` has to find `user_login`, `login_password` and `userLogin`.
+/// Whether `name` contains `word` as a whole word. Decoders join the keys of nested objects with `_`, so `login` has to
+/// find `user_login`, `login_password` and `userLogin`.
 fn has_word(name: &str, word: &str) -> bool {
     let name = name.as_bytes();
     let is_boundary = |at: usize| match (name[..at].last(), name.get(at)) {
@@ -141,8 +143,8 @@ fn has_word(name: &str, word: &str) -> bool {
     })
 }
 
-/// The expressions that find the values of these names within a text, with templates that keep the text's syntax, and
-/// whether each applies to a text in JSON.
+/// Returns the expressions that find the values of these names within a text. Each comes with a replacement template
+/// that keeps the text's syntax, and a flag that says whether it applies to JSON.
 fn patterns_of(names: &[String]) -> [(String, String, bool); 5] {
     let capitalized = names.iter().map(|name| {
         let (first, rest) = name.split_at(name.ceil_char_boundary(1));
@@ -164,19 +166,19 @@ fn patterns_of(names: &[String]) -> [(String, String, bool); 5] {
             format!(r#"${{1}}"{REDACTED}""#),
             true,
         ),
-        // The same within a string of JSON.
+        // JSON that is embedded in a JSON string, with a string as the value.
         (
             format!(r#"({name}\\"\s*(?::|=>)\s*\\")(?:[^"\\]|\\\\\\.|\\[^"])*"#),
             format!("${{1}}{REDACTED}"),
             true,
         ),
-        // The same with a value that is no string.
+        // JSON that is embedded in a JSON string, with a value that is not a string.
         (
             format!(r#"({name}\\"\s*:\s*)(?:\[[^\]]*\]?|\{{[^}}]*\}}?|[^\s,\]}}\\"]+)"#),
             format!(r#"${{1}}\"{REDACTED}\""#),
             true,
         ),
-        // In JSON, this quote would be the end of the string that has the name.
+        // This doesn't apply to JSON, where the quote would close the string that contains the name.
         (format!("{assigned}{STRING}"), format!("${{1}}{REDACTED}"), false),
         (
             format!(

@@ -7,7 +7,7 @@ use quorate_logql::{LineQuery, Pipeline, QueryError, parse_lines};
 #[derive(Debug)]
 pub(super) struct Selection {
     filter: LineFilter,
-    /// `None` if the filter decides alone.
+    /// The query with the stages, or `None` if the filter alone decides.
     query: Option<LineQuery>,
 }
 
@@ -40,8 +40,8 @@ impl Selection {
 }
 
 impl Selector<'_> {
-    /// Whether the query returns a line. `None` if it returns the line with an error, as a comparison with a number does for
-    /// a line that its parser couldn't read.
+    /// Whether the query selects `line`. Returns `None` if the query yields the line with an error. For example, a
+    /// comparison with a number does so for a line that the parser couldn't read.
     pub(super) fn selects(&mut self, line: &Line) -> Option<bool> {
         if !matches(self.filter, line) {
             return Some(false);

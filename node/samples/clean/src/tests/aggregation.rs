@@ -56,7 +56,7 @@ async fn every_output_of_two_windows() {
     assert_eq!((world.values(a), world.values("other")), (vec![], vec![1.0]));
 }
 
-/// CLN-2. Two nodes aggregate at once, and die in the middle of windows. Each sample is sent to two nodes.
+/// Checks CLN-2. Two nodes aggregate at once, and die in the middle of windows. Each sample is sent to two nodes.
 #[tokio::test(start_paused = true)]
 async fn each_input_counts_once_while_nodes_die() {
     for seed in 0..10 {

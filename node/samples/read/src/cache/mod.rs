@@ -23,24 +23,24 @@ use quorate_storage::Changed;
 
 use store::{CachedResult, Key, Steps, Store};
 
-/// A source that knows what changes in it.
+/// A source that can report which of its samples have changed.
 pub(super) trait Changing: Source {
-    /// Where it reads.
+    /// Returns where the source reads its series.
     fn layout(&self) -> ShardLayout;
 
-    /// For each shard that the query may touch, the entry of its log that was applied when it was first read. `None` if
-    /// something wasn't read, or can't be asked for changes.
+    /// Returns, for each shard that the query may touch, the log index that was applied when the shard was first read.
+    /// Returns `None` if a shard wasn't read, or can't be asked for changes.
     fn read_at(&self) -> Option<Vec<(u32, u64)>>;
 
-    /// The changes in some shards after an entry of each, from replicas that satisfy the query's read level. `None`
-    /// if a shard can't tell.
+    /// Returns the changes in each given shard after the given log index, from replicas that satisfy the query's read
+    /// level. Returns `None` if a shard can't tell.
     fn changed_since(&self, entries: &[(u32, u64)], window_ms: (i64, i64)) -> Option<Vec<Changed>>;
 }
 
 /// Where the series are. A cached result is valid only for the same layout.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct ShardLayout {
-    /// Of the ring that says which shard has which series.
+    /// The epoch of the ring that assigns series to shards.
     pub(super) ring_epoch: u64,
     /// Shards for which other nodes evaluate parts of the query.
     pub(super) apart: Vec<u32>,
@@ -99,7 +99,7 @@ impl QueryCache {
         self.store.lock().bytes()
     }
 
-    /// Responds as [`eval_range`] does.
+    /// Evaluates a range query with the help of the cache. The result is the same as that of [`eval_range`].
     pub(super) fn eval_range(
         &self,
         range_query: RangeQuery<'_>,
@@ -158,7 +158,8 @@ impl QueryCache {
     }
 }
 
-/// The series, if the response can be put together of stretches: see [`reach`].
+/// Returns the series of a result that can be assembled from separately evaluated ranges of steps. That excludes
+/// results with warnings or infos, and those that read histograms. See also [`reach`].
 fn plain(evaluated: &Evaluated) -> Option<&[MatrixSeries]> {
     let is_plain =
         evaluated.warnings.is_empty() && evaluated.infos.is_empty() && !evaluated.stats.read_histograms;
@@ -168,7 +169,7 @@ fn plain(evaluated: &Evaluated) -> Option<&[MatrixSeries]> {
     }
 }
 
-/// The longest run of steps of the earlier response that looked at nothing that has changed since.
+/// Returns the longest run of cached steps whose input samples have not changed since they were evaluated.
 fn unchanged(cached: &CachedResult, steps: Steps, reach: Reach, source: &dyn Changing) -> Option<Steps> {
     let common = steps.between(cached.steps.first_ms, cached.steps.last_ms)?;
     let window_ms = (
@@ -179,7 +180,7 @@ fn unchanged(cached: &CachedResult, steps: Steps, reach: Reach, source: &dyn Cha
     let mut changed = Vec::new();
     let all = source.changed_since(&cached.shards, window_ms)?;
     for ((_, entry), since) in cached.shards.iter().zip(all) {
-        // A replica that is behind can't tell.
+        // A replica that is behind the cached index can't tell what has changed.
         if since.applied < *entry {
             return None;
         }
@@ -190,9 +191,10 @@ fn unchanged(cached: &CachedResult, steps: Steps, reach: Reach, source: &dyn Cha
     longest_run(common, reach, cut_ms, &changed)
 }
 
-/// The longest run of steps that look neither at samples before the cut nor into one of the stretches, which ascend.
+/// Returns the longest run of steps that read no samples before `cut_ms` and none in the `changed` time ranges, which
+/// must be sorted.
 fn longest_run(steps: Steps, reach: Reach, cut_ms: i64, changed: &[(i64, i64)]) -> Option<Steps> {
-    // Steps in these look at something of a stretch.
+    // The time ranges of the steps that read a changed sample.
     let touched = changed.iter().map(|(first_ms, last_ms)| {
         let from_ms = first_ms.saturating_sub(reach.newest_ms);
         (from_ms, last_ms.saturating_sub(reach.oldest_ms))
@@ -210,8 +212,9 @@ fn longest_run(steps: Steps, reach: Reach, cut_ms: i64, changed: &[(i64, i64)]) 
     longest
 }
 
-/// Evaluates the steps around those that still hold. `None` if the query is better evaluated at once: if there is something
-/// to be reported for all steps together, or an error, which should be that of the whole.
+/// Evaluates the steps before and after the valid cached steps `holds`, and joins the results. Returns `None` if the
+/// query has to be evaluated as a whole. That is the case if it has annotations, which apply to all steps together, or
+/// an error, which should be that of the whole query.
 fn complete(
     cached: &CachedResult,
     holds: Steps,
@@ -256,7 +259,7 @@ fn complete(
     }))
 }
 
-/// Puts together what a query came to at some steps and at later ones. Both are sorted by labels.
+/// Joins the results of a query for earlier and for later steps. Both lists are sorted by labels.
 fn joined(before: Vec<MatrixSeries>, after: Vec<MatrixSeries>) -> Vec<MatrixSeries> {
     if before.is_empty() {
         return after;

@@ -10,7 +10,7 @@ use super::ShardLayout;
 
 /// One result may take at most the capacity divided by this.
 const SHARE_OF_ONE: u64 = 4;
-/// No evaluation takes times beyond this, in milliseconds. Within it, differences can't overflow.
+/// The largest time that an evaluation accepts, in milliseconds. Within this limit, differences can't overflow.
 const MAX_TIME_MS: i64 = i64::MAX / 4;
 /// About what a response takes besides its series, and a series besides its labels and values.
 const OVERHEAD_BYTES: usize = 256;
@@ -19,14 +19,14 @@ const OVERHEAD_BYTES: usize = 256;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Steps {
     pub(super) first_ms: i64,
-    /// There is a step at this time.
+    /// The time of the last step.
     pub(super) last_ms: i64,
-    /// Above zero.
+    /// The distance between steps, which is positive.
     pub(super) step_ms: i64,
 }
 
 impl Steps {
-    /// `None` if there is no step, or if a time is out of range.
+    /// Returns the steps of a range query, or `None` if there is no step or a time is out of range.
     pub(super) fn of((start_ms, end_ms, step_ms): (i64, i64, i64)) -> Option<Steps> {
         let is_time = |ms: i64| (-MAX_TIME_MS..=MAX_TIME_MS).contains(&ms);
         if !is_time(start_ms) || !is_time(end_ms) || end_ms < start_ms || step_ms <= 0 {
@@ -40,7 +40,7 @@ impl Steps {
         })
     }
 
-    /// Those of them between two times, inclusive.
+    /// Returns the steps between two times, inclusive.
     pub(super) fn between(self, from_ms: i64, to_ms: i64) -> Option<Steps> {
         let (from_ms, to_ms) = (from_ms.max(self.first_ms), to_ms.min(self.last_ms));
         if from_ms > to_ms {
@@ -56,7 +56,7 @@ impl Steps {
         })
     }
 
-    /// How many there are.
+    /// Returns the number of steps.
     pub(super) fn count(self) -> i64 {
         (self.last_ms - self.first_ms) / self.step_ms + 1
     }
@@ -98,17 +98,17 @@ struct Column {
     values: Vec<f64>,
 }
 
-/// At which steps a series has values.
+/// The steps at which a series has values.
 #[derive(Debug)]
 enum At {
-    /// Without a gap from this one on.
+    /// Consecutive steps, beginning with the step of this number.
     From(u32),
-    /// At these.
+    /// The steps with these numbers.
     Each(Vec<u32>),
 }
 
 impl CachedResult {
-    /// Builds it from series without histograms whose timestamps are steps.
+    /// Builds a cached result. The series must have no histograms, and their timestamps must be steps.
     pub(super) fn new(steps: Steps, shards: Vec<(u32, u64)>, matrix: &[MatrixSeries]) -> CachedResult {
         let series = matrix.iter().map(|series| {
             let times = &series.timestamps_ms;
@@ -131,7 +131,8 @@ impl CachedResult {
         }
     }
 
-    /// The response at some of its steps, with capacity for `room` more in the series that reach the last of them.
+    /// Returns the cached result at `steps`. Series that reach the last of these steps get capacity for `room` more
+    /// points.
     pub(super) fn at(&self, steps: Steps, room: usize) -> Vec<MatrixSeries> {
         let (first, last) = (
             self.steps.number_at(steps.first_ms),
@@ -177,7 +178,7 @@ impl CachedResult {
     }
 }
 
-/// About what a response would take in memory.
+/// Estimates the memory that a response would take in the cache.
 pub(super) fn bytes(matrix: &[MatrixSeries]) -> u64 {
     let series = matrix.iter();
     let series =
@@ -191,7 +192,7 @@ pub(super) struct Store {
     cached: HashMap<Arc<Key>, Entry>,
     /// The entries by when they were used last.
     by_use: BTreeMap<u64, Arc<Key>>,
-    /// How often entries were used.
+    /// A counter of the uses of all entries.
     uses: u64,
     bytes: u64,
     max_bytes: u64,

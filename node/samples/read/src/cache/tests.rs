@@ -1,4 +1,5 @@
-//! Responds with the cache are those without it, to the bit, whatever is written, deleted or expires in between.
+//! Checks that responses are the same with and without the cache, to the bit, whatever is written, deleted or expires
+//! in between.
 
 use std::collections::BTreeMap;
 
@@ -19,10 +20,10 @@ const MINUTE_MS: i64 = 60_000;
 const SCRAPE_MS: i64 = 15_000;
 const RETENTION_MS: i64 = 6 * 60 * MINUTE_MS;
 const SHARDS: u32 = 2;
-/// The last one comes and goes.
+/// The number of series. The last one appears and disappears.
 const SERIES: usize = 7;
 
-/// Each with its step.
+/// The queries, each with its step.
 const QUERIES: [(&str, i64); 14] = [
     ("m", 15_000),
     ("m", 60_000),
@@ -52,13 +53,13 @@ struct World {
 
 #[derive(Clone, Debug)]
 enum Op {
-    /// This number of scrapes of all series.
+    /// Scrapes all series this many times.
     Scrape(i64),
-    /// A sample of a series, with its age.
+    /// Writes a late sample. The fields are the series and the sample's age.
     Late(usize, i64),
-    /// A series, with its age and its duration.
+    /// Deletes samples. The fields are the series, and the age and the length of the deleted range.
     Delete(usize, i64, i64),
-    /// In minutes, of the tenant.
+    /// Sets the tenant's retention, in minutes.
     Retention(i64),
     Flush,
 }
@@ -106,7 +107,7 @@ impl World {
             ..Limits::default()
         };
         world.apply_to_all(&encode_limits_entry(START_MS, &limits));
-        // Something to answer from.
+        // Begin with some samples to query.
         world.step(&Op::Scrape(300));
         world
     }
@@ -187,7 +188,8 @@ impl World {
         shard.commit_flush(pending).unwrap();
     }
 
-    /// Asks with and without the cache for the last while, and compares. Returns how many samples were read with it.
+    /// Runs a query over the last `length_ms` with and without the cache, and compares the results. Returns how many
+    /// samples were read with the cache.
     fn ask(&self, (text, step_ms): (&str, i64), length_ms: i64) -> u64 {
         let end_ms = self.now_ms / step_ms * step_ms;
         let expr = parse(text).unwrap();
@@ -309,7 +311,7 @@ proptest! {
         for (op, query, length) in &ops {
             world.step(op);
             world.ask(QUERIES[*query], [30, 60, 180][*length] * MINUTE_MS);
-            // Asked again, most of them have an earlier response.
+            // Most of these repeated queries have a cached result.
             world.ask(QUERIES[query % 4], 60 * MINUTE_MS);
         }
         prop_assert!(ops.len() < 20 || world.cache.hits.get() > 0);
@@ -332,11 +334,11 @@ fn only_what_changed_is_read_again() {
     let rest = world.ask(query, hour);
     assert!(rest > 0 && rest < whole / 4, "{rest} of {whole}");
     assert_eq!(hits(&world), (2, 1));
-    // In the middle: what is on one side still holds.
+    // After a change in the middle of the range, the steps on one side of it are still valid.
     world.step(&Op::Late(1, 20 * MINUTE_MS + 1));
     let rest = world.ask(query, hour);
     assert!(rest > whole / 4 && rest < whole / 2, "{rest} of {whole}");
-    // What a longer range has more of is read.
+    // For a longer range, only the additional steps are read.
     let longer = world.ask(query, hour + 10 * MINUTE_MS);
     assert!(longer > 0 && longer < whole / 3, "{longer} of {whole}");
     world.step(&Op::Delete(0, MINUTE_MS, 1));
@@ -345,7 +347,7 @@ fn only_what_changed_is_read_again() {
         "a deletion may have changed anything"
     );
     assert_eq!(hits(&world), (4, 2));
-    // What is reported for all steps together can't be put together.
+    // A result with annotations can't be assembled from cached steps.
     for _ in 0..2 {
         assert!(world.ask(("rate(m[5m])", SCRAPE_MS), hour) > 0);
     }
@@ -363,7 +365,7 @@ fn the_longest_run_is_found() {
         longest_run(steps, reach, cut_ms, changed).map(|run| (run.first_ms, run.last_ms))
     };
     assert_eq!(run(i64::MIN, &[]), Some((0, 1_000)));
-    // Steps from 505 to 530 look into it.
+    // The steps from 505 to 530 read the changed range.
     assert_eq!(run(i64::MIN, &[(500, 510)]), Some((0, 500)));
     assert_eq!(run(100, &[(500, 510)]), Some((540, 1_000)));
     assert_eq!(run(100, &[]), Some((120, 1_000)));

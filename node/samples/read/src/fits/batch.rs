@@ -39,7 +39,8 @@ impl<'a> Splitter<'a> {
             .collect()
     }
 
-    /// The numbers of some series, in groups that can only be evaluated together. Those with the same names are adjacent.
+    /// Divides the series with these `numbers` into groups whose members can only be evaluated together. Groups that
+    /// are distinguished by the same label names are adjacent.
     pub(super) fn groups(&self, series: &[Labels], numbers: impl Iterator<Item = usize>) -> Vec<Vec<usize>> {
         let mut groups = BTreeMap::<_, Vec<usize>>::new();
         for number in numbers {
@@ -50,7 +51,8 @@ impl<'a> Splitter<'a> {
         groups.into_values().collect()
     }
 
-    /// An expression that gives these series the same values. It gives few others if they have the same names.
+    /// Returns a narrower expression that gives `series` the same values. It returns few other series if all of
+    /// `series` are distinguished by the same label names.
     pub(super) fn restricted(&self, series: &[&Labels]) -> Expr {
         let names = series.iter().map(|labels| self.names_of(labels));
         let shared = names.reduce(|mut shared, names| {
@@ -80,7 +82,7 @@ impl<'a> Splitter<'a> {
     }
 }
 
-/// A regular expression that matches the text alone.
+/// Returns a regular expression that matches exactly `text`.
 fn literal(text: &str) -> String {
     let escape = |character: char| r"\.+*?()|[]{}^$".contains(character).then_some('\\');
     text.chars()

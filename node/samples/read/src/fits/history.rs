@@ -28,10 +28,11 @@ pub(crate) trait Stored {
     /// The shards that an expression may read.
     fn shards(&self, expr: &Expr) -> Vec<u32>;
 
-    /// The changes in some shards after an entry of each.
+    /// Returns the changes in each given shard after the given log index.
     fn changes(&self, since: &[(u32, u64)], window_ms: (i64, i64)) -> Result<Vec<Changed>, EvalError>;
 
-    /// For each of these shards, an entry that all reads so far have seen. `None` if a shard is missing.
+    /// Returns, for each of these shards, a log index that all reads so far have seen. Returns `None` if a shard is
+    /// missing.
     fn applied(&self, shards: &[u32]) -> Option<Vec<(u32, u64)>>;
 
     /// Evaluates a range query.
@@ -55,7 +56,7 @@ pub(super) struct Histories {
 }
 
 impl Histories {
-    /// Evaluates the request's expression for some ascending `series`.
+    /// Evaluates the request's expression for `series`, which must be sorted.
     pub(super) fn read(
         stored: &dyn Stored,
         request: &FitRequest<'_>,
@@ -101,8 +102,9 @@ impl Histories {
         Ok(histories)
     }
 
-    /// Halves the groups of an evaluation that has failed, and then the points, until one group fails at one point. That
-    /// takes less than two evaluations for each group and point, and about twenty for a single failure.
+    /// Bisects a failed evaluation, first by groups and then by points, until the failure is narrowed to one group at
+    /// one point. The values of the parts that succeed are added. This takes less than two evaluations for each group
+    /// and point, and about twenty for a single failure.
     fn add_around_failures(
         &mut self,
         stored: &dyn Stored,
@@ -127,7 +129,8 @@ impl Histories {
                 let numbers: BTreeSet<usize> = groups.iter().flatten().copied().collect();
                 let series = Vec::from_iter(numbers.iter().map(|number| &wanted.series[*number]));
                 match evaluate(stored, wanted, &splitter.restricted(&series), points.clone())? {
-                    // Other series may have lacked some of their inputs.
+                    // Only the selected series are added, because the restricted expression may lack inputs of the
+                    // others.
                     Some(evaluated) => self.add(wanted, evaluated, |number| numbers.contains(number)),
                     None => failed.push((groups, points)),
                 }
@@ -181,7 +184,7 @@ impl Histories {
     }
 }
 
-/// `None` if the expression fails on the samples of these points.
+/// Evaluates an expression at `points`. Returns `None` if it fails on their samples.
 fn evaluate(
     stored: &dyn Stored,
     request: &FitRequest<'_>,
@@ -200,7 +203,7 @@ fn evaluate(
 
 fn is_failure(error: &EvalError) -> bool {
     match error {
-        // It has failed in a part that a shard evaluated.
+        // The expression has failed in a part that a shard evaluated.
         EvalError::Source(error) => error
             .get::<ApiError>()
             .is_some_and(|error| error.code == ErrorCode::Execution),

@@ -19,17 +19,18 @@ use super::history::{self, Histories, Stored};
 use super::store::{Block, Doubted, Entry, Key, bytes_of};
 use super::{FitCache, PERIOD_POINTS, Requester, is_timeout, refusal};
 
-/// About how many stored samples one batch reads: some tens of milliseconds.
+/// About how many stored samples one batch reads. That takes some tens of milliseconds.
 const BATCH_SAMPLES: u64 = 3_000_000;
 /// The maximum number of values in the histories of one batch, unless its series can't be split: 8 MiB.
 const BATCH_VALUES: usize = 1 << 20;
-/// A query that spans more periods keeps its fits only if they take a small part of the cache. The query cache can't keep
-/// its steps whose history reaches the end of the retention.
+/// A query that spans more periods than this keeps its fits only if they take a small part of the cache. Keeping them
+/// helps, because the query cache can't keep steps whose history reaches the end of the retention.
 const MAX_QUERY_PERIODS: usize = 2;
 const MAX_QUERY_PARTS: u64 = 8;
-/// When a rule begins to fit the next period, after the end of that history, so that late samples have arrived.
+/// How long after the end of the next period's history a rule begins to fit that period. The delay lets late samples
+/// arrive.
 const AHEAD_FROM_MS: i64 = 3 * 60_000;
-/// The time over which it spreads those fits. It is done some minutes before they are needed.
+/// The time over which a rule spreads the fits for the next period. They are done some minutes before they are needed.
 const AHEAD_OVER_MS: i64 = 37 * 60_000;
 /// A short retention shortens a history in steps of this many points, counted from its end. With a retention of whole days,
 /// a fit then has the same history when it is made ahead of time and for all of its period.
@@ -40,7 +41,8 @@ pub(super) struct Period {
     key: Key,
     pub(super) first_asked_ms: i64,
     blocks: Vec<(Arc<Block>, Doubted)>,
-    /// For each series, its fit or that it has too little history, if that is known yet.
+    /// For each series: `None` if it wasn't fitted yet, `Some(None)` if it has too little history, and otherwise its
+    /// fit.
     pub(super) fits: Vec<Option<Option<Arc<Fit>>>>,
 }
 
@@ -59,7 +61,7 @@ pub(super) struct Job<'a> {
     text: Arc<str>,
     shards: Vec<u32>,
     reach: Reach,
-    /// The first point that the retention has left whole.
+    /// The first point of which the retention has removed no samples.
     retained: i64,
     is_cached: bool,
 }
@@ -167,7 +169,8 @@ impl<'a> Job<'a> {
         )
     }
 
-    /// The cached fits for a period that are still valid. Those that can't be checked in time are kept, but not used.
+    /// Loads the cached fits for a period that are still valid. Fits that can't be checked before `until` are kept, but
+    /// not used.
     pub(super) fn load(&self, end: i64, until: Instant) -> Result<Period, EvalError> {
         let mut period = Period {
             key: self.key(end),
@@ -231,7 +234,7 @@ impl<'a> Job<'a> {
             .iter()
             .zip(self.stored.changes(&entry.applied, window_ms)?)
         {
-            // A replica that is behind can't tell.
+            // A replica that is behind can't tell what has changed, so the whole window counts as changed.
             if changed.applied < *applied {
                 changed.stretches = vec![window_ms];
             }
@@ -244,7 +247,8 @@ impl<'a> Job<'a> {
         Ok(changed_hours)
     }
 
-    /// Reads a block's doubted hours again until the time is up, and says whether one of them has other values.
+    /// Reads a block's doubted hours again until the time is up. Returns whether the values of one of them have
+    /// changed.
     fn differs(
         &self,
         block: &Block,
@@ -295,7 +299,7 @@ impl<'a> Job<'a> {
         }
     }
 
-    /// Makes the share of the fits for `end` that is due by now.
+    /// Computes the share of the fits for the period `end` that is due by now.
     pub(super) fn fit_ahead(&self, end: i64) -> Result<(), EvalError> {
         let since_ms = self.request.last_ms - end * POINT_MS - AHEAD_FROM_MS;
         if since_ms <= 0 {
@@ -312,7 +316,7 @@ impl<'a> Job<'a> {
         let is_missing = |number: &usize| periods.iter().any(|period| period.fits[*number].is_none());
         let missing: Vec<usize> = (0..series.len()).filter(is_missing).collect();
         let mut due = share * series.len() as f64 - (series.len() - missing.len()) as f64;
-        // A block that is still doubted means that the time is up.
+        // If a block is still doubted, there was no time to check it, so there is none to fit either.
         let mut blocks = periods.iter().flat_map(|period| &period.blocks);
         if due <= 0.0 || blocks.any(|(_, doubted)| doubted.contains(&true)) {
             return Ok(());
@@ -322,7 +326,8 @@ impl<'a> Job<'a> {
             .groups(series, missing.into_iter())
             .into_iter()
             .peekable();
-        // A group is fitted when this share of it is due, so that the single groups of many rules don't all come at once.
+        // A group is fitted once this fraction of it is due. The fraction differs between rules, so that many rules
+        // with a single group each don't all fit at the same time.
         let turn =
             BuildHasherDefault::<DefaultHasher>::default().hash_one(&self.text) as f64 / u64::MAX as f64;
         let points = (periods[periods.len() - 1].key.end - periods[0].key.end) as usize + HISTORY;
@@ -348,7 +353,7 @@ impl<'a> Job<'a> {
         Ok(())
     }
 
-    /// Fits the series of these numbers for the periods that lack them. Returns how many samples it read.
+    /// Fits the series with the numbers in `batch` for the periods that lack them. Returns how many samples were read.
     fn fit_batch(&self, batch: &[usize], periods: &mut [Period]) -> Result<u64, EvalError> {
         let series: Vec<Labels> = batch
             .iter()

@@ -1,12 +1,12 @@
 //! Fits series to their history for `anomaly_score` and `forecast`, in batches, and caches the fits.
 //!
-//! A fit applies for a period of two hours. It is used only after the replicas have confirmed that its history is unchanged,
-//! so the cache never changes a result. Replicas know when samples changed but not whose, so those hours are read again and
-//! compared by a hash, and only fits whose input differs are dropped. What one evaluation can't compare in time is left
-//! for the next.
+//! A fit applies for a period of two hours. It is used only after the replicas have confirmed that its history is
+//! unchanged, so the cache never changes a result. Replicas know at which times samples changed, but not in which
+//! series. So those hours are read again and compared by a hash, and only fits whose input differs are dropped. What
+//! one evaluation can't compare in time is left for the next.
 //!
 //! A history ends well before its period begins. A rule uses that time to fit the next period, a few series at each
-//! evaluation, and so does a query that is repeated, as that of a dashboard is.
+//! evaluation. So does a repeated query, such as that of a dashboard.
 
 mod batch;
 mod history;
@@ -34,7 +34,7 @@ use store::Store;
 
 /// The `retry_after_ms` that marks an error for [`may_continue`].
 const AT_ONCE_MS: u64 = 0;
-/// A query that has been asked for this long will probably be asked in the next period too.
+/// A query that has been repeated for this long will probably be repeated in the next period too.
 const REPEATED_MS: i64 = 5 * 60_000;
 const PERIOD_POINTS: i64 = PERIOD as i64;
 
@@ -43,7 +43,8 @@ const PERIOD_POINTS: i64 = PERIOD as i64;
 pub(super) struct Requester<'a> {
     pub(super) tenant: &'a Arc<str>,
     pub(super) ring_epoch: u64,
-    /// A rule asks again and again, so it is refused if its fits can't be kept.
+    /// Whether the requester is a rule. A rule is evaluated again and again, so it is refused if its fits can't be
+    /// kept.
     pub(super) is_rule: bool,
     pub(super) deadline: Instant,
 }
@@ -95,7 +96,7 @@ impl FitCache {
         );
     }
 
-    /// Responds as [`Source::fits`](quorate_query::Source::fits) does.
+    /// Implements [`Source::fits`](quorate_query::Source::fits) with the cache.
     pub(super) fn fits(
         &self,
         stored: &dyn Stored,
@@ -107,7 +108,7 @@ impl FitCache {
         if requester.is_rule {
             job.pin(next)?;
         }
-        // A rule leaves time for the rest of its expression, and goes on at its next evaluation.
+        // A rule leaves time for the rest of its expression, and continues fitting at its next evaluation.
         let until = job.after_share_of_time(if requester.is_rule { 0.5 } else { 1.0 });
         let periods = request.ends.iter().map(|end| job.load(*end, until));
         let mut periods = periods.collect::<Result<Vec<_>, _>>()?;
@@ -132,7 +133,7 @@ impl FitCache {
         if (requester.is_rule || periods.last().is_some_and(is_repeated))
             && let Err(error) = job.fit_ahead(next)
         {
-            // The error is reported when these fits are needed, if it lasts.
+            // If the error persists, it is reported when these fits are needed.
             tracing::debug!(%error, "can't fit the next period ahead of time");
         }
         let fits = |period: Period| period.fits.into_iter().map(Option::flatten).collect();
@@ -160,7 +161,8 @@ fn refusal(error: ApiError) -> EvalError {
     EvalError::Source(SourceError::new(error))
 }
 
-/// Whether the query of a rule ran out of time while it fitted more series, so that another attempt goes on from there.
+/// Whether the query of a rule ran out of time but fitted more series, so that another attempt would continue from
+/// there.
 pub(super) fn may_continue(error: &ApiError) -> bool {
     error.code == ErrorCode::QueryLimit && error.retry_after_ms == Some(AT_ONCE_MS)
 }

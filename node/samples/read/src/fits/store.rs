@@ -1,8 +1,9 @@
 //! The storage of fits, within a limit of bytes that tenants share fairly.
 //!
-//! A tenant may use room that others leave free. When the room is needed, only tenants that have more than an equal share
-//! lose fits. The fits of a rule are *pinned*: they make way for nothing but the rules of a tenant within its share.
-//! Once they are idle, as those of a deleted rule are, they make way for other rules before any fit that is in use by a rule.
+//! A tenant may use room that others leave free. When the room is needed, only tenants that have more than an equal
+//! share lose fits. The fits of a rule are *pinned*: they are evicted only for the rules of a tenant that is within its
+//! share. Pinned fits that are idle, such as those of a deleted rule, are evicted for other rules before any fit that a
+//! rule still uses.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -16,9 +17,10 @@ use quorate_statistics::history::{HISTORY, HOUR};
 
 /// Fits that weren't used for this long are dropped, unless they are pinned.
 const IDLE: Duration = Duration::from_secs(15 * 60);
-/// The same for pinned fits. A rule pins those of the next period too, which can be needed two periods later.
+/// Like `IDLE`, but for pinned fits. A rule also pins the fits of the next period, which can be needed two periods
+/// later.
 const PINNED_IDLE: Duration = Duration::from_secs(250 * 60);
-/// How often they are looked for.
+/// How often the store looks for idle fits.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 /// About what a block takes besides its series, and an entry besides its blocks and its expression.
 const OVERHEAD_BYTES: usize = 256 + size_of::<Doubted>() + HISTORY / HOUR * size_of::<u64>();
@@ -33,19 +35,19 @@ pub(super) struct Key {
     pub(super) ring_epoch: u64,
     /// The first point of the history, which the retention may have shortened.
     pub(super) first: i64,
-    /// The point after its last.
+    /// The point after the last point of the history.
     pub(super) end: i64,
 }
 
 /// Series that were fitted together.
 #[derive(Debug)]
 pub(super) struct Block {
-    /// Ascending.
+    /// The series, in ascending order.
     pub(super) series: Vec<Labels>,
     pub(super) fits: Vec<Option<Arc<Fit>>>,
     /// A hash of their values for each hour of the history.
     pub(super) digests: Vec<u64>,
-    /// What [`bytes_of`] says of its series.
+    /// The size of the series according to [`bytes_of`].
     pub(super) bytes: u64,
 }
 
@@ -55,14 +57,14 @@ pub(super) type Doubted = [bool; HISTORY / HOUR];
 /// The fits of one expression for one period.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Entry {
-    /// For each shard, the entry of its log up to which all changes are in the fits or among the doubted hours.
+    /// For each shard, the log index up to which all changes are reflected in the fits or in the doubted hours.
     pub(super) applied: Vec<(u32, u64)>,
     pub(super) blocks: Vec<(Arc<Block>, Doubted)>,
     /// The last step of the request that began these fits, Unix milliseconds.
     pub(super) first_asked_ms: i64,
 }
 
-/// About what the fits of these series take.
+/// Estimates the memory that the fits of these series take.
 pub(super) fn bytes_of(series: &[Labels]) -> u64 {
     let each = |labels: &Labels| FIT_BYTES + size_of::<Labels>() + 16 + labels.as_bytes().len();
     (OVERHEAD_BYTES + series.iter().map(each).sum::<usize>()) as u64
@@ -105,7 +107,7 @@ impl Store {
             .map(|allocation| allocation.entry.clone())
     }
 
-    /// Lets other fits replace those of a period that a rule has left behind.
+    /// Allows the fits of a period that a rule no longer needs to be evicted.
     pub(super) fn unpin(&mut self, key: &Key) {
         if let Some(allocation) = self.allocations.get_mut(key) {
             allocation.is_pinned = false;
@@ -164,7 +166,8 @@ impl Store {
         true
     }
 
-    /// The allocations that must go so that those of `keys` can grow. `None` if too few may go.
+    /// Returns the allocations to evict so that those of `keys` can grow by `growth`. Returns `None` if not enough may
+    /// be evicted.
     fn victims(&self, keys: &[Key], growth: u64, is_rule: bool, now: Instant) -> Option<Vec<Key>> {
         let mut excess = (self.bytes + growth).saturating_sub(self.max_bytes);
         if excess == 0 {

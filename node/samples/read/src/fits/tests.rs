@@ -1,4 +1,5 @@
-//! Results with the cache and in batches are those of the engine alone, to the bit, over real shards.
+//! Checks over real shards that fitting with the cache and in batches gives the same results as the engine alone, to
+//! the bit.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -86,7 +87,7 @@ impl World {
         self.apply(&encode_write_entry(self.now_ms, &[part.finish()]));
     }
 
-    /// Lets some points pass, with a sample of each series shortly before each.
+    /// Advances the time by `points`, and writes a sample of each series shortly before each point.
     fn scrape(&mut self, points: i64) {
         let first_ms = self.now_ms + POINT_MS - 10;
         self.now_ms += points * POINT_MS;
@@ -330,7 +331,7 @@ fn a_short_retention_shortens_histories_and_causes_no_further_fits() {
     world.retain(48 * HOUR_MS);
     let first = world.seen(Some(&cache)).ask(UPPER);
     assert!(first != whole && matches!(&first, Ok(Value::Vector(all)) if all.len() == SERIES));
-    // The retention passes a midnight in that time.
+    // The cutoff of the retention crosses a midnight during these steps.
     for _ in 0..7 * 4 {
         let before = cache.fitted.get();
         world.scrape(PERIOD_POINTS / 4);

@@ -16,7 +16,7 @@ use crate::columns::Unpacker;
 use crate::replica_request::{Head, request_replica};
 use crate::session::Session;
 
-/// Has `target` evaluate a part over its replica of `shard`. `None` if the series have to be read instead.
+/// Asks `target` to evaluate a part over its replica of `shard`. Returns `None` if the series have to be read instead.
 pub(crate) async fn at_node(
     peers: &Peers,
     session: &Session,

@@ -29,7 +29,7 @@ pub(crate) struct ReplicaSource {
     pub(crate) tenant: Arc<str>,
     pub(crate) limits: SelectLimits,
     pub(crate) memory: Arc<Lease>,
-    /// What was read, once something was.
+    /// The report of what was read, or `None` before the first read.
     pub(crate) read: Mutex<Option<ShardRead>>,
 }
 
@@ -71,7 +71,7 @@ pub(crate) fn evaluate(
         return Ok(None);
     };
     let read = *source.read.lock();
-    // A part that looks at no time at all selects nothing.
+    // A part whose time range is empty selects nothing.
     Ok(read.map(|read| (end, read)))
 }
 

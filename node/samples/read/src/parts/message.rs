@@ -13,11 +13,11 @@ use quorate_series::Labels;
 use super::VERSION;
 use crate::columns::{Packer, Unpacker, pack_histogram, unpack_histogram};
 
-/// Numbers after which a message is closed.
+/// A message is closed once it holds this many numbers.
 const NUMBERS_PER_MESSAGE: usize = 64 * 1024;
-/// Numbers that take about as much memory as one native histogram.
+/// One native histogram takes about as much memory as this many numbers.
 const NUMBERS_PER_HISTOGRAM: usize = 10;
-/// Series after which a message is closed.
+/// A message is closed once it holds this many series.
 const SERIES_PER_MESSAGE: usize = 4 * 1024;
 
 /// The fields of a request that say which part is wanted.
@@ -41,7 +41,7 @@ pub(super) fn request(spec: &PartSpec) -> EvaluatePartRequest {
     }
 }
 
-/// Which part a request wants.
+/// Returns the part that a request asks for.
 pub(crate) fn spec(request: &EvaluatePartRequest, features: Features) -> PartSpec {
     PartSpec {
         expression: request.expression,
@@ -72,7 +72,7 @@ pub(crate) struct Writer {
 }
 
 impl Writer {
-    /// Adds a series. A message that has become full is given out.
+    /// Adds a series. Returns the current message if it has become full.
     pub(crate) fn push(&mut self, series: PartSeries) -> Option<EvaluatePartResponse> {
         self.numbers += series.steps.len() * series.columns.len().max(1);
         self.numbers += series.histograms.len() * NUMBERS_PER_HISTOGRAM;
@@ -84,7 +84,7 @@ impl Writer {
         Some(std::mem::take(&mut self.message))
     }
 
-    /// The last message, with all but where it was read.
+    /// Returns the last message. The caller still has to fill in where the series were read.
     pub(crate) fn end(mut self, end: PartEnd) -> EvaluatePartResponse {
         let annotations = |all: Vec<Annotation>| {
             let one = |annotation: Annotation| PartAnnotation {
@@ -132,12 +132,12 @@ fn pack(packer: &mut Packer, series: PartSeries) -> Sent {
     sent
 }
 
-/// The numbers of a series that was sent, before it is unpacked.
+/// Counts the numbers in a received series without unpacking it.
 pub(super) fn numbers(sent: &Sent) -> u64 {
     u64::from(sent.samples) * sent.columns.len().max(1) as u64
 }
 
-/// A series that was sent. Errors say what is malformed.
+/// Unpacks a received series. Errors say what is malformed.
 pub(crate) fn unpack(unpacker: &mut Unpacker, sent: &Sent) -> Result<PartSeries, String> {
     let samples = sent.samples as usize;
     let steps = unpacker.ints(&sent.steps, samples)?;

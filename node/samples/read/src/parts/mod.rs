@@ -1,8 +1,8 @@
-//! Parts of queries, evaluated at the replicas that hold the series: `client` sends a part to a replica,
-//! `evaluate` runs it over one, and `message` encodes both ways.
+//! Parts of queries, evaluated at the replicas that hold the series: `client` sends a part to a replica, `evaluate`
+//! runs it over one, and `message` encodes both ways.
 //!
-//! Results travel, not the samples that they are computed from. A replica must satisfy the same read level as for a
-//! read of its samples. If it fails, another one is asked.
+//! Results are sent instead of the samples that they are computed from. A replica must satisfy the same read level as
+//! for a read of its samples. If it fails, another one is asked.
 
 mod client;
 mod evaluate;
@@ -25,7 +25,7 @@ pub(super) const VERSION: u32 = 3;
 /// The version of a query that calls Quorate's own functions, which a node that knows only [`VERSION`] can't parse.
 pub(super) const VERSION_WITH_EXTENSIONS: u32 = 4;
 
-/// What a number of a response takes with its step.
+/// The memory that one number of a response takes, together with its step.
 const BYTES_PER_NUMBER: u64 = 12;
 
 /// A part that is asked of several shards.
@@ -33,7 +33,7 @@ const BYTES_PER_NUMBER: u64 = 12;
 pub(super) struct PushDown {
     query: std::sync::Arc<ParsedQuery>,
     spec: PartSpec,
-    /// How many numbers may still come, from all shards together.
+    /// How many more numbers may be received, from all shards together.
     room: AtomicU64,
     /// The memory that the responses take.
     memory: std::sync::Arc<Lease>,
@@ -67,7 +67,7 @@ struct Room<'p> {
 }
 
 impl Room<'_> {
-    /// Makes room for more numbers.
+    /// Reserves room for more numbers. Fails if they exceed the query's limits.
     fn take(&mut self, numbers: u64) -> Result<(), ApiError> {
         let take = |room: u64| room.checked_sub(numbers);
         let taken = self
@@ -86,7 +86,7 @@ impl Room<'_> {
         self.part.memory.receive(all.saturating_mul(BYTES_PER_NUMBER))
     }
 
-    /// The response is complete.
+    /// Keeps the reservation, because the response is complete.
     fn keep(mut self) {
         self.taken = 0;
     }

@@ -79,7 +79,7 @@ fn of<T>(response: QueryResponse<ShardExtras>, value: T) -> QueryResponse<T> {
     }
 }
 
-/// Asks the shards one by one, as fresh as the request wants it.
+/// Reads exemplars or metadata from the shards, at the read level of the request.
 async fn read(
     queries: &Queries,
     caller: Caller,

@@ -45,11 +45,11 @@ const LISTED_BYTES: usize = 64;
 /// Settings of queries on this node.
 #[derive(Debug, Clone, Copy)]
 pub struct QueryLimits {
-    /// The read level of queries that name none.
+    /// The read level of queries that don't specify one.
     pub level: ReadLevel,
-    /// The bound of a bounded read that names none.
+    /// The staleness bound of a bounded read that doesn't specify one.
     pub max_staleness: Duration,
-    /// Longest query.
+    /// The longest time that a query may take.
     pub timeout: Duration,
     /// Most samples one query may hold.
     pub max_samples: u64,
@@ -114,7 +114,7 @@ impl Queries {
         }
     }
 
-    /// The same service for analyses, whose reads don't count as uses of a metric.
+    /// Returns a copy of the service for analyses, whose reads don't count as uses of a metric.
     pub fn unobserved(&self) -> Queries {
         Queries {
             usage: None,
@@ -122,8 +122,8 @@ impl Queries {
         }
     }
 
-    /// The same service for the node's own reads, such as those of scraping. No client can delay them, and a tenant's
-    /// limits don't apply.
+    /// Returns a copy of the service for the node's own reads, such as those of scraping. No client can delay them, and
+    /// a tenant's limits don't apply.
     pub fn internal(&self) -> Queries {
         Queries {
             is_internal: true,
@@ -131,7 +131,7 @@ impl Queries {
         }
     }
 
-    /// Where reads are noted.
+    /// Returns the record of which metrics are read, if this service keeps one.
     pub fn usage(&self) -> Option<&Arc<Usage>> {
         self.usage.as_ref()
     }
@@ -167,7 +167,7 @@ impl Queries {
         }
     }
 
-    /// The time a caller gets: its own deadline, and no more than a query may take.
+    /// Returns the caller's deadline, capped by the timeout of queries.
     pub(super) fn deadline(&self, caller: &Caller) -> Instant {
         caller.deadline.min(Instant::now() + self.limits.timeout)
     }
@@ -200,7 +200,7 @@ impl Queries {
         Ok(self.activity.begin(permit.await?))
     }
 
-    /// The threads of a query that begins now.
+    /// Returns how many threads a query that begins now may use.
     fn threads(&self, tier: Tier) -> usize {
         // Queries of the archive may only be waiting for the store.
         let ignored = match tier {
@@ -341,7 +341,8 @@ impl Queries {
         .map_err(|error| tier.explain(error))
     }
 
-    /// What `read` finds of the series that match any selector: sorted, each once. `length` returns the bytes of one.
+    /// Returns what `read` finds for the series that match any selector, sorted and without duplicates. `length`
+    /// returns the size of one item in bytes.
     async fn matching<T: Ord + Send + 'static>(
         &self,
         caller: Caller,

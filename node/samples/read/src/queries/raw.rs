@@ -71,7 +71,7 @@ pub(super) async fn read(
     .await
 }
 
-/// Reads the same in parts, as fast as they are taken.
+/// Like `read`, but streams the series in parts, as fast as the client takes them.
 pub(super) fn stream(
     queries: Queries,
     caller: Caller,
@@ -186,7 +186,7 @@ fn each_series(
     Ok(())
 }
 
-/// The reading of what one set of matchers selects in one shard.
+/// The state of reading the series that one set of matchers selects in one shard.
 struct ShardRead<'a> {
     source: &'a ClusterSource,
     abort: &'a (dyn Fn() -> Option<Abort> + Sync),
@@ -224,7 +224,7 @@ impl ShardRead<'_> {
     }
 }
 
-/// The `wanted` ones among the series that `request` selects in a shard.
+/// Runs `request` on a shard again, and returns only the `wanted` series.
 fn select_again(
     source: &ClusterSource,
     shard: u32,

@@ -19,8 +19,8 @@ pub(super) struct PartSender {
 }
 
 impl PartSender {
-    /// A client that receives nothing until `deadline` is cut off, so that a query can't hold its permit for ever.
-    /// `runtime` runs what has to be awaited.
+    /// Creates a sender. A client that receives nothing until `deadline` is cut off, so that a query can't hold its
+    /// permit for ever. `runtime` runs what has to be awaited.
     pub(super) fn new(
         out: mpsc::Sender<Result<RawPart, ApiError>>,
         runtime: Handle,
@@ -54,7 +54,7 @@ impl PartSender {
         }
     }
 
-    /// What is left, with the report.
+    /// Returns the last part, with the remaining series and the report.
     pub(super) fn last(self, report: ReadReport) -> RawPart {
         RawPart {
             series: self.series,
@@ -82,7 +82,7 @@ mod tests {
         }
     }
 
-    /// Pushes series with these numbers of samples where it may block, for a taker with room for one part.
+    /// Pushes series with these numbers of samples from a thread that may block, to a receiver with room for one part.
     async fn push(
         parts: Option<mpsc::Receiver<Result<RawPart, ApiError>>>,
         out: mpsc::Sender<Result<RawPart, ApiError>>,

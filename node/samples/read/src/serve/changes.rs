@@ -9,7 +9,7 @@ use quorate_proto::internal::{ReadChangesRequest, ReadChangesResponse};
 use crate::reader::Reader;
 use crate::replica_request::level_asked;
 
-/// Responds to a peer.
+/// Serves a peer's request for what has changed in a replica.
 pub fn serve_changes(
     reader: &Reader,
     request: ReadChangesRequest,

@@ -91,7 +91,7 @@ async fn serve(
         .map_err(|_| ApiError::new(ErrorCode::ShuttingDown, "the node is stopping"))?
 }
 
-/// Says that the series have to be read.
+/// Returns the response that tells the peer to read the series instead.
 fn gather() -> EvaluatePartResponse {
     EvaluatePartResponse {
         last: true,

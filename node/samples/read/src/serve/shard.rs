@@ -20,11 +20,11 @@ use crate::remote::shard_series;
 use crate::replica_request::level_asked;
 use crate::tier::Tier;
 
-/// Samples after which a message is closed.
+/// A message is closed once it holds this many samples.
 const SAMPLES_PER_MESSAGE: usize = 64 * 1024;
-/// Samples that take about as much memory as one native histogram.
+/// One native histogram takes about as much memory as this many samples.
 const SAMPLES_PER_HISTOGRAM: usize = 10;
-/// Series after which a message is closed.
+/// A message is closed once it holds this many series.
 const SERIES_PER_MESSAGE: usize = 4 * 1024;
 
 /// Serves a peer's read, in messages of bounded size.
@@ -59,7 +59,8 @@ async fn serve(
         .fresh_replica(request.shard, level, request.min_applied, deadline)
         .await?;
     let tier = reader.tier_here(request.shard, request.samples.then_some(request.start_ms));
-    // A thread that waits for the store outlives a query that has given up, so the peer's permits don't bound these.
+    // A thread that waits for the store outlives a query that has given up, so the peer's permits don't limit the
+    // number of such threads.
     let permit = match tier {
         Tier::Local => None,
         Tier::Archive => Some(reader.part_permit(&request.tenant, false, tier, deadline).await?),

@@ -23,7 +23,7 @@ const HELD: &str = "samples that have expired only by a jump of the clock or a d
 
 impl ShardCommands {
     /// Removes deleted samples, and those that the retention of `tenant` hides, from the disks of all nodes. Returns
-    /// warnings about the shards and nodes that did not take part. Nodes go on after the deadline.
+    /// warnings about the shards and nodes that did not take part. Nodes continue the work after the deadline.
     pub(crate) async fn clean(
         &self,
         current: &CurrentView,
@@ -143,7 +143,8 @@ impl ShardCommands {
         Ok(deleted.map_err(|_| late(shard))??.index)
     }
 
-    /// Deletes what a tenant's retention hides, if this node leads the shard. A longer retention does not show it again.
+    /// Deletes what a tenant's retention hides, if this node leads the shard. Raising the retention later does not
+    /// bring these samples back.
     pub async fn delete_expired_here(
         &self,
         request: DeleteExpiredRequest,
@@ -247,7 +248,7 @@ fn peer_error(status: &tonic::Status) -> ApiError {
     }
 }
 
-/// Such as "shard 3" or "shards 3, 5".
+/// Formats a list of numbers for a message, such as "shard 3" or "shards 3, 5".
 fn named(kind: &str, numbers: &[impl ToString]) -> String {
     let plural = if numbers.len() > 1 { "s" } else { "" };
     let numbers: Vec<String> = numbers.iter().map(ToString::to_string).collect();

@@ -18,7 +18,7 @@ pub(super) struct Content<'a> {
 }
 
 impl<'a> Content<'a> {
-    /// The other items are counted in `request`.
+    /// Collects the items of `piece` that can be stored. The others are counted in `request`.
     pub(super) fn of(series: &SeriesRef<'a>, piece: Piece, request: &mut PlacedRequest) -> Content<'a> {
         let (numbers, histograms) = (series.timestamps().len(), series.histograms().len());
         let exemplars = piece.among(numbers + histograms, series.exemplars().len());

@@ -18,11 +18,11 @@ const MAX_EXEMPLAR_CHARS: usize = 128;
 pub struct InvalidExtras {
     /// Exemplars with labels that are too long or not in order, or of a series with such labels.
     pub exemplars: u64,
-    /// Descriptions of metric families that name none, or are not text.
+    /// Descriptions of metric families that have no family name, or are not valid text.
     pub metadata: u64,
 }
 
-/// Those of `these` exemplars of a series that can be stored; the others are added to `invalid`.
+/// Returns the exemplars in the range `these` of a series that can be stored. The others are counted in `invalid`.
 pub(super) fn exemplars_of(series: &SeriesRef<'_>, these: Range<usize>, invalid: &mut u64) -> Vec<Exemplar> {
     let mut found = Vec::new();
     for exemplar in series.exemplars().take(these.end).skip(these.start) {

@@ -16,16 +16,16 @@ use super::refuse;
 /// Counts up to here are kept exactly.
 const MAX_COUNT: u64 = 1 << 53;
 
-/// Why a histogram is refused for good.
+/// Why a histogram is refused permanently.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub(super) enum BadHistogram {
-    /// It contradicts itself.
+    /// The histogram contradicts itself.
     #[error(transparent)]
     Invalid(#[from] HistogramError),
     /// A count that would not be kept exactly.
     #[error("a count is above 2^53, more than can be stored exactly")]
     Count,
-    /// More than a histogram may have.
+    /// The histogram has more buckets, spans and custom bounds than are allowed.
     #[error(
         "it has {0} buckets, spans and custom bounds, more than {MAX_HISTOGRAM_CELLS}; lower its resolution"
     )]
@@ -43,7 +43,7 @@ impl BadHistogram {
     }
 }
 
-/// The valid ones of `these` histograms of a series, with their times; others are added to `refused`.
+/// Returns the valid histograms in the range `these` of a series, with their times. The others are added to `refused`.
 pub(super) fn histograms_of(
     series: &SeriesRef<'_>,
     these: Range<usize>,
@@ -73,7 +73,7 @@ fn name_of(series: &SeriesRef<'_>) -> String {
     }
 }
 
-/// Its buckets, spans and custom bounds.
+/// Returns the total number of a histogram's buckets, spans and custom bounds.
 pub(super) fn cells_of(sent: &HistogramRef<'_>) -> usize {
     let cells = [
         sent.positive_spans.len(),
@@ -105,7 +105,7 @@ fn to_stored(sent: &HistogramRef<'_>) -> Result<Histogram, BadHistogram> {
         };
         spans.iter().map(span).collect()
     };
-    // Finer than any that is stored: Prometheus lowers their resolution instead of refusing them.
+    // These schemas are finer than any that is stored. Prometheus lowers their resolution instead of refusing them.
     let finer = (MAX_SCHEMA + 1..=FINEST_SCHEMA).contains(&sent.schema);
     let mut histogram = Histogram {
         counter_reset_hint: u8::try_from(sent.reset_hint)
@@ -135,7 +135,8 @@ fn to_stored(sent: &HistogramRef<'_>) -> Result<Histogram, BadHistogram> {
     Ok(histogram)
 }
 
-/// A count of the histogram's own kind; one of the other kind is taken as left out, as Prometheus does.
+/// Reads a count of the histogram's own kind, integer or float. A count of the other kind is treated as absent, as in
+/// Prometheus.
 fn count(sent: WireCount, float: bool) -> Result<f64, BadHistogram> {
     match sent {
         WireCount::Float(count) if float => Ok(count),

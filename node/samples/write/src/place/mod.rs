@@ -50,16 +50,16 @@ pub struct Placer<'a> {
     pub tenant: &'a str,
 }
 
-/// A series of the request, or a piece of it, and its place in a part.
+/// A series of the request, or a piece of it, that has been put into a part.
 #[derive(Debug, Clone, Copy)]
 pub struct Placed {
-    /// Its position in the request.
+    /// The position of the series in the request.
     pub position: u32,
-    /// Its key in the series cache.
+    /// The key of the series in the series cache.
     pub key: u128,
-    /// How the part names it.
+    /// How the part refers to the series.
     pub name: Name,
-    /// Which of its items the part has.
+    /// Which items of the series the part has.
     piece: Piece,
 }
 
@@ -78,24 +78,27 @@ pub struct ShardPart {
     pub shard: u32,
     /// The samples encoded so far.
     pub builder: PartBuilder,
-    /// The series in it.
+    /// The series in the part.
     pub series: Vec<Placed>,
-    /// Whether it holds start timestamps, and nothing else.
+    /// Whether the part holds start timestamps, and nothing else.
     pub starts: bool,
 }
 
-/// A request, placed.
+/// A request that has been divided into parts.
 #[derive(Default)]
 pub struct PlacedRequest {
-    /// Those of one shard have to be committed in this order. Start timestamps have parts and an order of their own.
+    /// The parts. Those of one shard have to be committed in this order. Start timestamps have separate parts, with an
+    /// order of their own.
     pub parts: Vec<ShardPart>,
     /// What is refused before any shard sees it.
     pub refused: Vec<Refused>,
     /// Exemplars that are in the parts.
     pub exemplars: u64,
-    /// Metric families whose metadata is in the parts or in the shards, if it comes with every request.
+    /// Metric families whose metadata is in the parts or already in the shards. This is tracked only if metadata comes
+    /// with every request.
     pub described: HashSet<u128>,
-    /// Exemplars and metadata that were dropped. The sender gets no error, which it would take for refused samples.
+    /// Exemplars and metadata that were dropped. The sender gets no error, because it would take one to mean that
+    /// samples were refused.
     pub invalid: InvalidExtras,
 }
 
@@ -200,8 +203,8 @@ impl Placer<'_> {
         request
     }
 
-    /// What the keys of a tenant's series have in common. Cached series aren't checked again, so it depends on the limits
-    /// that they have passed.
+    /// Returns the salt for the cache keys of a tenant's series. Cached series aren't checked again, so the salt
+    /// depends on the limits that they have passed.
     fn salt(&self) -> u128 {
         let limits = [
             self.limits.max_labels_per_series,
@@ -295,8 +298,8 @@ impl Placer<'_> {
                 piece,
                 content: Content::of(&series, piece, &mut uncounted),
             };
-            // These labels were valid when the id was learnt, so they still are, unless limits shrank;
-            // then the shard keeps what it has and the series stays out.
+            // These labels were valid when the id was learnt, so they still are, unless the limits were lowered. In
+            // that case the shard keeps what it has, and the series is left out.
             if source.is_delta {
                 let _ = self.add_deltas(&source, None, shard, &mut parts);
             } else if series.canonicalize(self.limits, &mut canonical).is_ok() {
@@ -306,8 +309,8 @@ impl Placer<'_> {
         parts.all
     }
 
-    /// The shard of a series that the cache lacks and, when the local replica has applied its
-    /// registration, its id. `canonical` holds its labels afterwards.
+    /// Returns the shard of a series that the cache lacks, and its id if the local replica has applied its
+    /// registration. `canonical` holds the series' labels afterwards.
     fn look_up(
         &self,
         series: &SeriesRef<'_>,
@@ -364,7 +367,7 @@ impl Source<'_> {
         }
     }
 
-    /// A shard can't apply a larger label set, however high the tenant's limits are.
+    /// Fails if a label set is larger than a shard can apply, which holds however high the tenant's limits are.
     fn check_labels(&self, bytes: usize) -> Result<(), BadLabels> {
         if bytes <= MAX_LABELS_BYTES {
             return Ok(());

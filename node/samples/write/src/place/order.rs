@@ -1,7 +1,8 @@
 //! Keeps the order of a series that has both numbers and histograms in one request.
 //!
-//! A shard applies all numbers of a part before its histograms. A stale marker would so overtake the histograms that it
-//! ends, and these would be out of order. Therefore a number that follows a histogram of its series goes into a later part.
+//! A shard applies all numbers of a part before its histograms. A stale marker would therefore overtake the histograms
+//! that it ends, and these would be out of order. So a number that follows a histogram of its series goes into a later
+//! part.
 
 use std::ops::Range;
 
@@ -11,13 +12,14 @@ use quorate_ingest::SeriesRef;
 use super::ShardPart;
 use super::split::{PartSplitter, Piece};
 
-/// Each round costs a commit. If a series changes its kind more often than this, its remaining numbers come first.
+/// The most rounds of a request. Each round costs a commit. If a series changes its kind more often than this, its
+/// remaining numbers are applied before its remaining histograms.
 pub(super) const MAX_ROUNDS: usize = 8;
 
 /// The parts of a request, in rounds. A shard commits all parts of a round before those of the next.
 pub(super) struct Rounds<'a> {
     rounds: Vec<PartSplitter<'a>>,
-    /// By the keys of the series that have had a histogram.
+    /// The progress of each series that has had a histogram, by its key.
     with_histograms: HashMap<u128, Progress>,
 }
 
@@ -104,7 +106,7 @@ fn runs(series: &SeriesRef<'_>) -> Vec<Range<usize>> {
     runs
 }
 
-/// How many of the first times are not later than `until_ms`. All are, without one.
+/// Counts the leading times that are not later than `until_ms`, or all times if it is `None`.
 fn count_until(times_ms: &[i64], until_ms: Option<&i64>) -> usize {
     let is_in_time = |time_ms: &&i64| until_ms.is_none_or(|until_ms| *time_ms <= until_ms);
     times_ms.iter().take_while(is_in_time).count()
@@ -171,7 +173,8 @@ mod tests {
         parts.iter().map(seconds_of).collect()
     }
 
-    /// The same whether the samples are in one entry of the request, or each in its own.
+    /// Like `applied`, and checks that the result is the same whether the samples are in one entry of the request, or
+    /// each in its own.
     fn applied_either_way(kinds: &str) -> Vec<Vec<i64>> {
         let (mut together, mut apart) = (Batch::new(), Batch::new());
         push(&mut together, "m", 0, kinds);

@@ -1,6 +1,6 @@
-//! Start timestamps of a request: samples of a companion beside each series that has them.
+//! Start timestamps of a request, which are stored as the samples of a companion of each series that has them.
 //!
-//! They travel in parts of their own. So they don't count as samples that were sent, and the sender gets no error if
+//! They are sent in parts of their own. So they don't count as samples that were sent, and the sender gets no error if
 //! one is refused.
 
 use quorate_ingest::{Batch, SeriesRef, Start};
@@ -79,7 +79,7 @@ impl Placer<'_> {
     }
 }
 
-/// The series that have start timestamps, with those.
+/// Returns each series that has start timestamps, together with them.
 fn with_series(batch: &Batch) -> impl Iterator<Item = (SeriesRef<'_>, &[Start])> {
     batch.starts().filter_map(|starts| {
         // The start of a delta is not that of its sum.
@@ -149,7 +149,7 @@ mod tests {
         batch
     }
 
-    /// What is left for the companion of `up`, by labels.
+    /// Returns the only part that is expected: the companion of `up`, by labels.
     fn expected() -> Vec<u8> {
         let mut builder = PartBuilder::new("t", 1);
         let up = Labels::from_pairs([("__name__", "up")]).unwrap();

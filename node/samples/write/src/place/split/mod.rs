@@ -18,7 +18,8 @@ const PART_BYTES: usize = 1 << 20;
 const PIECE_BYTES: usize = 512 << 10;
 /// The most that a number with its time and series takes in a part, also as a delta.
 const SAMPLE_BYTES: usize = 34;
-/// The most that a histogram takes without its buckets, spans and bounds, and that each of these takes.
+/// The most bytes that a histogram takes without its buckets, spans and bounds. The next constant is the most that each
+/// of those takes.
 const HISTOGRAM_BYTES: usize = 96;
 const CELL_BYTES: usize = 10;
 /// Most numbers in a piece.
@@ -38,7 +39,7 @@ impl Piece {
     /// All of a series that has one sample.
     pub(super) const SINGLE: Piece = Piece { from: 0, to: 1 };
 
-    /// These items. A batch has fewer than 2^32 of them, because it has at most 1 GiB.
+    /// Returns the piece with these items. A batch has fewer than 2^32 items, because it has at most 1 GiB.
     pub(super) fn of(items: Range<usize>) -> Piece {
         Piece {
             from: items.start as u32,
@@ -68,13 +69,14 @@ impl Piece {
         })
     }
 
-    /// What it has of these items, if anything.
+    /// Returns the intersection of the piece with `items`, or `None` if it is empty.
     pub(super) fn within(self, items: &Range<usize>) -> Option<Piece> {
         let shared = (self.from as usize).max(items.start)..(self.to as usize).min(items.end);
         (!shared.is_empty()).then(|| Piece::of(shared))
     }
 
-    /// Which of `count` items it has, if `before` others come first.
+    /// Returns the piece's items within a list of `count` items that follows `before` other items, as indexes into that
+    /// list.
     pub(super) fn among(self, before: usize, count: usize) -> Range<usize> {
         let place = |item: u32| (item as usize).saturating_sub(before).min(count);
         place(self.from)..place(self.to)
@@ -87,12 +89,13 @@ pub(super) struct PartSplitter<'a> {
     epoch: u64,
     starts: bool,
     pub(super) all: Vec<ShardPart>,
-    /// Shards are few and numbered from 1: position + 1 of each one's last part, 0 for none yet.
+    /// For each shard, the position of its last part plus one, or 0 if it has none yet. Shards are few and numbered
+    /// from 1.
     last: Vec<usize>,
 }
 
 impl<'a> PartSplitter<'a> {
-    /// `starts`: whether they are for start timestamps.
+    /// Creates a splitter. `starts` says whether its parts are for start timestamps.
     pub(super) fn new(tenant: &'a str, epoch: u64, starts: bool) -> PartSplitter<'a> {
         PartSplitter {
             tenant,

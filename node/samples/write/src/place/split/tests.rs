@@ -25,7 +25,8 @@ fn costly(count: u64) -> impl Iterator<Item = (i64, f64)> {
     })
 }
 
-/// Checks that there are several parts, that each fits an entry, and that pieces follow each other. Gives their samples.
+/// Checks that there are several parts, that each fits an entry, and that pieces follow each other. Returns their
+/// number of samples.
 fn samples_in(parts: Vec<ShardPart>) -> u64 {
     assert!(parts.len() > 1);
     let mut pieces: Vec<_> = parts
@@ -47,7 +48,8 @@ fn samples_in(parts: Vec<ShardPart>) -> u64 {
     parts.into_iter().map(samples).sum()
 }
 
-/// The samples in the parts of a batch for one shard. They are as many by labels, by ids, and by labels again.
+/// Returns the number of samples in the parts of a batch for one shard. Checks that it is the same when the batch is
+/// placed by labels, by ids, and by labels again.
 fn samples_by_every_way(batch: &Batch) -> u64 {
     let bench = Bench::new();
     let placer = bench.placer("t");
