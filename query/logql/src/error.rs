@@ -5,16 +5,16 @@ use quorate_promql::value::{EvalError, LimitKind};
 /// Why a query has failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum QueryError {
-    /// The query is wrong, or a metric query has met a line with `__error__`.
+    /// The query is wrong, or a metric query has encountered a line with `__error__`.
     #[error("{0}")]
     Invalid(String),
-    /// It exceeds a limit, which the message names.
+    /// The query exceeds a limit, which the message names.
     #[error("{0}")]
     TooLarge(String),
-    /// [`EvalOptions::abort`](quorate_promql::value::EvalOptions::abort) has ended it.
+    /// [`EvalOptions::abort`](quorate_promql::value::EvalOptions::abort) has ended the query.
     #[error("the query was canceled, or has timed out")]
     Aborted,
-    /// Its [`Engine`](crate::Engine) has no memory for it, for this reason.
+    /// The [`Engine`](crate::Engine) has no memory for the query. The field gives the reason.
     #[error("{0}")]
     Refused(String),
 }
@@ -27,7 +27,8 @@ impl QueryError {
         ))
     }
 
-    /// `max_bytes` is the limit of the whole query, of which an operator gets only what is left.
+    /// Converts an error of the engine. `max_bytes` is the limit of the whole query, of which an operator gets only
+    /// what is left.
     pub(crate) fn of_engine(error: EvalError, max_bytes: u64) -> QueryError {
         match error {
             EvalError::Limit {

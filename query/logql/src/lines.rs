@@ -31,12 +31,12 @@ impl LineQuery {
         })
     }
 
-    /// What the store has to check. The pipeline relies on it.
+    /// Returns the filter that the store has to check. The pipeline assumes that its lines have passed it.
     pub fn filter(&self) -> LineFilter {
         self.filter.clone()
     }
 
-    /// The whole query as a filter, for a deletion. It refuses stages that no filter can express.
+    /// Returns the whole query as a filter, for a deletion. Fails if the query has stages that no filter can express.
     pub fn exact_filter(&self) -> Result<LineFilter, QueryError> {
         push_down::exact(&self.selection)
     }
@@ -45,7 +45,7 @@ impl LineQuery {
         self.stages.clone()
     }
 
-    /// Runs its stages.
+    /// Returns a pipeline that runs the query's stages.
     pub fn pipeline(&self) -> Pipeline {
         Pipeline {
             stages: self.stages.clone(),

@@ -37,8 +37,8 @@ fn anchored(pattern: &str) -> Result<GoRegex, QueryError> {
     GoRegex::new_anchored(pattern).map_err(|error| QueryError::Invalid(error.to_string()))
 }
 
-/// `test` makes the filter that a value exists and passes. A matcher takes a missing value as empty, so one that
-/// accepts the empty value becomes the denial of its opposite.
+/// Translates a matcher. `test` builds the filter that the value exists and passes a test. A matcher treats a missing
+/// value as empty, so a matcher that accepts the empty value becomes the negation of its opposite.
 fn of_matcher(matcher: &Matcher, test: impl Fn(Test) -> LineFilter) -> Result<LineFilter, QueryError> {
     let listed = matcher
         .positive_values()
@@ -68,10 +68,10 @@ fn is_stored(name: &str) -> bool {
     !matches!(name, ERROR | ERROR_DETAILS) && !name.ends_with(EXTRACTED)
 }
 
-/// A filter that every line passes which passes a test.
+/// A necessary condition for a test: every line that passes the test also passes the filter.
 struct Necessary {
     filter: LineFilter,
-    /// Whether no other line passes it.
+    /// Whether the filter is also sufficient, so that no other line passes it.
     is_exact: bool,
 }
 
@@ -93,7 +93,8 @@ impl Necessary {
     }
 }
 
-/// The letter of a class such as `[Ee]`. Those of `k` and `s` have a third character, which is not ASCII.
+/// Returns the letter of a class such as `[Ee]`. The case-insensitive classes of `k` and `s` don't qualify, because
+/// they have a third character, which is not ASCII.
 fn letter_in_both_cases(hir: &Hir) -> Option<char> {
     let HirKind::Class(Class::Unicode(class)) = hir.kind() else {
         return None;
@@ -122,11 +123,11 @@ fn add_pieces<'h>(hir: &'h Hir, pieces: &mut Vec<&'h Hir>) {
     }
 }
 
-/// What a line contains if the expression matches a part of it.
+/// Returns a condition that a line must meet if the expression matches a part of it.
 fn of_regex(hir: &Hir) -> Necessary {
     let mut pieces = Vec::new();
     add_pieces(hir, &mut pieces);
-    // What may be empty at either end, such as `.*`, decides nothing.
+    // A piece at either end that may be empty, such as `.*`, doesn't affect whether a line matches.
     let matters =
         |piece: &&Hir| !matches!(piece.kind(), HirKind::Repetition(repetition) if repetition.min == 0);
     let end = pieces.iter().rposition(matters).map_or(0, |last| last + 1);
@@ -216,7 +217,7 @@ fn of_anywhere(Anywhere { is_negated, text }: &Anywhere) -> Result<LineFilter, Q
     Ok(negated_if(*is_negated, Filter::any(tests)))
 }
 
-/// What a line has in the store if it passes the condition before any stage has made labels.
+/// Returns a filter that every stored line passes if it meets `condition` before any stage has made labels.
 fn of_condition(condition: &Condition) -> Result<LineFilter, QueryError> {
     Ok(match condition {
         Condition::Text(matcher)
@@ -233,7 +234,7 @@ fn of_condition(condition: &Condition) -> Result<LineFilter, QueryError> {
     })
 }
 
-/// What the store checks, and the stages that are left for the lines which pass that.
+/// Splits a query into the filter that the store checks, and the stages that are left to run on the lines that pass it.
 pub(crate) fn split(selection: &Selection) -> Result<(LineFilter, Vec<Stage>), QueryError> {
     let mut filters = of_selector(&selection.matchers)?;
     let mut stages = Vec::new();

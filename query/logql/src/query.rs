@@ -1,4 +1,4 @@
-//! From a text to a query of either kind.
+//! Parses a text into a log query or a metric query.
 
 use std::fmt;
 
@@ -10,9 +10,9 @@ use crate::syntax::{self, Root};
 /// A query. It displays as Loki formats it.
 #[derive(Debug, Clone)]
 pub enum Query {
-    /// It returns lines.
+    /// A query that returns lines.
     Lines(LineQuery),
-    /// It returns samples.
+    /// A query that returns samples.
     Metrics(MetricQuery),
 }
 

@@ -47,7 +47,8 @@ impl Engine for PromQlEngine {
 
 struct Operands([Vec<Arc<MatrixSeries>>; 2], Option<Arc<dyn Reservation>>);
 
-/// The reservation of a query for one of its operators, with the bytes that the query holds besides.
+/// A query's reservation as one of its operators uses it, together with the bytes that the query holds outside that
+/// operator.
 #[derive(Debug)]
 struct Beside(Arc<dyn Reservation>, u64);
 

@@ -13,7 +13,7 @@ use crate::error::QueryError;
 use crate::stages::{Runner, Stop};
 use crate::syntax::tree::RangeOp;
 
-/// The cache of a batch's series has at most this many entries. It is a power of two.
+/// The most entries in the cache of a batch's series. This must be a power of two.
 const MAX_KNOWN: usize = 4096;
 /// What the allocator adds to the labels of a series.
 const ALLOCATION_BYTES: usize = 16;
@@ -26,7 +26,8 @@ type Outcome = Option<(u32, f64)>;
 struct Known {
     line: usize,
     stream: u32,
-    /// The number of its pairs of metadata, and a hash of their codes, which for one pair is the code itself.
+    /// The number of the line's metadata pairs, and a hash of their codes. For a single pair, the hash is the code
+    /// itself.
     metadata: (usize, u32),
     outcome: Outcome,
 }
@@ -41,12 +42,13 @@ pub struct Aggregator {
     labels: Vec<u8>,
     series: HashMap<Vec<u8>, u32>,
     label_bytes: usize,
-    /// For each series, the slice and the place of the cell that it has used last.
+    /// For each series, the slice and the index of the cell that it has used last.
     recent: Vec<Option<(u64, u32)>>,
     places: HashMap<(u32, u64), u32>,
     cells: Vec<Cell>,
     samples: Vec<Sample>,
-    /// By a hash of stream and metadata. It is empty if outcomes depend on more than these.
+    /// A cache of outcomes, indexed by a hash of stream and metadata. It is empty if outcomes depend on more than
+    /// these.
     known: Vec<Option<Known>>,
 }
 
@@ -97,7 +99,8 @@ impl Aggregator {
         }
         let (op, slices, counts_bytes) = (self.op, self.slices, self.sampling.counts_bytes);
         let (mut slice, mut positions) = (0, 0..0);
-        // Lines are mostly sorted by stream and time, so a plain count can take those of a stream and slice at once.
+        // Lines are mostly sorted by stream and time, so a plain count can add a whole run of one stream and slice at
+        // once.
         let counts_runs =
             !self.known.is_empty() && !counts_bytes && op.is_additive() && batch.metadata_codes.is_empty();
         let mut lines = batch.times_ns.iter().zip(&batch.stream_codes).enumerate();
@@ -215,14 +218,14 @@ impl Aggregator {
         Ok(())
     }
 
-    /// About how much memory it holds.
+    /// Estimates the memory that the aggregator holds, in bytes.
     pub fn memory_bytes(&self) -> usize {
         let tables = self.series.allocation_size() + self.places.allocation_size();
         let lists = size_of_val(&*self.recent) + size_of_val(&*self.cells) + size_of_val(&*self.samples);
         tables + lists + self.label_bytes
     }
 
-    /// What the group responds.
+    /// Returns the group's partial result.
     pub fn finish(self) -> Partial {
         let mut series = vec![Vec::new(); self.series.len()];
         for (labels, number) in self.series {

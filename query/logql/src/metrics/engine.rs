@@ -14,9 +14,9 @@ pub struct Operation<'a> {
     pub expr: &'a Expr,
     /// The series of each of the [`OPERANDS`].
     pub operands: [Vec<MatrixSeries>; 2],
-    /// When it is evaluated.
+    /// The times at which the operator is evaluated.
     pub times: Times,
-    /// Its limits.
+    /// The limits of the evaluation.
     pub options: &'a EvalOptions<'a>,
     /// The memory that the query holds besides what the operator takes.
     pub held_bytes: u64,
@@ -30,6 +30,6 @@ pub trait Engine {
     /// The result of an operator.
     fn evaluate(&self, operation: Operation<'_>) -> Result<Value, EvalError>;
 
-    /// The φ-quantile of values, which it reorders.
+    /// Returns the φ-quantile of `values`, and reorders them.
     fn quantile(&self, phi: f64, values: &mut [f64]) -> f64;
 }

@@ -36,7 +36,7 @@ fn name_list<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
     format!("({})", quoted.join(","))
 }
 
-/// One evaluation of a query. Its methods take the bytes that are held besides their operands.
+/// One evaluation of a query. Its methods take `held_bytes`, the memory that the query holds besides their operands.
 pub(super) struct Evaluation<'a> {
     pub(super) steps: Steps,
     pub(super) options: &'a EvalOptions<'a>,
@@ -148,7 +148,7 @@ impl Evaluation<'_> {
         )
     }
 
-    /// An operand that is a number has no series.
+    /// Applies a binary operator. For an operand that is a number, the matrix is empty.
     pub(super) fn combine(
         &self,
         it: &Binary,
@@ -181,7 +181,8 @@ impl Evaluation<'_> {
         self.promql(&format!("({left}) {operator} ({right})"), operands, held_bytes)
     }
 
-    /// Unlike PromQL's, it may leave several series with the same labels, which an aggregation then joins.
+    /// Applies `label_replace`. Unlike in PromQL, it may leave several series with the same labels, which an
+    /// aggregation then joins.
     pub(super) fn replace_label(
         &self,
         it: &LabelReplace,

@@ -1,21 +1,21 @@
-//! What a group knows of a range aggregation, in a form that can be merged in any order.
+//! One group's partial result of a range aggregation, in a form that can be merged in any order.
 
 use serde::{Deserialize, Serialize};
 
 use crate::syntax::tree::RangeOp;
 
-/// What one group knows of a range aggregation.
+/// One group's partial result of a range aggregation.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Partial {
     /// The canonical bytes of the labels of each series.
     pub(super) series: Vec<Vec<u8>>,
     pub(super) cells: Vec<Cell>,
-    /// They replace the cells for the functions that need every value.
+    /// The individual values. They replace the cells for the functions that need every value.
     pub(super) samples: Vec<Sample>,
 }
 
 impl Partial {
-    /// About how much memory it takes.
+    /// Estimates the memory that the result takes, in bytes.
     pub fn memory_bytes(&self) -> usize {
         let labels = self
             .series
@@ -41,15 +41,15 @@ pub(super) struct Sample {
     pub(super) value: f64,
 }
 
-/// One value or more, as far as a function needs them.
+/// A summary of one or more values, with only what the function needs.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Summary {
     pub(super) count: u64,
-    /// Their sum, or their mean for a variance, or the one that the function selects.
+    /// The sum of the values, or their mean for a variance, or the value that the function selects.
     pub(super) value: f64,
-    /// For a variance, the sum of their squared distances from the mean.
+    /// For a variance, the sum of the squared distances of the values from their mean.
     pub(super) squares: f64,
-    /// For the first and the last value, its position in time.
+    /// For the functions that select the first or the last value, that value's position in time.
     position: u64,
 }
 
@@ -64,7 +64,8 @@ impl Summary {
         }
     }
 
-    /// Values of one time are ordered by size, so that the result doesn't depend on where lines are stored.
+    /// Whether this value comes before `other`. Values with the same time are ordered by size, so that the result
+    /// doesn't depend on where lines are stored.
     fn is_before(&self, other: &Summary) -> bool {
         self.position
             .cmp(&other.position)

@@ -25,12 +25,13 @@ impl MetricQuery {
         MetricQuery(Arc::new(expr))
     }
 
-    /// The lines that the sample of `series` at `time_ms` was computed from. Of a ratio, these are the numerator's.
+    /// Returns queries for the lines that the sample of `series` at `time_ms` was computed from. For a ratio, these are
+    /// the numerator's lines.
     pub fn sources(&self, series: &Labels, time_ms: i64) -> Vec<LineSource> {
         sources(&self.0, series, time_ms)
     }
 
-    /// Every node makes the same plan of the same query.
+    /// Plans the query. Every node makes the same plan for the same query.
     pub fn plan(&self, times: Times) -> Result<MetricPlan, QueryError> {
         let mut plan = MetricPlan {
             expr: self.0.clone(),
@@ -59,7 +60,8 @@ pub struct MetricPlan {
     sorts: bool,
 }
 
-/// The range aggregation that computes this sum too, so that groups hold only the series of the sum.
+/// Returns the range aggregation directly under a `sum`, if it can compute that sum too. Groups then hold only the
+/// series of the sum.
 fn summed_range(aggregation: &Aggregation) -> Option<&Arc<Range>> {
     match &aggregation.inner {
         Expr::Range(range) if aggregation.name == "sum" && range.op.is_additive() => Some(range),
@@ -87,12 +89,12 @@ impl MetricPlan {
         Ok(())
     }
 
-    /// Each group computes a [`Partial`] of each of these.
+    /// Returns the range aggregations. Each group computes a [`Partial`] for each of them.
     pub fn ranges(&self) -> &[RangePlan] {
         &self.ranges
     }
 
-    /// `partials` has, for each range, those of all groups.
+    /// Evaluates the query. `partials` has, for each range aggregation, the partial results of all groups.
     pub fn evaluate(
         &self,
         mut partials: Vec<Vec<Partial>>,
@@ -139,7 +141,7 @@ impl MetricPlan {
         Ok(Value::Vector(samples.collect()))
     }
 
-    /// `held_bytes` are those of the left operands that wait for this result.
+    /// Evaluates a subexpression. `held_bytes` is the memory of the left operands that wait for this result.
     fn matrix(
         &self,
         expr: &Expr,

@@ -29,7 +29,7 @@ pub struct RangePlan {
 }
 
 impl RangePlan {
-    /// `sum` is the grouping of a sum around it, which it then computes too.
+    /// Plans a range aggregation. `sum` is the grouping of an enclosing sum, which the plan then computes too.
     pub(super) fn new(
         range: &Arc<Range>,
         sum: Option<&Grouping>,
@@ -44,17 +44,17 @@ impl RangePlan {
         })
     }
 
-    /// The times of the lines that it needs.
+    /// Returns the time window of the lines that the aggregation needs.
     pub fn window(&self) -> Window {
         self.slices.window()
     }
 
-    /// What the store has to check.
+    /// Returns the filter that the store has to check.
     pub fn filter(&self) -> LineFilter {
         self.filter.clone()
     }
 
-    /// The columns that it reads.
+    /// Returns the columns that the aggregation reads.
     pub fn needs(&self) -> Needs {
         self.sampling.needs()
     }
@@ -64,7 +64,7 @@ impl RangePlan {
         Aggregator::new(self.sampling.clone(), self.range.op, self.slices, max_bytes)
     }
 
-    /// Its series, sorted by labels. `held_bytes` are in use elsewhere.
+    /// Merges the partial results into series, sorted by labels. `held_bytes` is the memory that is in use elsewhere.
     pub(super) fn evaluate(
         &self,
         partials: Vec<Partial>,

@@ -1,4 +1,4 @@
-//! How a line becomes a value of a series, and what of the line that takes.
+//! How a line becomes a value of a series, and which parts of the line are needed for that.
 
 use quorate_attribute::Text;
 use quorate_go_template::cut;
@@ -17,9 +17,9 @@ pub(super) struct Sampling {
     stages: Vec<Stage>,
     unwrap: Option<Unwrap>,
     pub(super) counts_bytes: bool,
-    /// Its names are sorted and distinct.
+    /// The grouping of the series. Its names are sorted and distinct.
     grouping: Grouping,
-    /// The only labels that are read; `None` if the series have all.
+    /// The only labels that are read, or `None` if the series keep all labels.
     pub(super) wanted: Option<Vec<Text>>,
     /// As in Loki, a query that names `__error__` and groups its series may count lines that a parser has failed on.
     counts_parser_errors: bool,
@@ -69,7 +69,7 @@ impl Sampling {
         sampling
     }
 
-    /// Omits the stages that only make a text which nothing reads.
+    /// Omits the stages that only produce a text which nothing reads.
     fn omit_unread_texts(&mut self, only_makes_text: fn(&Stage) -> bool) {
         let mut is_read = self.counts_bytes;
         self.stages.reverse();
@@ -132,7 +132,7 @@ impl Sampling {
             .any(|stage| stage.reads_text() || stage.changes_text() || reads_time(stage))
     }
 
-    /// The value of a line, if it has one. The canonical bytes of its series are then in `labels`.
+    /// Returns the value of a line, if it has one, and writes the canonical bytes of its series to `labels`.
     pub(super) fn sample(
         &self,
         runner: &mut Runner,

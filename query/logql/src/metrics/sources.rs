@@ -19,7 +19,7 @@ pub struct LineSource {
 /// What the operators above an expression do to the labels of its series.
 #[derive(Clone, Default)]
 struct Above<'a> {
-    /// Whether they may have removed labels.
+    /// Whether the operators may have removed labels.
     has_removed: bool,
     /// The labels that the result is grouped by. If its series lacks one, so do the lines.
     grouped: &'a [String],
@@ -78,7 +78,8 @@ fn find<'a>(expr: &'a Expr, mut above: Above<'a>, found: &mut Vec<(&'a Range, Ab
             }
             let before = found.len();
             find(first, above.clone(), found);
-            // The other side of a ratio or a comparison is only the measure of the first.
+            // The second side of a ratio or a comparison only serves as a reference for the first, so its lines are no
+            // source unless the first has none.
             if matches!(it.op, BinaryOp::Or | BinaryOp::Add) || found.len() == before {
                 find(second, above, found);
             }
@@ -102,7 +103,7 @@ fn query(range: &Range, above: &Above<'_>, series: &Labels) -> String {
     query
 }
 
-/// A range includes its end, but not its start.
+/// Returns the time window of a range at `time_ms`. A range includes its end, but not its start.
 fn window(range: &Range, time_ms: i64) -> Window {
     let to_ns = |millis: i64| i128::from(millis) * 1_000_000;
     let clamped = |time_ns: i128| u64::try_from(time_ns.max(0)).unwrap_or(u64::MAX);

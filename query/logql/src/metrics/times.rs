@@ -18,9 +18,9 @@ pub enum Times {
     Range {
         /// The first time.
         start_ms: i64,
-        /// No time is later.
+        /// The upper limit of the times, inclusive.
         end_ms: i64,
-        /// The distance of the times.
+        /// The distance between consecutive times.
         step_ms: i64,
     },
 }
@@ -128,13 +128,14 @@ impl Slices {
         }
     }
 
-    /// A range that is shorter than the step leaves gaps.
+    /// Whether a slice belongs to the range of some step. Ranges that are shorter than the step leave gaps.
     #[inline]
     pub(super) fn is_in_a_range(&self, slice: u64) -> bool {
         self.whole_steps > 0 || slice.is_multiple_of(2)
     }
 
-    /// Given the ascending slices of some items, yields each step whose range has any, and their places.
+    /// Takes the slices of some items, in ascending order. Yields each step whose range contains any items, with the
+    /// indexes of those items.
     pub(super) fn ranges(&self, slices: &[u64]) -> impl Iterator<Item = (u64, Range<usize>)> {
         let (mut step, mut start, mut end) = (0, 0, 0);
         std::iter::from_fn(move || {

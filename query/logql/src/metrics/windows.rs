@@ -14,7 +14,8 @@ fn range_seconds(range: &tree::Range) -> f64 {
 
 /// Merges the cells of ranges that only move forward, in constant time for each cell.
 ///
-/// Each cell before `middle` has been merged with those after it up to `middle`, and `rest` holds those from there on.
+/// Each cell before `middle` holds the summary of itself and all later cells up to `middle`. `rest` summarizes the
+/// cells from `middle` on.
 #[derive(Default)]
 struct Sliding {
     middle: usize,
@@ -97,8 +98,8 @@ pub(super) fn of_samples<E>(
     })
 }
 
-/// The increase over a range that begins at the position `start`. It is extrapolated as by PromQL's `rate`: to each end of
-/// the range that the samples come near, and otherwise by half their spacing.
+/// Returns the increase over a range that begins at the position `start`. As in PromQL's `rate`, the increase is
+/// extrapolated to each end of the range that the samples come near, and otherwise by half their spacing.
 fn counter_increase(samples: &[Sample], start: u64, range_ms: i64) -> f64 {
     let [first, .., last] = samples else {
         return 0.0;
@@ -122,7 +123,7 @@ fn counter_increase(samples: &[Sample], start: u64, range_ms: i64) -> f64 {
     let trailing_ns = range_ms as f64 * 1e6 - leading_ns - covered_ns;
     let mut before_ns = reach(leading_ns);
     if increase > 0.0 && first.value >= 0.0 {
-        // A counter was never below zero.
+        // Don't extrapolate to before the time at which the counter would have been zero.
         before_ns = before_ns.min(covered_ns * first.value / increase);
     }
     let added_ns = before_ns + reach(trailing_ns);

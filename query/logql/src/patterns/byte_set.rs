@@ -1,4 +1,4 @@
-//! What a hole has contained, as far as is needed to prove that the filter `|>` finds its end.
+//! Tracks the bytes that a hole has contained, as far as is needed to prove that the filter `|>` finds the hole's end.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,14 +7,15 @@ const BARE_QUOTE: u128 = 1 << 1;
 /// A line break without indentation after it, which the frames of a stack trace don't contain.
 const UNINDENTED: u128 = 1 << 2;
 
-/// The bytes of some texts. All bytes beyond ASCII count as one. It may have more than the texts, but never less.
+/// The set of bytes that occur in some texts. All bytes beyond ASCII count as one. The set may have more bytes than the
+/// texts, but never fewer.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ByteSet(u128);
 
 impl ByteSet {
     pub(super) const ALL: ByteSet = ByteSet(u128::MAX);
 
-    /// Of a text that may be joined to others.
+    /// Returns the set for a text that may be joined to others.
     pub(super) fn of(text: &[u8]) -> ByteSet {
         let mut set = ByteSet::within(text);
         if text.first() == Some(&b'"') {

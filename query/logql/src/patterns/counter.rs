@@ -17,7 +17,7 @@ use crate::lines::LineQuery;
 use crate::stages::{Runner, Stop};
 use crate::syntax::tree::Stage;
 
-/// With this many shapes, a group merges and folds them into half as many.
+/// Once a group has this many shapes, it merges and folds them into half as many.
 const MAX_SHAPES: usize = 10_000;
 /// The most steps of a range.
 const MAX_STEPS: u64 = 11_000;
@@ -50,7 +50,7 @@ impl PatternSteps {
     }
 }
 
-/// What one group knows of the patterns of a query.
+/// One group's partial result for the patterns of a query.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Shapes {
     pub(super) variants: Vec<Variant>,
@@ -58,7 +58,7 @@ pub struct Shapes {
 }
 
 impl Shapes {
-    /// About how much memory it takes.
+    /// Estimates the memory that the shapes take, in bytes.
     pub fn memory_bytes(&self) -> usize {
         self.variants.iter().map(Variant::memory_bytes).sum()
     }
@@ -71,7 +71,7 @@ pub struct PatternCounter {
     reader: ShapeReader,
     steps: PatternSteps,
     shapes: Shapes,
-    /// The place of each variant, by its [`lookup_key`].
+    /// The index of each variant, by its [`lookup_key`].
     places: HashMap<Vec<u8>, usize>,
     key: Vec<u8>,
     bytes: usize,
@@ -91,7 +91,7 @@ fn value_of<'a>(labels: impl IntoIterator<Item = &'a Label>, wanted: &str) -> Op
 }
 
 impl PatternCounter {
-    /// It fails once it needs more than `max_bytes` of memory.
+    /// Creates a counter that fails once it needs more than `max_bytes` of memory.
     pub fn new(
         query: &LineQuery,
         steps: PatternSteps,
@@ -118,7 +118,7 @@ impl PatternCounter {
         self
     }
 
-    /// The columns that it reads.
+    /// Returns the columns that the counter reads.
     pub fn needs(&self) -> Needs {
         Needs {
             text: true,
@@ -194,12 +194,12 @@ impl PatternCounter {
         self.shapes.is_folded |= is_folded;
     }
 
-    /// About how much memory it holds.
+    /// Estimates the memory that the counter holds, in bytes.
     pub fn memory_bytes(&self) -> usize {
         self.bytes
     }
 
-    /// What the group responds.
+    /// Returns the group's partial result.
     pub fn finish(self) -> Shapes {
         self.shapes
     }

@@ -1,7 +1,7 @@
-//! Bounds the number of shapes without losing a line, by folding those that begin alike.
+//! Bounds the number of shapes without losing a line, by folding shapes with a common prefix.
 //!
-//! Only the services and levels with the most shapes are folded, and in these the largest families first. So a rare line
-//! keeps its pattern beside a flood of lines that all differ.
+//! Only the services and levels with the most shapes are folded, and in these the largest families first. So a rare
+//! line keeps its pattern even among many lines that all differ.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -14,21 +14,22 @@ use super::shape::{FIXED, Shape, WORD};
 use super::similar::merge_similar;
 use super::variant::{Variant, join_equal};
 
-/// How many words and values a folded shape keeps. The next number is tried if one is not enough.
+/// How many words and values a folded shape keeps. If folding to one length leaves too many shapes, the next is tried.
 const KEPT_WORDS: [usize; 6] = [24, 12, 6, 3, 2, 1];
 /// Families of this size are folded at every length before smaller ones are.
 const LARGE_FAMILY: usize = 16;
-/// Each class keeps at least this many shapes. It must hold that of the empty line, and the one that matches all others.
+/// Each class keeps at least this many shapes. There must be room for the shape of the empty line, and for the one that
+/// matches all other lines.
 const MIN_SHARE: usize = 4;
 
-/// At most `max` variants with all the lines, and whether any were folded for that.
+/// Reduces `variants` to at most `max` that still count all the lines. Also returns whether any had to be folded.
 pub(super) fn at_most(variants: Vec<Variant>, max: usize) -> (Vec<Variant>, bool) {
     let mut variants = merge_similar(variants);
     if variants.len() <= max {
         return (variants, false);
     }
     let mut share = fair_share(&variants, max);
-    // There are too many classes. Services are given up first, and then levels.
+    // If there are too many classes, stop distinguishing services first, and then levels.
     for gives_up_levels in [false, true] {
         if share < MIN_SHARE {
             let none = Text::from("");
@@ -78,7 +79,7 @@ fn fold_class(mut class: Vec<Variant>, share: usize) -> Vec<Variant> {
             fold_families(&mut class, words, min_family, share);
         }
     }
-    // They have nothing in common.
+    // The remaining shapes have no common prefix, so the rarest ones become a single hole.
     class.order_by_key(|variant| Reverse(variant.tally.lines));
     for variant in class.iter_mut().skip(share.saturating_sub(2)) {
         cut(&mut variant.shape, 0);
@@ -121,7 +122,7 @@ fn start_length(shape: &Shape, words: usize) -> Option<usize> {
     starts.nth(words).map(|(start, _)| start)
 }
 
-/// Replaces the tokens from this place in the key on by one hole.
+/// Replaces all tokens from the offset `length` in the key on with one hole.
 fn cut(shape: &mut Shape, length: usize) {
     if length < shape.key.len() {
         shape.key.truncate(length);

@@ -7,7 +7,7 @@ use super::shape::{FIXED, HOLE, Shape, VALUE, WORD};
 const MAX_KEY_BYTES: usize = 1024;
 /// A longer word or value is one hole.
 const MAX_TOKEN_BYTES: usize = 160;
-/// Of a text with several lines, this many without indentation count. A stack trace names its errors in them.
+/// How many unindented lines of a multi-line text are part of its shape. A stack trace names its errors in these lines.
 const MAX_TEXT_LINES: usize = 4;
 /// The values of these fields are messages, and so are those of fields such as `error.message`.
 const MESSAGES: [&str; 11] = [
@@ -44,7 +44,7 @@ fn is_delimiter(byte: &u8) -> bool {
     DELIMITERS[usize::from(*byte)]
 }
 
-/// What the next token is the value of.
+/// The kind of field whose value is the next token.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Field {
     None,
@@ -54,7 +54,7 @@ enum Field {
 }
 
 impl Field {
-    /// `None` if this is no name of a field.
+    /// Classifies a field by its name. Returns `None` if `name` can't be the name of a field.
     fn named(name: &[u8]) -> Option<Field> {
         let is_allowed = |byte: &u8| byte.is_ascii_alphanumeric() || b"_.-@/".contains(byte);
         let digits = name.iter().filter(|byte| byte.is_ascii_digit()).count();
@@ -94,12 +94,12 @@ fn varies(part: &[u8]) -> bool {
             && MONTHS_AND_DAYS.chunks(3).any(|name| name == part))
 }
 
-/// The length of the start of `text` in which no byte `ends` it.
+/// Returns the length of `text` up to the first byte for which `ends` is true.
 fn until(text: &[u8], ends: impl Fn(&u8) -> bool) -> usize {
     text.iter().position(ends).unwrap_or(text.len())
 }
 
-/// The place of the quote that closes the one at the start of `text`.
+/// Returns the offset of the quote that closes the one at the start of `text`.
 fn closing_quote(text: &[u8]) -> Option<usize> {
     let mut at = 1;
     loop {
@@ -116,7 +116,7 @@ fn ends_request(before: &[u8]) -> bool {
     before.ends_with(b"\" ") && before.len() >= 10 && before[before.len() - 10..].starts_with(b"HTTP/")
 }
 
-/// Reads one line after the other into the same shape.
+/// Reads the shapes of lines, and reuses one `Shape` for all of them.
 #[derive(Default)]
 pub(super) struct ShapeReader {
     shape: Shape,
@@ -156,7 +156,7 @@ impl ShapeReader {
         &self.shape
     }
 
-    /// Returns how much of the line it has read.
+    /// Adds one line of a text to the shape. Returns how many of its bytes were read.
     fn line(&mut self, line: &[u8]) -> usize {
         // Up to `message_end`, quotes are only punctuation.
         let (mut at, mut field, mut message_end) = (0, Field::None, 0);
@@ -187,7 +187,7 @@ impl ShapeReader {
                     length
                 }
                 [b'\\', b'n' | b't' | b'r', ..] if at < message_end => self.take_fixed(rest, 2),
-                // A colour of a terminal.
+                // A terminal's colour code.
                 [0x1b, b'[', codes @ ..] => {
                     let length = until(codes, |byte| !byte.is_ascii_digit() && *byte != b';').min(32);
                     self.take_fixed(rest, 2 + length + usize::from(codes.get(length) == Some(&b'm')))
@@ -209,7 +209,8 @@ impl ShapeReader {
         at
     }
 
-    /// Returns the length that it has read, the field whose name that was, and whether a message has begun.
+    /// Reads a quoted string. Returns the length read, the field that the string names if it is a key, and whether a
+    /// message has begun.
     fn quoted(&mut self, rest: &[u8], end: usize, field: Field) -> (usize, Field, bool) {
         let inner = &rest[1..end];
         if rest.get(end + 1) == Some(&b':')
@@ -226,7 +227,7 @@ impl ShapeReader {
         (end + 1, Field::None, false)
     }
 
-    /// Returns the length that it has read, and the field whose name that was.
+    /// Reads a word. Returns the length read, and the field that the word names if it is a key.
     fn word(&mut self, before: &[u8], rest: &[u8], field: Field) -> (usize, Field) {
         if matches!(field, Field::Code | Field::Other) {
             let length = until(rest, |byte| *byte <= b' ' || b"\",;&)]}\\".contains(byte));
@@ -290,7 +291,8 @@ impl ShapeReader {
         }
     }
 
-    /// Words that are only holes are joined, so that a date, a time or a list of numbers has one shape.
+    /// Adds a token that is entirely a hole. Consecutive words of this kind are joined, so that a date, a time or a
+    /// list of numbers has one shape.
     fn whole_hole(&mut self, kind: u8, bytes: ByteSet) {
         let Shape { key, holes } = &mut self.shape;
         self.is_in_fixed = false;

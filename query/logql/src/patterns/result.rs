@@ -19,7 +19,7 @@ const MAX_SERVICES: usize = 10;
 /// The patterns of some lines. Each line is counted under exactly one of them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Patterns {
-    /// The most frequent comes first.
+    /// The patterns, the most frequent first.
     pub patterns: Vec<LinePattern>,
     /// Whether the lines had too many patterns, so that some have been shortened and joined.
     pub is_folded: bool,
@@ -28,15 +28,15 @@ pub struct Patterns {
 /// The lines of one pattern and level.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LinePattern {
-    /// The filter `|>` with this pattern matches all its lines, and may match others too.
+    /// The pattern. The filter `|>` with it matches all these lines, and may match others too.
     pub pattern: String,
-    /// Their `detected_level`. It is empty if there were too many levels to keep apart.
+    /// The `detected_level` of the lines. It is empty if there were too many levels to keep apart.
     pub level: Text,
-    /// The first ten of their services by name. There is none if there were too many to keep apart.
+    /// The first ten services of the lines, by name. The list is empty if there were too many to keep apart.
     pub services: Vec<Text>,
-    /// Their number.
+    /// The number of lines.
     pub lines: u64,
-    /// The steps that have lines, in ascending order, each with their number.
+    /// The steps that have lines, in ascending order, each with its number of lines.
     pub steps: Vec<(u32, u64)>,
     /// The time of the oldest line, in nanoseconds since the Unix epoch.
     pub first_ns: u64,
@@ -45,7 +45,7 @@ pub struct LinePattern {
 }
 
 impl LinePattern {
-    /// The stage of LogQL that matches its lines.
+    /// Returns the LogQL stage that matches the pattern's lines.
     pub fn filter(&self) -> String {
         if self
             .pattern
@@ -92,7 +92,7 @@ impl Patterns {
         }
     }
 
-    /// What a user has to know about them.
+    /// Returns the warnings for the user about these patterns.
     pub fn warnings(&self) -> Vec<String> {
         let warning = || {
             format!(

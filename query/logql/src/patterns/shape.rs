@@ -16,12 +16,12 @@ pub(super) const MERGED: u8 = 0xfe;
 /// A hole for a number, an id or the like.
 pub(super) const HOLE: u8 = 0xff;
 
-/// No token and no hole is empty.
+/// The tokens and holes that some lines have in common. No token and no hole is empty.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Shape {
     /// The text, with the markers above, none of which occurs in UTF-8.
     pub(super) key: Vec<u8>,
-    /// What each hole has contained.
+    /// For each hole, the bytes that it has contained.
     pub(super) holes: Vec<ByteSet>,
 }
 
@@ -42,7 +42,7 @@ fn is_kind(byte: &u8) -> bool {
 }
 
 impl Token<'_> {
-    /// All that it has contained.
+    /// Returns all bytes that the token has contained.
     pub(super) fn bytes(&self) -> ByteSet {
         let literals = self.text.split(is_hole).map(ByteSet::of);
         literals
@@ -84,9 +84,9 @@ impl Shape {
         }
     }
 
-    /// A pattern with which `|>` matches every line of this shape.
+    /// Returns a pattern with which `|>` matches every line of this shape.
     ///
-    /// That filter takes each literal where it first occurs, and never tries again. So a literal that might occur within
+    /// That filter takes each literal where it first occurs, and never backtracks. So a literal that might occur within
     /// the hole before it becomes a part of that hole.
     pub(super) fn pattern(&self) -> String {
         let (mut pattern, captures) = self.captures();

@@ -24,7 +24,7 @@ struct Row<'a> {
     tokens: Vec<Token<'a>>,
 }
 
-/// The result is sorted by class and shape.
+/// Merges similar shapes. The result is sorted by class and shape.
 pub(super) fn merge_similar(mut variants: Vec<Variant>) -> Vec<Variant> {
     join_equal(&mut variants);
     let mut merged = Vec::new();
@@ -94,7 +94,8 @@ fn variety(rows: &[Row<'_>], column: usize) -> usize {
     }
 }
 
-/// The column by which rows are divided, and the combinations that are left for each part. `None` if they are merged.
+/// Returns the column by which to divide the rows, and the number of combinations that is left for each part. Returns
+/// `None` if the rows should be merged.
 fn divider(tokens: &[Token<'_>], varying: &[(usize, usize)], combinations: usize) -> Option<(usize, usize)> {
     let of_kind = |kind| {
         varying

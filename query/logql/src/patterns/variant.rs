@@ -17,11 +17,11 @@ pub(super) struct Variant {
     pub(super) tally: Tally,
 }
 
-/// What is known of some lines. It doesn't depend on the order in which they were added.
+/// The counts and the example of some lines. A tally doesn't depend on the order in which the lines were added.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Tally {
     pub(super) lines: u64,
-    /// The steps that have lines, in ascending order, each with their number.
+    /// The steps that have lines, in ascending order, each with its number of lines.
     pub(super) steps: Vec<(u32, u64)>,
     pub(super) first_ns: u64,
     last_ns: u64,
@@ -95,7 +95,8 @@ impl Variant {
             + self.tally.memory_bytes()
     }
 
-    /// One variant with this shape, for the lines of all `parts`, which are of one class. `None` if there are none.
+    /// Returns one variant with this shape for the lines of all `parts`, which must belong to one class. Returns `None`
+    /// if there are no parts.
     pub(super) fn joining<'a>(shape: Shape, parts: impl IntoIterator<Item = &'a Variant>) -> Option<Variant> {
         let mut parts = parts.into_iter();
         let first = parts.next()?;

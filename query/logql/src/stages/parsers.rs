@@ -16,7 +16,7 @@ const LOGFMT_ERROR: &str = "LogfmtParserErr";
 /// The key under which a shipper has packed the text.
 const PACKED_TEXT: &str = "_entry";
 
-/// Buffers that serve all lines.
+/// Buffers that are reused for all lines.
 #[derive(Default)]
 pub(super) struct Parsers {
     name: String,
@@ -33,7 +33,7 @@ fn is_name(key: &str) -> bool {
             .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
-/// Appends a key to the name of its object, with `_` for what a name can't have.
+/// Appends a key to the name of its object, with `_` for characters that a label name can't have.
 fn append_key(name: &mut String, key: &str) {
     let key = key.trim();
     if !name.is_empty() || key.starts_with(|first: char| first.is_ascii_digit()) {
@@ -106,7 +106,7 @@ impl Parsers {
         }
     }
 
-    /// `self.name` is the name of the object.
+    /// Turns the members of an object into labels. `self.name` holds the name of the object.
     fn flatten(&mut self, object: &str, depth: usize, row: &mut Row) -> Result<(), JsonError> {
         if depth == MAX_DEPTH {
             return Err(JsonError::Depth);

@@ -1,4 +1,4 @@
-//! The labels of the line that is passing the stages. Its memory serves the next line too.
+//! The labels of the line that is passing the stages. Their memory is reused for the next line.
 
 use std::fmt::{Display, Write as _};
 use std::ops::Range;
@@ -16,7 +16,7 @@ const MAX_LABEL_BYTES: usize = 8 << 20;
 const MAX_DETAILS_BYTES: usize = 1024;
 /// The names of earlier lines are forgotten when they take this much.
 const KEPT_NAME_BYTES: usize = 1 << 20;
-/// The places of [`ERROR`] and [`ERROR_DETAILS`].
+/// The indexes of the slots of [`ERROR`] and [`ERROR_DETAILS`].
 const ERROR_PLACES: [usize; 2] = [0, 1];
 
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -27,14 +27,14 @@ enum Category {
     Parsed,
 }
 
-/// What the current line has under a name.
+/// The state of one label in the current line.
 #[derive(Clone, Default)]
 struct State {
     /// Where the value is in [`Row::values`].
     value: Option<Range<usize>>,
     category: Category,
     in_stream: bool,
-    /// The first stage that has set it; 0 for metadata.
+    /// The first stage that has set the label, or 0 for metadata.
     set_by: Option<usize>,
     is_listed: bool,
 }
@@ -52,10 +52,10 @@ pub(crate) struct Row {
     places: HashMap<Text, usize>,
     slots: Vec<Slot>,
     slot_bytes: usize,
-    /// The places of the slots that the current line has used.
+    /// The indexes of the slots that the current line has used.
     listed: Vec<usize>,
     values: String,
-    /// The stream of the last line, the states that its labels make, and where their values end.
+    /// The stream of the last line. The next fields hold the states of its labels, and where their values end.
     stream: Option<Arc<LineStream>>,
     stream_states: Vec<(usize, State)>,
     stream_bytes: usize,
@@ -97,7 +97,7 @@ impl Row {
         self.slots.len() - 1
     }
 
-    /// `None` if nothing reads the label.
+    /// Returns the index of a label's slot, or `None` if nothing reads the label.
     fn place(&mut self, name: &str) -> Option<usize> {
         match self.places.get(name) {
             Some(place) => Some(*place),
@@ -156,7 +156,8 @@ impl Row {
         }
     }
 
-    /// The place of a name, or of its form with `_extracted` if the stream has it.
+    /// Returns the index of the slot for `name`, or for `name` with `_extracted` if the stream has a label of that
+    /// name.
     fn place_beside_stream(&mut self, name: &str) -> Option<usize> {
         let place = self.place(name)?;
         if !self.slots[place].state.in_stream {
@@ -225,14 +226,16 @@ impl Row {
             .is_none_or(|names| names.iter().any(|name| name.starts_with(prefix)))
     }
 
-    /// Where a parser puts the value of a key. As in Loki, it doesn't replace metadata or what an earlier stage has set.
+    /// Returns the slot in which a parser puts the value of a key. As in Loki, a parser doesn't replace metadata or
+    /// what an earlier stage has set.
     pub(crate) fn place_for_key(&mut self, name: &str) -> Option<usize> {
         let place = self.place_beside_stream(name)?;
         let Slot { is_wanted, state, .. } = &self.slots[place];
         (*is_wanted && state.set_by.is_none_or(|stage| stage == self.stage)).then_some(place)
     }
 
-    /// Sets a label at its [place](Row::place_for_key). As in Loki, what stands for invalid UTF-8 becomes a space.
+    /// Sets the label in a [slot](Row::place_for_key). As in Loki, U+FFFD, which stands for invalid UTF-8, becomes a
+    /// space.
     pub(crate) fn set_decoded(&mut self, place: usize, value: &str) {
         if !value.is_ascii() && value.contains(char::REPLACEMENT_CHARACTER) {
             self.add_parsed(place, &value.replace(char::REPLACEMENT_CHARACTER, " "));
@@ -247,7 +250,7 @@ impl Row {
         }
     }
 
-    /// Sets a label that the query names, unless the stream has it; then it gets `_extracted`.
+    /// Sets a label that the query names. If the stream has a label of that name, `_extracted` is appended to the name.
     pub(crate) fn set_beside_stream(&mut self, name: &str, value: &str) {
         if let Some(place) = self.place_beside_stream(name) {
             self.set_decoded(place, value);
@@ -280,7 +283,7 @@ impl Row {
         }
     }
 
-    /// The labels of an error always stay.
+    /// Keeps only the labels that `keeps` accepts. The labels of an error are always kept.
     pub(crate) fn retain(&mut self, keeps: impl Fn(&str, &str) -> bool) {
         for place in self.listed.iter().filter(|place| !ERROR_PLACES.contains(place)) {
             let Slot { name, state, .. } = &mut self.slots[*place];
@@ -320,7 +323,7 @@ impl Row {
         self.listed.sort_unstable_by_key(|place| &self.slots[*place].name);
     }
 
-    /// They are in the order of their names after [`Row::sort`].
+    /// Returns the labels. After [`Row::sort`], they are in the order of their names.
     pub(crate) fn labels(&self) -> impl Iterator<Item = (&str, &str)> {
         self.listed
             .iter()

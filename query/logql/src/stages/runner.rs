@@ -34,12 +34,12 @@ pub(crate) struct Runner {
     pub(crate) row: Row,
     parsers: Parsers,
     searches: RefCell<Searches>,
-    /// Once it returns true, slow stages let no line pass.
+    /// Once this function returns true, slow stages let no line pass.
     pub(crate) stop: Option<Stop>,
 }
 
 impl Runner {
-    /// `wanted` has the only labels that the stages and the caller read, each once.
+    /// Creates a runner. `wanted` lists the only labels that the stages and the caller read, without duplicates.
     pub(crate) fn new(wanted: Option<Vec<Text>>) -> Runner {
         Runner {
             row: Row::new(wanted),
@@ -56,7 +56,8 @@ impl Runner {
         batch: &'b LineBatch,
         line: usize,
     ) -> Option<Cow<'b, str>> {
-        // A line can take long in templates, or in many stages. Asking would slow down the usual ones.
+        // Templates, or many stages, can take long for one line. Calling `stop` for other pipelines would only slow
+        // them down.
         let is_slow = stages.len() > FEW_STAGES
             || stages
                 .iter()
@@ -121,7 +122,8 @@ fn text_passes(filter: &TextFilter, text: &str) -> bool {
     any_holds != filter.is_negated()
 }
 
-/// A line whose label can't be compared passes with an error, so that the user sees it.
+/// Whether a line passes a label filter. A line whose label can't be compared passes with an error, so that the user
+/// sees it.
 pub(crate) fn passes(condition: &Condition, row: &mut Row) -> bool {
     match condition {
         Condition::Text(matcher) => matcher.matches(row.get(matcher.name()).unwrap_or("")),
@@ -151,7 +153,7 @@ pub(crate) fn passes(condition: &Condition, row: &mut Row) -> bool {
                     .get(name)
                     .is_some_and(|value| range.compiled.occurs_in(value) != *is_negated)
         }
-        // As in Loki, the second one may set an error even if the first has failed.
+        // As in Loki, the second condition may set an error even if the first is false.
         Condition::And(both) => passes(&both[0], row) & passes(&both[1], row),
         Condition::Or(both) => passes(&both[0], row) || passes(&both[1], row),
     }
@@ -169,7 +171,7 @@ fn template_data<'f>(row: &Row, formats: impl Iterator<Item = &'f Format> + Clon
     )
 }
 
-/// All templates of the stage see the labels as the first one does.
+/// Runs `label_format`. All templates of the stage see the labels as they were before the first template ran.
 fn format_labels(labels: &[(String, NewLabel)], functions: &LineFunctions<'_>, row: &mut Row) {
     let mut data = None;
     for (name, new) in labels {

@@ -27,7 +27,7 @@ const AGGREGATIONS: [&str; 11] = [
     "sort",
     "sort_desc",
 ];
-/// From the loosest to the tightest.
+/// The binary operators, from the lowest precedence to the highest.
 const PRECEDENCE: [&[BinaryOp]; 6] = [
     &[BinaryOp::Or],
     &[BinaryOp::And, BinaryOp::Unless],

@@ -6,7 +6,7 @@ use quorate_series::quote::read_quoted;
 use super::tree::Quantity;
 use crate::text::units;
 
-/// Longer ones come first.
+/// The operators and punctuation. Longer signs come first.
 const SIGNS: [&str; 28] = [
     "--keep-empty",
     "--strict",
@@ -49,7 +49,7 @@ pub(super) enum Token {
     End,
 }
 
-/// A token, how it is written, and at which byte.
+/// A token with its source text and its byte offset.
 #[derive(Debug)]
 pub(super) struct Lexeme<'a> {
     pub(super) token: Token,
@@ -57,7 +57,7 @@ pub(super) struct Lexeme<'a> {
     pub(super) at: usize,
 }
 
-/// The last token is [`Token::End`]. An error has its byte and its message.
+/// Splits a query into tokens, the last of which is [`Token::End`]. An error has its byte offset and its message.
 pub(super) fn lexemes(query: &str) -> Result<Vec<Lexeme<'_>>, (usize, String)> {
     let mut lexemes = Vec::new();
     let mut rest = query;

@@ -1,4 +1,4 @@
-//! The parser's place among the tokens, its errors and its limits.
+//! The parser's position among the tokens, its errors and its limits.
 
 use std::fmt::Display;
 
@@ -142,7 +142,7 @@ impl<'a> Parser<'a> {
         Ok(Written { source, compiled })
     }
 
-    /// Takes a quantity with its sign, if `accept` makes something of it.
+    /// Takes a quantity with its sign, if `accept` returns `Some` for it.
     pub(super) fn quantity<T>(&mut self, expected: &str, accept: fn(Quantity) -> Option<T>) -> Parsed<T> {
         let is_negative = self.take_any(&["-", "+"]) == Some("-");
         let quantity = match *self.peek() {

@@ -179,7 +179,7 @@ impl Display for Selection {
 }
 
 impl Unwrap {
-    /// `start` comes before each stage.
+    /// Formats `unwrap` and its filters, with `start` before each stage.
     fn show(&self, start: &str) -> String {
         let value = match self.conversion {
             Some((conversion, _)) => format!("{conversion}({})", self.name),
@@ -196,7 +196,7 @@ impl Grouping {
         format!(" {keyword} ({})", self.names.join(comma))
     }
 
-    /// Nothing for the default of a vector aggregation.
+    /// Formats the grouping, or returns an empty string if it is the default of a vector aggregation.
     fn show_unless_default(&self, comma: &str) -> String {
         if self.is_without || !self.names.is_empty() {
             self.show(comma)
@@ -211,7 +211,7 @@ impl Binary {
         let mut text = self.op.as_str().to_owned() + if self.returns_bool { " bool" } else { "" };
         if let Some(matching) = &self.matching {
             text += &format!(" {} ({}) ", matching.keyword, matching.names.join(comma));
-            // Without the list, a right side in parentheses would be read as one.
+            // The list is written even if it is empty. Otherwise a right side in parentheses would be read as the list.
             if let Some((side, names)) = &matching.group {
                 text += &format!("{side} ({})", names.join(comma));
             }

@@ -60,7 +60,7 @@ impl Parser<'_> {
         Ok(matcher)
     }
 
-    /// Stops before `| unwrap`.
+    /// Parses stages, and stops before `| unwrap`.
     pub(super) fn stages(&mut self) -> Parsed<Vec<Stage>> {
         let mut stages = Vec::new();
         loop {
@@ -73,7 +73,7 @@ impl Parser<'_> {
                 while self.takes("or") {
                     tests.push(self.text_test(operator)?);
                 }
-                // Dashboards rely on Loki's rule that an empty alternative, from an unset variable, is none.
+                // Dashboards rely on Loki's rule that an empty alternative, from an unset variable, is ignored.
                 if matches!(operator, "|=" | "|~") && tests.iter().any(|test| !test.source.is_empty()) {
                     tests.retain(|test| !test.source.is_empty());
                 }
@@ -257,7 +257,8 @@ impl Parser<'_> {
         self.name().map(Choice::Name)
     }
 
-    /// `and` binds more tightly than `or`. As in Loki, a comma or a space joins a filter with all that follows it.
+    /// Parses a label filter. `and` binds more tightly than `or`. As in Loki, a comma or a space joins a filter with
+    /// all that follows it.
     fn condition(&mut self, min_precedence: u8) -> Parsed<Condition> {
         self.nested(|parser| {
             let mut left = parser.simple_condition()?;

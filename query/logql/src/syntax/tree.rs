@@ -17,7 +17,7 @@ use crate::text::units::Unit;
 
 /// The label that names the stage which has failed for a line.
 pub(crate) const ERROR: &str = "__error__";
-/// The label that says why.
+/// The label that says why the stage has failed.
 pub(crate) const ERROR_DETAILS: &str = "__error_details__";
 
 /// Something compiled, with the string that it was compiled from.
@@ -133,7 +133,7 @@ pub(crate) enum Condition {
 }
 
 impl Condition {
-    /// Appends the names of the labels that it reads.
+    /// Appends the names of the labels that the condition reads.
     pub(crate) fn add_names<'a>(&'a self, names: &mut Vec<&'a str>) {
         match self {
             Condition::Text(matcher) => names.push(matcher.name()),
@@ -234,7 +234,7 @@ pub(crate) const RANGE_OPS: [(&str, RangeOp); 15] = [
 ];
 
 impl RangeOp {
-    /// Whether its result for several series together is the sum of its results for each.
+    /// Whether the function's result for several series together is the sum of its results for each.
     pub(crate) fn is_additive(self) -> bool {
         matches!(self, RangeOp::Count | RangeOp::Rate | RangeOp::Sum) || self.counts_bytes()
     }
@@ -254,7 +254,7 @@ pub(crate) struct Unwrap {
 /// A range aggregation.
 #[derive(Debug)]
 pub(crate) struct Range {
-    /// Its place among those of the query, in the order of the text.
+    /// The index of this range aggregation among those of the query, in the order of the text.
     pub(crate) number: usize,
     pub(crate) name: &'static str,
     pub(crate) op: RangeOp,
@@ -270,7 +270,7 @@ pub(crate) struct Range {
 #[derive(Debug)]
 pub(crate) struct Aggregation {
     pub(crate) name: &'static str,
-    /// Of `topk` and `bottomk`.
+    /// The parameter of `topk` and `bottomk`.
     pub(crate) count: Option<u32>,
     pub(crate) grouping: Grouping,
     pub(crate) inner: Expr,
@@ -320,7 +320,7 @@ pub(crate) enum Expr {
 }
 
 impl Expr {
-    /// Its value, if it consists of numbers only.
+    /// Returns the value of the expression, if it consists of numbers only.
     pub(crate) fn constant(&self) -> Option<f64> {
         let binary = match self {
             Expr::Number(value) => return Some(*value),
@@ -340,7 +340,7 @@ impl Expr {
     }
 }
 
-/// In Loki, a division by zero is NaN.
+/// Turns a divisor of zero into NaN, because in Loki a division by zero is NaN.
 pub(crate) fn divisor(value: f64) -> f64 {
     if value == 0.0 { f64::NAN } else { value }
 }

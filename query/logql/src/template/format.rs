@@ -4,7 +4,7 @@ use quorate_go_template::{Bounds, Template, TemplateError, Templates, Usage, Val
 
 use super::functions::{LINE, LineFunctions, TIMESTAMP};
 
-/// What a template may use for one line.
+/// The resource limits of a template for one line.
 const BOUNDS: Bounds = Bounds {
     steps: 100_000,
     output_bytes: 1 << 20,

@@ -26,7 +26,7 @@ const JSON_GROWTH: usize = 24;
 pub(crate) struct LineFunctions<'a> {
     pub(crate) text: &'a str,
     pub(crate) time_ns: u64,
-    /// They outlive the line, so that an expression is compiled once.
+    /// The compiled regular expressions. They outlive the line, so that each is compiled only once.
     pub(crate) searches: &'a RefCell<Searches>,
 }
 
@@ -88,7 +88,7 @@ fn time(time_ns: i128) -> Result<Value, ExecError> {
     Ok(time.to_zoned(TimeZone::UTC).into())
 }
 
-/// The number of digits decides the unit.
+/// Parses a Unix time into nanoseconds. The number of digits decides its unit.
 fn epoch_ns(digits: &str) -> Option<i128> {
     let unit_ns = match digits.len() {
         5 => 86_400_000_000_000,
@@ -98,7 +98,7 @@ fn epoch_ns(digits: &str) -> Option<i128> {
     Some(i128::from(digits.parse::<i64>().ok()?) * unit_ns)
 }
 
-/// As in Loki, an unknown zone is UTC, and a text that doesn't fit the layout is Go's zero time.
+/// Parses a time. As in Loki, an unknown zone is UTC, and a text that doesn't fit the layout is Go's zero time.
 fn to_date(layout: &str, zone: &str, text: &str) -> Value {
     let has_zone = ["Z07", "-07", "MST"].iter().any(|mark| layout.contains(mark));
     let time = parse_time(layout, text)

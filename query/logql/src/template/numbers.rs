@@ -1,4 +1,4 @@
-//! The template functions for numbers. What is no number counts as 0, as in Loki.
+//! The template functions for numbers. A value that is not a number counts as 0, as in Loki.
 
 use quorate_go_template::Value::{Bool, Float, Int, Text};
 use quorate_go_template::go::parse_integer;
@@ -32,7 +32,7 @@ fn float(value: &Value) -> f64 {
     }
 }
 
-/// `None` if no function has this name and takes these arguments.
+/// Calls a function for numbers. Returns `None` if no function has this name and takes these arguments.
 pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Result<Value, ExecError>> {
     let (integers, floats) = (arguments.iter().map(integer), arguments.iter().map(float));
     let read = |unit: Unit, text| Some(unit.read(text).map(Float).map_err(ExecError::function));
@@ -76,7 +76,8 @@ fn decimals(value: f64) -> usize {
         .map_or(0, |(_, decimals)| decimals.len())
 }
 
-/// Loki computes in decimal, so that 0.1 and 0.2 make 0.3. Rounding to the decimals of the exact result does the same.
+/// Rounds a result to `decimals` decimals. Loki computes in decimal, so that 0.1 and 0.2 make 0.3. Rounding to the
+/// decimals of the exact result has the same effect.
 fn rounded(value: f64, decimals: usize) -> f64 {
     format!("{value:.decimals$}").parse().unwrap_or(value)
 }

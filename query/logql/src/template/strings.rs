@@ -9,7 +9,7 @@ use quorate_go_template::Value::{Bool, Int, Text};
 use quorate_go_template::go::{to_lower, to_upper};
 use quorate_go_template::{ExecError, Value, escape_query};
 
-/// A negative number counts as 0.
+/// Converts a number to a size. A negative number counts as 0.
 fn size(number: i64) -> usize {
     usize::try_from(number).unwrap_or(0)
 }
@@ -30,7 +30,7 @@ pub(super) fn growth_bytes(name: &str, arguments: &[Value]) -> usize {
     }
 }
 
-/// `None` if no function has this name and takes these arguments.
+/// Calls a function for strings. Returns `None` if no function has this name and takes these arguments.
 pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Result<Value, ExecError>> {
     Some(Ok(match (name, arguments) {
         ("lower" | "ToLower", [Text(text)]) => to_lower(text).into(),
@@ -103,7 +103,7 @@ fn title(text: &str) -> String {
     capitalized.collect()
 }
 
-/// It counts bytes, as Loki does. A negative end is the end of the text.
+/// Returns a part of `text`. Positions count bytes, as in Loki. A negative `end` means the end of the text.
 fn substring(text: &str, start: i64, end: i64) -> Result<Value, ExecError> {
     let end = usize::try_from(end).map_or(text.len(), |end| end.min(text.len()));
     let bytes = text.as_bytes().get(size(start)..end);

@@ -10,7 +10,7 @@ pub(crate) struct IpRange {
     numbers: RangeInclusive<u128>,
 }
 
-/// Whether it is of version 4, and its number.
+/// Parses an address. Returns whether it is IPv4, and its numeric value.
 fn address(text: &str) -> Option<(bool, u128)> {
     Some(match text.parse().ok()? {
         IpAddr::V4(address) => (true, address.to_bits().into()),
@@ -34,7 +34,7 @@ impl IpRange {
         (is_v4 == last_is_v4 && first <= last).then_some(IpRange { is_v4, numbers })
     }
 
-    /// Whether one of its addresses is written in `text`.
+    /// Whether an address of the range occurs in `text`.
     pub(crate) fn occurs_in(&self, text: &str) -> bool {
         let belongs = |next: char| {
             next.is_ascii_digit() || next == '.' || !self.is_v4 && (next.is_ascii_hexdigit() || next == ':')

@@ -3,7 +3,7 @@
 use memchr::memchr3;
 use quorate_line::quoted::{self, strictly_unescaped};
 
-/// What is wrong, in the words that Loki shows in `__error_details__`.
+/// A syntax error, in the words that Loki shows in `__error_details__`.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 pub(crate) enum JsonError {
     #[error("Malformed JSON error")]
@@ -30,7 +30,7 @@ pub(crate) const MAX_DEPTH: usize = 64;
 /// A value as it is written.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Json<'a> {
-    /// Without its quotes.
+    /// A string without its quotes.
     String(&'a str),
     /// A number or a boolean.
     Plain(&'a str),
@@ -53,7 +53,7 @@ fn skip_space(text: &str) -> &str {
     &text[spaces.count()..]
 }
 
-/// Where the closing quote is in what follows an opening one.
+/// Returns the offset of the closing quote in the bytes that follow an opening one.
 #[inline]
 fn closing_quote(bytes: &[u8]) -> Option<usize> {
     Some(quoted::split(bytes, b'"')?.0.len())

@@ -101,7 +101,8 @@ impl Pattern {
         }
     }
 
-    /// As in Loki, each text is taken where it first occurs, the first one anywhere in the line, and no capture is empty.
+    /// Whether a line matches. As in Loki, each literal text is taken where it first occurs, the first one may be
+    /// anywhere in the line, and no capture may be empty.
     pub(crate) fn matches(&self, line: &str) -> bool {
         let Some((_, mut rest)) = line.split_once(&self.start) else {
             return false;

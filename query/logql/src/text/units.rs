@@ -3,7 +3,7 @@
 use quorate_series::go_duration::{self, DurationError, split_while};
 use quorate_series::quote::quote;
 
-/// Why a value isn't of its unit.
+/// Why a value can't be read in its unit.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum UnitError {
     #[error("strconv.ParseFloat: parsing {}: invalid syntax", quote(.0.as_bytes()))]
@@ -46,7 +46,7 @@ pub fn is_size(text: &str) -> bool {
     bytes(text).is_ok()
 }
 
-/// Rounds as Go does.
+/// Converts a duration to seconds, and rounds as Go does.
 pub(crate) fn seconds(duration_ns: i64) -> f64 {
     (duration_ns / 1_000_000_000) as f64 + (duration_ns % 1_000_000_000) as f64 / 1e9
 }
