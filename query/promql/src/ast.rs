@@ -116,16 +116,16 @@ pub enum Expr {
 /// A number in the query.
 #[derive(Clone, Debug)]
 pub struct NumberLiteral {
-    /// The value; seconds if it was written as a duration.
+    /// The value, in seconds if it was written as a duration.
     pub value: f64,
-    /// Whether it was written as a duration (`1h`) and so prints as one.
+    /// Whether the number was written as a duration (`1h`), and so prints as one.
     pub is_duration: bool,
     /// Where it was written.
     pub span: Span,
 }
 
 impl PartialEq for NumberLiteral {
-    /// Bitwise, so that a tree that holds NaN equals itself.
+    /// Compares bitwise, so that a tree that holds NaN equals itself.
     fn eq(&self, other: &Self) -> bool {
         self.value.to_bits() == other.value.to_bits()
             && self.is_duration == other.is_duration
@@ -136,7 +136,7 @@ impl PartialEq for NumberLiteral {
 /// A string in the query, unquoted.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct StringLiteral {
-    /// The bytes it stands for; `"\xff"` makes them invalid UTF-8.
+    /// The bytes of the string. An escape such as `"\xff"` makes them invalid UTF-8.
     pub value: Vec<u8>,
     /// Where it was written, with its quotes.
     pub span: Span,
@@ -166,15 +166,15 @@ pub enum DurationExpr {
     Number(NumberLiteral),
     /// `step()`.
     Step(Span),
-    /// `range()`: the end of the query less its start.
+    /// `range()`: the end of the query minus its start.
     Range(Span),
     /// `-duration` or `+duration`; `negative` says which.
     Unary {
         /// Whether the sign is a minus.
         negative: bool,
-        /// What the sign stands before.
+        /// The operand of the sign.
         expr: Box<DurationExpr>,
-        /// The sign and what it stands before.
+        /// The position of the sign and its operand.
         span: Span,
     },
     /// `lhs op rhs`.
@@ -208,7 +208,7 @@ pub enum DurationExpr {
     Paren {
         /// What the parentheses hold.
         expr: Box<DurationExpr>,
-        /// With the parentheses.
+        /// The position, including the parentheses.
         span: Span,
     },
 }
@@ -262,20 +262,20 @@ pub struct VectorSelector {
     pub name: Option<String>,
     /// Every matcher, the one on `__name__` last if it came from `name`.
     pub matchers: Vec<Matcher>,
-    /// How far to look into the past; not written is `None`.
+    /// The `offset`, which is how far to look into the past. `None` if it isn't written.
     pub offset: Option<DurationValue>,
     /// The time that replaces the evaluation time.
     pub at: Option<At>,
-    /// What is taken at the bounds of a range, or between two samples.
+    /// How values are found at the bounds of a range, or between two samples.
     pub boundary: Option<Boundary>,
     /// Where it was written, modifiers included.
     pub span: Span,
 }
 
-/// The modifiers that say what stands at the bounds of a range, where mostly is no sample.
+/// The modifiers that define the values at the bounds of a range, where there usually is no sample.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Boundary {
-    /// `anchored`: the last sample before the range stands at its start.
+    /// `anchored`: the last sample before the range is used as the value at its start.
     Anchored,
     /// `smoothed`: values are interpolated between the samples on both sides of a bound.
     Smoothed,
@@ -311,7 +311,7 @@ pub struct Subquery {
     pub range: DurationValue,
     /// Distance of the evaluations; the engine's default if not written.
     pub step: Option<DurationValue>,
-    /// How far to look into the past; not written is `None`.
+    /// The `offset`, which is how far to look into the past. `None` if it isn't written.
     pub offset: Option<DurationValue>,
     /// The time that replaces the evaluation time.
     pub at: Option<At>,
@@ -355,7 +355,7 @@ pub struct UnaryExpr {
 pub struct ParenExpr {
     /// What the parentheses hold.
     pub expr: Expr,
-    /// With the parentheses.
+    /// The position, including the parentheses.
     pub span: Span,
 }
 
@@ -399,7 +399,7 @@ impl Expr {
         }
     }
 
-    /// A chain of operators is a scalar only if every operand is.
+    /// Returns the type of a binary expression. A chain of operators is a scalar only if every operand is.
     fn binary_type(&self) -> ValueType {
         let mut expr = self;
         while let Expr::Binary(node) = expr {
@@ -444,13 +444,13 @@ impl Expr {
         }
     }
 
-    /// Whether it calls a function of which `is` holds.
+    /// Whether the expression calls a function for which `is` returns true.
     pub fn calls(&self, is: fn(&FunctionSpec) -> bool) -> bool {
         self.descendants()
             .any(|expr| matches!(expr, Expr::Call(call) if is(call.func)))
     }
 
-    /// The expression and all that are in it, parents first, found without recursion.
+    /// Returns the expression and all its subexpressions, parents first, without recursion.
     pub fn descendants(&self) -> impl Iterator<Item = &Expr> {
         let mut left = vec![self];
         std::iter::from_fn(move || {
@@ -469,8 +469,8 @@ impl Expr {
         })
     }
 
-    /// What an evaluation may read: each series matches all matchers of one of these. Without matchers it is any series,
-    /// because `info` looks up series that no selector names.
+    /// Returns what an evaluation may read. Each series that it reads passes all matchers of one of these sets. An
+    /// empty set stands for any series, because `info` looks up series that no selector names.
     pub fn reads(&self) -> Vec<&[Matcher]> {
         let looks_up = |expr: &Expr| matches!(expr, Expr::Call(call) if call.func.facts.selectors == SelectorUse::LookUp);
         if self.descendants().any(looks_up) {

@@ -8,7 +8,7 @@ use crate::value::{EvalError, LimitKind};
 pub const MAX_HEIGHT: usize = 384;
 
 /// Refuses an expression that is nested too deeply, or a chain that is too long, to be evaluated. Evaluation checks
-/// this too. Callers that have work to do before it can check first.
+/// this too, but callers that do other work before it can check first.
 pub fn check_height(expr: &Expr) -> Result<(), EvalError> {
     if expr.height() > MAX_HEIGHT {
         return Err(EvalError::Limit {

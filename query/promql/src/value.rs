@@ -27,7 +27,7 @@ pub struct EvalOptions<'a> {
     /// Lets `rate` and similar functions use start timestamps, and `start_timestamp` return them, where they are known.
     pub use_start_timestamps: bool,
     /// Aggregate series one by one in the order of their labels, so that the last bits depend neither on where they are
-    /// stored nor on the other steps. A query that compares series with their past always does.
+    /// stored nor on the other steps. A query that compares series with their past always aggregates in this way.
     pub fixed_order: bool,
     /// The most steps of the query and of each subquery in it.
     pub max_steps: u64,
@@ -102,7 +102,7 @@ impl LimitKind {
         }
     }
 
-    /// What a query that exceeds the limit does, in Prometheus's words where it has some.
+    /// Returns the message for a query that exceeds the limit, in Prometheus's words where it has some.
     fn reason(self) -> &'static str {
         match self {
             LimitKind::Samples => {
@@ -123,7 +123,7 @@ pub enum EvalError {
     Limit {
         /// Which limit.
         limit: LimitKind,
-        /// Its value.
+        /// The value of the limit.
         max: u64,
     },
     /// The source failed.
@@ -140,12 +140,12 @@ pub enum EvalError {
     BadRequest(String),
 }
 
-/// A warning or an information about a result, in Prometheus's words.
+/// A warning or an info about a result, in Prometheus's words.
 #[derive(Clone, PartialEq, Eq, Debug, Hash, PartialOrd, Ord)]
 pub struct Annotation {
     message: String,
     start: Option<u32>,
-    /// How often it occurred, or 0 if occurrences are not counted.
+    /// How often the annotation occurred, or 0 if occurrences are not counted.
     occurrences: u32,
 }
 
@@ -159,12 +159,13 @@ impl Annotation {
         }
     }
 
-    /// This annotation, reported once for all its occurrences, with their number if there are several.
+    /// Turns the annotation into one that is reported once for all its occurrences, with their number if there are
+    /// several.
     pub fn counted(self, occurrences: u32) -> Annotation {
         Annotation { occurrences, ..self }
     }
 
-    /// This annotation, moved to the part of the query that begins at this byte.
+    /// Returns a copy of the annotation that refers to the part of the query that begins at the byte `start`.
     pub fn moved(&self, start: Option<u32>) -> Annotation {
         Annotation {
             start,
@@ -172,7 +173,7 @@ impl Annotation {
         }
     }
 
-    /// How often it occurred, or 0 if occurrences are not counted.
+    /// Returns how often the annotation occurred, or 0 if occurrences are not counted.
     pub fn occurrences(&self) -> u32 {
         self.occurrences
     }
@@ -183,7 +184,7 @@ impl Annotation {
         self.start = self.start.into_iter().chain(other.start).min();
     }
 
-    /// The byte offset in the query of the expression that it is about.
+    /// Returns the byte offset in the query of the expression that the annotation is about.
     pub fn start(&self) -> Option<u32> {
         self.start
     }
@@ -214,7 +215,7 @@ pub struct VectorSample {
     pub labels: Labels,
     /// Unix milliseconds.
     pub timestamp_ms: i64,
-    /// The value; of a histogram its sum.
+    /// The value. For a histogram, this is its sum.
     pub value: f64,
     /// The value, if it is a histogram.
     pub histogram: Option<Arc<Histogram>>,
@@ -227,7 +228,7 @@ pub struct MatrixSeries {
     pub labels: Labels,
     /// Unix milliseconds, strictly ascending.
     pub timestamps_ms: Vec<i64>,
-    /// One value for each timestamp; of a histogram its sum.
+    /// One value for each timestamp. For a histogram, this is its sum.
     pub values: Vec<f64>,
     /// The samples that are histograms, each with its index in the other two, ascending.
     pub histograms: Vec<(usize, Arc<Histogram>)>,
@@ -257,7 +258,7 @@ pub enum Value {
 }
 
 impl Value {
-    /// Roughly how many bytes it takes in memory.
+    /// Estimates how many bytes the value takes in memory.
     pub fn memory_bytes(&self) -> usize {
         match self {
             Value::Scalar { .. } => 0,
@@ -301,9 +302,9 @@ pub struct EvalStats {
 pub struct Evaluated {
     /// The result.
     pub value: Value,
-    /// Each once, in order of their texts.
+    /// The distinct warnings, in the order of their texts.
     pub warnings: Vec<Annotation>,
-    /// Each once, in order of their texts.
+    /// The distinct infos, in the order of their texts.
     pub infos: Vec<Annotation>,
     /// The cost of the evaluation.
     pub stats: EvalStats,

@@ -9,7 +9,7 @@ use quorate_promql::parse::series::parse_series;
 use quorate_promql::parse::{format_duration, format_number, quote};
 use quorate_promql::{parse, parse_duration, parse_selector};
 
-/// The expression's structure without the places it was written at.
+/// Returns the expression's structure without its positions in the query.
 fn structure(expr: &Expr) -> String {
     let debug = format!("{expr:?}");
     let mut parts = debug.split("Span {");
@@ -212,7 +212,8 @@ proptest! {
     }
 }
 
-/// How long this thread ran so far. The scheduler's count, where there is one: other processes don't add to it.
+/// Returns how long this thread has run so far. It uses the scheduler's count where there is one, because other
+/// processes don't add to that.
 fn time_spent() -> Duration {
     static START: LazyLock<Instant> = LazyLock::new(Instant::now);
     let scheduled = std::fs::read_to_string("/proc/thread-self/schedstat").ok();
@@ -220,8 +221,8 @@ fn time_spent() -> Duration {
     nanos.map_or_else(|| START.elapsed(), Duration::from_nanos)
 }
 
-/// As many terms in chains sixteen times as long take about as long; the bound of six leaves room for what memory
-/// costs and none for quadratic growth, which takes sixteen times.
+/// Parsing the same number of terms in chains that are sixteen times as long takes about as long. The bound of six
+/// times leaves room for the cost of memory, but not for quadratic growth, which would take sixteen times as long.
 #[test]
 fn time_grows_with_the_length_of_a_chain() {
     const TERMS: usize = 128_000;

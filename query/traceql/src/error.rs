@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// A place in a query.
+/// A position in a query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Position {
     /// The line, from 1.
@@ -35,37 +35,37 @@ pub enum QueryError {
     /// The text is not TraceQL.
     #[error("syntax error at {at}: expected {expected}, found {found}")]
     Syntax {
-        /// Where.
+        /// The position of the error.
         at: Position,
-        /// What would be right there.
+        /// What was expected at that position.
         expected: String,
-        /// What is there.
+        /// What was found instead.
         found: String,
     },
     /// An operand has the wrong type or an impossible value.
     #[error("type error at {at}: expected {expected}, found {found}")]
     Type {
-        /// Where.
+        /// The position of the operand.
         at: Position,
-        /// What would be right there.
+        /// What was expected at that position.
         expected: String,
-        /// What is there.
+        /// What was found instead.
         found: String,
     },
     /// A regular expression can't be compiled.
     #[error("invalid regular expression at {at}: {reason}")]
     Regex {
-        /// Where.
+        /// The position of the expression.
         at: Position,
-        /// What is wrong with it.
+        /// Why the expression can't be compiled.
         reason: String,
     },
     /// The query uses a part of TraceQL that isn't evaluated.
     #[error("unsupported at {at}: {feature}; {advice}")]
     Unsupported {
-        /// Where.
+        /// The position of the unsupported part.
         at: Position,
-        /// The name of that part.
+        /// The name of the unsupported part.
         feature: String,
         /// What to do instead.
         advice: &'static str,
@@ -78,10 +78,10 @@ pub enum QueryError {
         /// The most that is allowed.
         limit: usize,
     },
-    /// A deletion was given a query that is more than conditions on what is stored with each span.
+    /// A deletion was given a query that does more than test what is stored with each span.
     #[error("this query can't select the spans to delete: {reason}")]
     NotASpanFilter {
-        /// What stands in the way.
+        /// Why the query can't be used for a deletion.
         reason: &'static str,
     },
 }

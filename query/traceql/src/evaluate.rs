@@ -23,7 +23,8 @@ pub(crate) struct Set {
     pub(crate) attributes: Vec<Attribute>,
 }
 
-/// A span, and the one event or link of it that is looked at. Without one, the first that has a value gives it.
+/// A span, and optionally the one event or link of it that is looked at. If none is set, a value comes from the first
+/// event or link that has one.
 #[derive(Clone, Copy)]
 pub(crate) struct Place {
     span: usize,
@@ -144,7 +145,8 @@ impl<'a> Trace<'a> {
         }
     }
 
-    /// The groups are in the order of their first spans. Spans without a value form one too.
+    /// Groups a set by the value of an expression. The groups are in the order of their first spans. Spans without a
+    /// value form a group too.
     fn groups(&self, set: &Set, label: &Label, expression: &Expression) -> Vec<Set> {
         let mut groups: Vec<Set> = Vec::new();
         let mut places: HashMap<(Discriminant<Value>, Text), usize> = HashMap::new();
@@ -172,7 +174,7 @@ impl<'a> Trace<'a> {
         groups
     }
 
-    /// Values that are no numbers are left out. `None` if none remains.
+    /// Computes an aggregate over spans. Values that are not numbers are left out. Returns `None` if none remains.
     fn aggregate(&self, aggregate: &Aggregate, spans: &[usize]) -> Option<Value> {
         let expression = match aggregate {
             Aggregate::Count => return Some(integer(spans.len())),
@@ -245,7 +247,7 @@ impl<'a> Trace<'a> {
         places.find(|place| self.holds(condition, *place))
     }
 
-    /// The span with the first event and link that meet a condition of the stage. A result shows their values.
+    /// Returns the span with its first event and link that meet a condition of the stage. A result shows their values.
     pub(crate) fn matched_place(&self, stage: &Stage, at: impl Into<Place>) -> Place {
         let at: Place = at.into();
         match stage {
@@ -357,7 +359,8 @@ fn first_value(field: &Field, span: &Span, at: Place) -> Option<Value> {
     first
 }
 
-/// An array is compared element by element, but not with another array. Booleans have no order.
+/// Whether a comparison holds. An array is compared element by element, but not with another array. Booleans have no
+/// order.
 fn compares(left: &Value, comparison: Comparison, right: &Value) -> bool {
     let any = |comparison: Comparison| {
         let is_equality = matches!(comparison, Comparison::Equal | Comparison::NotEqual);
@@ -397,7 +400,7 @@ pub(crate) fn duration_text(time_ns: u64) -> String {
     }
 }
 
-/// As in Tempo, a duration is shown as a text with its unit.
+/// Makes an attribute for a computed value. As in Tempo, a duration is shown as a text with its unit.
 fn labelled(label: &Label, value: Value) -> Attribute {
     let value = match as_float(&value) {
         Some(time_ns) if label.is_duration && time_ns.abs() < u64::MAX as f64 => {

@@ -34,7 +34,7 @@ pub(crate) enum Function {
 }
 
 impl Function {
-    /// Whether it counts its operand in buckets.
+    /// Whether the function counts its operand in buckets.
     pub(crate) fn has_buckets(&self) -> bool {
         matches!(self, Function::Histogram | Function::Quantiles(_))
     }
@@ -43,14 +43,14 @@ impl Function {
 /// The arguments of `compare()`.
 #[derive(Debug)]
 pub(crate) struct Compare {
-    /// The spans that it selects within `window` are the selection, and all others are the baseline.
+    /// The spans that this stage selects within `window` are the selection, and all others are the baseline.
     pub(crate) selection: Stage,
     pub(crate) window: Window,
     /// How many values of each attribute are returned.
     pub(crate) top: usize,
 }
 
-/// What follows the function. It keeps some of the samples of each step.
+/// An operation after the function, which keeps some of the samples of each step.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum SampleFilter {
     Top(usize),

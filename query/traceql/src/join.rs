@@ -11,8 +11,8 @@ use crate::property::{Derived, Property, item_scope};
 enum Items {
     None,
     Only(Scope),
-    /// Both events and links, or items that it goes through by itself. It is not repeated for each item, because the time
-    /// would multiply.
+    /// Both events and links, or items that the condition iterates over by itself. Such a condition is not repeated for
+    /// each item, because the time would multiply.
     Several,
 }
 
@@ -84,7 +84,8 @@ fn joined_operands(conditions: Vec<Condition>) -> Condition {
     Condition::All(operands.into_iter().map(joined).chain(all).collect())
 }
 
-/// Whether a pipeline of filters compares this property of events or links. A metrics function then takes the value that has passed.
+/// Whether a pipeline of filters compares this property of events or links. A metrics function then uses the value that
+/// passed the filter.
 pub(crate) fn selects_item_by(stage: &Stage, property: &Property) -> bool {
     match (stage, property) {
         (Stage::Spans(condition), Property::Stored(fields)) => fields

@@ -10,7 +10,7 @@ pub const MAX_DEPTH: usize = 64;
 pub const MAX_COMPUTED_ATTRIBUTES: usize = 16;
 /// The most regular expressions of a query.
 pub const MAX_REGEXES: usize = 32;
-/// The memory that they may take together once they are compiled.
+/// The memory that the regular expressions of a query may take together once they are compiled.
 pub const MAX_REGEX_BYTES: usize = 8 << 20;
 /// The most tags of a simple search.
 pub const MAX_TAGS: usize = 64;
@@ -32,11 +32,11 @@ pub const MAX_COMPARED_VALUES: usize = 1_000;
 pub const MAX_METRICS_BYTES: usize = 64 << 20;
 /// The most series of a result.
 pub const MAX_SERIES: usize = 50_000;
-/// The most samples of all of them.
+/// The most samples of all series of a result.
 pub const MAX_SAMPLES: usize = 500_000;
-/// The most exemplars of all of them.
+/// The most exemplars of all series of a result.
 pub const MAX_EXEMPLARS: usize = 100;
-/// A query follows a trace at least this far, one hour, from the span by which it has found it.
+/// A query reads the spans of a trace at least this far, one hour, from the span by which it found the trace.
 pub const TRACE_REACH_NS: u64 = 3_600_000_000_000;
 /// The most traces whose spans are looked for together.
 pub(crate) const MAX_TRACES_AT_ONCE: usize = 1 << 17;

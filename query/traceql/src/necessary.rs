@@ -45,9 +45,9 @@ pub(crate) fn exact(condition: &Condition) -> Result<Filter, &'static str> {
 
 /// What is known if a stage returns any span.
 pub(crate) struct Bounds {
-    /// Each span that it returns matches this.
+    /// Each span that the stage returns matches this filter.
     pub(crate) each: Filter,
-    /// Some span of the trace matches this.
+    /// Some span of the trace matches this filter.
     pub(crate) some: Filter,
 }
 
@@ -107,7 +107,7 @@ fn of_pipeline(stages: &[Stage]) -> Bounds {
     Bounds { each, some }
 }
 
-/// A filter for some span of a trace in which the condition holds for any span.
+/// Returns a filter that some span of a trace matches if the condition holds for any span of that trace.
 fn of_trace(condition: &Condition) -> Filter {
     let whole = [Subject::Span, Subject::Root].map(|subject| of_span(condition, subject));
     match condition {
@@ -121,9 +121,9 @@ fn of_trace(condition: &Condition) -> Filter {
 enum Subject {
     /// The span for which a condition holds.
     Span,
-    /// The same, if the condition holds for one of its events or links. What that one lacks, another may have.
+    /// The span for one of whose events or links a condition holds. What that item lacks, another may have.
     SpanOfItem,
-    /// The root of its trace.
+    /// The root of the span's trace.
     Root,
 }
 
@@ -182,12 +182,13 @@ pub(crate) fn is_same(one: &Filter, other: &Filter) -> bool {
     text(one) == text(other)
 }
 
-/// Filters are compared by this, because their regular expressions have no order.
+/// Returns a text by which filters can be ordered, because their regular expressions have no order.
 fn text(filter: &Filter) -> String {
     format!("{filter:?}")
 }
 
-/// The filter that seems to match the fewest spans. Their order doesn't matter, so that it can't change a result.
+/// Returns the filter that seems to match the fewest spans. The choice doesn't depend on the order of `filters`, so
+/// that order can't change a result.
 fn rarest(filters: impl IntoIterator<Item = Filter>) -> Filter {
     let shares = filters.into_iter().map(|filter| (share(&filter), filter));
     let rarest = shares.min_by(|left, right| {

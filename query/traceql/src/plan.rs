@@ -65,8 +65,9 @@ impl Plan {
         }
     }
 
-    /// Jaeger's search only summarizes the traces that the store has found. A longest duration is an exception, because it
-    /// also finds the copies of a span that were sent before its end.
+    /// Whether the query has to be evaluated on the traces that the store finds. Jaeger's search only summarizes them,
+    /// unless it has a maximum duration. That condition also finds the copies of a span that were sent before the span
+    /// ended.
     pub(crate) fn needs_evaluation(&self, search: &Search) -> bool {
         let is_plain = matches!(&search.query, Query::Simple(query) if query.max_duration_ns.is_none());
         !(self.is_exact && search.spans_per_set == 0 && is_plain)

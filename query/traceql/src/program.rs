@@ -12,7 +12,7 @@ pub(crate) struct Program {
     pub(crate) shown: Vec<(Text, Property)>,
 }
 
-/// Makes span sets from span sets. It never adds a span, and drops the sets that become empty.
+/// A stage, which makes span sets from span sets. It never adds a span, and drops the sets that become empty.
 #[derive(Debug)]
 pub(crate) enum Stage {
     /// `{ … }`
@@ -26,7 +26,7 @@ pub(crate) enum Stage {
     Structural(Box<Stage>, Relation, Form, Box<Stage>),
     By(Label, Expression),
     Coalesce,
-    /// Keeps the sets whose aggregate compares so with the value.
+    /// Keeps the sets for whose aggregate the comparison with the value holds.
     Having(Label, Aggregate, Comparison, Value),
 }
 
@@ -37,7 +37,7 @@ pub(crate) struct Label {
     pub(crate) is_duration: bool,
 }
 
-/// What a span on the right of an operator is to one on the left.
+/// How a span on the right of an operator is related to one on the left.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Relation {
     Descendant,
@@ -85,8 +85,8 @@ pub(crate) enum Condition {
     All(Vec<Condition>),
     Any(Vec<Condition>),
     Not(Box<Condition>),
-    /// It holds for one item: one event or one link. If the span has none, it is tested without their values.
-    /// It contains no other such condition.
+    /// The condition holds for one item: one event or one link. If the span has none, it is tested without their
+    /// values. It contains no other `OneItem`.
     OneItem(Scope, Box<Condition>),
     /// [`Filter::Test`]
     Stored(Field, Test),
@@ -105,7 +105,7 @@ impl Condition {
         }
     }
 
-    /// The value of the expression passes the test.
+    /// Builds the condition that the value of the expression passes the test.
     pub(crate) fn test(expression: Expression, test: Test) -> Condition {
         let property = match expression {
             Expression::Constant(value) => return Condition::constant(test.passes((&value).into())),
@@ -147,7 +147,8 @@ impl Condition {
         })
     }
 
-    /// An array passes `!=` and `!~` only if no element is equal or matches.
+    /// Builds the condition that a field passes a test. An array passes `!=` and `!~` only if no element is equal or
+    /// matches.
     fn of_field(field: &Field, test: &Test) -> Condition {
         let stored = |test| Condition::Stored(field.clone(), test);
         let excluded = match (field, test) {
@@ -160,7 +161,8 @@ impl Condition {
         Condition::All(vec![stored(test.clone()), stored(excluded).negated()])
     }
 
-    /// The opposite. It avoids [`Condition::Not`] where it can, because the store's index can't look that up.
+    /// Returns the opposite condition. It avoids [`Condition::Not`] where it can, because the store's index can't look
+    /// that up.
     pub(crate) fn negated(self) -> Condition {
         let each = |conditions: Vec<Condition>| conditions.into_iter().map(Condition::negated).collect();
         match self {
@@ -188,7 +190,8 @@ impl From<Filter> for Condition {
     }
 }
 
-/// A test and its opposite both fail if the value is missing or has another type, so few fields have one.
+/// Returns the test that passes exactly when `test` fails. Few fields have such a test, because both would fail if the
+/// value is missing or has another type.
 fn opposite(field: &Field, test: &Test) -> Option<Test> {
     if !has_one_value(field) {
         return None;
@@ -239,7 +242,8 @@ pub(crate) enum Arithmetic {
 }
 
 impl Arithmetic {
-    /// `None` unless both are numbers, and for an integer divided by 0. A result that is no integer of 64 bits is a float.
+    /// Applies the operator. Returns `None` unless both values are numbers, and for an integer divided by 0. A result
+    /// that is not a 64-bit integer is a float.
     pub(crate) fn apply(self, left: &Value, right: &Value) -> Option<Value> {
         if let (&Value::Int(left), &Value::Int(right)) = (left, right) {
             let exact = match self {
@@ -270,7 +274,7 @@ impl Arithmetic {
     }
 }
 
-/// As in Tempo, an array of one string, number or boolean is that element.
+/// Unwraps an array of one string, number or boolean, as Tempo does.
 pub(crate) fn scalar(value: &Value) -> &Value {
     match value {
         Value::Array(values) if values.len() == 1 && ValueRef::from(&values[0]) != ValueRef::Other => {

@@ -58,7 +58,8 @@ pub(crate) enum Property {
 }
 
 impl Property {
-    /// Without a scope, it is the attribute of the span, or else that of the resource.
+    /// Returns the property for an attribute. Without a scope, it is the attribute of the span, or else that of the
+    /// resource.
     pub(crate) fn attribute(scope: Option<Scope>, key: &Text) -> Property {
         let field = |scope| match scope {
             Scope::Resource if &**key == SERVICE_NAME => Field::Service,
@@ -70,7 +71,7 @@ impl Property {
         })
     }
 
-    /// Whether its values are nanoseconds.
+    /// Whether the property's values are nanoseconds.
     pub(crate) fn is_duration(&self) -> bool {
         match self {
             Property::Stored(fields) => fields[..] == [Field::Duration],
@@ -108,7 +109,7 @@ impl Property {
         })
     }
 
-    /// What Tempo compares in the place of a root or a parent that is missing.
+    /// Returns the value that Tempo compares instead if the root or the parent is missing.
     pub(crate) fn placeholder(&self) -> Option<Value> {
         match self {
             Property::Derived(Derived::RootName | Derived::RootService) => Some("".into()),
@@ -119,7 +120,8 @@ impl Property {
         }
     }
 
-    /// Its key among the attributes of a matched span, as in Tempo. `None` if a result shows it anyway.
+    /// Returns the property's key among the attributes of a matched span, as in Tempo. Returns `None` if a result shows
+    /// the property anyway.
     pub(crate) fn key(&self) -> Option<&str> {
         Some(match self {
             Property::Stored(fields) => match fields.first()? {

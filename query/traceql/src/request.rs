@@ -6,9 +6,10 @@ use serde::{Deserialize, Serialize};
 /// A search for traces.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Search {
-    /// Which traces.
+    /// The condition on the traces.
     pub query: Query,
-    /// TraceQL finds the traces that overlap it, and a simple search those with a matching span that starts within it.
+    /// The time window. TraceQL finds the traces that overlap it, and a simple search those with a matching span that
+    /// starts within it.
     pub window: Window,
     /// The most traces to return. They are the newest ones.
     pub limit: usize,

@@ -19,7 +19,7 @@ use crate::request::{Query, Search};
 use crate::source::{Source, within_reach};
 use crate::summary::{Found, MatchedSpan, SearchResult, ServiceSummary, SpanSet, TraceSummary};
 
-/// Each time that some traces have not filled the result, this many times more are taken together.
+/// Each time that a batch of traces has not filled the result, the next batch is this many times larger.
 const GROWTH: usize = 8;
 
 /// Finds the newest traces that match. `plan` is that of the search's query.
@@ -83,13 +83,13 @@ enum End<E> {
     Failed(E),
 }
 
-/// How far a candidate has got.
+/// The progress of a candidate's inspection.
 #[derive(Clone, Copy, PartialEq)]
 enum State {
     Unread,
     Inspected,
     Truncated,
-    /// It is no part of the result, and doesn't count as inspected.
+    /// The candidate is not part of the result, and doesn't count as inspected.
     Skipped,
 }
 
@@ -98,10 +98,10 @@ struct Chunk {
     /// The start of a span, and its trace.
     candidates: Vec<(u64, TraceId)>,
     states: Vec<State>,
-    /// By the place of its candidate.
+    /// The matching traces, by the index of their candidate.
     found: BTreeMap<usize, Found>,
     around: Window,
-    /// Whether their spans match the plan's filter. Otherwise they were found by another.
+    /// Whether the candidates' spans match the plan's filter. Otherwise they were found by another filter.
     is_by_filter: bool,
 }
 
@@ -119,8 +119,9 @@ struct Run<'a, S> {
 }
 
 impl<S: Source> Run<'_, S> {
-    /// As in Tempo, TraceQL finds a trace that overlaps the window also by spans outside of it. Those after it come first,
-    /// because a later search that ends at an earlier time would not find their traces.
+    /// Walks the window and its surroundings. As in Tempo, TraceQL also finds a trace that overlaps the window by spans
+    /// outside of it. The spans after the window come first, because a later search that ends at an earlier time would
+    /// not find their traces.
     fn search(&mut self) -> Result<(), End<S::Error>> {
         let window = self.search.window;
         let takes_overlaps = self.start == Start::Whole
@@ -164,8 +165,9 @@ impl<S: Source> Run<'_, S> {
         self.walk_long_traces()
     }
 
-    /// The plan's filter misses a trace whose span lies further from the window than [`TRACE_REACH_NS`]. Such a trace is found
-    /// as a metrics query finds it: by the spans in the window that the query returns.
+    /// Finds the traces that the plan's filter misses because their matching span lies further from the window than
+    /// [`TRACE_REACH_NS`]. They are found as a metrics query finds them: by the spans in the window that the query
+    /// returns.
     fn walk_long_traces(&mut self) -> Result<(), End<S::Error>> {
         let window = self.search.window;
         let Some(returned) = self.plan.returned.as_ref().filter(|_| window != Window::ALL) else {
@@ -174,7 +176,7 @@ impl<S: Source> Run<'_, S> {
         let (inspected, truncated) = (self.result.inspected_traces, self.result.truncated_traces);
         let found = self.found.len();
         let walked = self.walk(Some(returned), window, MAX_LONG_TRACES);
-        // The plan's filter has been through the whole window, so most of these traces were counted already.
+        // The whole window was searched with the plan's filter, so most of these traces were counted already.
         self.reached_ns = window.start_ns;
         self.result.inspected_traces = inspected + (self.found.len() - found) as u64;
         self.result.truncated_traces = truncated;
@@ -187,7 +189,7 @@ impl<S: Source> Run<'_, S> {
         Ok(())
     }
 
-    /// Notes that traces may be missing which match only by spans further than this from the window.
+    /// Records that traces may be missing if they match only by spans further than `reach_ns` from the window.
     fn note_reach(&mut self, reach_ns: u64) {
         let known = self.result.outside_reach_ns;
         self.result.outside_reach_ns = Some(known.map_or(reach_ns, |known_ns| known_ns.min(reach_ns)));
@@ -205,7 +207,8 @@ impl<S: Source> Run<'_, S> {
         }
         let (window, (taken, oldest_ns)) = (self.search.window, self.walk(instead, starts, max_traces)?);
         if taken == max_traces {
-            // Candidates come newest first, so after the window it has missed the nearest ones of `starts`.
+            // Candidates come newest first. So if `starts` is after the window, the ones nearest to the window were
+            // missed.
             let reach_ns = if starts.start_ns > window.end_ns {
                 starts.start_ns - window.end_ns - 1
             } else {
@@ -357,7 +360,7 @@ impl<S: Source> Run<'_, S> {
             self.read_at_once = (self.read_at_once * GROWTH).min(MAX_TRACES_AT_ONCE);
         }
         let (wanted, mut bytes) = (self.search.limit - self.result.traces.len(), self.result_bytes);
-        // The search ends before it gets to this place, since the traces that were found before it fill the result.
+        // The index at which the search ends, because the traces that were found before it fill the result.
         let mut end = usize::MAX;
         self.source.traces(
             &ids,
@@ -398,7 +401,7 @@ impl<S: Source> Run<'_, S> {
     }
 }
 
-/// Ever longer distances from the edge of a window, each from the end of the one before.
+/// Yields consecutive ranges of distances from the edge of a window, each longer than the one before.
 fn distances() -> impl Iterator<Item = (u64, u64)> {
     successors(Some((0, 1_000_000_000)), |&(_, far_ns): &(u64, u64)| {
         (far_ns < u64::MAX).then(|| (far_ns, far_ns.saturating_mul(4)))

@@ -24,7 +24,8 @@ pub(crate) struct Screen {
 enum Need {
     All(Vec<Need>),
     Any(Vec<Need>),
-    /// At least this many spans match the filter with this number. Copies make counts too high, so this has no upper bound.
+    /// At least this many spans match the filter with this number. There is no such need for an upper bound, because
+    /// copies of spans make counts too high.
     Spans(usize, f64),
     /// A span has at least this many children.
     Children(f64),

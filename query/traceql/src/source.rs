@@ -25,7 +25,7 @@ pub struct Batch<'a, E> {
 /// Takes a batch of a scan. An error ends the scan.
 pub type VisitBatch<'a, E> = dyn FnMut(&Batch<'_, E>) -> Result<(), E> + 'a;
 
-/// Takes the place of a trace among those asked for, and what [`Source::trace`] returns for it. An error ends the read.
+/// Takes the index of a trace among those asked for, and what [`Source::trace`] returns for it. An error ends the read.
 pub type VisitTrace<'a, E> = dyn FnMut(usize, &[Span], u64) -> Result<(), E> + 'a;
 
 /// What the columns tell about a trace. Its counts may include several copies of a span.
@@ -33,7 +33,7 @@ pub type VisitTrace<'a, E> = dyn FnMut(usize, &[Span], u64) -> Result<(), E> + '
 pub struct Outline<'a> {
     /// From the first start to the last end of a span.
     pub times: Window,
-    /// No span has more children.
+    /// An upper bound of the number of children of any span.
     pub max_children: u32,
     /// How many spans match each of the filters that were asked for.
     pub counts: &'a [u32],
@@ -46,15 +46,16 @@ pub trait Source {
     /// Why a read fails.
     type Error;
 
-    /// Each trace with a span in the window that matches, once, with the start of its newest such span, by descending (start, id).
-    /// That span may be a copy that is not final.
+    /// Yields each trace that has a matching span in the window once, with the start of its newest such span, by
+    /// descending (start, id). That span may be a copy that is not final.
     fn candidates<'a>(
         &'a self,
         filter: &'a Filter,
         window: Window,
     ) -> Box<dyn Iterator<Item = Result<(u64, TraceId), Self::Error>> + 'a>;
 
-    /// The spans of a trace by start and id, and how many were omitted. The source bounds them, to about 100,000.
+    /// Returns the spans of a trace, sorted by start and id, and how many were omitted. The source limits them to about
+    /// 100,000.
     fn trace(&self, id: TraceId) -> Result<(Vec<Span>, u64), Self::Error>;
 
     /// Whether the error only says that the time has run out.
@@ -99,7 +100,7 @@ pub trait Source {
         Ok(())
     }
 
-    /// Visits those of some distinct traces that have spans, in no order.
+    /// Visits each of the given distinct traces that has spans, in no order.
     ///
     /// Spans that lie wholly outside of `around` may be missing. With `only`, spans and resources may have just the
     /// attributes with these keys, and no scope, events, links, trace state or status message.
@@ -169,7 +170,8 @@ pub trait Source {
     }
 }
 
-/// The times in which the other spans are looked for, of traces that were found by spans from `oldest_ns` to `newest_ns`.
+/// Returns the window in which to look for the other spans of traces that were found by spans from `oldest_ns` to
+/// `newest_ns`.
 pub(crate) fn within_reach(oldest_ns: u64, newest_ns: u64) -> Window {
     Window {
         start_ns: oldest_ns.saturating_sub(TRACE_REACH_NS),

@@ -11,12 +11,13 @@ pub struct SearchResult {
     pub traces: Vec<Found>,
     /// How many traces were read.
     pub inspected_traces: u64,
-    /// How many of them were too large, so that only their first spans were evaluated.
+    /// How many of the traces read were too large, so that only their first spans were evaluated.
     pub truncated_traces: u64,
     /// Set if the search ran out of time. Traces that had begun by this time may be missing.
     pub searched_back_to_ns: Option<u64>,
-    /// Set if the search met [`MAX_OUTSIDE_TRACES`](crate::MAX_OUTSIDE_TRACES). Traces that match only by spans which start
-    /// further than this from the window may be missing. Format level 6 lacks it, so nodes send it beside the result.
+    /// Set if the search reached [`MAX_OUTSIDE_TRACES`](crate::MAX_OUTSIDE_TRACES). Traces that match only by spans
+    /// which start further than this from the window may be missing. Format level 6 lacks this field, so nodes send it
+    /// beside the result.
     #[serde(skip)]
     pub outside_reach_ns: Option<u64>,
 }
@@ -24,7 +25,7 @@ pub struct SearchResult {
 /// A trace that matches.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Found {
-    /// The start of the newest span by which it was found, or the edge of the window if that span is outside.
+    /// The start of the newest span by which the trace was found, or the edge of the window if that span is outside.
     pub time_ns: u64,
     /// The trace as a whole.
     pub summary: TraceSummary,
@@ -35,17 +36,17 @@ pub struct Found {
 /// What lists show of a trace.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct TraceSummary {
-    /// Its id.
+    /// The id of the trace.
     pub trace_id: TraceId,
-    /// The service and the name of its root span; `None` while that hasn't arrived.
+    /// The service and the name of the root span, or `None` while that span hasn't arrived.
     pub root: Option<(Text, Text)>,
-    /// The start of its first span.
+    /// The start of the trace's first span.
     pub start_ns: u64,
-    /// From then to the last end of a span.
+    /// The time from `start_ns` to the last end of a span.
     pub duration_ns: u64,
     /// How many spans have a parent that is missing.
     pub orphans: u64,
-    /// Its services, by name.
+    /// The services of the trace, sorted by name.
     pub services: Vec<ServiceSummary>,
 }
 
@@ -54,18 +55,18 @@ pub struct TraceSummary {
 pub struct ServiceSummary {
     /// The name of the service.
     pub name: Text,
-    /// The number of its spans.
+    /// The number of the service's spans.
     pub spans: u64,
-    /// How many of them failed.
+    /// How many of the service's spans failed.
     pub errors: u64,
 }
 
 /// Spans of one trace that match together.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct SpanSet {
-    /// The first of them.
+    /// The first spans of the set.
     pub spans: Vec<MatchedSpan>,
-    /// The number of all.
+    /// The total number of spans in the set.
     pub matched: u64,
     /// What the pipeline has grouped by or computed, such as `count()`.
     pub attributes: Vec<Attribute>,
@@ -74,13 +75,13 @@ pub struct SpanSet {
 /// A span of a [`SpanSet`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct MatchedSpan {
-    /// Its id.
+    /// The id of the span.
     pub span_id: SpanId,
-    /// Its name.
+    /// The name of the span.
     pub name: Text,
-    /// Its start.
+    /// The start of the span, in nanoseconds.
     pub start_ns: u64,
-    /// Its duration.
+    /// The duration of the span, in nanoseconds.
     pub duration_ns: u64,
     /// The attributes that the query names or selects.
     pub attributes: Vec<Attribute>,

@@ -13,7 +13,8 @@ use crate::{necessary, traceql};
 pub struct TagTraces(Stage);
 
 impl TagTraces {
-    /// `None` if [`tag_filter`](crate::tag_filter) already matches no other spans than it should.
+    /// Returns `None` if [`tag_filter`](crate::tag_filter) already matches only the right spans, so that no traces have
+    /// to be checked.
     pub fn new(traceql: &str) -> Result<Option<TagTraces>, QueryError> {
         let mut stage = traceql::compile(traceql)?.stage;
         while let Stage::Pipeline(stages) = &mut stage
@@ -30,7 +31,7 @@ impl TagTraces {
         necessary::filter(&self.0)
     }
 
-    /// Whether it selects any span of this trace.
+    /// Whether the `{ … }` selects any span of this trace.
     pub fn matches(&self, spans: &[Span]) -> bool {
         !Trace::new(spans, &summarize(spans)).evaluate(&self.0).is_empty()
     }

@@ -12,7 +12,8 @@ pub(crate) struct Tree<'a> {
     nodes: Vec<Node>,
 }
 
-/// `left` and `right` are those of the nested set model: they enclose the numbers of all descendants.
+/// A span's node in the forest. `left` and `right` follow the nested set model: they enclose the numbers of all
+/// descendants.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Node {
     pub(crate) parent: Option<usize>,
@@ -23,8 +24,9 @@ pub(crate) struct Node {
 
 impl<'a> Tree<'a> {
     pub(crate) fn new(spans: &'a [Span]) -> Tree<'a> {
-        // In Zipkin, a client and its server share an id. As in Tempo, a server is then the child of the client, and any
-        // other span that of the server. Otherwise the first span with the id has the children.
+        // In Zipkin, a client and its server share an id. As in Tempo, the server is then the child of the client, and
+        // any other span with that parent id is a child of the server. In other cases, the first span with the id has
+        // the children.
         let mut ids: HashMap<_, [usize; 2]> = HashMap::with_capacity(spans.len());
         for (at, span) in spans.iter().enumerate() {
             let parents = ids.entry(span.span_id).or_insert([at; 2]);
@@ -50,9 +52,9 @@ impl<'a> Tree<'a> {
         self.nodes[at]
     }
 
-    /// Returns whether a span is the `relation` of any of `others`, which ascend.
+    /// Returns a predicate for whether a span is the `relation` of any of `others`, which must be sorted.
     ///
-    /// Its cost doesn't depend on the size of the trace, because it runs for each group of `by()`.
+    /// The cost must not depend on the size of the trace, because this runs for each group of `by()`.
     pub(crate) fn relative_of<'b>(
         &'b self,
         relation: Relation,
@@ -86,7 +88,7 @@ impl<'a> Tree<'a> {
                 })
             }
             Relation::Sibling => {
-                // The id relates the children of a missing parent.
+                // The children of a missing parent are siblings by their parent id.
                 let parent_id = move |at: usize| (self.spans[at].parent_id, nodes[at].parent);
                 let children = sorted(others.iter().map(|&other| (parent_id(other), other)));
                 Box::new(move |at| {

@@ -16,7 +16,7 @@ fn exceeded(plan: Result<Plan, QueryError>) -> &'static str {
     }
 }
 
-/// The query of this size runs, and the next larger one is refused.
+/// Checks that the query of size `largest` runs, and that the next larger one is refused.
 fn check(what: &str, largest: usize, query: impl Fn(usize) -> String) {
     assert!(found(&query(largest), &[span(1, 0)]).is_some(), "{}", query(1));
     assert_eq!(exceeded(plan(&query(largest + 1))), what);

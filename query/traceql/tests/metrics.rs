@@ -11,7 +11,7 @@ use crate::memory::{Memory, service, span};
 
 const SECOND: u64 = 1_000_000_000;
 
-/// Its steps end at 100, 110 and 120 seconds.
+/// Returns a query whose steps end at 100, 110 and 120 seconds.
 fn query(text: &str) -> MetricsQuery {
     MetricsQuery {
         text: text.to_owned(),

@@ -69,7 +69,8 @@ fn trace_ids(result: &SearchResult) -> Vec<TraceId> {
     result.traces.iter().map(|found| found.summary.trace_id).collect()
 }
 
-/// The spans that a query matches in one trace. Neither a filter nor an outline can rule out the first operand.
+/// Returns the spans that a query matches in one trace. An operand is put in front that neither a filter nor an outline
+/// can rule out, so the trace is always evaluated.
 fn plainly(query: &str, spans: &[Span]) -> BTreeSet<u64> {
     evaluated(&format!("(count() < 0) || ({query})"), spans)
         .into_iter()
@@ -205,7 +206,7 @@ fn condition() -> impl Strategy<Value = String> {
     })
 }
 
-/// It has no `!`, below which conditions are about all events.
+/// Generates a condition on events. It has no `!`, because conditions below that apply to all events.
 fn event_condition() -> impl Strategy<Value = String> {
     let leaf = (
         select(&["event.a", "event.b", ".a"][..]),

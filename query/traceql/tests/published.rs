@@ -122,7 +122,7 @@ fn attributes(owner: &Json) -> Vec<Attribute> {
     list(owner, "attributes").map(attribute).collect()
 }
 
-/// Reads of OTLP's JSON what the searches look at.
+/// Reads the parts of OTLP's JSON that the searches look at.
 fn spans(request: &Json) -> Vec<Span> {
     let mut spans = Vec::new();
     for resource in list(request, "resourceSpans") {

@@ -23,7 +23,8 @@ fn outcome(result: &SearchResult) -> (Vec<u64>, Option<u64>) {
     (times_ns.collect(), result.searched_back_to_ns)
 }
 
-/// Fails after a number of candidates in a window from 0 on, and when one trace is read.
+/// A source that fails after a number of candidates if the window includes time 0, and when the trace `unreadable` is
+/// read.
 struct Failing<'a> {
     memory: Memory<'a>,
     candidates: usize,
@@ -221,7 +222,7 @@ fn a_search_says_so_if_it_has_not_looked_at_all_traces_that_may_be_long() {
 fn a_search_says_how_far_it_got_if_too_many_traces_lie_outside_of_the_window() {
     const SECOND_NS: u64 = 1_000_000_000;
     const EDGE_NS: u64 = 10_000 * SECOND_NS;
-    /// Has this many candidates, a nanosecond apart and from this time on, and none of their spans.
+    /// A source with this many candidates, a nanosecond apart from this time on, and none of their spans.
     struct Crowd(usize, u64);
 
     impl Source for Crowd {
@@ -269,7 +270,7 @@ fn a_search_says_how_far_it_got_if_too_many_traces_lie_outside_of_the_window() {
 
 #[test]
 fn traces_that_their_outlines_rule_out_are_not_read() {
-    /// Has outlines, and no spans.
+    /// A source that has outlines, and no spans.
     struct Outlined<'a>(Memory<'a>);
 
     impl Source for Outlined<'_> {
@@ -334,7 +335,7 @@ fn spans_beyond_the_limit_of_a_set_are_counted() {
     );
 }
 
-/// Omits spans of the traces with odd ids.
+/// A source that omits spans of the traces with odd ids.
 struct Truncating<'a>(Memory<'a>);
 
 impl Source for Truncating<'_> {

@@ -1,4 +1,4 @@
-//! The PromQL engine: plans and evaluates queries over a read trait. The syntax and the values are those of
+//! The PromQL engine: plans and evaluates queries over a read trait. The syntax and the values are defined in
 //! `query/promql`, and are exported here too.
 
 pub mod eval;

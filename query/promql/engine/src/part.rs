@@ -19,13 +19,13 @@ use crate::value::{Abort, Annotation, EvalStats};
 /// A part of a query, and at which times it is wanted.
 #[derive(Clone, Copy)]
 pub struct PartRequest<'a> {
-    /// The whole query: positions and `start()` mean the same as in it.
+    /// The whole query. Positions and `start()` in the part refer to it.
     pub query: &'a Expr,
     /// The matchers of the only selector in the part.
     pub matchers: &'a [Matcher],
     /// As [`EvalOptions::abort`](crate::EvalOptions::abort).
     pub abort: &'a (dyn Fn() -> Option<Abort> + Sync),
-    /// The rest, which is the same in every process that parses the query.
+    /// The rest of the request, which is the same in every process that parses the query.
     pub spec: PartSpec,
 }
 
@@ -67,27 +67,28 @@ pub struct PartSpec {
     pub max_steps: u64,
 }
 
-/// A series of a part's result, or what one place knows of a group.
+/// A series of a part's result, or one place's partial state of a group.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct PartSeries {
-    /// Its labels.
+    /// The labels of the series or the group.
     pub labels: Labels,
-    /// Whether it loses the metric's name, type and unit in the final result. Until then they are among the labels.
+    /// Whether the series loses the metric's name, type and unit in the final result. Until then they are among the
+    /// labels.
     pub loses_metadata: bool,
     /// The steps with a sample, ascending.
     pub steps: Vec<u32>,
-    /// One number for each of `steps`, in each of the columns: one column for samples, and for a group as many as the
-    /// state of its aggregation has.
+    /// Columns with one number for each of `steps`. A series of samples has one column. A group has one for each number
+    /// in the state of its aggregation.
     pub columns: Vec<Vec<f64>>,
     /// Samples that are histograms: the index in `steps`, ascending, and the histogram.
     pub histograms: Vec<(u32, Arc<Histogram>)>,
 }
 
-/// What ends a part's answer.
+/// The information that follows the series in a part's answer.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct PartEnd {
-    /// Metric name, type and unit of the series that were read, if there were any and if the part drops them: that of
-    /// all places must be the same.
+    /// The metric name, type and unit of the series that were read, if there were any and if the part drops them. They
+    /// must be the same in all places.
     pub metadata: Option<Labels>,
     /// As [`Evaluated::warnings`](crate::Evaluated::warnings).
     pub warnings: Vec<Annotation>,
@@ -100,7 +101,7 @@ pub struct PartEnd {
 /// A part's result in one place.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct PartAnswer {
-    /// In any order.
+    /// The series, in any order.
     pub series: Vec<PartSeries>,
     /// The metadata, annotations and statistics that follow the series.
     pub end: PartEnd,

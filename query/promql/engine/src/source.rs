@@ -22,9 +22,9 @@ pub struct SelectRequest<'a> {
     pub start_ms: i64,
     /// The newest sample the query can use, Unix milliseconds, inclusive.
     pub end_ms: i64,
-    /// All of them hold for a selected series.
+    /// A selected series must pass all of these matchers.
     pub matchers: &'a [Matcher],
-    /// What the samples are for; a source may ignore it.
+    /// What the samples are for. A source may ignore the hints.
     pub hints: SelectHints<'a>,
 }
 
@@ -51,8 +51,8 @@ pub struct FitRequest<'a> {
     pub expr: &'a Expr,
     /// What is fitted.
     pub model: Model,
-    /// Ascending, and without the metric's name, type and unit. Of several series that differ only in those, the largest
-    /// value counts.
+    /// The series, in ascending order, and without the metric's name, type and unit. If several series differ only in
+    /// those, the largest value counts.
     pub series: &'a [Labels],
     /// The points at which the histories end, ascending. There is at least one.
     pub ends: &'a [i64],
@@ -75,8 +75,9 @@ pub type Fits = Vec<Vec<Option<Arc<Fit>>>>;
 
 /// Where a query reads its samples.
 pub trait Source: Send + Sync {
-    /// The series that match, each once. They should ascend by labels: the order decides ties (`topk`), the last
-    /// bits of sums, and the order of an instant vector. Samples outside the requested times do no harm.
+    /// Returns the series that match, each once. They should be sorted by labels, because their order decides ties
+    /// (`topk`), the last bits of sums, and the order of an instant vector. Samples outside the requested times do no
+    /// harm.
     fn select(&self, request: &SelectRequest<'_>) -> Result<Vec<Box<dyn SeriesCursor>>, SourceError>;
 
     /// Whether [`Source::evaluate`] is worth asking.
@@ -124,18 +125,19 @@ pub trait SeriesCursor: Send {
     /// The series' labels, its name included.
     fn labels(&self) -> &Labels;
 
-    /// How many series it stands for; more than one only under [`Needs::count_only`].
+    /// Returns how many series the cursor stands for. That is more than one only under [`Needs::count_only`].
     fn stands_for(&self) -> u32 {
         1
     }
 
-    /// The memory of the samples that it has fetched already.
+    /// Returns the memory of the samples that the cursor has fetched already.
     fn samples_bytes(&self) -> usize {
         0
     }
 
     /// Appends the samples to `out`, which the caller has cleared, in strictly ascending time. Stale markers stay in
-    /// with their exact bits; hints of histograms are not looked at, but for gauges. It is called at most once; what a cursor holds can be freed with it.
+    /// with their exact bits. The hints of histograms are ignored, except that for gauges. The method is called at most
+    /// once, so it may free what the cursor holds.
     fn samples(&mut self, out: &mut SampleColumns) -> Result<(), SourceError>;
 }
 

@@ -1,5 +1,5 @@
-//! Which queries can be answered in stretches of steps, at different times, and what each step looks at: the query
-//! cache needs both to reuse results for other ranges.
+//! Decides which queries can be evaluated in separate ranges of steps, at different times, and which samples each step
+//! reads. The query cache needs both to reuse results for other ranges.
 
 use quorate_series::{MatchOp, Matcher};
 use quorate_statistics::history::REACH_MS;
@@ -13,12 +13,13 @@ use crate::ast::{VectorMatching, VectorSelector};
 /// The label that holds the metric's name.
 const NAME: &str = "__name__";
 
-/// The samples that a step looks at: inclusive, in milliseconds after the step's time, mostly below zero.
+/// The times of the samples that a step reads, inclusive, in milliseconds relative to the step's time. They are usually
+/// negative.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Reach {
-    /// No older ones.
+    /// The oldest time that is read.
     pub oldest_ms: i64,
-    /// No newer ones.
+    /// The newest time that is read.
     pub newest_ms: i64,
 }
 
@@ -38,7 +39,7 @@ impl Reach {
         }
     }
 
-    /// What is looked at if this is evaluated at all times that `outer` reaches.
+    /// Returns the reach of an expression that has this reach and is evaluated at all times that `outer` reaches.
     fn within(self, outer: Reach) -> Reach {
         Reach {
             oldest_ms: self.oldest_ms.saturating_add(outer.oldest_ms),
@@ -47,12 +48,12 @@ impl Reach {
     }
 }
 
-/// What the steps of a range query look at, if each of them comes to the same bits whatever other steps the query has.
-/// `None` if that isn't known of the expression, or if it reads nothing. Prometheus's experimental functions and `@`
-/// are not looked into.
+/// Returns which samples each step of a range query reads, if every step has the same result, to the bit, whatever
+/// other steps the query has. Returns `None` if that isn't known for the expression, or if it reads nothing.
+/// Prometheus's experimental functions and `@` are not analyzed.
 ///
-/// It holds for evaluations that read no native histograms, whose hints about resets depend on the samples before, and
-/// that have no annotations, because those apply to all steps together.
+/// The result holds only for evaluations that read no native histograms, whose hints about resets depend on the samples
+/// before, and that have no annotations, because those apply to all steps together.
 pub fn reach(expr: &Expr, lookback_ms: i64) -> Option<Reach> {
     looks(expr, lookback_ms)?.reach
 }
@@ -60,12 +61,12 @@ pub fn reach(expr: &Expr, lookback_ms: i64) -> Option<Reach> {
 /// What is known of an expression.
 #[derive(Clone, Copy)]
 struct Looks {
-    /// `None` if it reads nothing.
+    /// The samples that the expression reads, or `None` if it reads nothing.
     reach: Option<Reach>,
-    /// Whether its series come in an order that has nothing to do with the other steps. Where series become one, the
-    /// order depends on all of them, and on it the last bits of sums and who wins a tie.
+    /// Whether the order of the expression's series is independent of the other steps. Where series are merged, their
+    /// order depends on all steps. The order decides the last bits of sums, and who wins a tie.
     in_order: bool,
-    /// Whether all series have the same metric name, or none, so that they stay apart without it.
+    /// Whether all series have the same metric name, or none, so that they stay distinct without it.
     of_one_metric: bool,
 }
 
@@ -87,7 +88,7 @@ impl Looks {
         }
     }
 
-    /// The same facts for series that may have lost their names.
+    /// Returns the facts that hold after the series may have lost their names.
     fn nameless(self) -> Looks {
         self.in_order(self.in_order && self.of_one_metric)
     }
@@ -160,7 +161,7 @@ fn aggregated(aggregate: &AggregateExpr, lookback_ms: i64) -> Option<Looks> {
     match aggregate.op {
         Op::Count | Op::Group => Some(all.in_order(true)),
         Op::CountValues => Some(all.in_order(false)),
-        // The order of a single step is that of the values.
+        // With a single step, the result is ordered by value.
         Op::Topk | Op::Bottomk => input.in_order.then(|| input.and(all).in_order(false)),
         Op::Sum | Op::Avg | Op::Min | Op::Max | Op::Stddev | Op::Stdvar | Op::Quantile => {
             input.in_order.then(|| all.in_order(true))
@@ -186,7 +187,7 @@ fn called(call: &Call, lookback_ms: i64) -> Option<Looks> {
         Results::One => Some(all.in_order(true)),
         Results::Relabelled => Some(all.in_order(false)),
         Results::Gathered => all.in_order.then(|| all.in_order(false)),
-        // Whether it warns depends on how many steps there are.
+        // Whether a sort warns depends on how many steps there are.
         Results::Sorted => None,
     }
 }
@@ -203,7 +204,7 @@ fn combined(binary: &BinaryExpr, lookback_ms: i64) -> Option<Looks> {
     match binary.op {
         BinaryOp::And | BinaryOp::Unless => Some(all.in_order(left.in_order)),
         BinaryOp::Or => Some(all.in_order(false)),
-        // Whether a match is one too many may depend on the series that came first of all.
+        // Whether a match counts as a duplicate may depend on which series came first over all steps.
         op if op.is_comparison()
             && !binary.bool_modifier
             && matching.cardinality != Cardinality::OneToOne =>

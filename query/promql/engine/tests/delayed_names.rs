@@ -83,6 +83,6 @@ fn the_final_result_has_no_names() {
             "{query}: {got:?}"
         );
     }
-    // What only selects keeps them.
+    // Operations that only select samples keep the names.
     assert!(labels("last_over_time(x[2m]) > 0", true).unwrap()[0].contains("a_total"));
 }

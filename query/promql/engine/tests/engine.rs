@@ -164,7 +164,7 @@ fn what_is_kept_for_later_has_no_query_refused() {
     };
     let source = Generated::new(500);
     assert!(range("sum(m) / count(m)", &source, &options).is_ok());
-    // Once in vain, then for each of the two.
+    // The first attempt, with the cache, exceeds the limit. The second selects once for each operand.
     assert_eq!(source.requests().len(), 3);
 }
 

@@ -1,4 +1,4 @@
-//! What queries give where a feature that changes results is off, as it is unless somebody asks for it.
+//! The results of queries while the features that change results are off, which is the default.
 
 use quorate_query::Features;
 use quorate_query::promqltest::{Memory, Places, Settings, TestStorage, run_script};

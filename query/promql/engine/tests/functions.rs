@@ -1,5 +1,5 @@
-//! What the table says about each function is what the engine does. A fact that is wrong there gives wrong answers: an
-//! evaluation left out, or done where not all series are.
+//! Checks that the engine does what the table says about each function. A wrong fact in the table gives wrong answers:
+//! an evaluation is left out, or runs where only some of the series are.
 
 use std::sync::Mutex;
 
@@ -13,8 +13,8 @@ use quorate_query::{SampleColumns, SelectRequest, SeriesCursor, Source, SourceEr
 use quorate_query::{eval_instant, eval_range, parse};
 use quorate_series::{Labels, Matcher};
 
-/// In order of their labels. The values of `m` fall before the window of 5m at [`NOW_MS`], and its last sample is of a
-/// counter that began anew. The buckets of `h` change while its count and its sum stay.
+/// The series, in the order of their labels. The values of `m` decrease before the window of 5m at [`NOW_MS`], and its
+/// last sample is of a counter that was reset. The buckets of `h` change while its count and its sum stay the same.
 const SERIES: [&str; 9] = [
     "b{le=\"+Inf\"} 4x10",
     "b{le=\"0.3\"} 1x10",
@@ -48,7 +48,7 @@ fn memory(series: &[&str]) -> Memory {
     memory
 }
 
-/// A call of the function with this vector or range vector, and with the arguments that may be missing or without.
+/// Returns a call of the function with this vector or range vector. `with_optional` adds the optional arguments.
 fn call(func: &FunctionSpec, vector: &str, range: &str, with_optional: bool) -> String {
     let required = match func.variadic {
         Variadic::UpTo(_) if !with_optional => func.arg_types.len() - 1,
@@ -167,7 +167,7 @@ fn time_matters_where_the_table_says_so() {
 fn functions_of_each_series_give_the_same_series_by_series() {
     let whole = memory(&SERIES);
     let mut apart: Vec<Memory> = SERIES.iter().map(|series| memory(&[series])).collect();
-    // There are places without any of the series too.
+    // Add a place that has none of the series.
     apart.push(memory(&[]));
     for func in FUNCTIONS {
         let (mut is_same, mut named) = (true, Vec::new());
@@ -293,7 +293,7 @@ fn selectors_are_asked_for_times_where_the_table_says_so() {
     }
 }
 
-/// Notes what is selected.
+/// A source that records what is selected.
 struct Noting {
     source: Memory,
     selected: Mutex<Vec<Vec<Matcher>>>,
@@ -328,7 +328,8 @@ fn nothing_is_read_but_what_the_expression_says() {
     }
 }
 
-/// Gives series as a source may that knows which of their labels are looked at: without the others, in any order.
+/// A source that uses the hint of which labels are needed: it leaves out the other labels, and returns the series in
+/// any order.
 struct Reduced(Memory);
 
 struct ReducedSeries {
@@ -364,7 +365,7 @@ impl Source for Reduced {
 
 #[test]
 fn aggregations_see_what_they_need() {
-    // In another order the sum is another one.
+    // In another order the sum would be different.
     let series = [
         "x{a=\"1\",job=\"j\"} 1e308x10",
         "x{a=\"2\",job=\"j\"} 1e308x10",
@@ -378,7 +379,7 @@ fn aggregations_see_what_they_need() {
     }
 }
 
-/// Gives each series for three where they are only counted.
+/// A source in which each series stands for three, if series are only counted.
 struct Thrice(Memory);
 
 struct ThriceSeries(Box<dyn SeriesCursor>);

@@ -49,7 +49,7 @@ fn long_and_deep_queries_are_refused_by_the_parser() {
                 "",
             ),
             ("a{b=~\"((a{1,1000}){1,1000}){1,1000}\"}".to_owned(), ""),
-            // Each takes megabytes once it is compiled.
+            // Each of these expressions takes megabytes once it is compiled.
             (
                 format!("{{{}}}", "b=~\"((\\\\pL{10}){9})*\",".repeat(1_000)),
                 "more than the 33554432 bytes of memory allowed",

@@ -10,8 +10,8 @@ use quorate_query::{SampleColumns, SelectRequest, SeriesCursor, Source, SourceEr
 use quorate_query::{eval_instant, eval_range, parse};
 use quorate_series::{Histogram, Labels};
 
-/// `$` is a selector. With how often series are read if all are the same, first in one place and then in several, where
-/// parts are evaluated.
+/// Queries in which `$` stands for a selector. The numbers say how often series are read if all selectors are equal:
+/// first with one place, and then with several that evaluate parts.
 const QUERIES: [(&str, usize, usize); 17] = [
     ("$ + $", 1, 1),
     ("rate($[1m]) / (rate($[1m]) + rate($[2m]))", 2, 2),
@@ -115,8 +115,8 @@ fn evaluate(query: &str, source: &dyn Source, is_range: bool) -> (Evaluated, usi
     )
 }
 
-/// The query with a selector for each `$`: the same series each time, but the number that `number` makes of its place is
-/// written with it.
+/// Replaces each `$` with a selector of the same series. The text of each selector contains the number that `number`
+/// returns for its position, so the caller decides which selectors are equal.
 fn spelled(template: &str, number: impl Fn(usize) -> usize) -> String {
     let mut pieces = template.split('$').enumerate();
     let mut query = pieces.next().unwrap().1.to_owned();

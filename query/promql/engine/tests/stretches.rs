@@ -1,5 +1,5 @@
-//! What [`reach`] says: a query evaluated in two stretches of steps, over the samples that these look at alone, comes to
-//! the same bits as evaluated at once.
+//! Checks the promise of [`reach`]: a query that is evaluated in two ranges of steps, each over only the samples that
+//! it reads, gives the same bits as when it is evaluated at once.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +33,7 @@ fn sample() -> impl Strategy<Value = f64> {
     ]
 }
 
-/// Samples now and then, or of a while only, as of something that was replaced.
+/// Generates samples at random times, either throughout or only for a while, as for a series that was replaced.
 fn samples() -> impl Strategy<Value = BTreeMap<i64, f64>> {
     let all = proptest::collection::btree_map(0_i64..600, sample(), 0..60);
     (all, prop_oneof![Just((0, 600)), (0_i64..400, 50_i64..200)]).prop_map(|(all, (from, length))| {

@@ -38,7 +38,7 @@ struct Readers {
 }
 
 impl Readers {
-    /// Notes this thread, and waits until there are `count`.
+    /// Records this thread, and waits until `count` threads have joined.
     fn join(&self, count: usize) {
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         seen.insert(thread::current().id());
@@ -54,7 +54,7 @@ impl Readers {
     }
 }
 
-/// Counters that waver and fall back now and then; `h` is one of histograms.
+/// Counters that rise unevenly and are reset now and then. `h` is a counter of histograms.
 struct Noise {
     threads: usize,
     readers: Arc<Readers>,
@@ -75,7 +75,7 @@ impl SeriesCursor for Cursor {
     }
 
     fn samples(&mut self, out: &mut SampleColumns) -> Result<(), SourceError> {
-        // What the first series costs says whether more threads are worth it.
+        // The first series doesn't wait, because the engine reads it alone to decide whether more threads are worth it.
         if self.number > 0 {
             self.readers.join(self.threads);
         }

@@ -29,20 +29,19 @@ pub struct AggregateSpec {
     pub name: &'static str,
     /// The type of the parameter before the vector, if there is one.
     pub param_type: Option<ValueType>,
-    /// Whether Prometheus hides it behind a feature flag.
+    /// Whether Prometheus hides the aggregation behind a feature flag.
     pub experimental: bool,
-    /// How it has to see the series of a group.
+    /// How the aggregation has to see the series of a group.
     pub input: GroupInput,
 }
 
 /// How an aggregation has to see the series of a group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum GroupInput {
-    /// One by one in any order, without the labels that don't make the group. Results of several places can be made
-    /// one.
+    /// One by one in any order, and only the labels of the group are needed. Results from several places can be merged.
     AnyOrder,
-    /// One by one in the order of their labels, on which the last bits depend. Results of several places can be made
-    /// one.
+    /// One by one in the order of their labels, on which the last bits depend. Results from several places can be
+    /// merged.
     InOrder,
     /// All at once, in the order of their labels.
     Whole,
@@ -67,7 +66,7 @@ impl AggregateOp {
         AggregateOp::LimitRatio,
     ];
 
-    /// What is known about it.
+    /// Returns what is known about the aggregation.
     #[inline]
     pub const fn spec(self) -> AggregateSpec {
         use GroupInput::{AnyOrder, InOrder, Whole};
@@ -123,7 +122,7 @@ const fn experimental(name: &'static str, param_type: Option<ValueType>, input: 
 /// Which labels make a group.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Grouping {
-    /// `by (…)`; an aggregation without a clause is `By` of nothing.
+    /// `by (…)`. An aggregation without a clause is `By` with an empty list.
     By(Vec<String>),
     /// `without (…)`.
     Without(Vec<String>),

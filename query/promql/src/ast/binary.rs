@@ -92,7 +92,7 @@ impl BinaryOp {
         }
     }
 
-    /// Whether it compares, and so filters unless `bool` is written.
+    /// Whether the operator is a comparison, which filters unless `bool` is written.
     #[inline]
     pub fn is_comparison(self) -> bool {
         matches!(
@@ -101,7 +101,7 @@ impl BinaryOp {
         )
     }
 
-    /// Whether it is `and`, `or` or `unless`.
+    /// Whether the operator is `and`, `or` or `unless`.
     #[inline]
     pub fn is_set(self) -> bool {
         matches!(self, BinaryOp::And | BinaryOp::Or | BinaryOp::Unless)
@@ -121,7 +121,7 @@ pub enum Cardinality {
     ManyToMany,
 }
 
-/// How series of two vectors find each other.
+/// How the series of two vectors are matched.
 #[derive(Clone, Debug)]
 pub struct VectorMatching {
     /// How many series of each side may match.
@@ -159,9 +159,9 @@ pub struct BinaryExpr {
     pub lhs: Expr,
     /// Right operand.
     pub rhs: Expr,
-    /// How the sides match; always there when both are vectors, and only then.
+    /// How the sides match. This is `Some` exactly when both are vectors.
     pub matching: Option<VectorMatching>,
-    /// Whether a comparison answers 0 or 1.
+    /// Whether a comparison returns 0 or 1 instead of filtering.
     pub bool_modifier: bool,
 }
 
@@ -171,7 +171,7 @@ impl BinaryExpr {
         Span::new(self.lhs.start(), self.rhs.span().end)
     }
 
-    /// This node with another left operand and copies of all else.
+    /// Returns a copy of this node with another left operand.
     fn with_lhs(&self, lhs: Expr) -> BinaryExpr {
         BinaryExpr {
             op: self.op,

@@ -1,7 +1,7 @@
 //! What is known about each function of PromQL.
 //!
-//! A new function is a row in `table`. It says which of the `families` the function belongs to, or has facts of its
-//! own, and names the code that evaluates it in `evaluation`, which the compiler then asks for.
+//! A new function is a row in `table`. The row says which of the `families` the function belongs to, or gives its own
+//! facts. It also names a variant in `evaluation`, for which the compiler then requires an implementation.
 
 mod evaluation;
 mod facts;
@@ -22,7 +22,7 @@ pub use table::FUNCTIONS;
 pub enum Variadic {
     /// Exactly the listed ones.
     Fixed,
-    /// The last listed argument may be missing, or there and repeated up to this many times.
+    /// The last listed argument may be missing, or occur up to this many times.
     UpTo(usize),
     /// The last listed argument may be missing or repeated without limit.
     Unlimited,
@@ -39,21 +39,21 @@ pub struct FunctionSpec {
     pub variadic: Variadic,
     /// What a call evaluates to.
     pub return_type: ValueType,
-    /// Whether Prometheus hides it behind a feature flag.
+    /// Whether Prometheus hides the function behind a feature flag.
     pub experimental: bool,
-    /// What others rely on.
+    /// The properties of the function that planning relies on.
     pub facts: Facts,
-    /// Which code evaluates it.
+    /// Which code evaluates the function.
     pub evaluation: Evaluation,
 }
 
 impl FunctionSpec {
-    /// Whether it evaluates its first argument over the past weeks by itself.
+    /// Whether the function evaluates its first argument over the past weeks by itself.
     pub fn has_baseline(&self) -> bool {
         matches!(self.evaluation, Evaluation::Baseline(_))
     }
 
-    /// Whether it is Quorate's own, which Prometheus doesn't know.
+    /// Whether the function is Quorate's own, which Prometheus doesn't know.
     pub fn is_extension(&self) -> bool {
         matches!(
             self.evaluation,

@@ -1,11 +1,11 @@
-//! What the argument of a function that compares series with their past may be.
+//! Checks the argument of a function that compares series with their past.
 
 use crate::ast::functions::{FunctionSpec, TimeUse};
 use crate::ast::{At, Call, DurationValue, Expr};
 use crate::parse::duration::DurationContext;
 
-/// The argument without its `@`, if it has one, which then applies to the call. Refuses an argument whose past would
-/// depend on the query.
+/// If the argument has an `@`, returns the argument without it, and the modifier, which then applies to the call.
+/// Refuses an argument whose past would depend on the query.
 pub fn unpinned(call: &Call) -> Result<Option<(Expr, At)>, String> {
     let refuse = |what: &str| Err(format!("the argument of {} {what}", call.func.name));
     let argument = &call.args[0];

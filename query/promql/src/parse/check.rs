@@ -137,7 +137,7 @@ impl Checker<'_> {
         Ok(func.return_type)
     }
 
-    /// An argument that only carries matchers, which may match empty.
+    /// Checks an argument that only carries matchers. Unlike in a selector, all of them may match the empty string.
     fn look_up(&self, arg: &mut Expr, context: &str) -> Result<(), ParseError> {
         if let Expr::VectorSelector(selector) = arg {
             if selector.name.is_some() {
@@ -150,7 +150,7 @@ impl Checker<'_> {
         Err(self.error(arg.span(), "expected label selectors only"))
     }
 
-    /// A binary expression and all those down its left operands, lowest first, without recursion.
+    /// Checks a binary expression and the chain of its left operands, innermost first, without recursion.
     fn chain(&self, expr: &mut Expr) -> Result<ValueType, ParseError> {
         let placeholder = || {
             Expr::Number(NumberLiteral {
@@ -232,7 +232,7 @@ impl Checker<'_> {
         Ok(ValueType::Vector)
     }
 
-    /// A label can't both be matched on and be copied.
+    /// Refuses a label that is both matched on and copied.
     fn matching_labels(&self, node: &BinaryExpr) -> Result<(), ParseError> {
         let Some(matching) = node.matching.as_ref().filter(|matching| matching.on) else {
             return Ok(());
@@ -274,7 +274,7 @@ impl Checker<'_> {
         Ok(())
     }
 
-    /// From the operator to its last modifier.
+    /// Returns the span from the operator to its last modifier.
     fn operator_span(&self, node: &BinaryExpr) -> Span {
         let (from, to) = (node.lhs.span().end, node.rhs.span().start);
         let between = self.query.get(from as usize..to as usize).unwrap_or_default();

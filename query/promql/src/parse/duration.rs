@@ -24,15 +24,16 @@ pub enum DurationError {
     /// Nothing is there.
     #[error("empty duration string")]
     Empty,
-    /// It doesn't follow `1y2w3d4h5m6s7ms`.
+    /// The text doesn't have the form `1y2w3d4h5m6s7ms`.
     #[error("not a valid duration string: {}", crate::parse::quote(.0.as_bytes()))]
     Invalid(String),
-    /// It is longer than about 292 years.
+    /// The duration is longer than about 292 years.
     #[error("duration out of range")]
     OutOfRange,
 }
 
-/// Reads a duration like `1h30m` into milliseconds. Units stand in order, each at most once; `0` needs none.
+/// Reads a duration like `1h30m` into milliseconds. Units must be in descending order, each at most once. `0` needs no
+/// unit.
 pub fn parse_duration(text: &str) -> Result<i64, DurationError> {
     let invalid = || DurationError::Invalid(text.to_owned());
     match text {
@@ -99,12 +100,12 @@ pub(crate) fn seconds_to_ms(seconds: f64) -> Option<i64> {
     (millis.abs() <= LONGEST_MS as f64).then_some(millis as i64)
 }
 
-/// What duration arithmetic may ask of the query around it.
+/// The properties of the query that duration arithmetic may use.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct DurationContext {
     /// `step()`: distance of the evaluations; 0 for an instant query.
     pub step_ms: i64,
-    /// `range()`: end less start; 0 for an instant query.
+    /// `range()`: the end minus the start, or 0 for an instant query.
     pub range_ms: i64,
 }
 
@@ -144,7 +145,7 @@ impl DurationValue {
 }
 
 impl DurationExpr {
-    /// Where it was written.
+    /// Returns the position of the expression in the query.
     pub fn span(&self) -> Span {
         match self {
             DurationExpr::Number(number) => number.span,
@@ -157,7 +158,7 @@ impl DurationExpr {
         }
     }
 
-    /// Works the arithmetic out, in milliseconds cut towards zero.
+    /// Evaluates the arithmetic. The result is in milliseconds, truncated towards zero.
     pub fn resolve_ms(&self, context: DurationContext) -> Result<i64, DurationExprError> {
         let millis = (self.seconds(context)? * 1000.0).trunc();
         if millis.abs() <= LONGEST_MS as f64 {

@@ -8,7 +8,8 @@ use crate::parse::token::{Keyword, TokenKind};
 
 const EXPECTED: &str = "number, duration, step(), or range()";
 
-/// `+` and `-` bind least, then signs with `*`, `/` and `%`, then `^`.
+/// The precedence of a sign's operand. `+` and `-` bind least tightly, then come signs together with `*`, `/` and `%`,
+/// and then `^`.
 const SIGN_OPERAND_PRECEDENCE: u8 = 3;
 
 impl Parser<'_> {
@@ -84,7 +85,7 @@ impl Parser<'_> {
         let is_word = self
             .text(first.span)
             .starts_with(|first: char| first.is_ascii_alphabetic());
-        // `inf` and `nan` are numbers, but no durations.
+        // `inf` and `nan` are numbers, but not durations.
         if !is_word && let Some(number) = self.accept_number()? {
             return Ok(DurationExpr::Number(number));
         }
@@ -135,7 +136,7 @@ impl Parser<'_> {
         }
     }
 
-    /// Takes a sign, if one is there; answers where it stands and whether it is a minus.
+    /// Takes a sign, if there is one. Returns its position and whether it is a minus.
     pub(super) fn accept_sign(&mut self) -> Option<(Span, bool)> {
         let negative = match self.peek_kind() {
             TokenKind::Operator(BinaryOp::Add) => false,
@@ -149,7 +150,7 @@ impl Parser<'_> {
 /// How many operators one level of duration arithmetic may chain: its tree is walked with recursion.
 const MAX_OPERATORS: usize = 64;
 
-/// A sign before a number is part of the number.
+/// Applies a sign to its operand. A sign before a number becomes part of the number.
 fn signed(sign: Span, negative: bool, operand: DurationExpr) -> DurationExpr {
     let span = sign.to(operand.span());
     match operand {

@@ -11,7 +11,7 @@ use crate::parse::ParseError;
 use crate::parse::parser::Parser;
 use crate::parse::token::{Keyword, OtherUse, TokenKind};
 
-/// What a sign's operand binds at least: `-a ^ b` is `-(a ^ b)`, `-a * b` is `(-a) * b`.
+/// The lowest precedence of operators within a sign's operand: `-a ^ b` is `-(a ^ b)`, but `-a * b` is `(-a) * b`.
 const SIGN_OPERAND_PRECEDENCE: u8 = 6;
 
 impl Parser<'_> {
@@ -78,7 +78,7 @@ impl Parser<'_> {
         })
     }
 
-    /// What stands between an operator and its right operand.
+    /// Parses the modifiers between an operator and its right operand.
     fn binary_modifiers(&mut self) -> Result<(bool, VectorMatching), ParseError> {
         let bool_modifier = self.accept_keyword(Keyword::Bool).is_some();
         let mut matching = VectorMatching {
@@ -152,7 +152,7 @@ impl Parser<'_> {
             labels.push(match token.kind {
                 TokenKind::String => self.unquote_utf8(token, "label name")?,
                 kind if kind.names_label() => self.text(token.span).to_owned(),
-                // `inf` and `nan` are words too.
+                // `inf` and `nan` are lexed as numbers, but are valid label names too.
                 TokenKind::Number
                     if self
                         .text(token.span)
@@ -215,7 +215,7 @@ impl Parser<'_> {
     fn call(&mut self) -> Result<Expr, ParseError> {
         let name = self.advance();
         let args = self.arguments()?;
-        // Prometheus's own functions are lower case; `START()` is the keyword.
+        // Names of functions are case-sensitive, but keywords are not, so `START()` calls `start`.
         let written = self.text(name.span);
         let lowered = written.to_ascii_lowercase();
         let searched = if matches!(name.kind, TokenKind::Keyword(_)) {

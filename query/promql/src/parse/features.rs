@@ -1,4 +1,4 @@
-//! What of PromQL Prometheus has behind flags (`--enable-feature`).
+//! The parts of PromQL that Prometheus hides behind flags (`--enable-feature`).
 
 use std::fmt;
 
@@ -13,7 +13,8 @@ pub struct Features {
     pub binop_fill_modifiers: bool,
     /// The metric name is dropped from the final result instead of by each function.
     pub delayed_name_removal: bool,
-    /// Since when counters count, where samples came with it, is used by `rate` and its like and read by `start_timestamp`.
+    /// Start timestamps, where samples have them, are used by `rate` and similar functions, and returned by
+    /// `start_timestamp`.
     pub use_start_timestamps: bool,
 }
 
@@ -63,7 +64,7 @@ impl Features {
         "promql-duration-expr",
     ];
 
-    /// The names of those that are on.
+    /// Returns the names of the features that are on.
     pub fn names(self) -> Vec<&'static str> {
         let on = [
             self.experimental_functions,

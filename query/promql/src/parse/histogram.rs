@@ -4,10 +4,10 @@ use quorate_series::{CounterResetHint, Histogram, histogram::Span};
 
 use crate::parse::number::parse_number;
 
-/// What is wrong, and where, in bytes from the start.
+/// An error: its byte offset from the start, and its message.
 type Wrong = (usize, String);
 
-/// Reads `key:value` pairs with spaces between them; says too whether the counter reset hint is among them.
+/// Reads `key:value` pairs with spaces between them. Also returns whether the counter reset hint is among them.
 pub(super) fn parse_histogram(text: &str) -> Result<(Histogram, bool), Wrong> {
     let mut histogram = Histogram::default();
     let (mut offset, mut negative_offset, mut has_hint) = (0, 0, false);
@@ -53,7 +53,7 @@ pub(super) fn parse_histogram(text: &str) -> Result<(Histogram, bool), Wrong> {
     Ok((histogram, has_hint))
 }
 
-/// The key and the value that begin at `at` or behind, with where they begin before them and where they end behind.
+/// Reads the next pair at or after `at`. Returns its start offset, its key, its value and its end offset.
 fn pair(text: &str, at: usize) -> Result<Option<(usize, &str, &str, usize)>, Wrong> {
     let rest = text[at..].trim_start();
     if rest.is_empty() {

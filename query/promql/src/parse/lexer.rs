@@ -76,7 +76,7 @@ struct Lexer<'a> {
     paren_depth: usize,
     in_braces: bool,
     in_brackets: bool,
-    /// Whether the brackets had their colon.
+    /// Whether the current brackets have had their colon.
     had_colon: bool,
 }
 
@@ -309,8 +309,8 @@ impl<'a> Lexer<'a> {
         ))
     }
 
-    /// Takes digits with at most one point, one exponent and single underscores between them; answers whether that
-    /// was a number, that is, whether nothing else of a word follows.
+    /// Takes digits with at most one point, one exponent and single underscores between them. Returns whether that was
+    /// a number, which means that no other characters of a word follow.
     fn number(&mut self) -> bool {
         if self.peek_byte(0) == b'0' && matches!(self.peek_byte(1), b'x' | b'X') {
             self.at += 2;
@@ -345,7 +345,7 @@ impl<'a> Lexer<'a> {
         !is_word_byte(next) && next != b'.'
     }
 
-    /// The number before the first unit is taken already; takes units and numbers to the end of the duration.
+    /// Takes units and numbers to the end of a duration. The number before the first unit must be taken already.
     fn rest_of_duration(&mut self) -> bool {
         let digits_only = self.input.as_bytes()[self.start..self.at]
             .iter()
@@ -356,7 +356,7 @@ impl<'a> Lexer<'a> {
         self.accept(b"s");
         while self.peek_byte(0).is_ascii_digit() {
             self.skip_while(|byte| byte.is_ascii_digit());
-            // Years come first.
+            // `y` is not accepted here, because years can only be the first unit.
             if !self.accept(b"smhdw") {
                 return false;
             }

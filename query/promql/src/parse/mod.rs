@@ -32,11 +32,11 @@ use crate::ast::{Expr, Span};
 use parser::Parser;
 use quorate_series::Matcher;
 
-/// The longest query that is read, in bytes, without what is in quotes. A tree takes some hundred times as much memory as
-/// its text.
+/// The longest query that is read, in bytes, not counting quoted strings. A tree takes some hundred times as much
+/// memory as its text.
 pub const MAX_QUERY_BYTES: usize = 1 << 18;
 
-/// The longest one with it: a single matcher may list tens of thousands of hosts.
+/// The longest query including its quoted strings, in bytes. A single matcher may list tens of thousands of hosts.
 pub const MAX_QUOTED_QUERY_BYTES: usize = 16 << 20;
 
 /// The most that the regular expressions of a query, or of selectors that are read together, may take in memory, in

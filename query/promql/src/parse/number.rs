@@ -1,7 +1,7 @@
 //! Numbers as Go reads them.
 
 /// Reads a number literal: decimal, hexadecimal or octal integers, floats, `Inf` and `NaN` in any case, with digits
-/// separated by `_`. Answers nothing for what isn't a number or is out of range.
+/// separated by `_`. Returns `None` if the text isn't a number or is out of range.
 pub fn parse_number(text: &str) -> Option<f64> {
     if text.eq_ignore_ascii_case("inf") {
         return Some(f64::INFINITY);

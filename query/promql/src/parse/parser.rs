@@ -1,4 +1,4 @@
-//! The parser's state: the tokens, the place among them, the depth. The grammar's parts are in `expression`,
+//! The parser's state: the tokens, the position among them, and the depth. The grammar's parts are in `expression`,
 //! `selector`, `duration_expr` and `series`.
 
 use quorate_series::quote::read_quoted;
@@ -17,7 +17,7 @@ pub(super) struct Parser<'a> {
     lex_error: Option<ParseError>,
     at: usize,
     depth: usize,
-    /// How many aggregations the place stands in; errors within one say so.
+    /// How many aggregations enclose the current position. Errors within an aggregation say so.
     pub(super) aggregations: usize,
     /// Which experimental parts are accepted.
     pub(super) features: Features,
@@ -58,7 +58,7 @@ impl<'a> Parser<'a> {
         })
     }
 
-    /// The token at the place; the last one, end or error, is never passed.
+    /// Returns the current token. The parser never moves past the last token, which is the end or an error.
     pub(super) fn peek(&self) -> Token {
         self.tokens[self.at]
     }
@@ -67,14 +67,14 @@ impl<'a> Parser<'a> {
         self.peek().kind
     }
 
-    /// The kind of the token after the one at the place.
+    /// Returns the kind of the token after the current one.
     pub(super) fn peek_second_kind(&self) -> TokenKind {
         self.tokens
             .get(self.at + 1)
             .map_or(TokenKind::End, |token| token.kind)
     }
 
-    /// Takes the token at the place.
+    /// Takes the current token.
     pub(super) fn advance(&mut self) -> Token {
         let token = self.peek();
         if !matches!(token.kind, TokenKind::End | TokenKind::Error) {
@@ -83,7 +83,7 @@ impl<'a> Parser<'a> {
         token
     }
 
-    /// Takes the token at the place if it is of this kind.
+    /// Takes the current token if it is of this kind.
     pub(super) fn accept(&mut self, kind: TokenKind) -> Option<Token> {
         (self.peek_kind() == kind).then(|| self.advance())
     }
@@ -106,7 +106,7 @@ impl<'a> Parser<'a> {
         self.expect(TokenKind::End, "", "").map(|_| ())
     }
 
-    /// End of the token before the place.
+    /// Returns the offset at which the previous token ends.
     pub(super) fn last_end(&self) -> u32 {
         self.at
             .checked_sub(1)
@@ -121,7 +121,7 @@ impl<'a> Parser<'a> {
         ParseError::new(self.input, span, message)
     }
 
-    /// The error that the token at the place doesn't fit: the lexer's own if it stopped there.
+    /// Returns the error for an unexpected current token, or the lexer's own error if it stopped there.
     pub(super) fn unexpected(&self, context: &str, expected: &str) -> ParseError {
         let token = self.peek();
         if let (TokenKind::Error, Some(error)) = (token.kind, &self.lex_error) {
@@ -144,7 +144,7 @@ impl<'a> Parser<'a> {
         self.error(token.span, message)
     }
 
-    /// Runs a part of the grammar that may contain itself, and refuses too many within each other.
+    /// Runs a part of the grammar that may contain itself, and refuses nesting that is too deep.
     pub(super) fn nested<T>(
         &mut self,
         part: impl FnOnce(&mut Self) -> Result<T, ParseError>,

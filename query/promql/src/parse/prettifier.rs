@@ -6,7 +6,7 @@ use std::fmt::{self, Write};
 use crate::ast::{AggregateExpr, BinaryExpr, Expr, UnaryOp};
 use crate::parse::printer;
 
-/// What is longer, in bytes, is split.
+/// An expression that is longer than this, in bytes, is split.
 const MAX_LINE_BYTES: usize = 100;
 
 /// The highest tree that is written: each level is indented, so the text grows with the square of the height.
@@ -68,7 +68,7 @@ fn binary(node: &BinaryExpr, level: usize, indent: &str) -> String {
     )
 }
 
-/// Whether the text has at most [`MAX_LINE_BYTES`] bytes; stops to write when it hasn't.
+/// Whether the text has at most [`MAX_LINE_BYTES`] bytes. Formatting stops as soon as it has more.
 fn fits(expr: &Expr) -> bool {
     struct Room(usize);
     impl Write for Room {

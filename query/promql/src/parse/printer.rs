@@ -59,7 +59,7 @@ impl Display for VectorSelector {
 impl Display for NumberLiteral {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         if self.is_duration {
-            // It was read from whole milliseconds.
+            // The value was parsed from whole milliseconds, so rounding restores them.
             f.write_str(&format_duration((self.value * 1000.0).round() as i64))
         } else {
             f.write_str(&format_decimal(self.value))
@@ -147,7 +147,7 @@ fn write_modifiers(f: &mut Formatter<'_>, at: Option<At>, offset: Option<&Durati
     }
 }
 
-/// What stands behind a subquery's expression.
+/// Displays the text that follows a subquery's expression.
 pub(super) struct SubquerySuffix<'a>(pub(super) &'a Subquery);
 
 impl Display for SubquerySuffix<'_> {
@@ -162,7 +162,7 @@ impl Display for SubquerySuffix<'_> {
     }
 }
 
-/// What stands before an aggregation's parentheses.
+/// Displays the text before an aggregation's parentheses.
 pub(super) struct AggregateHead<'a>(pub(super) &'a AggregateExpr);
 
 impl Display for AggregateHead<'_> {
@@ -200,7 +200,7 @@ fn write_aggregate(f: &mut Formatter<'_>, node: &AggregateExpr) -> fmt::Result {
     }
 }
 
-/// A binary expression and all those down its left operands, without recursion.
+/// Writes a binary expression and the chain of its left operands, without recursion.
 fn write_chain(f: &mut Formatter<'_>, node: &BinaryExpr) -> fmt::Result {
     let spine: Vec<&BinaryExpr> = node.left_spine().collect();
     for (position, node) in spine.into_iter().rev().enumerate() {

@@ -26,7 +26,7 @@ pub enum DescribedValue {
     Histogram {
         /// The histogram.
         histogram: Arc<Histogram>,
-        /// Whether the description says what is known of counter resets.
+        /// Whether the description has a counter reset hint.
         has_hint: bool,
     },
 }
@@ -93,7 +93,7 @@ impl Scanner<'_> {
         &self.line[self.at..]
     }
 
-    /// Answers whether anything is left.
+    /// Skips spaces, and returns whether any text is left.
     fn skip_spaces(&mut self) -> bool {
         let rest = self.rest();
         self.at += rest.len() - rest.trim_start().len();
@@ -214,7 +214,7 @@ impl Scanner<'_> {
             } else {
                 0
             };
-            // Added up as Prometheus does, not multiplied: the last bits differ.
+            // The step is added repeatedly, as in Prometheus. Multiplying it would give different last bits.
             let values_from_first = std::iter::successors(Some(first), |value| {
                 Some(step.map_or(*value, |step| value + step))
             });
@@ -253,7 +253,7 @@ impl Scanner<'_> {
         Ok(count)
     }
 
-    /// A signed decimal number, `Inf` or `NaN`. There are no hexadecimal ones: `0x3` is zero four times.
+    /// Reads a signed decimal number, `Inf` or `NaN`. There are no hexadecimal numbers: `0x3` is zero four times.
     fn number(&mut self) -> Result<f64, ParseError> {
         let negative = self.accept("-");
         if !negative {

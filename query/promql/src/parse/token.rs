@@ -66,7 +66,7 @@ pub(crate) enum OtherUse {
     Metric,
     /// The name of a metric, or of a function.
     MetricOrFunction,
-    /// Nothing: it determines what follows an operator.
+    /// Nothing else, because the keyword determines what follows an operator.
     Nothing,
 }
 
@@ -153,8 +153,8 @@ impl TokenKind {
         }
     }
 
-    /// Whether it can name a metric: identifiers, and every keyword that isn't needed to determine what follows an
-    /// operator.
+    /// Whether the token can name a metric. Identifiers can, and so can every keyword that isn't needed to determine
+    /// what follows an operator.
     pub(crate) fn names_metric(self) -> bool {
         match self {
             TokenKind::Identifier | TokenKind::MetricIdentifier | TokenKind::Aggregator(_) => true,
@@ -164,7 +164,7 @@ impl TokenKind {
         }
     }
 
-    /// Whether it can name a label in `by (…)`, `on (…)` and the like: every word can.
+    /// Whether the token can name a label in `by (…)`, `on (…)` and the like. Every word can.
     pub(crate) fn names_label(self) -> bool {
         match self {
             TokenKind::Operator(op) => op.is_set() || op == BinaryOp::Atan2,

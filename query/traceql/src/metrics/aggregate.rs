@@ -20,12 +20,12 @@ use crate::program::{as_float, scalar};
 use crate::property::Property;
 use crate::source::{Batch, Source};
 
-/// Is given the memory that the series take so far, and may end the read.
+/// A callback that gets the memory that the series take so far, and may end the read.
 type Admit<'a, E> = &'a dyn Fn(usize) -> Result<(), E>;
 
-/// What the spans of a source add to the result of a query.
+/// Computes what the spans of a source add to the result of a query.
 ///
-/// It calls `admit` with the memory that it holds, as that grows. `admit` has to fail beyond
+/// As its memory grows, the function calls `admit` with the bytes that it holds. `admit` has to fail beyond
 /// [`MAX_METRICS_BYTES`](crate::MAX_METRICS_BYTES).
 pub fn aggregate<S: Source>(
     plan: &MetricsPlan,
@@ -55,7 +55,7 @@ struct Operand {
 }
 
 impl Operand {
-    /// That of a function that only counts.
+    /// The operand of a function that only counts.
     const NONE: Operand = Operand {
         value: 0.0,
         is_float: false,
@@ -70,7 +70,7 @@ impl Operand {
     }
 }
 
-/// The bucket and the value with which a matched span counts, if it does.
+/// Tallies a matched span, and returns the bucket and the value to record for it, or `None` if it adds to no series.
 fn counted(table: &mut Table<'_>, operand: Option<Operand>) -> Option<(u8, f64)> {
     table.tally.matched_spans += 1;
     let Operand { value, is_float } = operand?;
@@ -87,7 +87,7 @@ fn counted(table: &mut Table<'_>, operand: Option<Operand>) -> Option<(u8, f64)>
 fn group<'v>(table: &mut Table<'_>, values: impl Iterator<Item = Option<&'v Value>>) -> u32 {
     let program = &table.plan.program;
     let label = |(value, (_, property)): (Option<&Value>, &(_, Property))| match value.map(scalar) {
-        // Tempo also has an empty name for the event of a span without any.
+        // Tempo also uses an empty event name for a span without events.
         None if matches!(property, Property::Stored(fields) if fields[..] == [Field::EventName]) => {
             LabelValue::Text("".into())
         }
@@ -101,7 +101,7 @@ fn group<'v>(table: &mut Table<'_>, values: impl Iterator<Item = Option<&'v Valu
         Some(value) => value.into(),
     };
     let mut labels = Vec::from_iter(values.zip(&program.by).map(label));
-    // A missing value has no label, but as in Tempo every series gets one.
+    // A missing value has no label. But as in Tempo, every series gets at least one label.
     if !program.function.has_buckets()
         && labels.iter().all(|label| *label == LabelValue::Nil)
         && let Some(first) = labels.first_mut()
@@ -135,7 +135,7 @@ fn add_span<E>(
 /// The columns from which a query is computed.
 struct Layout {
     fields: Vec<Field>,
-    /// For each property of `by()`, the places of its fields.
+    /// For each property of `by()`, the indexes of its fields.
     by: Vec<Range<usize>>,
     operand: OperandColumn,
 }
@@ -147,7 +147,7 @@ enum OperandColumn {
 }
 
 impl Layout {
-    /// `None` if the function needs more than the stored fields of single spans.
+    /// Returns the layout for a plan, or `None` if the function needs more than the stored fields of single spans.
     fn of(plan: &MetricsPlan) -> Option<Layout> {
         let (program, mut fields) = (&plan.program, Vec::new());
         if matches!(program.function, Function::Compare(_)) {

@@ -16,14 +16,14 @@ use crate::traceql::attribute_label;
 
 /// The label that says what a series counts.
 const META_TYPE: &str = "__meta_type";
-/// Its values. A total counts the spans that have the attribute, with any value.
+/// The values of the label `META_TYPE`. A total counts the spans that have the attribute, with any value.
 const KINDS: [&str; 4] = ["baseline", "selection", "baseline_total", "selection_total"];
-/// A total comes this far after its kind.
+/// The distance in `KINDS` from a kind to its total.
 const TOTAL: i64 = 2;
 const SCOPES: [Scope; 3] = [Scope::Span, Scope::Resource, Scope::Instrumentation];
 /// From this size on, a table forgets rare values, since attributes such as ids have a new one in every span.
 const PRUNE_BYTES: usize = MAX_METRICS_BYTES / 4;
-/// It then keeps at least this many values of each attribute.
+/// A table that is pruned keeps at least this many values of each attribute.
 const KEPT_VALUES: usize = 100;
 
 /// Counts the attributes of spans.
@@ -104,7 +104,8 @@ impl Counter {
                 );
             }
         }
-        // As in Tempo, exemplars belong to totals. Every span counts for that of its name.
+        // As in Tempo, exemplars belong to totals. The total of the intrinsic `name` is used, because every span counts
+        // for it.
         if table.may_keep(span.start_ns) {
             let (kind, name) = (i64::from(is_selected) + TOTAL, self.intrinsics[0].clone());
             let group = table.group(&[

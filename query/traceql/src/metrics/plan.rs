@@ -17,9 +17,9 @@ pub struct MetricsQuery {
     pub text: String,
     /// The start of the time range.
     pub start_ns: u64,
-    /// Its end.
+    /// The end of the time range.
     pub end_ns: u64,
-    /// When the query was asked. The range ends then at the latest.
+    /// When the query was asked. The range ends at this time at the latest.
     pub now_ns: u64,
     /// The time that each sample covers.
     pub step: Step,
@@ -42,8 +42,8 @@ impl MetricsPlan {
     pub fn new(query: &MetricsQuery) -> Result<MetricsPlan, MetricsError> {
         let (spans, program) = traceql::compile_metrics(&query.text)?;
         let is_comparison = matches!(program.function, Function::Compare(_));
-        // The count of a step that is still running would be too low. A comparison is read as shares, and Traces
-        // Drilldown gives it one step for its whole range.
+        // A step that hasn't ended yet is left out, because its count would be too low. A comparison keeps it, because
+        // it is read as shares, and Traces Drilldown gives it one step for its whole range.
         let complete_ns = if is_comparison { u64::MAX } else { query.now_ns };
         let steps = Steps::new(
             query.start_ns,
@@ -64,7 +64,7 @@ impl MetricsPlan {
         })
     }
 
-    /// The starts of the spans that it counts.
+    /// Returns the window in which the spans that the query counts must start.
     pub(super) fn window(&self) -> Window {
         self.steps.window()
     }

@@ -24,7 +24,7 @@ const SERIES_BYTES: usize = 320;
 /// The result of a metrics query.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct MetricsResult {
-    /// By the number of their labels, and then by those.
+    /// The series, sorted by the number of their labels, and then by the labels.
     pub series: Vec<Series>,
     /// How many spans the query has selected.
     pub matched_spans: u64,
@@ -35,22 +35,22 @@ pub struct MetricsResult {
 /// A time series with at least one sample.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Series {
-    /// The names and values of its labels.
+    /// The names and values of the series' labels.
     pub labels: Vec<(Text, LabelValue)>,
     /// The end of each step that has a value, in nanoseconds, with that value. The oldest is first.
     pub samples: Vec<(u64, f64)>,
-    /// The oldest is first.
+    /// The exemplars, the oldest first.
     pub exemplars: Vec<Exemplar>,
 }
 
 /// One of the spans behind a sample.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Exemplar {
-    /// Its trace.
+    /// The trace of the span.
     pub trace_id: TraceId,
-    /// Its start.
+    /// The start of the span, in nanoseconds.
     pub start_ns: u64,
-    /// Its operand, or the sample's value if the series counts spans.
+    /// The span's operand, or the sample's value if the series counts spans.
     pub value: f64,
 }
 
@@ -61,7 +61,7 @@ struct Row {
     exemplars: Vec<Candidate>,
 }
 
-/// At most about how much memory [`finish`] takes.
+/// Estimates the most memory that [`finish`] takes.
 pub fn finishing_bytes(plan: &MetricsPlan, partials: &[PartialMetrics]) -> usize {
     let rows = partials.iter().map(|partial| match &plan.program.function {
         Function::Histogram => partial.cells.len().min(partial.groups.len() * BUCKETS),
@@ -142,7 +142,8 @@ fn warnings(tally: Tally) -> Vec<String> {
     warnings.into_iter().flatten().collect()
 }
 
-/// What the operand is divided by. Tempo converts only a span's own duration to seconds, except in buckets.
+/// Returns the divisor of the operand. Tempo converts every duration to seconds for buckets, and otherwise only a
+/// span's own duration.
 fn unit(plan: &MetricsPlan) -> f64 {
     let is_in_seconds = match &plan.program.operand {
         Some(operand) if plan.program.function.has_buckets() => operand.is_duration(),
@@ -246,7 +247,7 @@ fn values<'a>(plan: &MetricsPlan, cells: impl Iterator<Item = &'a (Place, Cell)>
 }
 
 /// Estimates a quantile from the ascending buckets that have spans. As in Tempo, the exponent is interpolated from the
-/// previous of these buckets, however far below it is.
+/// previous such bucket, however far below it is.
 fn quantile(quantile: f64, buckets: impl Iterator<Item = (u8, u64)> + Clone) -> f64 {
     let all: u64 = buckets.clone().map(|(_, spans)| spans).sum();
     let mut rank = ((quantile * all as f64).ceil() as u64).max(1);
@@ -280,8 +281,9 @@ fn nearest(values: &[f64], value: f64) -> Option<usize> {
     (0..values.len()).min_by(|left, right| distance(left).total_cmp(&distance(right)))
 }
 
-/// Of series with the same value, Tempo takes the one with the least of these keys for the greatest: strings in the order of
-/// the alphabet, after other values, which descend by their types and then by their bits.
+/// Returns the key that breaks ties between series with the same value. As in Tempo, the series with the least key
+/// counts as the greatest. Strings sort alphabetically, after all other values, which descend by their types and then
+/// by their bits.
 fn tie_key((name, value): &(Text, LabelValue)) -> (&str, &str, Reverse<(u8, u64)>) {
     let (text, kind, bits) = match value {
         LabelValue::Nil => ("", 0, 0),

@@ -14,7 +14,7 @@ const SECOND_NS: u64 = 1_000_000_000;
 const DEFAULT_SAMPLES: u64 = 240;
 /// A default step is a multiple of one of these, in seconds.
 const ROUND_STEPS: [u64; 6] = [3_600, 300, 60, 15, 5, 1];
-/// That of a range below a minute is a multiple of this.
+/// The default step of a range below a minute is a multiple of this.
 const SHORT_STEP_NS: u64 = 50 * MILLISECOND_NS;
 
 /// The time that each sample covers.
@@ -32,14 +32,14 @@ pub enum Step {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Steps {
     pub(super) start_ns: u64,
-    /// It is above 0.
+    /// The length of a step, which is above 0.
     pub(super) step_ns: u64,
     pub(super) count: u32,
 }
 
 impl Steps {
-    /// Steps end at multiples of their length, so that a moving range keeps its samples. The first one ends at or before
-    /// `start_ns`. A step that ends after `complete_ns` is left out.
+    /// Divides a range into steps. Steps end at multiples of their length, so that a moving range keeps its samples.
+    /// The first one ends at or before `start_ns`. A step that ends after `complete_ns` is left out.
     pub(super) fn new(
         start_ns: u64,
         end_ns: u64,
@@ -75,7 +75,7 @@ impl Steps {
         })
     }
 
-    /// The starts of the spans that count.
+    /// Returns the window in which the spans that count must start.
     pub(super) fn window(self) -> Window {
         Window {
             start_ns: self.start_ns.saturating_add(1),

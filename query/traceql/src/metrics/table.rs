@@ -14,7 +14,7 @@ use crate::limits::MAX_METRICS_BYTES;
 pub(super) const BUCKETS: usize = 64;
 /// About what a cell takes in a hash table that has just grown.
 const CELL_BYTES: usize = 56;
-/// The same for a group without its values.
+/// About what a group takes in such a table, without its values.
 const GROUP_BYTES: usize = 96;
 /// What a text takes besides its content.
 const TEXT_BYTES: usize = 32;
@@ -35,7 +35,7 @@ pub enum LabelValue {
 }
 
 impl From<&Value> for LabelValue {
-    /// Arrays, maps and bytes become strings, because Grafana shows only scalars.
+    /// Converts a value. Arrays, maps and bytes become strings, because Grafana shows only scalars.
     fn from(value: &Value) -> LabelValue {
         match value {
             Value::Empty => LabelValue::Nil,
@@ -48,7 +48,7 @@ impl From<&Value> for LabelValue {
     }
 }
 
-/// As text, without its type.
+/// Formats the value as text, without its type.
 impl std::fmt::Display for LabelValue {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
@@ -66,14 +66,15 @@ impl std::fmt::Display for LabelValue {
 pub(super) struct Place {
     pub(super) group: u32,
     pub(super) step: u16,
-    /// The operand is at most 2 to this power, and above half of that. It is 0 for a function without buckets.
+    /// The bucket: the operand is at most 2 to this power, and above half of that. It is 0 for a function without
+    /// buckets.
     pub(super) bucket: u8,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(super) struct Cell {
     pub(super) spans: u64,
-    /// The least or the greatest of their operands, or else the sum.
+    /// The least or the greatest operand of the spans, or else the sum of their operands.
     pub(super) value: f64,
 }
 
@@ -86,21 +87,21 @@ pub(super) struct Candidate {
     pub(super) value: f64,
 }
 
-/// Of the spans of an interval, the one with the lowest rank becomes its exemplar. The choice looks random, but depends neither on
-/// the order of the spans nor on the replica that has them.
+/// Returns the rank of a span. The span with the lowest rank in an interval becomes its exemplar. The choice looks
+/// random, but depends neither on the order of the spans nor on the replica that has them.
 fn rank(start_ns: u64) -> u64 {
     const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
     let mixed = start_ns.wrapping_mul(ODD);
     (mixed ^ (mixed >> 32)).wrapping_mul(ODD)
 }
 
-/// What was read, and what it lacks.
+/// Counts of what was read, and of what is missing from the result.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Tally {
     pub(super) matched_spans: u64,
-    /// Only the first spans of these were read.
+    /// The number of traces of which only the first spans were read.
     pub(super) truncated_traces: u64,
-    /// Operands for which there are no buckets.
+    /// The number of operands for which there is no bucket.
     pub(super) without_bucket: u64,
     /// Whether `compare()` has forgotten rare values.
     pub(super) is_pruned: bool,
@@ -117,7 +118,8 @@ pub struct PartialMetrics {
 }
 
 impl PartialMetrics {
-    /// Whether all its numbers are in the ranges that the query has, so that they can be used as indexes.
+    /// Whether all numbers in the partial result are within the ranges of the query, so that they can be used as
+    /// indexes.
     pub(super) fn fits(&self, plan: &MetricsPlan) -> bool {
         let exists = |place: Place| {
             (place.group as usize) < self.groups.len()
@@ -132,7 +134,7 @@ impl PartialMetrics {
                 .all(|one| exists(one.place) && is_wanted(one))
     }
 
-    /// About how much memory it takes to merge it.
+    /// Estimates the memory that merging this partial result takes.
     pub(super) fn memory_bytes(&self) -> usize {
         self.groups
             .iter()
@@ -158,7 +160,8 @@ pub(super) struct Table<'a> {
     numbers: HashMap<Vec<LabelValue>, u32>,
     group_bytes: usize,
     cells: HashMap<Place, Cell>,
-    /// One for each of as many equal intervals as the query may have exemplars.
+    /// The time range is divided into as many equal intervals as the query may have exemplars. This holds the candidate
+    /// of each.
     exemplars: Vec<Option<Candidate>>,
     exemplar_interval_ns: u64,
 }
@@ -258,7 +261,7 @@ impl<'a> Table<'a> {
         self.tally.is_pruned |= partial.tally.is_pruned;
     }
 
-    /// Leaves the table empty.
+    /// Returns the table's content, and leaves the table empty.
     pub(super) fn take(&mut self) -> PartialMetrics {
         let table = std::mem::replace(self, Table::new(self.plan));
         PartialMetrics {

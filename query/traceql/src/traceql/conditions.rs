@@ -14,7 +14,7 @@ use crate::property::{Derived, Property};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Type {
-    /// It depends on the span.
+    /// The type depends on the span.
     Attribute,
     Bool,
     Number,
@@ -118,7 +118,7 @@ fn is_nil(node: &Node<'_>) -> bool {
     matches!(node.shape, Shape::Leaf(Token::Word("nil")))
 }
 
-/// The condition that a boolean expression has this value. An attribute may have neither.
+/// Builds the condition that a boolean expression equals `value`. An attribute may be neither true nor false.
 fn is(expression: Expression, value: bool) -> Condition {
     match expression {
         Expression::Condition(condition) if value => *condition,
@@ -359,7 +359,7 @@ impl<'a> Checker<'a> {
     }
 }
 
-/// If `subject` is an id, writes `value` as its field does.
+/// If `subject` is an id, pads `value` with leading zeros, as the field holds it.
 fn with_leading_zeros(subject: &Expression, value: Value) -> Result<Value, &'static str> {
     let (Expression::Property(Property::Stored(fields)), Value::Text(text)) = (subject, &value) else {
         return Ok(value);

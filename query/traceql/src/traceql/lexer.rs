@@ -9,13 +9,13 @@ use super::literals;
 use crate::error::{Position, QueryError, excerpt, within};
 use crate::limits::{MAX_QUERY_BYTES, MAX_TOKENS};
 
-/// A symbol comes before those that it starts with.
+/// The symbols. Each comes before the shorter symbols that it starts with.
 const SYMBOLS: &[&str] = &[
     "!>>", "!<<", "&>>", "&<<", "&&", "||", "!=", "=~", "!~", ">=", "<=", ">>", "<<", "!>", "!<", "&>", "&<",
     "&~", "{", "}", "(", ")", ",", "=", ">", "<", "+", "-", "*", "/", "%", "^", "!", "|", "~",
 ];
 
-/// Like a space, these end a key that has no quotes.
+/// The characters that end a key without quotes, as a space does.
 pub(super) const KEY_ENDS: &str = "{}()=~!<>&|^,";
 
 #[derive(Debug, Clone, PartialEq)]
@@ -36,7 +36,7 @@ pub(super) enum Token<'a> {
 /// A token and its length, or what was expected.
 type Scanned<'a> = Result<(Token<'a>, usize), &'static str>;
 
-/// The tokens with their places. The last one is [`Token::End`].
+/// Returns the tokens with their byte ranges. The last one is [`Token::End`].
 pub(super) fn tokens(query: &str) -> Result<Vec<(Token<'_>, Range<usize>)>, QueryError> {
     within(query.len(), MAX_QUERY_BYTES, "bytes")?;
     let mut tokens = Vec::new();

@@ -29,7 +29,7 @@ pub(super) fn string(text: &str) -> Result<(String, usize), &'static str> {
     Ok((string, at + 1))
 }
 
-/// Reads a duration such as `1.5s` or `1h30m`. `None` if it is none, or too long for 64 bits.
+/// Reads a duration such as `1.5s` or `1h30m`. Returns `None` if the text is not a duration, or too long for 64 bits.
 pub(super) fn duration_ns(text: &str) -> Option<i64> {
     go_duration::parse_ns(text, true).ok()
 }

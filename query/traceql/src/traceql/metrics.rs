@@ -176,7 +176,7 @@ fn label_name(node: &Node<'_>) -> Text {
     }
 }
 
-/// An attribute as a query writes it, since Traces Drilldown builds queries from labels.
+/// Returns the label of an attribute as a query writes it, since Traces Drilldown builds queries from labels.
 pub(crate) fn attribute_label(scope: &str, key: &str) -> Text {
     if key.contains(|sign: char| sign.is_whitespace() || sign == '"' || KEY_ENDS.contains(sign)) {
         let escaped = key.replace('\\', "\\\\").replace('"', "\\\"");
@@ -287,7 +287,7 @@ fn hint(stages: &Stages<'_>, node: &Node<'_>, program: &mut MetricsProgram) -> R
             };
             Ok(())
         }
-        // These allow an estimate from some of the spans, so the exact result is right for all their values.
+        // These hints allow an estimate from some of the spans, so the exact result is right whatever their values are.
         (Shape::Leaf(Token::Word("sample" | "span_sample" | "trace_sample")), token) => match token {
             Token::Word("true" | "false") | Token::Int(_) | Token::Float(_) => Ok(()),
             _ => Err(stages.checker.mistyped(value, "true, false or a fraction")),

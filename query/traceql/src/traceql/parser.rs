@@ -33,7 +33,7 @@ pub(super) struct Parsed<'a> {
 #[derive(Debug)]
 pub(super) struct Node<'a> {
     pub(super) shape: Shape<'a>,
-    /// Its bytes in the query.
+    /// The node's byte range in the query.
     pub(super) place: Range<usize>,
     depth: usize,
 }
@@ -44,7 +44,8 @@ pub(super) enum Shape<'a> {
     Braces(Option<Box<Node<'a>>>),
     Call(&'a str, Vec<Node<'a>>),
     Unary(&'static str, Box<Node<'a>>),
-    /// Also a metrics function with `by` as the operator, and the call of `by` on the right.
+    /// A binary operation. A metrics function with `by` is one too, with `by` as the operator and the call of `by` on
+    /// the right.
     Binary(Box<Node<'a>>, &'static str, Box<Node<'a>>),
     /// Operands of `|`, of `&&` or of `||`.
     Chain(&'static str, Vec<Node<'a>>),
@@ -54,7 +55,7 @@ const LOWEST: u8 = 1;
 const PRODUCT: u8 = 5;
 const POWER: u8 = 6;
 
-/// As in Tempo, `&&` binds no tighter than `||`.
+/// Returns the precedence of an operator. As in Tempo, `&&` binds no tighter than `||`.
 fn precedence(symbol: &str) -> Option<u8> {
     match symbol {
         "{" | "}" | "(" | ")" | "," | "!" => None,
@@ -92,7 +93,7 @@ pub(super) fn parse(query: &str) -> Result<Parsed<'_>, QueryError> {
 struct Parser<'a> {
     query: &'a str,
     tokens: Vec<(Token<'a>, Range<usize>)>,
-    /// It never passes [`Token::End`].
+    /// The index of the next token. It never passes [`Token::End`].
     next: usize,
     metrics_function: Option<(&'a str, usize)>,
 }

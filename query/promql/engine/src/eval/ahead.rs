@@ -15,19 +15,19 @@ use crate::source::SeriesCursor;
 use crate::threads::each_on_a_thread;
 use crate::value::EvalError;
 
-/// How much work a thread gets at a time, in samples read and steps computed: some milliseconds. Starting a thread
-/// takes some hundredths of one.
+/// How much work a thread gets at a time, in samples read and steps computed. This takes some milliseconds, whereas
+/// starting a thread takes some hundredths of a millisecond.
 const WORK_PER_THREAD: usize = 200_000;
 /// With less work than this left, other threads aren't worth it.
 const WORK_FOR_THREADS: usize = 50_000;
 /// A series with less work than this is computed faster than it is passed to another thread.
 const WORK_OF_SERIES: usize = 64;
-/// Parts for each thread, so that none waits long for another.
+/// The work is divided into this many parts for each thread, so that no thread waits long for another.
 const PARTS_PER_THREAD: usize = 4;
 
 /// Computes columns of series, each from its cursor alone.
 pub(super) trait Worker<'q>: Send + Sized {
-    /// Fills `out`, whatever it held, with the column of the series of this number. Returns how many samples were read.
+    /// Overwrites `out` with the column of the series with this number. Returns how many samples were read.
     fn compute(
         &mut self,
         series: usize,
@@ -56,7 +56,7 @@ pub(super) struct Ahead<'q, W> {
     _charge: Charge<'q>,
 }
 
-/// Series in a row, which one thread computes.
+/// Consecutive series that one thread computes.
 struct SeriesBatch<'q> {
     series: usize,
     cursors: Vec<Box<dyn SeriesCursor>>,
@@ -81,7 +81,7 @@ impl<'q, W: Worker<'q>> Ahead<'q, W> {
     pub(super) fn new(ctx: &'q Context<'q>, selected: Selected<'q>, worker: W) -> Ahead<'q, W> {
         let (cursors, charge) = selected.into_cursors();
         let mut workers = vec![worker];
-        // A worker is small until it works.
+        // A worker takes little memory until it is used.
         while workers.len() < ctx.options.threads.min(cursors.len()) {
             workers.push(workers[0].another());
         }

@@ -20,14 +20,14 @@ pub(super) fn invalid_quantile(ctx: &Context<'_>, phi: f64, span: Span) {
     }
 }
 
-/// Warns of a share of `limit_ratio` outside of [-1, 1]; `max` is what is taken instead.
+/// Warns of a ratio of `limit_ratio` outside of [-1, 1]. `max` is the value that is used instead.
 pub(super) fn invalid_ratio(ctx: &Context<'_>, ratio: f64, max: f64, span: Span) {
     let (got, max) = (format_number(ratio), format_number(max));
     let message = format!("ratio value should be between -1 and 1, got {got}, capping to {max}");
     ctx.warn(message, span);
 }
 
-/// Warns that order makes no difference to what is evaluated over a range.
+/// Warns that sorting has no effect on a range query.
 pub(super) fn sort_over_range(ctx: &Context<'_>, span: Span) {
     let message = "sort is ineffective for range queries since results are always ordered by labels";
     ctx.warn(message.to_owned(), span);
@@ -54,7 +54,7 @@ pub(super) fn possible_counter(ctx: &Context<'_>, call: &Call, name: &str) {
     }
 }
 
-/// What [`left_out`] says of native histograms.
+/// The description of native histograms in the info of [`left_out`].
 pub(super) const HISTOGRAMS: &str = "native histograms; apply histogram_quantile or histogram_count first";
 
 /// Adds an info about the input that a function has no result for.
@@ -62,7 +62,7 @@ pub(super) fn left_out(ctx: &Context<'_>, call: &Call, what: &str) {
     ctx.info(format!("{} has no result for {what}", call.func.name), call.span);
 }
 
-/// Warns of windows in which samples count what others have counted already.
+/// Warns of windows with samples whose start timestamps overlap earlier samples.
 pub(super) fn start_overlaps(ctx: &Context<'_>, name: &str, windows: u32, span: Span) {
     let name = quote(name.as_bytes());
     let message =
@@ -70,7 +70,7 @@ pub(super) fn start_overlaps(ctx: &Context<'_>, name: &str, windows: u32, span: 
     ctx.warn_counted(&message, windows, span);
 }
 
-/// Warns of a classic histogram's series whose `le` is no number.
+/// Warns of a series of a classic histogram whose `le` is not a number.
 pub(super) fn bad_bucket_label(ctx: &Context<'_>, labels: &Labels, le: &str, span: Span) {
     let message = format!(
         "bucket label \"le\" is missing or has a malformed value of {}{}",
@@ -97,7 +97,7 @@ pub(super) fn mixed_floats_histograms_in_aggregation(ctx: &Context<'_>, span: Sp
     );
 }
 
-/// Warns of histograms with exponential and with custom buckets that should have become one.
+/// Warns of histograms with exponential and with custom buckets that would have to be combined.
 pub(super) fn mixed_schemas(ctx: &Context<'_>, name: &str, span: Span) {
     let message = format!(
         "vector contains a mix of histograms with exponential and custom buckets schemas{}",
@@ -138,7 +138,7 @@ pub(super) fn ignored_in_aggregation(ctx: &Context<'_>, op: AggregateOp, span: S
     ctx.info(format!("ignored histogram in {} aggregation", op.as_str()), span);
 }
 
-/// Adds an info that a function left the histograms of a window with numbers out.
+/// Adds an info that a function ignored the histograms in a window that also has numbers.
 pub(super) fn ignored_in_mixed_range(ctx: &Context<'_>, name: &str, span: Span) {
     let message = format!(
         "ignored histograms in a range containing both floats and histograms{}",
@@ -200,7 +200,7 @@ pub(super) fn incompatible_buckets(ctx: &Context<'_>, operator: &str, span: Span
     );
 }
 
-/// How NaN among the observations of a histogram shows in a result.
+/// How NaN observations of a histogram affect a result.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum NanObservations {
     QuantileIsNan,
@@ -227,7 +227,7 @@ pub(super) fn nan_observations(ctx: &Context<'_>, effect: NanObservations, name:
 pub(super) struct ForcedMonotonicity {
     /// The lowest bucket bound whose count was raised.
     pub(super) min_bucket: f64,
-    /// The highest.
+    /// The highest bucket bound whose count was raised.
     pub(super) max_bucket: f64,
     /// The largest change.
     pub(super) max_difference: f64,
@@ -277,7 +277,7 @@ fn for_metric(name: &str) -> String {
     }
 }
 
-/// Go's `%.4g` before it is printed.
+/// Rounds to four significant digits, as Go's `%.4g` does.
 fn significant_four(value: f64) -> f64 {
     format!("{value:.3e}").parse().unwrap_or(value)
 }

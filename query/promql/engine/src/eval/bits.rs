@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-/// A set of steps. It has room for all steps, but work on it takes time only from its first to its last word in use.
+/// A set of steps. It has room for all steps, but operations only visit the words from the first to the last one in
+/// use.
 #[derive(Clone, Debug)]
 pub(super) struct Bits {
     words: Vec<u64>,
@@ -132,7 +133,7 @@ impl Bits {
         other.words().for_each(|(word, mask)| self.add(word, mask));
     }
 
-    /// Keeps the members that are in the mask that `keep` gives for the number of their word.
+    /// Intersects each word with the mask that `keep` returns for the word's number.
     pub(super) fn retain(&mut self, keep: impl Fn(usize) -> u64) {
         for word in self.used() {
             if self.words[word] != 0 {
@@ -141,7 +142,7 @@ impl Bits {
         }
     }
 
-    /// Whether some step is in the masks that `other` gives for the numbers of words.
+    /// Whether any word intersects the mask that `other` returns for the word's number.
     pub(super) fn overlaps(&self, other: impl Fn(usize) -> u64) -> bool {
         self.words().any(|(word, mask)| mask & other(word) != 0)
     }

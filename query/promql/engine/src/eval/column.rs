@@ -24,7 +24,8 @@ impl Cell {
     }
 }
 
-/// How many samples of the limit a histogram counts for: as many numbers as would take its memory.
+/// Returns how many samples a histogram counts as towards the limit. That is the number of floats that would take the
+/// same memory.
 pub(super) fn samples_of(histogram: &Histogram) -> usize {
     histogram.memory_bytes().div_ceil(2 * size_of::<f64>())
 }
@@ -75,15 +76,15 @@ impl HistogramSlots {
     }
 }
 
-/// One sample for each step, and for which steps there is one. Most columns hold numbers alone, and those are all that
-/// numeric functions touch; histograms are stored separately.
+/// The samples of one series, with at most one for each step. Most columns hold only numbers, and numeric functions
+/// touch nothing else, so histograms are stored separately.
 #[derive(Debug)]
 pub(super) struct Column<'q> {
-    /// Values of steps without a number are arbitrary.
+    /// One value for each step. The values of steps without a number are arbitrary.
     values: Vec<f64>,
     present: Bits,
-    /// Whether the series loses the metric's name, type and unit in the final result. Until then they group, match and
-    /// can be read.
+    /// Whether the series loses the metric's name, type and unit in the final result. Until then, these labels take
+    /// part in grouping and matching, and can be read.
     loses_metadata: bool,
     histograms: HistogramSlots,
     _charge: Charge<'q>,
@@ -134,7 +135,7 @@ impl<'q> Column<'q> {
         }
     }
 
-    /// Gives each of some steps without samples, in order, its number or none.
+    /// Sets each of `steps`, in order, to the number that `at` returns, if any. The steps must have no samples yet.
     #[inline(always)]
     pub(super) fn fill(&mut self, mut steps: Range<usize>, mut at: impl FnMut(usize) -> Option<f64>) {
         while !steps.is_empty() {
@@ -151,7 +152,7 @@ impl<'q> Column<'q> {
         }
     }
 
-    /// Gives numbers to adjacent steps of one word that have no samples. The caller writes them.
+    /// Marks adjacent empty steps of one word as having numbers, and returns their values for the caller to write.
     #[inline]
     pub(super) fn add_run(&mut self, run: Range<usize>) -> &mut [f64] {
         self.present.add(run.start / 64, mask_of(&run));
@@ -218,7 +219,7 @@ impl<'q> Column<'q> {
         &self.present
     }
 
-    /// The steps that have a sample, to remove some.
+    /// Returns the set of steps that have a sample, so that the caller can remove some.
     pub(super) fn present_mut(&mut self) -> &mut Bits {
         &mut self.present
     }
@@ -309,7 +310,7 @@ impl<'q> Column<'q> {
         Ok(())
     }
 
-    /// Removes the histograms; says whether there were any.
+    /// Removes the histograms, and returns whether there were any.
     pub(super) fn drop_histograms(&mut self) -> bool {
         if self.histograms.is_empty() {
             return false;

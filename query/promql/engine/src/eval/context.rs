@@ -123,8 +123,8 @@ impl<'q> Context<'q> {
         }
     }
 
-    /// The evaluation of another expression within the limits of this one. The source only knows the parts of the query,
-    /// so nothing is pushed down.
+    /// Returns a context that evaluates another expression within the limits of this one. The source only knows the
+    /// parts of the query, so nothing is pushed down.
     pub(super) fn within<'a>(&'a self, expr: &'a Expr) -> Context<'a> {
         let times = (self.start_ms, self.end_ms, self.step_ms);
         Context {
@@ -156,7 +156,8 @@ impl<'q> Context<'q> {
             .any(|other| std::ptr::eq(*other, selector))
     }
 
-    /// The labels of the selector's series that are looked at, if that is not all of them and their order.
+    /// Returns the only labels of the selector's series that are used. Returns `None` if all labels, or the order of
+    /// the series, matter.
     pub(super) fn labels_used(&self, selector: &VectorSelector) -> Option<&'q [String]> {
         let found = self
             .grouped
@@ -261,7 +262,8 @@ impl<'q> Context<'q> {
         })
     }
 
-    /// Drops the metric's name, type and unit, unless they go from the final result alone: then the series' columns say so.
+    /// Drops the metric's name, type and unit. With delayed name removal the labels stay unchanged, and the series'
+    /// columns record the removal instead.
     pub(super) fn drop_metadata(&self, labels: &Labels) -> Labels {
         if self.options.delayed_name_removal {
             labels.clone()

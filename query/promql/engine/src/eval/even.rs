@@ -1,5 +1,5 @@
-//! Most series are sampled evenly, and most steps are a multiple of that interval. Then each window is the previous one
-//! shifted by a fixed number of samples, and no search is needed.
+//! Finds windows without searching. Most series are sampled evenly, and most steps are a multiple of that interval.
+//! Each window is then the previous one shifted by a fixed number of samples.
 
 /// Follows the windows of one series over stretches of evenly spaced samples.
 pub(super) struct Even {
@@ -7,14 +7,14 @@ pub(super) struct Even {
     step_ms: i64,
     /// The last sample of the stretch that was measured.
     last: usize,
-    /// How many of its samples a window moves on; 0 if that differs from step to step.
+    /// By how many samples of the stretch a window moves, or 0 if that differs from step to step.
     stride: usize,
-    /// The first sample behind the window before. Beyond `last` if that window was not within the stretch.
+    /// The first sample after the previous window. It is beyond `last` if that window was not within the stretch.
     end: usize,
 }
 
 impl Even {
-    /// For windows that move by `step_ms`.
+    /// Creates the state for windows that move by `step_ms`.
     pub(super) fn new(step_ms: i64) -> Even {
         Even {
             step_ms,
@@ -36,8 +36,8 @@ impl Even {
         self.end = usize::MAX;
     }
 
-    /// Records a window that was searched for: it has the samples `first..end`. Its neighbours on both sides have to be
-    /// in the stretch too, because they show that it has no more.
+    /// Records a window that was found by a search, and has the samples `first..end`. The samples just before and after
+    /// it must be in the stretch too, because they prove that the window has no further ones.
     #[inline(always)]
     pub(super) fn found(&mut self, timestamps: &[i64], first: usize, end: usize) {
         // Each stretch is measured once.

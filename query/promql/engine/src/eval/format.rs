@@ -2,12 +2,12 @@
 
 use quorate_series::number::{format_number, non_finite};
 
-/// `%f`.
+/// Formats a number as Go's `%f` does.
 pub(super) fn fixed_six(value: f64) -> String {
     non_finite(value).map_or_else(|| format!("{value:.6}"), str::to_owned)
 }
 
-/// As OpenMetrics wants floats: like [`format_number`], with `.0` behind whole numbers.
+/// Formats a float for OpenMetrics: like [`format_number`], but with `.0` after whole numbers.
 pub(super) fn open_metrics(value: f64) -> String {
     let mut text = format_number(value);
     if value.is_finite() && !text.contains(['.', 'e']) {

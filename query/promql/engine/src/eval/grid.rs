@@ -8,13 +8,13 @@ use crate::value::{EvalError, LimitKind};
 /// it saves.
 const STEPS_PER_SAMPLE_WITH_GAPS: usize = 8;
 
-/// Evenly spaced steps; maybe none.
+/// Evenly spaced steps. There may be none.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Grid {
     start_ms: i64,
-    /// The end of the range. The last one may be earlier.
+    /// The end of the range. The last step may be earlier.
     end_ms: i64,
-    /// Above zero if there is more than one step.
+    /// The distance between steps, which is positive if there is more than one.
     step_ms: i64,
     /// How many steps.
     pub(super) count: usize,
@@ -61,7 +61,8 @@ impl Grid {
         })
     }
 
-    /// `count` steps from `start_ms` on, Unix milliseconds. `None` if they have no distance, or reach too far.
+    /// Returns `count` steps from `start_ms` on, in Unix milliseconds. Returns `None` if their distance isn't positive,
+    /// or if they reach too far.
     pub(super) fn of(start_ms: i64, step_ms: i64, count: usize) -> Option<Grid> {
         let steps = i64::try_from(count.saturating_sub(1)).ok()?;
         let is_valid = step_ms >= 0 && (steps == 0 || step_ms > 0);
@@ -103,7 +104,8 @@ impl Grid {
         })
     }
 
-    /// Whether there is one time only to evaluate at. A range with a single step has more: it is just too short for others.
+    /// Whether the grid starts and ends at the same time. A range that is merely too short for a second step is not an
+    /// instant.
     pub(super) fn is_instant(self) -> bool {
         self.start_ms == self.end_ms
     }
@@ -135,8 +137,8 @@ impl Grid {
         }
     }
 
-    /// Ascending ranges of steps, outside of which no step sees one of the samples. A step sees those that are less than
-    /// `back_ms` before the time that it looks at, or at most `ahead_ms` after it.
+    /// Returns ascending ranges of steps that include every step which sees one of the samples. A step sees the samples
+    /// that are less than `back_ms` before the time that it looks at, or at most `ahead_ms` after it.
     pub(super) fn steps_near(
         self,
         times: Times,
@@ -169,7 +171,8 @@ impl Grid {
         whole.into_iter().chain(stretches)
     }
 
-    /// The first step from `first` on that looks at a time for which `holds` does, as it does for all later times.
+    /// Returns the first step from `first` on that looks at a time for which `holds` is true. `holds` must then be true
+    /// for all later times too.
     fn first_step(self, times: Times, mut first: usize, holds: impl Fn(i64) -> bool) -> usize {
         let holds = |step| holds(times.reference_ms(self.time_ms(step)));
         // Most series are there from the first step to the last.
@@ -213,7 +216,7 @@ impl Times {
         Times { at_ms, offset_ms }
     }
 
-    /// These modifiers inside a subquery that has the modifiers `outer`.
+    /// Combines these modifiers with `outer`, those of an enclosing subquery.
     pub(super) fn within(self, outer: Times) -> Times {
         match (self.at_ms, outer.at_ms) {
             (Some(_), _) => self,

@@ -6,7 +6,7 @@ use std::hint::select_unpredictable;
 #[inline]
 pub(super) fn add(increment: f64, sum: f64, compensation: f64) -> (f64, f64) {
     let total = sum + increment;
-    // Choices of values, not branches: so several steps are added at a time.
+    // Selecting values instead of branching lets the compiler add several steps at a time.
     let is_larger = sum.abs() >= increment.abs();
     let larger = select_unpredictable(is_larger, sum, increment);
     let smaller = select_unpredictable(is_larger, increment, sum);
@@ -51,7 +51,7 @@ impl Sum {
         }
     }
 
-    /// The sum and what rounding lost of it.
+    /// Returns the sum and its compensation.
     pub(super) fn to_numbers(self) -> [f64; 2] {
         [self.sum, self.compensation]
     }
@@ -62,8 +62,8 @@ impl Sum {
     }
 }
 
-/// A mean: a compensated sum divided by the count, for as long as the sum doesn't overflow; from then on the
-/// incremental mean.
+/// A mean. It is a compensated sum divided by the count until the sum would overflow, and an incremental mean from then
+/// on.
 #[derive(Clone, Copy, Default, Debug)]
 pub(super) struct Mean {
     /// The sum, or the mean once `incremental`.
@@ -150,7 +150,8 @@ impl Mean {
         }
     }
 
-    /// Sum or mean, what rounding lost of it, and the count, which is negative if the first is a mean.
+    /// Returns the sum or the incremental mean, its compensation, and the count. The count is negated if the first
+    /// number is a mean.
     pub(super) fn to_numbers(self) -> [f64; 3] {
         let count = if self.incremental { -self.count } else { self.count };
         [self.value, self.compensation, count]
@@ -208,7 +209,7 @@ mod tests {
         let mut mean = part_of(&[1e100, 2.0]);
         mean.merge(part_of(&[8.0, -1e100]));
         assert_eq!(mean.mean(), 2.5);
-        // 1.2e308 three times, once and twice: one sum overflows before they meet.
+        // The parts have 1.2e308 three times, once and twice, so one sum overflows before they are merged.
         let mut mean = part_of(&[1.2e308]);
         mean.merge(part_of(&[1.2e308, 1.2e308]));
         assert!((mean.mean() / 1.2e308 - 1.0).abs() < 1e-15);

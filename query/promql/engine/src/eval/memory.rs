@@ -17,7 +17,7 @@ pub(super) struct Memory {
     samples: AtomicU64,
     peak_bytes: AtomicU64,
     peak_samples: AtomicU64,
-    /// Where memory comes from that other evaluations need too.
+    /// The reservation in the memory that this evaluation shares with others.
     reservation: Option<Arc<dyn Reservation>>,
 }
 
@@ -50,8 +50,8 @@ impl Memory {
         }
     }
 
-    /// How many columns of `steps` steps may be computed before they are needed: a quarter of the limits, so that
-    /// no query is refused because of the number of its threads.
+    /// Returns how many columns of `steps` steps may be computed before they are needed. They may take a quarter of the
+    /// limits, so that no query is refused because of the number of its threads.
     pub(super) fn affordable_columns(&self, steps: usize) -> usize {
         let steps = steps.max(1) as u64;
         let by_bytes = self.max_bytes / 4 / (steps * size_of::<f64>() as u64);
@@ -107,7 +107,7 @@ fn give_back(held: &AtomicU64, less: u64) {
     }
 }
 
-/// A part of what is held; given back when dropped.
+/// A share of the accounted memory, which is released when the charge is dropped.
 #[derive(Debug)]
 pub(super) struct Charge<'q> {
     memory: &'q Memory,
@@ -116,7 +116,7 @@ pub(super) struct Charge<'q> {
 }
 
 impl Charge<'_> {
-    /// Accounts for more.
+    /// Adds bytes and samples to the charge.
     pub(super) fn grow(&mut self, bytes: usize, samples: usize) -> Result<(), EvalError> {
         self.memory.add(bytes as u64, samples as u64)?;
         self.bytes += bytes as u64;

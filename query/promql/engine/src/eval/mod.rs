@@ -1,11 +1,11 @@
-//! Evaluation of PromQL, series at a time.
+//! Evaluation of PromQL, one series at a time.
 //!
-//! Each expression becomes a vector whose labels are known first and whose series then come one by one, as a column
-//! of values over all steps. Functions and operators work on a column at a time and let go of it; aggregations keep
-//! their state for each group and step, joins keep one side. An instant query is a range query of one step.
+//! Each expression becomes a vector whose labels are known first. Its series then come one by one, each as a column of
+//! values over all steps. Functions and operators work on one column at a time and then release it. Aggregations keep
+//! their state for each group and step, and joins keep one side. An instant query is a range query of one step.
 //!
 //! Only the few columns that are being worked on have room for all steps. What is kept for each series or group is
-//! sparse, so that short-lived series cost memory and time by their samples.
+//! sparse, so that short-lived series cost memory and time in proportion to their samples.
 
 mod aggregate;
 mod ahead;

@@ -1,7 +1,9 @@
-//! Names that go from the final result instead of from each function's: `promql-delayed-name-removal`.
+//! `promql-delayed-name-removal`: metric names are removed from the final result, instead of from the result of each
+//! function.
 //!
-//! Until the end labels are whole, and each series' column says whether it loses the metric's name, type and unit. Two
-//! series may then have the same labels; they become one unless they have samples at the same time.
+//! Until then, series keep all their labels, and each series' column says whether it loses the metric's name, type and
+//! unit. After the removal two series may have the same labels. They are merged, unless they have samples at the same
+//! time.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -21,7 +23,7 @@ pub(super) fn cleaned(labels: Labels, loses_metadata: bool) -> Labels {
     }
 }
 
-/// An error if two samples have the same labels.
+/// Fails if two samples have the same labels.
 pub(super) fn check_distinct(samples: &[VectorSample]) -> Result<(), EvalError> {
     let mut seen = HashSet::with_capacity(samples.len());
     if samples.iter().all(|sample| seen.insert(&sample.labels)) {
@@ -31,7 +33,7 @@ pub(super) fn check_distinct(samples: &[VectorSample]) -> Result<(), EvalError> 
     }
 }
 
-/// The series in order of their labels; those with the same labels become one.
+/// Sorts the series by their labels, and merges those with the same labels.
 pub(super) fn in_order(mut matrix: Vec<MatrixSeries>) -> Result<Vec<MatrixSeries>, EvalError> {
     matrix.sort_by(|a, b| a.labels.cmp(&b.labels));
     if matrix.is_sorted_by(|a, b| a.labels < b.labels) {

@@ -12,7 +12,7 @@ pub(super) enum Operator {
     Arithmetic(fn(f64, f64) -> f64),
     /// Gives true or false.
     Comparison(fn(f64, f64) -> bool),
-    /// Trims a histogram; there is nothing to trim of a number.
+    /// Trims a histogram. It doesn't apply to numbers.
     Trim(Keep),
 }
 
@@ -24,7 +24,7 @@ pub(super) fn of(op: BinaryOp) -> Result<Operator, EvalError> {
         BinaryOp::Sub => Arithmetic(|a, b| a - b),
         BinaryOp::Mul => Arithmetic(|a, b| a * b),
         BinaryOp::Div => Arithmetic(|a, b| a / b),
-        // Both are C's fmod, the sign of the left side.
+        // Rust's `%` and Go's remainder are both C's `fmod`, whose result has the sign of the left side.
         BinaryOp::Mod => Arithmetic(|a, b| a % b),
         BinaryOp::Pow => Arithmetic(f64::powf),
         BinaryOp::Atan2 => Arithmetic(f64::atan2),

@@ -10,11 +10,11 @@ use super::memory::{Charge, Memory};
 use super::sparse::Sparse;
 use crate::value::EvalError;
 
-/// The samples of a series, in memory that follows their number.
+/// The samples of a series, in memory proportional to their number.
 #[derive(Debug)]
 pub(super) struct Packed<'q> {
     numbers: Sparse<f64>,
-    /// A histogram hides a number at its step.
+    /// The histogram samples. If a step has both a histogram and a number, the histogram counts.
     histograms: HistogramSlots,
     /// As [`Column::loses_metadata`].
     pub(super) loses_metadata: bool,
@@ -114,14 +114,14 @@ impl<'q> Packed<'q> {
             .try_for_each(|(step, histogram)| out.set_histogram(step, Arc::clone(histogram)))
     }
 
-    /// Fills `out`, whatever it held, with the series.
+    /// Overwrites `out` with the series.
     pub(super) fn unpack(&self, out: &mut Column<'_>) -> Result<(), EvalError> {
         out.clear();
         out.set_loses_metadata(self.loses_metadata);
         self.add_to(out)
     }
 
-    /// Fills `out`, whatever it held, with the samples at the steps of `within`.
+    /// Overwrites `out` with the samples at the steps of `within`.
     pub(super) fn unpack_within(&self, within: &Bits, out: &mut Column<'_>) -> Result<(), EvalError> {
         out.clear();
         self.numbers

@@ -19,7 +19,7 @@ pub(super) type Emit<'e> = &'e mut dyn FnMut(PartSeries) -> Result<(), EvalError
 #[error("the series have to be gathered")]
 pub(super) struct Gather;
 
-/// Ends a part's evaluation: its series have to be gathered.
+/// Returns the error that ends a part's evaluation because its series have to be gathered.
 pub(super) fn gather() -> EvalError {
     EvalError::Source(SourceError::new(Gather))
 }
@@ -41,7 +41,7 @@ pub(super) fn account_for(series: &PartSeries, charge: &mut Charge<'_>) -> Resul
     Ok(())
 }
 
-/// Fills `out`, whatever it held, with the samples of a series.
+/// Overwrites `out` with the samples of a series.
 pub(super) fn unpack(series: &PartSeries, out: &mut Column<'_>) -> Result<(), EvalError> {
     out.clear();
     for (step, value) in series.steps.iter().zip(series.columns.iter().flatten()) {

@@ -3,8 +3,8 @@
 use std::cmp::Ordering;
 use std::ops::Range;
 
-/// Prometheus's order of values for quantiles: NaN below all else. Equal ones go by their bits, so that a result doesn't depend
-/// on how they came into order: -0 is below 0.
+/// Prometheus's order of values for quantiles, with NaN below all else. Equal values are ordered by their bits, so -0
+/// is below 0. A result therefore doesn't depend on how the values were sorted.
 fn nan_first(a: &f64, b: &f64) -> Ordering {
     let order = a.partial_cmp(b).unwrap_or_else(|| b.is_nan().cmp(&a.is_nan()));
     order.then_with(|| a.total_cmp(b))
@@ -38,12 +38,13 @@ fn quantile_of_sorted(phi: f64, values: &[f64]) -> f64 {
 struct Rank {
     /// Index of the value below.
     lower: usize,
-    /// How much the value above counts.
+    /// The weight of the value above.
     weight: f64,
 }
 
 impl Rank {
-    /// If φ is out of range or there are no values, there is no rank, and `Err` holds the quantile.
+    /// Returns the rank of φ among `count` values. If φ is out of range or there are no values, there is no rank, and
+    /// `Err` holds the quantile.
     fn of(phi: f64, count: usize) -> Result<Rank, f64> {
         if count == 0 || phi.is_nan() {
             return Err(f64::NAN);
@@ -69,9 +70,9 @@ impl Rank {
 /// Quantiles of a window that slides over values.
 #[derive(Clone, Default)]
 pub(super) struct SlidingQuantile {
-    /// The window before, as indices.
+    /// The previous window, as indexes.
     window: Range<usize>,
-    /// Its values in order, if `is_sorted`.
+    /// The values of the previous window, in order if `is_sorted`.
     values: Vec<f64>,
     is_sorted: bool,
 }
@@ -87,7 +88,7 @@ impl SlidingQuantile {
     pub(super) fn quantile(&mut self, phi: f64, all: &[f64], window: Range<usize>) -> f64 {
         let left = self.window.start..window.start.min(self.window.end);
         let entered = self.window.end.max(window.start)..window.end;
-        // Order is worth keeping if it takes fewer moves than to find the quantile anew.
+        // Keeping the values sorted pays if that takes fewer moves than finding the quantile from scratch.
         let overlaps = (left.len() + entered.len()) * 4 <= window.len();
         self.window = window.clone();
         if !overlaps {

@@ -10,7 +10,8 @@ use super::packed::Packed;
 use super::vector::{Columns, Vector, duplicate_labels};
 use crate::value::EvalError;
 
-/// The series of `columns` without the metric's name, type and unit: from here on, or from the final result.
+/// Drops the metric's name, type and unit from the series of `columns`, either now or, with delayed name removal, from
+/// the final result.
 pub(super) fn nameless<'q>(
     ctx: &'q Context<'q>,
     labels: Vec<Labels>,
@@ -34,8 +35,8 @@ impl<'q, C: Columns<'q>> Columns<'q> for Nameless<'q, C> {
     }
 }
 
-/// Gives the series of `columns` new labels, one for each. Series whose labels have become equal become one; it is an
-/// error if two have a sample at the same step.
+/// Gives the series of `columns` new labels, one set for each. Series whose labels have become equal are merged. It is
+/// an error if two of them have a sample at the same step.
 pub(super) fn relabel<'q>(
     ctx: &'q Context<'q>,
     labels: Vec<Labels>,
@@ -73,8 +74,8 @@ pub(super) fn relabel<'q>(
     )
 }
 
-/// Joins series with equal labels. Each joined series comes when the last of its parts does; whether it keeps its name is
-/// up to its first sample.
+/// Joins series with equal labels. Each joined series is returned when its last part is read. Its first sample decides
+/// whether it keeps its name.
 struct Joined<'q, C> {
     ctx: &'q Context<'q>,
     columns: C,
@@ -82,7 +83,7 @@ struct Joined<'q, C> {
     last: Vec<usize>,
     /// The next part.
     next: usize,
-    /// What has been joined, by last part.
+    /// The samples that have been joined so far, by the index of their last part.
     pending: HashMap<usize, Packed<'q>>,
 }
 

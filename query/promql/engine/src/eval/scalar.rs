@@ -14,7 +14,7 @@ use crate::value::EvalError;
 /// A number at each step.
 #[derive(Debug)]
 pub(super) enum Scalar<'q> {
-    /// The same at all steps.
+    /// One number for all steps.
     Constant(f64),
     /// One for each step.
     Steps(StepValues<'q>),
@@ -45,7 +45,7 @@ impl<'q> Scalar<'q> {
         }
     }
 
-    /// Whether it is NaN at some step.
+    /// Whether the scalar is NaN at some step.
     pub(super) fn has_nan(&self) -> bool {
         self.values().iter().any(|value| value.is_nan())
     }
@@ -68,7 +68,7 @@ impl<'q> Scalar<'q> {
         }))
     }
 
-    /// The number `f` makes of this one.
+    /// Applies `f` to the number at each step.
     fn map(mut self, f: impl Fn(f64) -> f64) -> Scalar<'q> {
         match &mut self {
             Scalar::Constant(value) => *value = f(*value),
@@ -77,7 +77,7 @@ impl<'q> Scalar<'q> {
         self
     }
 
-    /// The number `f` makes of this one and another.
+    /// Applies `f` to the numbers of two scalars at each step.
     fn zip(
         self,
         ctx: &'q Context<'q>,
@@ -151,7 +151,7 @@ fn function<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid) -> Result<Scal
     }
 }
 
-/// The scalar that `f` makes of two.
+/// Evaluates two scalars and combines them with `f`.
 fn of_two<'q>(
     ctx: &'q Context<'q>,
     args: &'q [Expr],

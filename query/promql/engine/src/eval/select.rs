@@ -19,13 +19,13 @@ use crate::value::EvalError;
 /// What an instant selector gives for a sample.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Take {
-    /// Its value.
+    /// The sample's value.
     Value,
-    /// Its time in seconds.
+    /// The sample's time in seconds.
     Timestamp,
-    /// Its start timestamp in seconds; 0 if that isn't known.
+    /// The sample's start timestamp in seconds, or 0 if that isn't known.
     Start,
-    /// How many series have it: the source may give several as one.
+    /// The number of series that the sample stands for, because the source may return several series as one.
     Count,
 }
 

@@ -16,7 +16,7 @@ pub(super) fn is_stale(value: f64) -> bool {
     value.to_bits() == STALE_NAN_BITS
 }
 
-/// The first sample from `at` on that is after a time.
+/// Returns the index of the first sample from `at` on that is after `time_ms`.
 #[inline(always)]
 pub(super) fn advance(timestamps: &[i64], mut at: usize, time_ms: i64) -> usize {
     while timestamps.get(at).is_some_and(|t| *t <= time_ms) {
@@ -44,8 +44,8 @@ pub(super) struct Reader<'q> {
 }
 
 impl<'q> Selected<'q> {
-    /// Asks the source for the series with samples that may be looked at when the times of `span` are, each with all
-    /// that is less than `depth_ms` older. `None` if no time is looked at.
+    /// Asks the source for the series that have samples for the times in `span`. At each time, the samples that are
+    /// less than `depth_ms` older are needed. Returns `None` if `span` is `None`, because no time is looked at.
     pub(super) fn open(
         ctx: &'q Context<'q>,
         selector: &VectorSelector,
@@ -69,7 +69,7 @@ impl<'q> Selected<'q> {
         Self::new(ctx, selector, cursors, true).map(Some)
     }
 
-    /// Series of a selector, `is_first` unless their samples have been counted already.
+    /// Wraps the series of a selector. `is_first` is false if their samples have been counted already.
     pub(super) fn new(
         ctx: &'q Context<'q>,
         selector: &VectorSelector,
@@ -112,7 +112,7 @@ impl<'q> Selected<'q> {
         self.reader.another()
     }
 
-    /// The series that were not read yet, and what is accounted for them.
+    /// Returns the series that were not read yet, and the charge for their memory.
     pub(super) fn into_cursors(self) -> (std::vec::IntoIter<Box<dyn SeriesCursor>>, Charge<'q>) {
         (self.cursors, self.cursors_charge)
     }

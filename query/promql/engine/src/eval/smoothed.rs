@@ -15,8 +15,8 @@ use super::vector::{Columns, Vector};
 use crate::ast::Span;
 use crate::value::EvalError;
 
-/// Interpolates between the last sample before each step and the first after it, both within the lookback. Behind
-/// the newest sample its value is carried on; before the first there is none.
+/// Interpolates between the last sample before each step and the first after it, both within the lookback. After the
+/// newest sample its value is repeated. Before the first sample there is no value.
 pub(super) fn between<'q>(
     ctx: &'q Context<'q>,
     labels: Vec<Labels>,

@@ -1,4 +1,4 @@
-//! Values for some steps, in memory that follows their number and not the number of all steps.
+//! Values for some steps, in memory proportional to the number of values and not to the number of all steps.
 
 use std::ops::Range;
 
@@ -12,7 +12,7 @@ const ALLOCATION_BYTES: usize = 16;
 /// A value for each of some steps. Values of adjacent steps of one word are adjacent in memory.
 #[derive(Debug)]
 pub(super) struct Sparse<T> {
-    /// By ascending words.
+    /// The blocks, sorted by word.
     blocks: Vec<Block<T>>,
     /// The bytes and the steps that were added since they were last accounted for.
     unaccounted: (usize, usize),
@@ -31,7 +31,7 @@ struct Block<T> {
 }
 
 impl<T> Block<T> {
-    /// Where the value of a step is, or would be.
+    /// Returns the index in `values` at which the value of a step is, or would be inserted.
     #[inline]
     fn place(&self, step: usize) -> usize {
         let before = (1 << (step % 64)) - 1;
@@ -57,7 +57,7 @@ impl<T> Sparse<T> {
         self.blocks.is_empty()
     }
 
-    /// Where the block of a word is, or would be.
+    /// Returns the index at which the block of a word is, or would be inserted.
     #[inline]
     fn find(&self, word: usize) -> Result<usize, usize> {
         // Most series have no gaps.
@@ -109,7 +109,7 @@ impl<T> Sparse<T> {
         }
     }
 
-    /// The same for the steps of `within` alone.
+    /// Like `for_each_run`, but only for the steps in `within`.
     #[inline]
     pub(super) fn for_each_run_within(&self, within: &Bits, mut f: impl FnMut(Range<usize>, &[T])) {
         for (word, mask) in within.words() {
@@ -129,7 +129,7 @@ impl<T> Sparse<T> {
         self.account_as_samples(charge)
     }
 
-    /// The same, with each new step as a sample.
+    /// Like `account`, but also counts each new step as a sample.
     #[inline]
     pub(super) fn account_as_samples(&mut self, charge: &mut Charge<'_>) -> Result<(), EvalError> {
         match std::mem::take(&mut self.unaccounted) {
@@ -140,8 +140,8 @@ impl<T> Sparse<T> {
 }
 
 impl<T: Default> Sparse<T> {
-    /// The values of one or more adjacent steps of one word, and the mask of those steps that had one. The others get
-    /// the default.
+    /// Returns the values of one or more adjacent steps of one word, and the mask of the steps that already had a
+    /// value. The others get the default.
     #[inline]
     pub(super) fn run_mut(&mut self, run: &Range<usize>) -> (&mut [T], u64) {
         let (word, mask) = (run.start / 64, mask_of(run));
@@ -196,7 +196,7 @@ impl<T: Default> Sparse<T> {
     }
 }
 
-/// Makes room for `more` items, without any to spare at first. Returns the bytes that this took.
+/// Makes room for `more` items. The first allocation has no spare capacity. Returns the bytes that were added.
 pub(super) fn grow<T>(items: &mut Vec<T>, more: usize) -> usize {
     let before = items.capacity();
     if before - items.len() >= more {
@@ -222,8 +222,8 @@ impl SparseSet {
     }
 }
 
-/// Visits each step at which some of the series have a value, in order. `visit` gets what `item` makes of these values
-/// and the numbers of their series, in the order of the series.
+/// Visits, in order, each step at which some of the series have a value. `item` converts each such value and the number
+/// of its series. `visit` gets these items in the order of the series.
 pub(super) fn across<'s, I>(
     series: impl Iterator<Item = &'s Sparse<f64>>,
     item: impl Fn(usize, f64) -> I,

@@ -9,8 +9,8 @@ use crate::value::EvalError;
 
 /// Gives a vector's columns in the order of its labels, each once.
 pub(super) trait Columns<'q> {
-    /// Replaces the samples in `out` by those of the next series. The caller has said whether the series keeps its
-    /// name.
+    /// Replaces the samples in `out` with those of the next series. The caller has already set whether the series keeps
+    /// its name.
     fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError>;
 }
 
@@ -22,7 +22,7 @@ impl<'q, C: Columns<'q> + ?Sized> Columns<'q> for Box<C> {
 
 /// An instant vector over the steps of a grid.
 pub(super) struct Vector<'q> {
-    /// Each label set occurs once. Some series may turn out to have no sample.
+    /// The labels of the series, which are distinct. Some series may turn out to have no sample.
     pub(super) labels: Vec<Labels>,
     columns: Box<dyn Columns<'q> + 'q>,
     charge: Charge<'q>,
@@ -107,7 +107,7 @@ impl<'q> Columns<'q> for NoColumns {
     }
 }
 
-/// Series that are already there, in order.
+/// Series that are already computed, in order.
 pub(super) struct Ready<'q>(std::vec::IntoIter<Packed<'q>>);
 
 impl<'q> Ready<'q> {
@@ -179,7 +179,7 @@ impl<'q> Columns<'q> for Broadcast<'q> {
     }
 }
 
-/// Prometheus's text for two samples of one label set.
+/// Returns Prometheus's error for two samples with the same label set.
 pub(super) fn duplicate_labels() -> EvalError {
     EvalError::Execution("vector cannot contain metrics with the same labelset".to_owned())
 }

@@ -13,7 +13,7 @@ use super::error::{Context as _, Result, ensure};
 /// A classic histogram at one time.
 #[derive(Default)]
 struct Classic {
-    /// Bounds and counts of what is not above them, ascending.
+    /// The bounds with their cumulative counts, ascending.
     buckets: Vec<(f64, f64)>,
     count: Option<f64>,
     sum: f64,
@@ -36,7 +36,7 @@ pub(super) fn as_native(loaded: &[(Labels, SampleColumns)]) -> Result<Vec<(Label
             match part {
                 ClassicSeries::Bucket(bound) => {
                     let place = classic.buckets.partition_point(|(other, _)| *other < bound);
-                    // One bound may be written in several ways; the others are left out.
+                    // One bound may be written in several ways. Only the first such series counts.
                     if classic
                         .buckets
                         .get(place)
@@ -68,7 +68,7 @@ enum ClassicSeries {
     Sum,
 }
 
-/// The labels of the native histogram that a series is a part of, and which part.
+/// Returns the labels of the native histogram that a series belongs to, and which part of it the series is.
 fn part_of(labels: &Labels) -> Option<(Labels, ClassicSeries)> {
     let name = labels.get("__name__")?;
     let (base, part) = if let Some(base) = name.strip_suffix("_bucket") {

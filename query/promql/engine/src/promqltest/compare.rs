@@ -99,7 +99,7 @@ fn check_annotations(expect: &Expect, query: &str, got: &Evaluated) -> Result<()
     check_texts(&expect.infos, &infos).context("infos")
 }
 
-/// Each pattern must match a text and each text a pattern, if there are patterns.
+/// Checks that each pattern matches some text and each text matches some pattern. Without patterns, any texts pass.
 fn check_texts(patterns: &[Pattern], texts: &[String]) -> Result<()> {
     if patterns.is_empty() {
         return Ok(());
@@ -165,7 +165,7 @@ fn check_value(expected: &DescribedValue, value: f64, histogram: Option<&Histogr
     }
 }
 
-/// Counts may differ by rounding; nothing else may, once empty buckets are left out.
+/// Compares two histograms without their empty buckets. Only the counts may differ, and only by rounding.
 fn check_histogram(expected: &Histogram, has_hint: bool, found: &Histogram) -> Result<()> {
     let (mut expected, mut found) = (expected.clone(), found.clone());
     expected.compact();

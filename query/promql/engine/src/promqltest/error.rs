@@ -17,7 +17,7 @@ impl ScriptError {
     }
 }
 
-/// Puts what was being done before what went wrong.
+/// Prefixes an error with what was being done.
 pub(super) trait Context<T> {
     fn context(self, what: impl fmt::Display) -> Result<T>;
 

@@ -13,13 +13,13 @@ use crate::source::{SelectRequest, SeriesCursor, Source, SourceError};
 struct Series {
     timestamps: Vec<i64>,
     values: Vec<f64>,
-    /// By time, the starts of counters that are known.
+    /// The known start timestamps, by the time of their sample.
     starts: BTreeMap<i64, i64>,
     histograms: BTreeMap<i64, Arc<Histogram>>,
 }
 
 impl Series {
-    /// Adds a sample of some columns, in place of any other of its time.
+    /// Adds the sample at `index` of `columns`, and replaces any sample with the same time.
     fn insert(&mut self, columns: &SampleColumns, index: usize) {
         let (time_ms, value) = (columns.timestamps[index], columns.values[index]);
         match self.timestamps.binary_search(&time_ms) {

@@ -38,7 +38,7 @@ pub trait TestStorage {
     /// Forgets all series.
     fn clear(&mut self) -> std::result::Result<(), ScriptError>;
 
-    /// Adds samples, those of each series in ascending time; a series may have been added to before.
+    /// Adds samples, which are in ascending time for each series. A series may already have samples.
     fn append(&mut self, series: &[(Labels, SampleColumns)]) -> std::result::Result<(), ScriptError>;
 
     /// What queries read from.
@@ -61,7 +61,7 @@ impl Default for Settings {
     }
 }
 
-/// What became of one `eval` of a script, or of a part of it that can't be read or loaded.
+/// The outcome of one `eval` of a script, or of a part of the script that can't be read or loaded.
 #[derive(Clone, Debug)]
 pub struct Outcome {
     /// Line of the script, from 1.
@@ -74,8 +74,8 @@ pub struct Outcome {
     pub failure: Option<ScriptError>,
 }
 
-/// Runs a script over an empty storage. An error is the storage's; what queries got wrong, and what of the script can't be
-/// read, is in the outcomes.
+/// Runs a script over an empty storage. Fails only if the storage does. Wrong results of queries, and parts of the
+/// script that can't be read, are reported in the outcomes.
 pub fn run_script(
     text: &str,
     storage: &mut dyn TestStorage,
@@ -118,10 +118,10 @@ fn at_fault(line: usize, text: String, failure: ScriptError) -> Outcome {
     }
 }
 
-/// Adds the samples of a `load`. Series of native histograms are noted.
+/// Adds the samples of a `load`, and adds the labels of series with native histograms to `histograms`.
 fn run_load(load: &Load, storage: &mut dyn TestStorage, histograms: &mut Vec<Labels>) -> Result<()> {
     let loaded = samples_of(load)?;
-    // What can't be made native is an error, but not of the classic series.
+    // If the conversion to native histograms fails, the classic series are still stored before the error is returned.
     let native = if load.with_native {
         classic::as_native(&loaded)
     } else {
@@ -251,7 +251,8 @@ fn must_fail(eval: &Eval, outcome: Result<Evaluated>) -> Result<()> {
     Ok(())
 }
 
-/// Asks the query as a range one minute to both sides; its middle must be what the instant query gave.
+/// Runs the query as a range query from one minute before to one minute after. Its middle step must equal the result of
+/// the instant query.
 fn as_range(
     eval: &Eval,
     expr: &Expr,

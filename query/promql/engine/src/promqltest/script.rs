@@ -17,7 +17,7 @@ pub(super) enum Command {
     Load(Load),
     /// Asks a query.
     Eval(Box<Eval>),
-    /// What can't be read; the rest of the script is run all the same.
+    /// A part that can't be read. The rest of the script still runs.
     Unreadable(Unreadable),
 }
 
@@ -27,7 +27,7 @@ pub(super) struct Unreadable {
     pub(super) line: usize,
     /// The line.
     pub(super) text: String,
-    /// What is wrong with it.
+    /// Why the line can't be read.
     pub(super) error: ScriptError,
 }
 
@@ -37,7 +37,7 @@ pub(super) struct Load {
     pub(super) line: usize,
     /// Distance of the values.
     pub(super) step_ms: i64,
-    /// The series, each with how long after its samples their counter began, milliseconds.
+    /// The series, each with the offsets of its start timestamps from its samples, in milliseconds.
     pub(super) series: Vec<(SeriesDescription, Vec<Option<i64>>)>,
     /// Whether the classic histograms among them are also stored as native ones.
     pub(super) with_native: bool,
@@ -50,9 +50,9 @@ pub(super) struct Eval {
     pub(super) line: usize,
     /// PromQL.
     pub(super) query: String,
-    /// When it is asked.
+    /// When the query is evaluated.
     pub(super) time: EvalTime,
-    /// What it must give.
+    /// The expected result.
     pub(super) expect: Expect,
 }
 
@@ -61,14 +61,14 @@ pub(super) struct Eval {
 pub enum EvalTime {
     /// Once.
     Instant {
-        /// When.
+        /// The time of the evaluation.
         at: i64,
     },
     /// At equal distances.
     Range {
         /// First time.
         start: i64,
-        /// No time is later.
+        /// The upper limit of the times, inclusive.
         end: i64,
         /// Distance of the times.
         step: i64,
@@ -90,7 +90,7 @@ pub(super) struct Expect {
     pub(super) no_info: bool,
     pub(super) scalar: Option<f64>,
     pub(super) string: Option<Vec<u8>>,
-    /// An instant query gives a range vector with these first time and step.
+    /// The first time and the step of the range vector that an instant query must return.
     pub(super) range_vector: Option<(i64, i64)>,
     pub(super) series: Vec<SeriesDescription>,
 }
@@ -110,7 +110,7 @@ pub(super) enum Pattern {
     Any,
     /// Exactly this text.
     Text(String),
-    /// Somewhere in the text.
+    /// A regular expression that must match somewhere in the text.
     Regex(GoRegex),
 }
 
@@ -145,7 +145,8 @@ pub(super) fn read_script(text: &str) -> Vec<Command> {
     commands
 }
 
-/// Reads the command that begins `block`, all lines up to an empty one, and answers how many of them belong to it.
+/// Reads the command at the start of `block`, which holds all lines up to an empty one. Returns how many lines belong
+/// to the command.
 fn read_command(line: usize, block: &[&str], commands: &mut Vec<Command>) -> usize {
     let head = block[0];
     let (name, rest) = word(head);
@@ -154,7 +155,7 @@ fn read_command(line: usize, block: &[&str], commands: &mut Vec<Command>) -> usi
         Command::Unreadable(Unreadable { line, text, error })
     };
     match name.to_ascii_lowercase().as_str() {
-        // Nothing belongs to it: what follows at once is the next command.
+        // `clear` has no further lines, so the next command may follow directly.
         "clear" => {
             commands.push(Command::Clear);
             1
@@ -165,7 +166,7 @@ fn read_command(line: usize, block: &[&str], commands: &mut Vec<Command>) -> usi
             block.len()
         }
         other if other.starts_with("eval") => {
-            // A number, or how the query fails, is the last line: the next command may follow at once.
+            // An expected number or failure is the last line of an `eval`, so the next command may follow directly.
             let last = block[1..].iter().position(|line| ends_eval(line));
             let length = last.map_or(block.len(), |last| last + 2);
             let eval = read_eval(line, head, &block[1..length]);
@@ -215,7 +216,8 @@ fn read_load(
     Ok(())
 }
 
-/// Reads a series with the start timestamps of the line before, or keeps those of this line for the next.
+/// Reads one line of a `load`. A line of start timestamps is kept in `starts`. A series is returned with the start
+/// timestamps of the line before it.
 fn read_line_of_load(
     line: &str,
     starts: &mut Option<Starts>,
@@ -314,7 +316,7 @@ fn duration(text: &str) -> Result<i64> {
     parse_duration(text).context("duration")
 }
 
-/// An expression of Go's syntax that is to be found anywhere.
+/// Compiles a regular expression in Go's syntax that may match anywhere in a text.
 fn regex(text: &str) -> Result<GoRegex> {
     GoRegex::new_anchored(&format!("(?s:.*)(?-s:{text})(?s:.*)")).context("regular expression")
 }

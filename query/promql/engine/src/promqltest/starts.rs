@@ -1,11 +1,11 @@
-//! Start timestamps in scripts: a line `metric{…}@st -1m -2m _` before that of the series says for each of its samples when
-//! the counter began, as seen from the sample: `-1m` is a minute before it, `1m` a minute after.
+//! Start timestamps in scripts. A line `metric{…}@st -1m -2m _` before the line of a series says when the counter
+//! began, relative to each sample: `-1m` is a minute before the sample, and `1m` a minute after.
 
 use super::error::{Context as _, Result, bail};
 use crate::parse::parse_duration;
 use crate::parse::series::{MAX_SERIES_VALUES, SeriesDescription, parse_series};
 
-/// Stands between the series and its starts.
+/// Separates the series from its start timestamps.
 const MARK: &str = "@st";
 
 /// The start timestamps of a series' samples.
@@ -13,11 +13,12 @@ const MARK: &str = "@st";
 pub(super) struct Starts {
     /// The series, without values.
     pub(super) series: SeriesDescription,
-    /// For each sample, where it isn't left out, how long after it its counter began, milliseconds; mostly below zero.
+    /// For each sample, the offset of its start timestamp in milliseconds, or `None` if that is left out. Offsets are
+    /// usually negative.
     pub(super) offsets_ms: Vec<Option<i64>>,
 }
 
-/// Reads such a line; `None` if it is another one.
+/// Reads a line of start timestamps. Returns `None` for any other line.
 pub(super) fn read_starts(line: &str) -> Result<Option<Starts>> {
     let marked = line.match_indices(MARK).find(|(at, _)| {
         let rest = &line[at + MARK.len()..];
@@ -36,7 +37,8 @@ pub(super) fn read_starts(line: &str) -> Result<Option<Starts>> {
     }))
 }
 
-/// `_`, `_xN`, or a duration as values are written: `-1m`, `-1mx3` or, ever earlier, `0s-1mx3`.
+/// Reads one item: `_`, `_xN`, or a duration in the notation of values, such as `-1m`, `-1mx3`, or `0s-1mx3` for
+/// offsets that get ever earlier.
 fn read_item(item: &str, out: &mut Vec<Option<i64>>) -> Result<()> {
     let (described, repeats) = match item.split_once('x') {
         Some((described, repeats)) => (described, repeats.parse().context("number of repetitions")?),
@@ -49,7 +51,7 @@ fn read_item(item: &str, out: &mut Vec<Option<i64>>) -> Result<()> {
         out.extend(std::iter::repeat_n(None, repeats.max(1)));
         return Ok(());
     }
-    // A sign behind the first character begins the step.
+    // A sign after the first character begins the step.
     let sign = described
         .char_indices()
         .skip(1)

@@ -1,10 +1,11 @@
-//! The other ways in which an instant query must give the same: pinned with `@` and asked at other times.
+//! Variants of an instant query that must give the same result: the query is pinned with `@`, and evaluated at other
+//! times.
 
 use crate::ast::functions::TimeUse;
 use crate::ast::{At, DurationExpr, DurationValue, Expr, VectorSelector};
 
-/// The query with every selector that has no `@` pinned to `at_ms`; nothing if the query's result would still depend
-/// on when it is asked.
+/// Pins every selector that has no `@` to `at_ms`. Returns `None` if the query's result would still depend on when it
+/// is evaluated.
 pub(super) fn pinned(expr: &Expr, at_ms: i64) -> Option<Expr> {
     if depends_on_time(expr) {
         return None;
@@ -74,7 +75,7 @@ fn pin(expr: &mut Expr, at_ms: i64) {
         Expr::Number(_) | Expr::String(_) => {}
         Expr::VectorSelector(node) => node.at = node.at.or(time),
         Expr::MatrixSelector(node) => node.selector.at = node.selector.at.or(time),
-        // What a pinned subquery holds is evaluated at times that it fixes.
+        // The operand of a pinned subquery needs no `@`, because the subquery fixes its times.
         Expr::Subquery(node) => node.at = node.at.or(time),
         Expr::Aggregate(node) => {
             pin(&mut node.expr, at_ms);

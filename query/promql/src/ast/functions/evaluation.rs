@@ -3,14 +3,14 @@
 
 #![allow(missing_docs, reason = "each variant is named after its function")]
 
-/// What a function works on, and which of those it is.
+/// The kind of input that a function works on, and which function of that kind it is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Evaluation {
-    /// One number, from which it makes another.
+    /// A function from one number to another.
     Number(NumberFunction),
-    /// One number and some scalars.
+    /// A function of one number and some scalars.
     Adjustment(Adjustment),
-    /// One native histogram, from which it makes a number.
+    /// A function from one native histogram to a number.
     Histogram(HistogramFunction),
     /// One number taken as a date, or the step's time if there is no argument.
     Date(DatePart),
@@ -22,7 +22,7 @@ pub enum Evaluation {
     Comparison(Comparison),
     /// Whole vectors.
     Vector(VectorFunction),
-    /// Anything from which it makes a scalar.
+    /// Any function that returns a scalar.
     Scalar(ScalarFunction),
 }
 

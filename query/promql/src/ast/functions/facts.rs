@@ -1,53 +1,54 @@
-//! What must be known about a function besides its signature. `tests/functions.rs` tries these facts out, each with
-//! every function.
+//! What must be known about a function besides its signature. `tests/functions.rs` checks each of these facts for every
+//! function.
 
 use crate::ast::Boundary;
 
-/// What others rely on who plan an evaluation, or leave one out. No fact has a default: a wrong one gives wrong answers.
+/// The facts that code relies on when it plans an evaluation, or skips one. No fact has a default, because a wrong one
+/// gives wrong answers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Facts {
-    /// Which series come out.
+    /// Which series the function returns.
     pub results: Results,
-    /// Which times it looks at, besides those of its samples.
+    /// Which times the function looks at, besides those of its samples.
     pub time: TimeUse,
-    /// What it looks at in native histograms.
+    /// What the function looks at in native histograms.
     pub histograms: HistogramUse,
-    /// What becomes of selectors that are arguments.
+    /// How the function uses selectors that are its arguments.
     pub selectors: SelectorUse,
-    /// The modifiers that its range selector may have: with those it has a form of its own.
+    /// The modifiers that the function's range selector may have. The function has a separate implementation for them.
     pub boundaries: &'static [Boundary],
-    /// Whether it looks at since when counters count.
+    /// Whether the function uses start timestamps.
     pub start_times: StartTimeUse,
-    /// Whether it is meant for counters, so that an info is added if a metric doesn't look like one.
+    /// Whether the function is meant for counters, so that an info is added if a metric doesn't look like one.
     pub expects_counters: bool,
 }
 
 /// Which series a function gives.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Results {
-    /// One for each series of its argument, which depends on no other series: it can be evaluated wherever the series
-    /// is.
+    /// One result for each series of the argument, which depends on no other series. So it can be evaluated wherever
+    /// the series is.
     Each {
         /// Whether the metric's name stays, because the value is one of its samples.
         keeps_name: bool,
     },
-    /// One for each series of its first argument, without its name. It depends on other series or on the series' past,
-    /// and is evaluated by the node that has the query.
+    /// One result for each series of the first argument, without its name. It depends on other series or on the series'
+    /// past, and is evaluated by the node that has the query.
     Compared,
-    /// A single one, or a scalar, whatever the order of its argument's series.
+    /// A single series, or a scalar, whatever the order of the argument's series.
     One,
-    /// Those of its argument with other labels, by which some may become one.
+    /// The series of the argument with other labels, which may merge some of them.
     Relabelled,
-    /// One for some series of its argument together: those of a classic histogram.
+    /// One result for several series of the argument, namely those of a classic histogram.
     Gathered,
-    /// Those of its argument in another order, which means nothing over a range.
+    /// The series of the argument in another order, which has no effect in a range query.
     Sorted,
 }
 
 /// Which times a function looks at.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TimeUse {
-    /// None: with the same arguments it gives the same at any time.
+    /// No times: the same arguments give the same result at any time.
     Nothing,
     /// The time of the step that is evaluated.
     Step,
@@ -62,29 +63,29 @@ pub enum HistogramUse {
     Totals,
     /// The buckets too.
     Buckets,
-    /// What is looked at in its result.
+    /// Whatever is looked at in the function's result.
     AsResult,
 }
 
-/// What becomes of a selector that is an argument.
+/// How a function uses a selector that is its argument.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SelectorUse {
-    /// It is evaluated like any other expression.
+    /// The selector is evaluated like any other expression.
     Samples,
-    /// It is asked when its samples were taken, or since when they count, instead of their values.
+    /// The function reads the timestamps or the start timestamps of the selector's samples, instead of their values.
     Times,
     /// The second argument isn't evaluated: its matchers say which series the function looks up by itself, and which
     /// of their labels it wants.
     LookUp,
 }
 
-/// Whether a function of a range looks at since when counters count.
+/// Whether a function of a range uses start timestamps.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum StartTimeUse {
-    /// No.
+    /// The function never uses them.
     Never,
-    /// Unless the range selector has one of [`Facts::boundaries`].
+    /// The function uses them unless the range selector has one of [`Facts::boundaries`].
     Plain,
-    /// Always.
+    /// The function always uses them.
     Always,
 }

@@ -8,7 +8,7 @@ const ANCHORED_OR_SMOOTHED: &[Boundary] = &[Boundary::Anchored, Boundary::Smooth
 
 const EACH: Results = Results::Each { keeps_name: false };
 
-/// A value of its own for each series, from nothing but its samples.
+/// Functions that compute a value for each series from its samples alone.
 pub(super) const EACH_SERIES: Facts = Facts {
     results: EACH,
     time: TimeUse::Nothing,
@@ -19,7 +19,7 @@ pub(super) const EACH_SERIES: Facts = Facts {
     expects_counters: false,
 };
 
-/// One of each series' samples, as it is.
+/// Functions that return one of each series' samples unchanged.
 pub(super) const CHOICE: Facts = Facts {
     results: Results::Each { keeps_name: true },
     time: TimeUse::Nothing,
@@ -63,7 +63,7 @@ pub(super) const START_TIMESTAMP: Facts = Facts {
     expects_counters: false,
 };
 
-/// Of each histogram, from its count and its sum.
+/// Functions of each histogram's count and sum.
 pub(super) const OF_TOTALS: Facts = Facts {
     results: EACH,
     time: TimeUse::Nothing,
@@ -74,7 +74,7 @@ pub(super) const OF_TOTALS: Facts = Facts {
     expects_counters: false,
 };
 
-/// Of each histogram, from its buckets.
+/// Functions of each histogram's buckets.
 pub(super) const OF_BUCKETS: Facts = Facts {
     results: EACH,
     time: TimeUse::Nothing,
@@ -85,7 +85,7 @@ pub(super) const OF_BUCKETS: Facts = Facts {
     expects_counters: false,
 };
 
-/// Of each histogram, which may be a classic one.
+/// Functions of each histogram, which may be a classic one.
 pub(super) const ANY_HISTOGRAM: Facts = Facts {
     results: Results::Gathered,
     time: TimeUse::Nothing,
@@ -151,7 +151,7 @@ pub(super) const RESETS: Facts = Facts {
     expects_counters: false,
 };
 
-/// One series, or a scalar, from all that the arguments give.
+/// Functions that compute one series, or a scalar, from all their input.
 pub(super) const OF_ALL: Facts = Facts {
     results: Results::One,
     time: TimeUse::Nothing,
@@ -162,7 +162,7 @@ pub(super) const OF_ALL: Facts = Facts {
     expects_counters: false,
 };
 
-/// A value for each series, from a comparison with other series or with its past.
+/// Functions that compute a value for each series by comparing it with other series or with its past.
 pub(super) const COMPARING: Facts = Facts {
     results: Results::Compared,
     time: TimeUse::Nothing,
@@ -184,7 +184,7 @@ pub(super) const TIME: Facts = Facts {
     expects_counters: false,
 };
 
-/// What the user asked for: `start`, `end`, `range`, `step`.
+/// Functions that return a parameter of the query: `start`, `end`, `range` and `step`.
 pub(super) const OF_QUERY: Facts = Facts {
     results: Results::One,
     time: TimeUse::Query,
@@ -217,7 +217,7 @@ pub(super) const INFO: Facts = Facts {
     expects_counters: false,
 };
 
-/// `sort` and its like.
+/// `sort` and the other sorting functions.
 pub(super) const SORTING: Facts = Facts {
     results: Results::Sorted,
     time: TimeUse::Nothing,

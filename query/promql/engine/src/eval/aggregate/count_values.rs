@@ -16,7 +16,7 @@ use crate::eval::vector::{Ready, Vector};
 use crate::parse::quote;
 use crate::value::EvalError;
 
-/// Evaluates `count_values("label", vector)`. Which series come out depends on all values, so all are read first.
+/// Evaluates `count_values("label", vector)`. The series of the result depend on all values, so all are read first.
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,
     expr: &'q AggregateExpr,
@@ -39,7 +39,7 @@ pub(super) fn evaluate<'q>(
     let mut column = Column::new(&ctx.memory, grid.count)?;
     for series in std::mem::take(&mut vector.labels) {
         vector.next(&mut column)?;
-        // A series rarely has many values: those of this one, by bits.
+        // A series rarely has many distinct values, so cache the group of each value, by its bits.
         let mut known: HashMap<u64, usize> = HashMap::new();
         let mut builder = LabelsBuilder::from(&series);
         for (step, value) in column.iter() {
@@ -69,7 +69,7 @@ pub(super) fn evaluate<'q>(
 /// The groups found so far, and how many samples each has.
 struct Groups<'q> {
     ctx: &'q Context<'q>,
-    /// For the labels.
+    /// The charge for the memory of the labels.
     charge: Charge<'q>,
     index: HashMap<Labels, usize>,
     labels: Vec<Labels>,
@@ -77,7 +77,7 @@ struct Groups<'q> {
 }
 
 impl Groups<'_> {
-    /// The group with these labels, which may be a new one.
+    /// Returns the index of the group with these labels, and adds the group if it is new.
     fn of(&mut self, key: Labels) -> Result<usize, EvalError> {
         if let Some(group) = self.index.get(&key) {
             return Ok(*group);

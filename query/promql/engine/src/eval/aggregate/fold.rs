@@ -18,19 +18,19 @@ use crate::value::EvalError;
 /// What an aggregation does with histograms.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum OnHistograms {
-    /// It leaves them out, and an info names this aggregation.
+    /// The aggregation leaves histograms out, and adds an info that names it.
     Ignore(AggregateOp),
-    /// It doesn't look at values.
+    /// The aggregation doesn't look at values, so histograms count like numbers.
     TakeAlike,
-    /// They become one histogram.
+    /// The aggregation combines them into one histogram.
     Gather(Kind),
 }
 
-/// How values of one group at one step become one.
+/// How the values of one group at one step are combined.
 pub(super) trait Fold {
-    /// What becomes of histograms.
+    /// What the aggregation does with histograms.
     const ON_HISTOGRAMS: OnHistograms;
-    /// What is kept; the default stands for no value yet.
+    /// The state of one group at one step. The default means that there is no value yet.
     type State: Copy + Default;
     /// The state after the first value.
     fn first(value: f64) -> Self::State;
@@ -226,8 +226,8 @@ impl Fold for Deviation {
     }
 }
 
-/// Begins an aggregation: no series is read before the first group is asked for. `span` is where the aggregated vector
-/// was written.
+/// Begins an aggregation. No series is read before the first group is asked for. `span` is the position of the
+/// aggregated vector in the query.
 pub(super) fn evaluate<'q, F: Fold + 'q>(
     ctx: &'q Context<'q>,
     input: Grouped<'q>,
@@ -255,10 +255,10 @@ struct Folded<'q, F: Fold> {
 }
 
 pub(super) struct Group<'q, F: Fold> {
-    /// For the steps at which there is a number.
+    /// The states of the steps that have a number.
     pub(super) states: Sparse<F::State>,
     histograms: Option<Box<GroupHistograms<'q>>>,
-    /// At which steps one of its series loses the metric's name, type and unit.
+    /// The steps at which one of the group's series loses the metric's name, type and unit.
     pub(super) nameless: SparseSet,
     charge: Charge<'q>,
 }
@@ -310,7 +310,8 @@ impl<'q, F: Fold> Group<'q, F> {
         }
     }
 
-    /// Adds the histograms of the column of a series with this name. The column's numbers come after them.
+    /// Adds the histograms of `column`, whose series has the metric name `name`. The column's numbers are added
+    /// afterwards.
     fn add_histograms(
         &mut self,
         ctx: &'q Context<'q>,
@@ -344,7 +345,8 @@ impl<'q, F: Fold> Group<'q, F> {
     fn finish(mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         self.states.for_each_run(|run, states| {
             for (result, state) in out.add_run(run).iter_mut().zip(states) {
-                // Which of two NaNs an addition keeps is up to the compiler, and differs between the loops of `add`.
+                // NaN is normalized, because the compiler decides which of two NaNs an addition keeps, and that differs
+                // between the loops of `add`.
                 let value = F::finish(state);
                 *result = if value.is_nan() { f64::NAN } else { value };
             }

@@ -1,4 +1,4 @@
-//! The histograms of a group, which become one at each step.
+//! Combines the histograms of a group into one histogram at each step.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::eval::memory::Charge;
 use crate::eval::range::Conflicts;
 use crate::value::EvalError;
 
-/// What they become.
+/// How the histograms are combined.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Kind {
     Sum,
@@ -62,12 +62,12 @@ impl Total {
 
 /// The histograms of one step.
 struct AtStep {
-    /// Nothing if numbers came first, or if they can't be added.
+    /// The combined histogram. `None` if numbers came first, or if the histograms can't be added.
     total: Option<Total>,
-    /// Whether histograms with exponential and with custom buckets met.
+    /// Whether the step has histograms with exponential buckets and others with custom buckets.
     incompatible: bool,
     conflicts: Conflicts,
-    /// What `total` is accounted for.
+    /// The bytes that are charged for `total`.
     charged_bytes: usize,
 }
 

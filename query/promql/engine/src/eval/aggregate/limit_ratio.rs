@@ -13,8 +13,9 @@ use crate::eval::scalar::Scalar;
 use crate::eval::vector::{Columns, Unlabelled, Vector};
 use crate::value::EvalError;
 
-/// Evaluates the aggregation. A series' place in [0, 1) is Prometheus's hash of its labels, so both take the same
-/// ones: those below `r`, or, for a negative `r`, those that `1 + r` would leave out.
+/// Evaluates the aggregation. Prometheus's hash of the labels maps each series to a position in [0, 1), so Quorate and
+/// Prometheus select the same series. These are the ones below `r`, or, for a negative `r`, those that `1 + r` would
+/// leave out.
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,
     expr: &'q AggregateExpr,
@@ -74,7 +75,7 @@ fn is_taken(place: f64, ratio: f64) -> bool {
     }
 }
 
-/// Where a label set lies in [0, 1]: xxHash64 over each name and value with its length before it.
+/// Maps a label set to a position in [0, 1], by xxHash64 over each name and value with its length before it.
 fn place(labels: &Labels) -> f64 {
     let mut bytes = Vec::with_capacity(labels.as_bytes().len());
     for (name, value) in labels.iter() {
@@ -86,7 +87,7 @@ fn place(labels: &Labels) -> f64 {
     xxh64(&bytes, 0) as f64 / u64::MAX as f64
 }
 
-/// A length in one byte, or as 255 and three bytes.
+/// Appends a length as one byte, or as 255 followed by three bytes.
 fn put_length(bytes: &mut Vec<u8>, length: usize) {
     match u8::try_from(length) {
         Ok(short) if short < 255 => bytes.push(short),

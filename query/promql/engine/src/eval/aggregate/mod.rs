@@ -100,7 +100,8 @@ struct Grouped<'q> {
     vector: Vector<'q>,
     /// For each series, the index of its group.
     group_of: Vec<usize>,
-    /// The groups' labels, sorted: wherever series are aggregated, results come in the same order.
+    /// The labels of the groups. They are sorted, so that results come in the same order wherever series are
+    /// aggregated.
     groups: Vec<Labels>,
 }
 
@@ -111,13 +112,13 @@ impl<'q> Grouped<'q> {
         let mut group_of: Vec<usize> = Vec::with_capacity(vector.labels.len());
         let is_one = matches!(grouping, Grouping::By(names) if names.is_empty());
         for (series, labels) in vector.labels.iter().enumerate() {
-            // A source that leaves out other labels gives equal ones.
+            // A source that leaves out the labels that aren't grouped by returns series with equal labels.
             if series > 0 && (is_one || *labels == vector.labels[series - 1]) {
                 group_of.push(group_of[series - 1]);
                 continue;
             }
             let key = group_labels(labels, grouping);
-            // Series of a group mostly come together.
+            // The series of a group are usually adjacent.
             let last = group_of.last().copied().filter(|last| groups[*last] == key);
             group_of.push(last.unwrap_or_else(|| {
                 *index.entry(key).or_insert_with_key(|key| {

@@ -1,5 +1,5 @@
-//! Aggregations over series that lie in several places. Each place folds its own series, and the asking node merges
-//! the states. `topk`, `quantile` and others need all series at once.
+//! Aggregations over series that are stored in several places. Each place folds its own series, and the requesting node
+//! merges the states. `topk`, `quantile` and others need all series at once.
 
 use std::collections::BTreeMap;
 
@@ -22,13 +22,13 @@ use crate::value::EvalError;
 /// The most numbers that a state has.
 const MAX_NUMBERS: usize = 3;
 
-/// A fold whose states can be put together, and travel as numbers.
+/// A fold whose states can be merged, and sent as numbers.
 trait Additive: Fold {
     /// How many numbers a state has.
     const NUMBERS: usize;
-    /// The state as numbers; those beyond [`Additive::NUMBERS`] mean nothing.
+    /// Converts a state to numbers. Only the first [`Additive::NUMBERS`] of them are meaningful.
     fn to_numbers(state: &Self::State) -> [f64; MAX_NUMBERS];
-    /// The inverse.
+    /// The inverse of `to_numbers`.
     fn from_numbers(numbers: [f64; MAX_NUMBERS]) -> Self::State;
     /// Merges a state that another source folded.
     fn merge(state: &mut Self::State, other: Self::State);
@@ -127,8 +127,8 @@ impl Additive for Largest {
     }
 }
 
-/// Folds the series that are here and gives out the state of each group. Histograms that would have to be added up
-/// are gathered instead.
+/// Folds the local series and emits the state of each group. If histograms would have to be added up, the part ends,
+/// and its series are gathered instead.
 pub(in crate::eval) fn fold_part<'q>(
     ctx: &'q Context<'q>,
     expr: &'q AggregateExpr,

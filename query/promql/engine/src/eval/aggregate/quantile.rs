@@ -45,7 +45,7 @@ pub(super) fn evaluate<'q>(
     )
 }
 
-/// A quantile needs all values at once: all series are kept until their group is done.
+/// The state of the aggregation. A quantile needs all values at once, so all series are kept until their group is done.
 struct Quantiles<'q> {
     ctx: &'q Context<'q>,
     phi: Scalar<'q>,
@@ -56,7 +56,7 @@ struct Quantiles<'q> {
 }
 
 impl<'q> Quantiles<'q> {
-    /// Reads all series, by way of `column`.
+    /// Reads all series, with `column` as a buffer.
     fn collect(&mut self, input: Grouped<'q>, column: &mut Column<'q>) -> Result<(), EvalError> {
         let Grouped {
             mut vector,

@@ -20,7 +20,7 @@ use crate::value::EvalError;
 /// A sample that was selected.
 #[derive(Clone, Copy, Debug)]
 struct Picked {
-    /// Arbitrary if the sample is a histogram.
+    /// The value, which is arbitrary if the sample is a histogram.
     value: f64,
     series: usize,
 }
@@ -28,18 +28,18 @@ struct Picked {
 /// The selected samples that are histograms, by series and step. Only `limitk` selects any.
 type Histograms = HashMap<(usize, usize), Arc<Histogram>>;
 
-/// What is selected of one group at one step.
+/// The selected samples of one group at one step.
 type Heap = Vec<Picked>;
 
-/// The series that samples are selected of.
+/// The series from which samples are selected.
 struct Series {
     labels: Vec<Labels>,
-    /// Whether each loses the metric's name, type and unit in the final result.
+    /// For each series, whether it loses the metric's name, type and unit in the final result.
     nameless: Vec<bool>,
 }
 
-/// Evaluates the selection. Which series come out depends on all values, so all are read first. `span`
-/// is where the vector was written.
+/// Evaluates the selection. The series of the result depend on all values, so all are read first. `span` is where the
+/// vector was written.
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,
     input: Grouped<'q>,
@@ -121,8 +121,8 @@ pub(super) fn evaluate<'q>(
     by_series(ctx, series, heaps, histograms, charge)
 }
 
-/// Go's `container/heap` `up` from the last element. That it is the same algorithm matters: it decides which of
-/// equal samples is pushed out.
+/// Go's `container/heap` `up` from the last element. The algorithm must be the same as Go's, because it decides which
+/// of several equal samples is evicted.
 fn sift_up(heap: &mut Heap, is_less: fn(f64, f64) -> bool) {
     let mut child = heap.len() - 1;
     while child > 0 {

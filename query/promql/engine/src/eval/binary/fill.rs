@@ -1,5 +1,6 @@
 //! Arithmetic and comparisons with `fill`, `fill_left` or `fill_right`: what one side lacks at a step is filled in.
-//! Joins in which few of very many pairs of series meet are evaluated in the same way, with nothing to fill in.
+//! Joins with very many pairs of series, few of which have samples at the same step, are evaluated in the same way,
+//! with nothing to fill in.
 
 use std::collections::HashMap;
 
@@ -20,7 +21,7 @@ use crate::eval::sparse::SparseSet;
 use crate::eval::vector::{Columns as _, Ready, Vector, duplicate_labels};
 use crate::value::EvalError;
 
-/// Evaluates all of it at once: which samples lack a partner is known when both sides are read.
+/// Evaluates the whole join at once, because it is known which samples lack a partner only after both sides are read.
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,
     expr: &'q BinaryExpr,
@@ -29,8 +30,8 @@ pub(super) fn evaluate<'q>(
     (many, mut one): (Vector<'q>, OneSide<'q>),
 ) -> Result<Vector<'q>, EvalError> {
     let (_, _, swapped) = sides(expr, matching);
-    // Prometheus swaps the sides of `group_right` before it fills, and not the values: `fill_left` is always for the
-    // "many" side.
+    // Prometheus swaps the sides of `group_right` before it fills, but doesn't swap the fill values. So `fill_left`
+    // always applies to the "many" side.
     let (many_fill, one_fill) = (matching.fill_left, matching.fill_right);
     let (many_labels, mut many) = many.split();
     one.read(grid.count)?;
@@ -54,7 +55,7 @@ pub(super) fn evaluate<'q>(
         one.check_unique(column.present(), side, matching)?;
         let group = groups.of(labels, &one, matching)?;
         let filled_labels = signature(labels, matching);
-        // The output of the step before, and the variant that it is of.
+        // The variant and the output of the previous step.
         let mut last: Option<(Option<usize>, usize)> = None;
         for step in column.present().iter() {
             let Some(value) = column.cell(step) else { continue };
@@ -103,7 +104,8 @@ pub(super) fn evaluate<'q>(
     Vector::new(&ctx.memory, outputs.labels, Ready::new(outputs.columns))
 }
 
-/// The match groups of both sides, those of the "one" side first, and at which steps a "many" series was in them.
+/// The match groups of both sides, beginning with those of the "one" side. Each has the steps at which a "many" series
+/// had a sample in it.
 struct Groups<'q> {
     met: Vec<SparseSet>,
     of_many_alone: HashMap<Labels, usize>,
@@ -151,13 +153,13 @@ struct Outputs<'q> {
     ids: HashMap<Labels, usize>,
     labels: Vec<Labels>,
     columns: Vec<Packed<'q>>,
-    /// For each result, the group that it was begun by, and the steps at which a pair of that group met.
+    /// For each result, the group of its first pair, and the steps at which a pair of that group matched.
     matched: Vec<(usize, SparseSet)>,
     charge: Charge<'q>,
 }
 
 impl Outputs<'_> {
-    /// The output of two series of a group, which may be a new one.
+    /// Returns the output for two series of a group, and adds it if it is new.
     fn of(&mut self, group: usize, many: &Labels, one: &Labels) -> Result<usize, EvalError> {
         let labels = result_labels(many, one, self.operation, self.matching);
         if let Some(id) = self.ids.get(&labels) {
@@ -173,7 +175,7 @@ impl Outputs<'_> {
         Ok(self.labels.len() - 1)
     }
 
-    /// Adds what a sample of each side give to the output of this number.
+    /// Applies the operator to a sample of each side, and adds the result to the output with this number.
     fn add(
         &mut self,
         id: usize,

@@ -28,7 +28,7 @@ pub(super) fn sides<'q>(expr: &'q BinaryExpr, matching: &VectorMatching) -> (&'q
     }
 }
 
-/// Begins the evaluation. One side, the "one" side, is read first and kept; the other streams past it.
+/// Begins the evaluation. The "one" side is read first and kept in memory, and the other side is streamed.
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,
     expr: &'q BinaryExpr,
@@ -71,7 +71,8 @@ pub(super) fn evaluate<'q>(
     Vector::new(&ctx.memory, labels, join)
 }
 
-/// Where to note the steps at which a group has been matched: for one-to-one matching, if several series could.
+/// Returns the sets that record at which steps a group has been matched. They are needed only for one-to-one matching,
+/// and only for groups that several series could match.
 fn matched_steps<'q>(
     ctx: &'q Context<'q>,
     group_of: &[Option<usize>],
@@ -93,13 +94,14 @@ fn matched_steps<'q>(
     Ok((matched, charge))
 }
 
-/// Which series meet, and in which output. An output may get samples of several pairs, at different steps.
+/// The pairs of matching series, and the output of each. An output may get samples from several pairs, at different
+/// steps.
 struct Pairs<'q> {
     /// The outputs' labels, in the order in which they are complete.
     labels: Vec<Labels>,
     /// For each output, the last "many" series that adds to it.
     last_many: Vec<usize>,
-    /// For each "many" series, the outputs of its pairs with the variants of its group, in order.
+    /// For each "many" series, the outputs of its pairs, in the order of its group's variants.
     outputs: Vec<Vec<usize>>,
     _charge: Charge<'q>,
 }
@@ -147,7 +149,7 @@ impl<'q> Pairs<'q> {
             }
             outputs.push(of_many);
         }
-        // Number the outputs anew, in the order in which they are complete.
+        // Renumber the outputs in the order in which they are complete.
         let mut order: Vec<usize> = (0..labels.len()).collect();
         order.sort_by_key(|id| last_many[*id]);
         let mut renumbered = vec![0; order.len()];
@@ -165,7 +167,7 @@ impl<'q> Pairs<'q> {
     }
 }
 
-/// The labels of what two series give.
+/// Returns the labels of the result of two series.
 pub(super) fn result_labels(
     many: &Labels,
     one: &Labels,
@@ -187,7 +189,7 @@ pub(super) fn result_labels(
     if !matching.include.is_empty() {
         let mut builder = LabelsBuilder::from(&labels);
         for name in &matching.include {
-            // An empty value deletes.
+            // An empty value deletes the label.
             builder.set(name, one.get(name).unwrap_or(""));
         }
         labels = builder.build();
@@ -206,13 +208,13 @@ struct Join<'q> {
     /// For each "many" series, its group, if it has a match.
     group_of: Vec<Option<usize>>,
     pairs: Pairs<'q>,
-    /// For groups that may be matched twice though they must not, at which steps they were matched.
+    /// The steps at which a group was matched, for groups that several series could match although only one may.
     matched: HashMap<usize, SparseSet>,
-    /// Outputs that were begun.
+    /// Outputs that have received samples before their turn.
     pending: HashMap<usize, Output<'q>>,
     next_many: usize,
     next_output: usize,
-    /// Exists from the first output to the last.
+    /// The working columns, which exist from the first output to the last.
     scratch: Option<Box<Scratch<'q>>>,
     charge: Charge<'q>,
 }
@@ -222,7 +224,7 @@ struct Scratch<'q> {
     many: Column<'q>,
     /// The "one" side at the steps of `many`.
     one: Column<'q>,
-    /// What they give for an output that isn't asked for yet.
+    /// The result of the two columns, if it belongs to an output that isn't asked for yet.
     result: Column<'q>,
 }
 
@@ -246,7 +248,7 @@ impl<'q> Columns<'q> for Join<'q> {
         self.take_until(last + 1, out)?;
         self.complete(out)?;
         if self.next_output == self.pairs.labels.len() {
-            // The series behind the last one with a match add nothing, but may be an error.
+            // The series after the last one with a match add nothing, but reading them may reveal an error.
             self.take_until(self.group_of.len(), out)?;
             self.scratch = None;
         }
@@ -255,8 +257,8 @@ impl<'q> Columns<'q> for Join<'q> {
 }
 
 impl<'q> Join<'q> {
-    /// Reads the "many" series before the one of this number. What they give to the next output goes to `out`.
-    /// Chains of operators recurse here, so all other work has frames of its own.
+    /// Reads the "many" series up to the number `end`, exclusive. Their results for the next output go to `out`. Chains
+    /// of operators recurse here, so all other work is in functions with their own stack frames.
     fn take_until(&mut self, end: usize, out: &mut Column<'q>) -> Result<(), EvalError> {
         self.one.read(out.len())?;
         let mut scratch = match self.scratch.take() {
@@ -283,7 +285,7 @@ impl<'q> Join<'q> {
         earlier.map_or(Ok(()), |earlier| earlier.add_to(out))
     }
 
-    /// Adds what the "many" series that was just read gives to its outputs.
+    /// Adds the results of the "many" series that was just read to its outputs.
     #[inline(never)]
     fn take_many(&mut self, scratch: &mut Scratch<'q>, out: &mut Column<'q>) -> Result<(), EvalError> {
         let Scratch { many, one, result } = scratch;
@@ -314,7 +316,7 @@ impl<'q> Join<'q> {
                 held.matched.reserve(one.present());
             }
             for (word, met) in one.present().words() {
-                // A match that a comparison filters away is a match still.
+                // A match counts even if a comparison filters it out.
                 let duplicates = Duplicates {
                     group: matched.as_mut().map_or(0, |matched| matched.mark(word, met)),
                     output: if held.began_by == group {
@@ -339,14 +341,14 @@ impl<'q> Join<'q> {
     }
 }
 
-/// The steps of a word at which a pair comes second, which is an error.
+/// Masks of the steps of a word at which a pair would be a duplicate, which is an error.
 #[derive(Clone, Copy)]
 struct Duplicates {
-    /// Its group was matched, and may be only once.
+    /// The steps at which the pair's group was already matched, if it may be matched only once.
     group: u64,
-    /// Another pair of its group met for the same output.
+    /// The steps at which another pair of the group matched for the same output.
     output: u64,
-    /// Its output has a sample.
+    /// The steps at which the pair's output already has a sample.
     sample: u64,
 }
 
@@ -387,11 +389,11 @@ fn apply(
 
 /// A result that may get samples of several pairs.
 struct Output<'q> {
-    /// The samples that it received before it was read.
+    /// The samples that the output received before it was read.
     samples: Option<Packed<'q>>,
-    /// The group of the first pair. The others mostly are of it too.
+    /// The group of the first pair. The other pairs usually belong to it too.
     began_by: usize,
-    /// The steps at which a pair of that group met.
+    /// The steps at which a pair of that group matched.
     matched: SparseSet,
     charge: Charge<'q>,
 }

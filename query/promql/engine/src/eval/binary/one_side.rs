@@ -31,13 +31,13 @@ pub(super) struct OneSide<'q> {
     place_of: Vec<(usize, usize)>,
     /// For each variant, its samples, once they are read.
     columns: Vec<Packed<'q>>,
-    /// For groups of several series, whose sample each step has.
+    /// For groups of several series, the series that has the sample at each step.
     owners: HashMap<usize, Sparse<usize>>,
     conflict: Option<Conflict>,
     charge: Charge<'q>,
 }
 
-/// Steps at which a match group isn't unique, and two series that show it.
+/// Steps at which a match group isn't unique, and two of the conflicting series.
 struct Conflict {
     steps: Bits,
     series: (usize, usize),
@@ -158,7 +158,7 @@ impl<'q> OneSide<'q> {
         Ok(())
     }
 
-    /// An error if this side isn't unique at a step at which the other side has samples.
+    /// Fails if this side isn't unique at a step at which the other side has samples.
     pub(super) fn check_unique(
         &self,
         present: &Bits,

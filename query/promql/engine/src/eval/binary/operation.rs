@@ -1,4 +1,4 @@
-//! What an operator makes of two samples.
+//! Applies an operator to two samples.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::eval::context::Context;
 use crate::eval::operator::{self, Operator};
 use crate::value::EvalError;
 
-/// An operator and whether it answers 0 or 1 instead of filtering.
+/// An operator, and whether it returns 0 or 1 instead of filtering.
 #[derive(Clone, Copy)]
 pub(super) struct Operation<'q> {
     ctx: &'q Context<'q>,
@@ -33,7 +33,7 @@ impl<'q> Operation<'q> {
         })
     }
 
-    /// The result; a comparison that holds keeps the left value.
+    /// Applies the operator to two numbers. A comparison that holds keeps the left value.
     #[inline]
     pub(super) fn apply(self, lhs: f64, rhs: f64) -> Option<f64> {
         match self.operator {
@@ -47,12 +47,13 @@ impl<'q> Operation<'q> {
         }
     }
 
-    /// Whether the result is another quantity than the left side, so that it has another name.
+    /// Whether the operator is arithmetic. Its result is then a different quantity from the left side, and doesn't keep
+    /// that name.
     pub(super) fn is_arithmetic(self) -> bool {
         matches!(self.operator, Operator::Arithmetic(_))
     }
 
-    /// The labels of a result that would have these if it kept the metric's name, type and unit.
+    /// Returns the final labels of a result. With `bool`, the metric's name, type and unit are dropped from `labels`.
     pub(super) fn result_labels(self, labels: Labels) -> Labels {
         if self.returns_bool {
             self.ctx.drop_metadata(&labels)
@@ -61,14 +62,14 @@ impl<'q> Operation<'q> {
         }
     }
 
-    /// Whether the metric's name, type and unit go from the final result, as far as two vectors give them one. A comparison
-    /// that filters brings them back.
+    /// Whether the result of two vectors is marked to lose the metric's name, type and unit in the final result. A
+    /// comparison that filters doesn't mark it, and so restores them.
     pub(super) fn loses_metadata(self) -> bool {
         self.returns_bool && self.ctx.options.delayed_name_removal
     }
 
-    /// The result of samples that may be histograms. There is none if the operator doesn't apply to them, and an
-    /// annotation says so.
+    /// Applies the operator to samples that may be histograms. If it doesn't apply to them, returns `None` and adds an
+    /// annotation.
     pub(super) fn apply_cells(self, lhs: &Cell, rhs: &Cell) -> Option<Cell> {
         match (lhs, rhs) {
             (Cell::Number(lhs), Cell::Number(rhs)) => self.apply(*lhs, *rhs).map(Cell::Number),

@@ -102,7 +102,7 @@ struct Sides<'q> {
     lhs_signatures: Vec<usize>,
     rhs_signatures: Vec<usize>,
     present: Presence<'q>,
-    /// The next series that comes out.
+    /// The number of the next series to return.
     next: usize,
 }
 

@@ -67,8 +67,9 @@ fn grid_of(start_ms: i64, step_ms: i64, count: usize) -> Result<Grid, EvalError>
     Grid::of(start_ms, step_ms, count).ok_or_else(out_of_range)
 }
 
-/// The numbers of the wanted series at some points, by their labels without the metric's name; NaN where there is none.
-/// A point at which the expression fails is a gap, which takes at most two evaluations for each point.
+/// Returns the values of the wanted series at `points`, by their labels without the metric's name. A missing value is
+/// NaN. A point at which the expression fails becomes a gap. Finding such points takes at most two evaluations for each
+/// point.
 fn at_points<'a>(
     ctx: &'a Context<'a>,
     expr: &'a Expr,

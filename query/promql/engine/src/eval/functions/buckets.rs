@@ -1,30 +1,31 @@
 //! The arithmetic of classic histograms.
 
-/// What is at most this much apart, relatively, counts as equal: rounding of sums over buckets.
+/// Counts whose relative difference is at most this are equal. Such differences come from rounding in sums over
+/// buckets.
 const SMALL_DELTA: f64 = 1e-12;
 
 /// One bucket of a classic histogram.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) struct Bucket {
-    /// The highest value that falls into it.
+    /// The highest value that falls into the bucket.
     pub(super) upper_bound: f64,
     /// How many observations are not above the bound.
     pub(super) count: f64,
 }
 
-/// What was raised so that counts don't fall from bucket to bucket.
+/// The counts that had to be raised so that they don't decrease from bucket to bucket.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) struct Forced {
     /// The bound of the lowest bucket that was raised.
     pub(super) min_bucket: f64,
-    /// The bound of the highest.
+    /// The bound of the highest bucket that was raised.
     pub(super) max_bucket: f64,
     /// The largest change.
     pub(super) max_difference: f64,
 }
 
-/// The φ-quantile of the observations, and what had to be forced. Reorders and merges the buckets, of which there is
-/// at least one.
+/// Returns the φ-quantile of the observations, and which counts had to be raised. Reorders and merges the buckets, of
+/// which there must be at least one.
 pub(super) fn quantile(phi: f64, buckets: &mut Vec<Bucket>) -> (f64, Option<Forced>) {
     if phi.is_nan() {
         return (f64::NAN, None);
@@ -51,7 +52,7 @@ fn interpolate(phi: f64, buckets: &[Bucket]) -> f64 {
         return f64::NAN;
     };
     let mut rank = phi * top.count;
-    // As Go's sort.Search, which bisects: that matters if a count is NaN.
+    // Bisect as Go's `sort.Search` does. The method matters if a count is NaN.
     let reaches = |bucket: &Bucket| bucket.count >= rank;
     let index = below.partition_point(|bucket| !reaches(bucket));
     let Some(bucket) = below.get(index) else {
@@ -84,8 +85,8 @@ pub(super) fn fraction(lower: f64, upper: f64, buckets: &mut Vec<Bucket>) -> f64
     (rank_of(upper, buckets).min(total) - rank_of(lower, buckets).min(total)) / total
 }
 
-/// How many observations are below a value, if they are spread evenly within their bucket. Where the first bucket's bound
-/// is above zero, nothing is taken to be below zero.
+/// Returns how many observations are below a value, if they are spread evenly within their bucket. If the first
+/// bucket's bound is above zero, no observation is assumed to be below zero.
 fn rank_of(value: f64, buckets: &[Bucket]) -> f64 {
     let is_positive = buckets.first().is_some_and(|first| first.upper_bound > 0.0);
     let mut lower_bound = if is_positive { 0.0 } else { f64::NEG_INFINITY };
@@ -95,11 +96,11 @@ fn rank_of(value: f64, buckets: &[Bucket]) -> f64 {
             return rank;
         }
         if bucket.upper_bound > value {
-            // Nothing is known of how the first bucket's observations are spread if it has no lower end.
+            // If the first bucket has no lower bound, the distribution of its observations is unknown.
             if lower_bound == f64::NEG_INFINITY {
                 return bucket.count;
             }
-            // In this order, as Prometheus does it: the last bits depend on it.
+            // The operations are in Prometheus's order, because the last bits depend on it.
             return rank + (bucket.count - rank) * (value - lower_bound) / (bucket.upper_bound - lower_bound);
         }
         rank = bucket.count;
@@ -108,7 +109,8 @@ fn rank_of(value: f64, buckets: &[Bucket]) -> f64 {
     f64::INFINITY
 }
 
-/// Sorts by bound and adds up equal ones; says whether the highest is +Inf, without which nothing can be said.
+/// Sorts buckets by bound and adds up those with equal bounds. Returns whether the highest bound is +Inf, without which
+/// there is no result.
 fn sort_and_merge(buckets: &mut Vec<Bucket>) -> bool {
     buckets.sort_by(|a, b| a.upper_bound.total_cmp(&b.upper_bound));
     if buckets.last().is_none_or(|top| top.upper_bound != f64::INFINITY) {

@@ -14,7 +14,7 @@ const SECONDS_PER_DAY: i64 = 86_400;
 /// Days of 400 years, after which the calendar repeats.
 const DAYS_PER_ERA: i64 = 146_097;
 
-/// From March 1st of the year -292,277,022,400, where Go's clock counts from, to the epoch: seconds.
+/// The seconds from March 1st of the year -292,277,022,400, where Go's clock begins, to the Unix epoch.
 const GO_ZERO_TO_EPOCH_SECONDS: i128 =
     (292_277_022_400 / 400 * DAYS_PER_ERA as i128 + 719_468) * SECONDS_PER_DAY as i128;
 
@@ -22,19 +22,19 @@ const GO_ZERO_TO_EPOCH_SECONDS: i128 =
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Date {
     year: i64,
-    /// From 1.
+    /// The month, counted from 1.
     month: i64,
-    /// From 1.
+    /// The day of the month, counted from 1.
     day: i64,
-    /// From 1.
+    /// The day of the year, counted from 1.
     day_of_year: i64,
-    /// From Sunday, 0.
+    /// The day of the week, where Sunday is 0.
     day_of_week: i64,
     second_of_day: i64,
 }
 
 impl Date {
-    /// From seconds since the epoch. Times far out wrap around as they do in Go.
+    /// Converts seconds since the Unix epoch. Extreme times wrap around as they do in Go.
     fn from_epoch_seconds(seconds: i64) -> Date {
         let wrapped = (i128::from(seconds) + GO_ZERO_TO_EPOCH_SECONDS) as u64;
         let since_epoch = i128::from(wrapped) - GO_ZERO_TO_EPOCH_SECONDS;
@@ -83,7 +83,7 @@ fn is_leap(year: i64) -> bool {
     year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
 }
 
-/// Takes a part out of a date.
+/// Returns the function that extracts `part` from a date.
 fn taker(part: DatePart) -> fn(Date) -> i64 {
     match part {
         DatePart::DayOfMonth => |date| date.day,
@@ -97,7 +97,7 @@ fn taker(part: DatePart) -> fn(Date) -> i64 {
     }
 }
 
-/// Go's conversion of a float on x86-64: what doesn't fit becomes the lowest number.
+/// Converts a float as Go does on x86-64: a value that doesn't fit becomes `i64::MIN`.
 fn go_int64(value: f64) -> i64 {
     // Both bounds are exact in f64; NaN is in no range.
     if (-9_223_372_036_854_775_808.0..9_223_372_036_854_775_808.0).contains(&value) {
@@ -107,7 +107,8 @@ fn go_int64(value: f64) -> i64 {
     }
 }
 
-/// The date's part of every sample, taken as seconds since the epoch; of the step's time if there is no argument.
+/// Extracts a part of the date from every sample, whose value is read as seconds since the epoch. Without an argument,
+/// the time of each step is used.
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,
     argument: Option<&'q Expr>,

@@ -71,7 +71,7 @@ pub(super) fn quantiles<'q>(
     })
 }
 
-/// What each φ argument is at some step: its number, and each of its values.
+/// Lists each distinct value that a φ argument has at some step, together with the index of that argument.
 fn outputs_of(phis: &[Scalar<'_>], grid: Grid) -> Result<Vec<(usize, f64)>, EvalError> {
     let mut outputs = Vec::with_capacity(phis.len());
     for (arg, phi) in phis.iter().enumerate() {
@@ -123,10 +123,12 @@ pub(super) fn fraction<'q>(
 
 /// What is computed of each histogram at each step, maybe several things.
 trait OfHistogram {
-    /// The result with number `output` of a classic histogram, of series with this name, if there is one at this step.
+    /// Returns the result number `output` for a classic histogram, if there is one at this step. `name` is the metric
+    /// name of its series.
     fn classic(&mut self, step: usize, output: usize, buckets: &mut Vec<Bucket>, name: &str) -> Option<f64>;
 
-    /// The result with number `output` of a native histogram, of a series with this name, if there is one at this step.
+    /// Returns the result number `output` for a native histogram, if there is one at this step. `name` is the metric
+    /// name of its series.
     fn native(
         &mut self,
         step: usize,
@@ -136,7 +138,7 @@ trait OfHistogram {
         span: Span,
     ) -> Option<f64>;
 
-    /// All histograms are done.
+    /// Is called once all histograms are done.
     fn finish(&mut self, span: Span) {
         let _ = span;
     }
@@ -177,9 +179,10 @@ struct Quantiles<'q> {
     ctx: &'q Context<'q>,
     grid: Grid,
     phis: Vec<Scalar<'q>>,
-    /// For each result, the number of its φ, and the value of φ that it is for, if not for all.
+    /// For each result, the index of its φ argument, and the value of φ that it applies to, or `None` if it applies to
+    /// all.
     outputs: Vec<(usize, Option<f64>)>,
-    /// What had to be forced, by the metric's name.
+    /// The counts that had to be raised to be monotonic, by metric name.
     forced: BTreeMap<String, ForcedMonotonicity>,
 }
 
@@ -236,9 +239,9 @@ impl OfHistogram for Quantiles<'_> {
     }
 }
 
-/// Puts the series of each classic histogram together and computes `function` of it, and of native ones. A native
-/// histogram and the buckets of a classic one belong together if they differ in nothing but `le`. `outputs` gives the
-/// labels of the results of a histogram.
+/// Assembles each classic histogram from its series, and computes `function` for it and for native histograms. A native
+/// histogram and the buckets of a classic one belong together if they differ in nothing but `le`. `outputs` returns the
+/// labels of a histogram's results.
 fn over_histograms<'q>(
     ctx: &'q Context<'q>,
     argument: &'q Expr,
@@ -267,7 +270,7 @@ fn over_histograms<'q>(
         series.push((histogram, bound));
     }
     drop(ids);
-    // Histograms are complete, and come out, in the order of their last series.
+    // A histogram is complete once its last series is read, so results are returned in that order.
     let mut order: Vec<usize> = (0..labels.len()).collect();
     order.sort_by_key(|histogram| last_series[*histogram]);
     let out_labels = order
@@ -312,7 +315,7 @@ fn parse_bound(text: &str) -> Option<f64> {
 struct HistogramInput<'q> {
     /// Bounds and counts of a classic histogram's buckets.
     buckets: Vec<(f64, Packed<'q>)>,
-    /// Native histograms; numbers in it mean nothing.
+    /// The native histograms. Any numbers in this series are ignored.
     native: Option<Box<Packed<'q>>>,
 }
 
@@ -338,7 +341,7 @@ struct Histograms<'q, F> {
 }
 
 impl<'q, F: OfHistogram> Histograms<'q, F> {
-    /// Reads the next series of the input, by way of `column`.
+    /// Reads the next series of the input, with `column` as a buffer.
     fn read(&mut self, column: &mut Column<'q>) -> Result<(), EvalError> {
         self.input.next(column)?;
         let labels = &self.input.labels[self.next_series];
@@ -377,7 +380,7 @@ impl<'q, F: OfHistogram> Columns<'q> for Histograms<'q, F> {
             out.clear();
             self.current = std::mem::take(&mut self.pending[histogram]);
         }
-        // Prometheus has lost the name here unless names go from the final result alone.
+        // Prometheus has already dropped the name here, unless name removal is delayed.
         let name = if self.ctx.options.delayed_name_removal {
             metric_name(&self.labels[histogram])
         } else {

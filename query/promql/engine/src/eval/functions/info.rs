@@ -18,13 +18,13 @@ use crate::eval::vector::{Ready, Vector};
 use crate::source::SelectHints;
 use crate::value::EvalError;
 
-/// The labels by which a series and its info series find each other.
+/// The labels that match a series with its info series.
 const IDENTIFYING: [&str; 2] = ["instance", "job"];
 
 /// The info series if the query names none.
 const TARGET_INFO: &str = "target_info";
 
-/// Evaluates the function. Which info series is in force changes with time, so all of them are read first.
+/// Evaluates the function. Which info series is current changes with time, so all of them are read first.
 #[inline(never)]
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,
@@ -99,7 +99,7 @@ struct Enriched<'q> {
 }
 
 impl Enriched<'_> {
-    /// The result with these labels, which may be a new one.
+    /// Returns the index of the result with these labels, and adds it if it is new.
     fn output(&mut self, labels: Labels, loses_metadata: bool) -> Result<usize, EvalError> {
         if let Some(id) = self.ids.get(&labels) {
             return Ok(*id);
@@ -113,9 +113,9 @@ impl Enriched<'_> {
 
 /// What the second argument asks for.
 struct Wanted<'q> {
-    /// On the info metric's name.
+    /// The matchers of the info metric's name.
     names: Vec<Matcher>,
-    /// On the labels to add; without any, all are added.
+    /// The matchers of the labels to add. If there are none, all labels are added.
     data: BTreeMap<&'q str, Vec<&'q Matcher>>,
 }
 
@@ -212,12 +212,12 @@ fn name_matcher(op: MatchOp, value: &str) -> Result<Matcher, EvalError> {
     Matcher::new(op, METRIC_NAME, value).map_err(|error| EvalError::Execution(error.to_string()))
 }
 
-/// The info series. Those of one name that describe the same series are a group.
+/// The info series. Those that have the same name and describe the same series form a group.
 struct Infos<'q> {
     labels: Vec<Labels>,
-    /// By identifying labels: the groups.
+    /// The groups, by their identifying labels.
     by_identity: HashMap<Labels, Vec<usize>>,
-    /// For each group and step, the series in force, which is the one with the newest sample, and that sample's time.
+    /// For each group and step, the current series, which is the one with the newest sample, and that sample's time.
     current: Vec<Sparse<(usize, i64)>>,
     _charge: Charge<'q>,
 }
@@ -335,7 +335,8 @@ fn identity(labels: &Labels) -> Labels {
     only(labels, &IDENTIFYING.map(str::to_owned))
 }
 
-/// When the described series are looked at: `@` and `offset` of the first selector, and of the subqueries around it.
+/// Returns the times at which the described series are read, from the `@` and `offset` of the first selector and of the
+/// subqueries around it.
 fn reference_times(ctx: &Context<'_>, described: &Expr) -> Result<Times, EvalError> {
     let mut times = Times::new(None, 0);
     let mut open = vec![(described, times)];

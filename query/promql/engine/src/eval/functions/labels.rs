@@ -19,7 +19,7 @@ fn bytes_of(argument: &Expr) -> Result<&[u8], EvalError> {
     }
 }
 
-/// A string argument. Label values here are UTF-8, so nothing else can become part of one.
+/// Returns a string argument, which must be UTF-8, because it may become part of a label value.
 pub(super) fn text_of<'q>(argument: &'q Expr, function: &str) -> Result<&'q str, EvalError> {
     std::str::from_utf8(bytes_of(argument)?)
         .map_err(|_| EvalError::Execution(format!("invalid UTF-8 in a string argument of {function}")))
@@ -82,7 +82,8 @@ pub(super) fn join<'q>(ctx: &'q Context<'q>, args: &'q [Expr], grid: Grid) -> Re
     edited(ctx, ctx.vector(&args[0], grid)?, destination, edit)
 }
 
-/// The vector with other labels where `edit` gives some. Series that get a name keep it, whatever was to go from the result.
+/// Replaces the labels of each series for which `edit` returns new ones. A series that gets a metric name this way
+/// keeps it, even if its name was due to be removed from the final result.
 fn edited<'q>(
     ctx: &'q Context<'q>,
     vector: Vector<'q>,
@@ -102,7 +103,7 @@ fn edited<'q>(
     relabel(ctx, labels, Named { columns, named })
 }
 
-/// Columns of series of which some were given a name.
+/// The columns of a vector in which some series were given a metric name.
 struct Named<'q> {
     columns: Unlabelled<'q>,
     named: std::vec::IntoIter<bool>,

@@ -14,7 +14,7 @@ use crate::eval::scalar::Scalar;
 use crate::eval::vector::{Mapped, Vector};
 use crate::value::EvalError;
 
-/// The code of a function of one number.
+/// Returns the implementation of a function of one number.
 pub(super) fn of_one_number(function: NumberFunction) -> fn(f64) -> f64 {
     use NumberFunction as Function;
     match function {
@@ -44,7 +44,8 @@ pub(super) fn of_one_number(function: NumberFunction) -> fn(f64) -> f64 {
     }
 }
 
-/// From here on, sqrt(x² + 1) and sqrt(x² - 1) are x. The standard library adds them up, which overflows in the end.
+/// From this value on, sqrt(x² + 1) and sqrt(x² - 1) round to x. The standard library adds the root to x, which
+/// overflows for very large values.
 const ROOT_IS_ITSELF: f64 = 268_435_456.0;
 
 fn asinh(value: f64) -> f64 {
@@ -65,7 +66,7 @@ fn acosh(value: f64) -> f64 {
     value.acosh()
 }
 
-/// Zero and NaN stay as they are.
+/// Returns the sign of a value. Zero and NaN stay as they are.
 fn sign(value: f64) -> f64 {
     if value < 0.0 {
         -1.0
@@ -103,7 +104,7 @@ pub(super) fn adjust<'q>(
     nameless(ctx, labels, mapped)
 }
 
-/// Nothing if the bounds are the wrong way round.
+/// Clamps a value. Returns `None` if `min` is above `max`.
 fn clamp(value: f64, min: f64, max: f64) -> Option<f64> {
     if max < min {
         None
@@ -112,7 +113,8 @@ fn clamp(value: f64, min: f64, max: f64) -> Option<f64> {
     }
 }
 
-/// Rounds half up. Multiplying by the inverse, as Prometheus does, avoids 0.1's error.
+/// Rounds half up to a multiple of `to_nearest`. Multiplying by the inverse, as Prometheus does, avoids the
+/// representation error of numbers such as 0.1.
 fn round(value: f64, to_nearest: f64) -> f64 {
     let inverse = 1.0 / to_nearest;
     (value * inverse + 0.5).floor() / inverse

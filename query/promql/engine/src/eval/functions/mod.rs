@@ -52,7 +52,7 @@ pub(super) fn call<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid) -> Resu
     }
 }
 
-// Chains of functions recurse through the caller, whose frame would have this one's size.
+// This is not inlined. Chains of functions recurse through the caller, whose stack frame would grow by this one's size.
 #[inline(never)]
 fn of_vector<'q>(
     ctx: &'q Context<'q>,

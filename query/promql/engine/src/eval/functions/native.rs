@@ -6,7 +6,7 @@ use crate::ast::functions::HistogramFunction;
 use crate::eval::annotate::NanObservations;
 use crate::eval::kahan::Sum;
 
-/// The code of a function of one histogram.
+/// Returns the implementation of a function of one histogram.
 pub(super) fn of_one_histogram(function: HistogramFunction) -> fn(&Histogram) -> f64 {
     match function {
         HistogramFunction::Count => |histogram| histogram.count,
@@ -36,8 +36,8 @@ fn variance(histogram: &Histogram) -> f64 {
     squares.total() / histogram.count
 }
 
-/// A bucket that reaches to zero reaches to one side only if the histogram has buckets on that side alone. Custom buckets
-/// all count as positive.
+/// Cuts a bucket that contains zero off at zero, if the histogram has buckets on only one side. Custom buckets all
+/// count as positive.
 fn one_sided(histogram: &Histogram, mut bucket: Bucket) -> Bucket {
     if histogram.negative_buckets.is_empty() && !histogram.positive_buckets.is_empty() {
         bucket.lower = 0.0;
@@ -55,8 +55,8 @@ const NO_BUCKET: Bucket = Bucket {
     count: 0.0,
 };
 
-/// The φ-quantile of the observations, and whether NaN among them shows. Within a bucket, observations are taken to be
-/// spread evenly on a logarithmic scale; within the zero bucket and custom ones, on a linear one.
+/// Returns the φ-quantile of the observations, and how NaN observations affect it. Within a bucket, observations are
+/// assumed to be spread evenly on a logarithmic scale. Within the zero bucket and custom buckets, the scale is linear.
 pub(super) fn quantile(phi: f64, histogram: &Histogram) -> (f64, Option<NanObservations>) {
     if phi < 0.0 {
         return (f64::NEG_INFINITY, None);
@@ -67,7 +67,8 @@ pub(super) fn quantile(phi: f64, histogram: &Histogram) -> (f64, Option<NanObser
     if histogram.count == 0.0 || phi.is_nan() {
         return (f64::NAN, None);
     }
-    // NaN is counted but in no bucket, as if it were above all others: ranks are right from below only.
+    // NaN observations are counted but are in no bucket, as if they were above all others. So ranks are correct only
+    // when counted from below.
     let has_nan = histogram.sum.is_nan();
     let from_below = has_nan || phi < 0.5;
     let (mut rank, (bucket, count)) = if from_below {
@@ -95,7 +96,7 @@ pub(super) fn quantile(phi: f64, histogram: &Histogram) -> (f64, Option<NanObser
         if has_nan {
             return (f64::NAN, Some(NanObservations::QuantileIsNan));
         }
-        // Rounding: the rank is beyond the last bucket.
+        // Because of rounding, the rank is beyond the last bucket.
         return (bucket.upper, None);
     }
     let effect = holds_nan(histogram).then_some(NanObservations::QuantileIsSkewed);
@@ -117,7 +118,8 @@ pub(super) fn quantile(phi: f64, histogram: &Histogram) -> (f64, Option<NanObser
     (value, effect)
 }
 
-/// The bucket in which the observation of this rank is, or the last one, and how many are in it and those before.
+/// Returns the bucket that holds the observation of this rank, or else the last one, and the cumulative count up to and
+/// including that bucket.
 fn bucket_at(rank: f64, buckets: impl Iterator<Item = Bucket>) -> (Option<Bucket>, f64) {
     let (mut last, mut count) = (None, 0.0);
     for bucket in buckets {
@@ -145,7 +147,7 @@ fn holds_nan(histogram: &Histogram) -> bool {
     histogram.sum.is_nan() && in_buckets(histogram) < histogram.count
 }
 
-/// The share of the observations between two values, and whether NaN among them shows.
+/// Returns the fraction of the observations between two values, and how NaN observations affect it.
 pub(super) fn fraction(lower: f64, upper: f64, histogram: &Histogram) -> (f64, Option<NanObservations>) {
     if histogram.count == 0.0 || lower.is_nan() || upper.is_nan() {
         return (f64::NAN, None);
@@ -189,14 +191,15 @@ pub(super) fn fraction(lower: f64, upper: f64, histogram: &Histogram) -> (f64, O
     )
 }
 
-/// How many observations are below a value within a bucket, where `rank` are below the bucket.
+/// Returns how many observations are below `value`, which lies within `bucket`. `rank` is the number of observations
+/// below the bucket.
 fn rank_within(bucket: &Bucket, rank: f64, value: f64, is_linear: bool) -> f64 {
     if is_linear {
-        // Nothing is known of how the first custom bucket's observations are spread.
+        // The distribution of the first custom bucket's observations is unknown.
         if bucket.lower == f64::NEG_INFINITY {
             return bucket.count;
         }
-        // In this order, as Prometheus does it: the last bits depend on it.
+        // The operations are in Prometheus's order, because the last bits depend on it.
         return rank + bucket.count * ((value - bucket.lower) / (bucket.upper - bucket.lower));
     }
     let (log_lower, log_upper) = (bucket.lower.abs().log2(), bucket.upper.abs().log2());

@@ -16,8 +16,8 @@ use crate::eval::packed::Packed;
 use crate::eval::vector::{Mapped, Ready, Vector};
 use crate::value::EvalError;
 
-/// Orders an instant vector by value, NaN last. What is evaluated over a range is always in order of labels, so there
-/// this changes nothing, and a warning is added.
+/// Orders an instant vector by value, with NaN last. The result of a range query is always in the order of labels, so
+/// there this changes nothing, and a warning is added.
 pub(super) fn by_value<'q>(
     ctx: &'q Context<'q>,
     call: &'q Call,
@@ -42,7 +42,7 @@ pub(super) fn by_value<'q>(
     })
 }
 
-/// Orders an instant vector by the values of labels. Over a range it is as with [`by_value`].
+/// Orders an instant vector by the values of labels. In a range query it has no effect, as with [`by_value`].
 pub(super) fn by_labels<'q>(
     ctx: &'q Context<'q>,
     call: &'q Call,

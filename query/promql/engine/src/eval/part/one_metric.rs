@@ -8,9 +8,9 @@ use crate::eval::labelset::{is_metadata, only_metadata};
 use crate::eval::part_series::Gather;
 use crate::source::{Reservation, SelectRequest, SeriesCursor, Source, SourceError};
 
-/// Forwards selections to a source. If names are dropped, series that differ in nothing else are merged or cause an
-/// error, and one source can't detect that across sources. So all series must have the same name, type and unit, or
-/// else the caller has to read them.
+/// A source that forwards selections to another, and checks that all series belong to one metric. If names are dropped,
+/// series that differ in nothing else are merged or cause an error, and one source can't detect that across sources. So
+/// all series must have the same name, type and unit, or else the caller has to read them.
 pub(super) struct OneMetric<'s> {
     source: &'s dyn Source,
     names_are_dropped: bool,

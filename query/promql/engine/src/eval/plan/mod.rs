@@ -51,7 +51,7 @@ fn collect_of_totals_only<'q>(
             HistogramUse::Buckets => false,
             HistogramUse::AsResult => totals_only,
         },
-        // Its samples may lie apart, so resets between them have to be found in the buckets.
+        // A subquery may skip samples, so resets between its samples have to be detected in the buckets.
         Expr::Subquery(_) => false,
         Expr::Binary(binary) if matches!(binary.op, BinaryOp::TrimLower | BinaryOp::TrimUpper) => false,
         Expr::VectorSelector(selector) => {
@@ -69,17 +69,17 @@ fn collect_of_totals_only<'q>(
     }
 }
 
-/// A selector whose series go into groups right away.
+/// A selector that is the direct operand of an aggregation.
 pub(super) struct Grouped<'q> {
-    /// The selector as the aggregation has it.
+    /// The operand of the aggregation, as it is written.
     pub(super) operand: &'q Expr,
     pub(super) selector: &'q VectorSelector,
     /// The labels of the groups.
     pub(super) by: &'q [String],
 }
 
-/// The selectors that are aggregated as they are, in a way that neither looks at the order of the series nor at labels
-/// other than those of their groups.
+/// Returns the selectors that are aggregated directly, by an aggregation that depends neither on the order of the
+/// series nor on labels other than those of its groups.
 pub(super) fn grouped(expr: &Expr) -> Vec<Grouped<'_>> {
     let mut found = Vec::new();
     let mut left = vec![expr];

@@ -9,11 +9,11 @@ use crate::ast::{AggregateExpr, Expr, GroupInput, ValueType, VectorSelector};
 /// A part that can be evaluated where its series are.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::eval) struct PushedExpr<'q> {
-    /// Without parentheses around it.
+    /// The expression of the part, without parentheses around it.
     pub(in crate::eval) expr: &'q Expr,
     /// See [`PartSpec::expression`](crate::part::PartSpec::expression).
     pub(in crate::eval) number: u32,
-    /// The only selector in it.
+    /// The only selector in the part.
     pub(in crate::eval) selector: &'q VectorSelector,
 }
 
@@ -26,7 +26,7 @@ impl<'q> PushedExpr<'q> {
         }
     }
 
-    /// Whether series may lose their names in it, so that those of different metrics could become one.
+    /// Whether series may lose their names in the part, so that series of different metrics could be merged.
     pub(in crate::eval) fn drops_names(&self) -> bool {
         let series = self.aggregate().map_or(self.expr, |aggregate| &aggregate.expr);
         !matches!(series.without_parens(), Expr::VectorSelector(_))
@@ -52,7 +52,7 @@ pub(in crate::eval) fn by_expression(query: &Expr) -> HashMap<usize, PushedExpr<
 enum Reads<'q> {
     /// No series.
     Nothing,
-    /// Series of one selector, each for itself.
+    /// The series of one selector, each independently of the others.
     EachSeries(&'q VectorSelector),
     /// Anything else.
     Whole,

@@ -12,21 +12,22 @@ use crate::ast::{Expr, ValueType};
 pub(in crate::eval) struct Repeat<'q> {
     /// The first occurrence, which is evaluated.
     pub(in crate::eval) first: &'q Expr,
-    /// How often it occurs.
+    /// How often the expression occurs.
     pub(in crate::eval) count: usize,
 }
 
-/// Numbers expressions: those that are the same have the same number.
+/// Assigns numbers to expressions, so that equal expressions get the same number.
 #[derive(Default)]
 struct Numbers {
-    /// By what an expression is, in terms of the numbers of those in it.
+    /// The numbers, by a description of the expression in which its operands appear as their numbers.
     known: HashMap<String, usize>,
-    /// By address.
+    /// The number of each expression, by its address.
     of: HashMap<usize, usize>,
 }
 
-/// The number of each expression by its address, and what is repeated by number. What is in a repeated expression counts once
-/// for all, and what is in one of the source's `parts` doesn't count.
+/// Returns the number of each expression by its address, and the repeated expressions by their numbers. The operands of
+/// a repeated expression are counted only for its first occurrence. Expressions within one of the source's `parts` are
+/// not counted.
 pub(in crate::eval) fn repeats<'q>(
     query: &'q Expr,
     parts: &HashMap<usize, PushedExpr<'q>>,
@@ -67,7 +68,7 @@ fn evaluated_in(expr: &Expr) -> Vec<&Expr> {
     let mut operands = expr.children();
     if let Expr::Call(call) = expr {
         match call.func.facts.selectors {
-            // Its arguments are evaluated at times of its own.
+            // Such a function evaluates its arguments at other times than the query's steps.
             _ if call.func.has_baseline() => operands.clear(),
             SelectorUse::Samples => {}
             SelectorUse::Times => {
@@ -80,8 +81,8 @@ fn evaluated_in(expr: &Expr) -> Vec<&Expr> {
 }
 
 impl Numbers {
-    /// Numbers an expression and all in it. `steps` is the number of the subqueries around it, which say at what times it is
-    /// evaluated.
+    /// Numbers an expression and all its descendants. `steps` is the number assigned to the enclosing subqueries, which
+    /// determine the times at which the expression is evaluated.
     fn add(&mut self, expr: &Expr, steps: usize) -> usize {
         let inner = match expr {
             Expr::Subquery(node) => {

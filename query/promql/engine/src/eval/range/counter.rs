@@ -67,24 +67,25 @@ impl Kernel for Instantaneous {
     }
 }
 
-/// Which samples count, given the one before. A histogram that follows a number, or the other way round, always does.
+/// A rule for which samples count, given the previous sample. A histogram that follows a number, or the other way
+/// round, always counts.
 #[derive(Clone, Copy)]
 pub(super) struct Transition {
     pub(super) of_numbers: fn(f64, f64) -> bool,
     pub(super) of_histograms: fn(&Histogram, &Histogram) -> bool,
-    /// Whether a sample counts whose counter is known to have begun anew.
+    /// Whether a sample counts if its start timestamp shows a counter reset.
     pub(super) of_starts: bool,
 }
 
 impl Transition {
-    /// Those that differ from the one before.
+    /// Counts the samples that differ from the previous one.
     pub(super) const CHANGE: Transition = Transition {
         of_numbers: |previous, current| current != previous && !(current.is_nan() && previous.is_nan()),
         of_histograms: |previous, current| !current.same_counts(previous),
         of_starts: false,
     };
 
-    /// Those that are below the one before.
+    /// Counts the samples that are below the previous one.
     pub(super) const RESET: Transition = Transition {
         of_numbers: |previous, current| current < previous,
         of_histograms: |previous, current| current.detect_reset(previous),
@@ -108,7 +109,7 @@ impl Transition {
 #[derive(Clone)]
 pub(super) struct Count {
     transition: Transition,
-    /// For each sample, how many up to it count.
+    /// For each sample, how many samples up to it count.
     before: Vec<u32>,
 }
 
@@ -191,7 +192,8 @@ pub(super) mod tests {
     fn resets_count_from_zero() {
         let columns = samples(&[(0, 5.0), (10_000, 8.0), (20_000, 1.0), (30_000, 4.0)]);
         let value = evaluate(Extrapolated::new(true, true, 30_000), &columns, -10, 30_000);
-        // 3 up, reset, 1 and 3 up; the 10 ms to the start are nearer than zero.
+        // The counter rises by 3, is reset to 1, and rises by 3. It is extrapolated over the 10 ms to the start, before
+        // it would reach zero.
         assert_eq!(value, Some(7.0 * ((30.0 + 0.01) / 30.0 / 30.0)));
         assert_eq!(
             evaluate(Count::new(Transition::RESET), &columns, -10, 30_000),

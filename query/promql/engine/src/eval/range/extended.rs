@@ -46,13 +46,14 @@ pub(super) struct Extended {
     pub(super) boundary: Boundary,
     /// Whether a falling value is a reset to zero.
     pub(super) is_counter: bool,
-    /// Divides the result, if it is per second.
+    /// The length of the range, by which the result is divided if it is per second.
     pub(super) range_seconds: Option<f64>,
 }
 
 impl Extended {
-    /// The samples, by place in the window, that the values at the bounds are taken from: the last at or before the
-    /// start, and the last before the end or, if smoothed, the first not before it. `None` if all are on one side.
+    /// Returns the indexes in the window of the samples that give the values at its bounds. The first is the last
+    /// sample at or before the start. The second is the last sample before the end or, if smoothed, the first that is
+    /// not before it. Returns `None` if all samples are on one side of the window.
     fn ends(&self, window: &Window<'_>) -> Option<(usize, usize)> {
         let times = window.timestamps();
         let first = anchor(times, window.start_ms);
@@ -114,8 +115,8 @@ impl Extended {
     }
 }
 
-/// The histogram at a share of the way between two; `None` if one has custom buckets and the other has not. A counter
-/// that was reset between them begins at zero.
+/// Interpolates between two histograms. Returns `None` if only one of them has custom buckets. A counter that was reset
+/// between them begins at zero.
 pub(in crate::eval) fn interpolate_histograms(
     from: &Histogram,
     to: &Histogram,

@@ -17,13 +17,14 @@ pub(super) struct Extrapolated {
     range_seconds: f64,
     /// The samples before which the counter was reset.
     resets: Marked,
-    /// The samples that count what the one before has counted already.
+    /// The samples whose start timestamps overlap the previous sample.
     overlaps: Marked,
     /// Whether the series has neither resets nor starts.
     is_plain: bool,
-    /// How many windows of the series had such samples.
+    /// How many windows of the series had overlapping samples.
     overlapping_windows: u32,
-    /// The reach of the window before: the next one is mostly aligned with its samples in the same way.
+    /// The placement and the reach of the previous window. The next window is usually aligned with its samples in the
+    /// same way.
     last: Option<(Placement, Reach)>,
 }
 
@@ -31,7 +32,7 @@ pub(super) struct Extrapolated {
 #[derive(Clone, Default)]
 struct Marked {
     indices: Vec<usize>,
-    /// The first that may be in the next window.
+    /// The first marked sample that may be in the next window.
     next: usize,
 }
 
@@ -42,7 +43,8 @@ impl Marked {
         self.next = 0;
     }
 
-    /// Those in the window, without its first sample: what is before that doesn't matter.
+    /// Returns the marked samples in the window, except for its first sample, because what happened before that one
+    /// doesn't matter.
     #[inline(always)]
     fn within(&mut self, window: &Window<'_>) -> &[usize] {
         while self
@@ -61,22 +63,22 @@ impl Marked {
 /// How a window is aligned with its samples, in milliseconds.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Placement {
-    /// From its start to the first sample.
+    /// From the start of the window to the first sample.
     to_first_ms: i64,
     /// From the first sample to the last.
     sampled_ms: i64,
-    /// From the last sample to its end.
+    /// From the last sample to the end of the window.
     to_end_ms: i64,
     samples: usize,
 }
 
-/// How far the samples of a window are taken to reach, seconds.
+/// How far the samples of a window are extrapolated, in seconds.
 #[derive(Clone, Copy)]
 struct Reach {
     sampled: f64,
     to_start: f64,
     to_end: f64,
-    /// By what a gain is multiplied.
+    /// The factor by which a gain is multiplied.
     factor: f64,
 }
 
@@ -116,9 +118,11 @@ impl Extrapolated {
         window.counts_since_ms().filter(|_| self.is_counter)
     }
 
-    /// Prometheus's `extrapolatedRate`: by what the gain from the first to the last sample is multiplied. The samples
-    /// are taken to reach to the window's bounds if they end within 1.1 of their average distance, else by half that
-    /// distance; a counter is not followed below zero. There are at least two samples.
+    /// Returns the factor for the gain from the first to the last sample, as in Prometheus's `extrapolatedRate`. The
+    /// window must have at least two samples.
+    ///
+    /// The gain is extrapolated to a bound of the window if that is within 1.1 times the average distance of the
+    /// samples, and otherwise by half that distance. A counter is not extrapolated below zero.
     #[inline(always)]
     fn factor(&mut self, window: &Window<'_>, gain: f64, first_value: f64) -> f64 {
         let placement = Placement::of(window);
@@ -135,8 +139,8 @@ impl Extrapolated {
         reach.factor
     }
 
-    /// Whether the extrapolation certainly stays above zero. Most counters are far from it, which shows without a
-    /// division.
+    /// Whether the extrapolation certainly stays above zero. Most counters are far from zero, and that can be seen
+    /// without a division.
     #[inline(always)]
     fn stays_above_zero(&self, reach: &Reach, gain: f64, first_value: f64) -> bool {
         !self.is_counter || first_value >= gain && reach.sampled >= reach.to_start
@@ -166,7 +170,8 @@ impl Extrapolated {
         }
     }
 
-    /// The same where the counter is known to have begun within the window: the start then needs no extrapolation.
+    /// Like `factor`, but for a counter that is known to have begun within the window, so that the start needs no
+    /// extrapolation.
     #[inline(always)]
     fn factor_since(&self, start_ms: i64, window: &Window<'_>) -> f64 {
         let placement = Placement::of(window);
@@ -353,7 +358,7 @@ mod tests {
         };
         // One sample is enough.
         assert_eq!(increase(&[(60, 9.0, 30)], 0, 100), Some(9.0));
-        // At the window's start, or at the sample, is not within.
+        // A start timestamp at the window's start, or at the sample's own time, doesn't count as within the window.
         assert_eq!(increase(&[(60, 9.0, 0)], 0, 100), None);
         assert_eq!(increase(&[(60, 9.0, 60)], 0, 100), None);
         // 80 s are covered, and 20 s to the end are nearer than the 40 s between the samples.

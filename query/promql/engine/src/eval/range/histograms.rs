@@ -1,4 +1,4 @@
-//! What windows of histograms become: gains, sums, means.
+//! Gains, sums and means of windows of histograms.
 
 use std::sync::Arc;
 
@@ -11,8 +11,9 @@ use super::{Series, Window};
 use crate::eval::annotate::{self, HistogramOperation};
 use crate::eval::column::Cell;
 
-/// What the histograms gained from the first to the last, resets of a counter counted from zero: Prometheus's
-/// `histogramRate`. `None` if there are less than two, or if they can't be subtracted, which adds a warning.
+/// Returns the gain from the first histogram to the last, as Prometheus's `histogramRate` does. After a reset, a
+/// counter counts from zero. Returns `None` if there are fewer than two histograms, or if they can't be subtracted,
+/// which adds a warning.
 pub(super) fn gain(window: &Window<'_>, is_counter: bool, series: &Series<'_>) -> Option<Histogram> {
     let points = window.histograms();
     let is_reset = |(index, current): &(usize, Arc<Histogram>), previous: &Histogram| {
@@ -75,7 +76,8 @@ pub(super) fn gain(window: &Window<'_>, is_counter: bool, series: &Series<'_>) -
     Some(gain)
 }
 
-/// Subtracts; `None` if that can't be done. Contradicting hints don't matter: resets are looked for.
+/// Subtracts a histogram. Returns `None`, with a warning, if the schemas are incompatible. Contradicting hints are
+/// ignored, because resets are detected separately.
 pub(super) fn subtract(from: &mut Histogram, histogram: &Histogram, series: &Series<'_>) -> Option<()> {
     let Ok(reconciled) = from.sub(histogram) else {
         annotate::mixed_schemas(series.ctx, series.name, series.span);
@@ -87,7 +89,7 @@ pub(super) fn subtract(from: &mut Histogram, histogram: &Histogram, series: &Ser
     Some(())
 }
 
-/// Adds; `None` if that can't be done. Contradicting hints don't matter here either.
+/// Adds a histogram. Returns `None` if the schemas are incompatible. Contradicting hints are ignored, as in `subtract`.
 pub(super) fn add(to: &mut Histogram, histogram: &Histogram, series: &Series<'_>) -> Option<()> {
     let Ok(reconciled) = to.add(histogram) else {
         annotate::mixed_schemas(series.ctx, series.name, series.span);
@@ -99,8 +101,8 @@ pub(super) fn add(to: &mut Histogram, histogram: &Histogram, series: &Series<'_>
     Some(())
 }
 
-/// What was gained from one histogram to the next; a reset of a counter, which it may be known to have had, is counted
-/// from zero.
+/// Returns the gain from one histogram to the next. After a reset, a counter counts from zero. `is_reset` says that a
+/// reset is already known.
 pub(super) fn last_gain(
     before: &Histogram,
     last: &Histogram,

@@ -16,7 +16,7 @@ use crate::eval::vector::{Columns, Unlabelled};
 use crate::source::SelectHints;
 use crate::value::EvalError;
 
-/// A range vector over the steps of a grid: each series' samples once, for all windows.
+/// A range vector over the steps of a grid. The samples of each series are held once, for all windows.
 pub(in crate::eval) struct RangeVector<'q> {
     pub(in crate::eval) labels: Vec<Labels>,
     pub(super) samples: Samples<'q>,
@@ -43,7 +43,8 @@ pub(super) struct Resampled<'q> {
     _charge: Charge<'q>,
 }
 
-/// A sample of a subquery. What happened between it and the previous one is unknown.
+/// Returns a histogram as a sample of a subquery. Its reset hint becomes unknown, because it is unknown what happened
+/// since the subquery's previous sample.
 fn resampled(histogram: &Arc<Histogram>) -> Arc<Histogram> {
     match histogram.counter_reset_hint {
         CounterResetHint::Unknown | CounterResetHint::Gauge => Arc::clone(histogram),
@@ -85,7 +86,8 @@ impl<'q> Resampled<'q> {
 }
 
 impl<'q> RangeVector<'q> {
-    /// Evaluates a range selector or a subquery. `function` is what is called on it; if nothing is, it is the result.
+    /// Evaluates a range selector or a subquery. `function` is the function that is called on it, or `None` if the
+    /// range vector is the result of the query.
     pub(in crate::eval) fn open(
         ctx: &'q Context<'q>,
         expr: &'q Expr,
@@ -124,7 +126,7 @@ impl<'q> RangeVector<'q> {
         }
     }
 
-    // Inlined, its variables would take stack space at every level of nested subqueries.
+    // If this were inlined, its variables would take stack space at every level of nested subqueries.
     #[inline(never)]
     fn select(
         ctx: &'q Context<'q>,
@@ -203,8 +205,8 @@ impl<'q> RangeVector<'q> {
         }
     }
 
-    /// Whether the series that came last loses the metric's name, type and unit in the final result, if a range vector is all
-    /// there is of it. Functions of windows see all names, and say anew what becomes of them.
+    /// Whether the series that was read last loses the metric's name, type and unit, if the range vector is the final
+    /// result. Functions of windows see all names, and decide for themselves whether they are dropped.
     pub(in crate::eval) fn loses_metadata(&self) -> bool {
         match &self.samples {
             Samples::Subquery(resampled) => resampled.loses_metadata(),
@@ -239,7 +241,7 @@ pub(super) fn drop_stale(samples: &mut SampleColumns) {
     }
 }
 
-/// Keeps the samples that `keep` says by index and value.
+/// Keeps the samples for whose index and value `keep` returns true.
 fn retain(samples: &mut SampleColumns, keep: impl Fn(usize, f64) -> bool) {
     let mut histograms = std::mem::take(&mut samples.histograms).into_iter().peekable();
     let mut kept = 0;

@@ -37,9 +37,9 @@ pub(super) use table::call;
 /// Samples processed between two updates of the shared counter. More frequent updates slow the other threads.
 const WORK_BETWEEN_COUNTS: usize = 1024;
 
-/// What one function makes of the windows of one series.
+/// Computes one function over the windows of one series.
 trait Kernel: Clone + Send {
-    /// A new series begins. `samples` are all that its windows can hold.
+    /// Starts a new series. `samples` are all the samples that its windows can hold.
     fn begin(&mut self, samples: &SampleColumns) {
         let _ = samples;
     }
@@ -59,7 +59,8 @@ trait Kernel: Clone + Send {
         OnHistograms::Ignore
     }
 
-    /// The function's value over a window with at least one histogram, if that is what it does with them.
+    /// Returns the function's value over a window with at least one histogram. It is called only for
+    /// `OnHistograms::EvaluateApart`.
     fn evaluate_histograms(
         &mut self,
         window: &Window<'_>,
@@ -69,7 +70,7 @@ trait Kernel: Clone + Send {
         Ok(self.evaluate(window).map(Cell::Number))
     }
 
-    /// All windows of a series are done.
+    /// Is called once all windows of a series are done.
     fn end(&mut self, series: &Series<'_>) {
         let _ = series;
     }
@@ -83,11 +84,12 @@ trait Kernel: Clone + Send {
 /// What a function does with the histograms of a window.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum OnHistograms {
-    /// It leaves them out and says so if there are numbers too.
+    /// The function ignores histograms, and adds an info if the window has numbers too.
     Ignore,
-    /// It looks at times alone, or knew them from the start: its kernel evaluates all windows alike.
+    /// The kernel evaluates all windows alike, because it only looks at times, or has handled histograms when the
+    /// series began.
     EvaluateAlike,
-    /// Its kernel evaluates windows with histograms in another way.
+    /// The kernel has a separate method for windows with histograms.
     EvaluateApart,
 }
 
@@ -146,7 +148,7 @@ impl<'a> Window<'a> {
         &all[first..end]
     }
 
-    /// A sample by its place in the window.
+    /// Returns a sample by its index in the window.
     fn cell(&self, place: usize) -> Cell {
         let index = self.first + place;
         match self.samples.histogram(index) {
@@ -167,7 +169,7 @@ fn numbers_of(samples: &SampleColumns, out: &mut SampleColumns) {
     }
 }
 
-/// Whether a histogram lies between two times: after the first, not after the second.
+/// Whether there is a histogram after `start_ms` and not after `end_ms`.
 fn has_histogram(samples: &SampleColumns, start_ms: i64, end_ms: i64) -> bool {
     let times = |(index, _): &(usize, Arc<Histogram>)| samples.timestamps[*index];
     let first = samples
@@ -303,7 +305,8 @@ impl<'q, K: Kernel + 'q> Rolling<'q, K> {
     }
 }
 
-/// The loop of [`Rolling::slide`] for numbers and a kernel that costs less than that loop, such as `rate`'s.
+/// A faster version of the loop of [`Rolling::slide`], for numbers and for a kernel that costs less than that loop,
+/// such as that of `rate`.
 #[inline(never)]
 fn slide_plain(
     kernel: &mut impl Kernel,
@@ -390,7 +393,8 @@ impl<'q, K: Kernel + 'q> Columns<'q> for RollingSubquery<'q, K> {
     fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         let samples = self.resampled.next()?;
         self.rolling.slide(self.series, samples, out)?;
-        // Functions that choose a sample leave the series as it was; all others say themselves what becomes of its name.
+        // Functions that choose a sample keep the series' flag. All others decide for themselves whether its name is
+        // dropped.
         out.set_loses_metadata(self.resampled.loses_metadata());
         self.series += 1;
         Ok(())

@@ -23,11 +23,11 @@ pub(super) struct Simple {
 /// What such a function does with histograms.
 #[derive(Clone, Copy)]
 pub(super) enum SimpleHistograms {
-    /// It leaves them out.
+    /// The function ignores histograms.
     Ignored,
-    /// It doesn't look at values.
+    /// The function doesn't look at values, so histograms count like numbers.
     Alike,
-    /// It has another function for windows with some.
+    /// Windows with histograms are evaluated by this other function.
     By(fn(&Window<'_>, &Series<'_>) -> Option<Cell>),
 }
 
@@ -124,14 +124,14 @@ fn seconds(timestamp_ms: i64) -> f64 {
     timestamp_ms as f64 / 1000.0
 }
 
-/// `max_over_time` and `min_over_time`: any number beats NaN, the first of equals wins.
+/// `max_over_time` and `min_over_time`. Any number beats NaN, and the first of equal values wins.
 ///
-/// A window slides, so its samples are in two parts. Of those before `turn`, the best from each one on is known; of the
-/// others the best of all. When the first part has left the window, the second becomes the first. So a sample is
-/// looked at twice, and in straight loops, whatever the values are.
+/// The samples of the sliding window are divided into two parts at `turn`. For the first part, the best value of each
+/// suffix is known. For the second part, only the best of all its values is known. When the first part has left the
+/// window, the second becomes the first. So each sample is looked at twice, in straight loops, whatever the values are.
 #[derive(Clone, Default)]
 pub(super) struct Extreme<const LARGEST: bool> {
-    /// The best of the last sample before `turn`, of the last two, and so on.
+    /// The best value of each suffix of the first part: of the last sample before `turn`, of the last two, and so on.
     before: Vec<f64>,
     /// Index of the first sample of the second part.
     turn: usize,
@@ -181,7 +181,7 @@ impl<const LARGEST: bool> Kernel for Extreme<LARGEST> {
 
     fn evaluate(&mut self, window: &Window<'_>) -> Option<f64> {
         if window.first >= self.next {
-            // Nothing was seen yet: a window alone needs no first part.
+            // None of this window's samples was seen before, and a single window needs no first part.
             (self.turn, self.next, self.after) = (window.first, window.first, f64::NAN);
         } else if window.first > self.turn {
             self.turn(window);
@@ -290,7 +290,7 @@ mod tests {
             assert!(expected.eq(slide(Largest::default(), &values, width)), "{width}");
         }
         assert!(slide(Largest::default(), &[f64::NAN], 1)[0].is_nan());
-        // The first of equals, so the sign of zero is the first one's.
+        // The first of equal values wins, so the zero has the sign of the first one.
         assert!(slide(Largest::default(), &[-0.0, 0.0], 2)[1].is_sign_negative());
     }
 

@@ -1,4 +1,4 @@
-//! Which kernel is which function.
+//! Maps each function of a range vector to its kernel.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use crate::eval::vector::Vector;
 use crate::value::EvalError;
 
 /// Evaluates a function of a range vector.
-// Chains of functions recurse through the caller, whose frame would have this one's size.
+// This is not inlined. Chains of functions recurse through the caller, whose stack frame would grow by this one's size.
 #[inline(never)]
 pub(in crate::eval) fn call<'q>(
     ctx: &'q Context<'q>,
@@ -182,7 +182,7 @@ fn rolling_over<'q>(
     kernel: impl Kernel + 'q,
 ) -> Result<Vector<'q>, EvalError> {
     let labels = input.labels.clone();
-    // Of `quantile_over_time` too it is the first argument that Prometheus points at.
+    // Prometheus's annotations point at the first argument, even for `quantile_over_time`.
     let span = call
         .args
         .first()

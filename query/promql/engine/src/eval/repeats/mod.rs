@@ -20,8 +20,8 @@ use crate::value::{Annotation, EvalError};
 
 pub(super) use samples::samples;
 
-/// An instant vector that is written several times. `None` if the expression isn't. `uncached` evaluates it the
-/// first time.
+/// Returns the result of an instant vector that is written several times, or `None` if the expression isn't repeated.
+/// `uncached` evaluates it the first time.
 pub(super) fn vector<'q>(
     ctx: &'q Context<'q>,
     expr: &'q Expr,
@@ -91,7 +91,8 @@ fn replay<'q>(
     Vector::new(&ctx.memory, labels, Replay { cached, next: 0 })
 }
 
-/// Where an expression and all in it begin, in the same order for expressions that are the same.
+/// Returns the positions at which an expression and its descendants begin. Equal expressions list them in the same
+/// order.
 fn starts(expr: &Expr) -> Vec<u32> {
     let (mut starts, mut open) = (Vec::new(), vec![expr]);
     while let Some(expr) = open.pop() {
