@@ -21,7 +21,7 @@ pub enum LabelError {
     /// A label has no name.
     #[error("a label has an empty name; every label needs one")]
     EmptyName,
-    /// The same name occurs twice.
+    /// A label name occurs twice.
     #[error("label {0:?} occurs twice; a name may occur once in a series")]
     DuplicateName(String),
     /// Canonical bytes end within a label, or hold an overlong length.

@@ -249,7 +249,7 @@ impl Reader {
         .await
     }
 
-    /// This node's replica, once it satisfies the read level.
+    /// Returns this node's replica, once it satisfies the read level.
     pub(super) async fn fresh_replica(
         &self,
         shard: u32,
@@ -271,7 +271,7 @@ impl Reader {
         Ok(replica)
     }
 
-    /// This node's replica as a source, once it satisfies the read level.
+    /// Returns this node's replica as a source, once it satisfies the read level.
     pub(super) async fn replica_source(
         &self,
         shard: u32,
@@ -463,7 +463,7 @@ impl Reader {
         Ok((replica, level))
     }
 
-    /// This node's replica of a shard, if its role lets it answer reads.
+    /// Returns this node's replica of a shard, if its role lets it answer reads.
     fn open_replica(&self, shard: u32) -> Result<Arc<ShardReplica>, ApiError> {
         let (view, own) = (self.view()?, self.peers.own());
         let held = view.groups.get(&shard).and_then(|group| group.held_by(own));

@@ -24,7 +24,7 @@ pub enum Step {
     Whole,
     /// A round duration that suits the range.
     Default,
-    /// This many nanoseconds.
+    /// A fixed length, in nanoseconds.
     Nanoseconds(u64),
 }
 

@@ -24,7 +24,7 @@ pub(crate) struct ReplicaSource {
     pub(crate) replica: Arc<ShardReplica>,
     pub(crate) freshness: Arc<Freshness>,
     pub(crate) level: Level,
-    /// This node.
+    /// The id of this node.
     pub(crate) node: u64,
     pub(crate) tenant: Arc<str>,
     pub(crate) limits: SelectLimits,
