@@ -27,7 +27,7 @@ use crate::{Reports, cardinality, limits, stop_check};
 
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The cluster as this node sees it, and what changes it.
+/// Reports the state of the cluster as this node sees it, and carries out changes to it.
 pub struct Administration {
     /// Records changes.
     pub audit: Audit,
@@ -141,7 +141,8 @@ impl Administration {
         }))
     }
 
-    /// The error for a replica without a checksum. Clients don't repeat the request, which wouldn't help.
+    /// Returns the error for a damaged replica, which has no checksum. Clients don't retry on this error code, because
+    /// a retry wouldn't help.
     fn damaged(&self, group: u32, damage: &str) -> ApiError {
         let (name, own) = (self.replicas.describe(group), self.peers.own());
         ApiError::new(
@@ -151,12 +152,13 @@ impl Administration {
     }
 
     async fn checksums(&self, wanted: Vec<u32>) -> Result<Vec<GroupChecksum>, ApiError> {
-        // Released clients name no group, and take each one that they get for a shard.
+        // Released clients request no particular group, and assume that every group in the response is a shard.
         let is_wanted = |group: u32| wanted.contains(&group) || wanted.is_empty() && is_shard(group);
         let mut open = self.replicas.with_successors();
         open.dedup_by_key(|replica| replica.id());
         open.retain(|replica| is_wanted(replica.id()));
-        // Clients find a missing replica by the cluster's status, but that doesn't list all groups.
+        // Clients detect a missing replica from the cluster's status, but the status doesn't list all groups. For the
+        // other groups, a missing replica is an error here.
         let (view, own) = (self.view.get(), self.peers.own());
         for (&group, info) in view.iter().flat_map(|view| &view.groups) {
             if is_scrubbed(group)
@@ -175,12 +177,13 @@ impl Administration {
                 });
             }
         }
-        // It is dropped with this future, when the caller has gone.
+        // This `Arc` is dropped with the future when the caller goes away, which cancels the checksum.
         let waiting = Arc::new(());
         let mut groups = Vec::new();
         for replica in open {
             let (group, waiting) = (replica.id(), Arc::downgrade(&waiting));
-            // A client would repeat the error of the read, and each attempt can take long.
+            // Known damage is reported at once. A client would retry after the error of a failed read, and each attempt
+            // can take long.
             if let Some(damage) = self
                 .replicas
                 .damage(group, replica.replica())
@@ -215,7 +218,7 @@ impl Administration {
         transferred.map_err(|e| not_leader(e.to_string()))
     }
 
-    /// What is stored in the replicas here.
+    /// Returns the storage of each shard replica on this node.
     fn storages(&self) -> Vec<Arc<Shard>> {
         let replicas = self.shards.all();
         replicas.iter().map(|r| r.storage().clone()).collect()

@@ -1,5 +1,5 @@
-//! What the series on this node look like. On clusters of more nodes than copies a node holds a part of the shards
-//! only.
+//! Statistics on the series on this node. If the cluster has more nodes than copies of the data, a node holds only some
+//! of the shards.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ pub(super) fn head_stats(shards: &[Arc<Shard>], tenant: &str, limit: usize) -> H
     head(&counted(shards, tenant), limit)
 }
 
-/// The same with churn, memory and disk. Reads chunks, too.
+/// Like `head_stats`, but also reports churn, memory and disk usage, for which it reads chunks.
 pub(super) fn cardinality(
     shards: &[Arc<Shard>],
     tenant: &str,
@@ -56,7 +56,8 @@ pub(super) fn cardinality(
         response.flushed_samples += stats.flushed_samples;
         response.flushed_bytes += stats.flushed_bytes;
     }
-    // These must not make the only tenant of a cluster look like one of several.
+    // The series of the internal usage tenant are left out, so that the only tenant of a cluster doesn't look like one
+    // of several.
     let of_usage = counted(shards, USAGE_TENANT).registered_series;
     response.all_series = response.all_series.saturating_sub(of_usage);
     Ok(response)
@@ -65,7 +66,7 @@ pub(super) fn cardinality(
 fn counted(shards: &[Arc<Shard>], tenant: &str) -> storage::Cardinality {
     let mut sum = storage::Cardinality::default();
     for shard in shards {
-        // The limits count from the beginning of the span before the current one.
+        // The limits count a series as active from the start of the previous activity span, so this count does too.
         let span = shard.now_ms().div_euclid(storage::ACTIVITY_SPAN_MS);
         let since_ms = (span - 1).saturating_mul(storage::ACTIVITY_SPAN_MS);
         sum.add(shard, tenant, since_ms);

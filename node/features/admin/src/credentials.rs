@@ -20,7 +20,7 @@ use tokio::sync::watch;
 
 use crate::sessions;
 
-/// How long this node may take to hear of a change that it made.
+/// How long this node waits for its own view to show a change that it made.
 const LEARNED_WITHIN: Duration = Duration::from_secs(2);
 const MAX_NAME_BYTES: usize = 128;
 const MAX_SCOPES: usize = 64;
@@ -299,7 +299,8 @@ pub async fn follow_tokens(
             let before: Arc<Access> = last.replace(current.clone()).unwrap_or_default();
             has_changed |= (before.tokens(), before.users()) != (current.tokens(), current.users());
         }
-        // After a crash, the stored state counts until there is a leader. A revoked credential must not be in it.
+        // After a crash, the state on disk applies until there is a leader. It is flushed now, so that it holds no
+        // revoked credential.
         if has_changed {
             flush_meta(&meta).await;
         }
@@ -335,7 +336,7 @@ fn known_users(access: &Access) -> Users {
     users.collect()
 }
 
-/// Skips scopes that only a newer version knows: they grant nothing on this node.
+/// Parses stored scopes. Skips those that only a newer version knows, so they grant nothing on this node.
 fn scopes(stored: &[String]) -> Vec<Scope> {
     stored.iter().filter_map(|scope| scope.parse().ok()).collect()
 }

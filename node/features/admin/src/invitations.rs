@@ -30,7 +30,7 @@ pub struct Invitations {
     pub audit: Audit,
     /// Shows whether groups have a quorum.
     pub indexes: Arc<ReadIndexes>,
-    /// What this node is bound to.
+    /// The identity that this node is bound to.
     pub identity: Identity,
     /// This node's certificates.
     pub tls: Arc<Tls>,
@@ -140,7 +140,7 @@ impl Invitations {
         }
     }
 
-    /// Fails while a process responds as `node`: it would lose its replicas.
+    /// Fails while a process still responds as `node`, because replacing that node would lose its replicas.
     fn check_unreachable(&self, node: u64) -> Result<(), ApiError> {
         let peers = &self.audit.peers;
         match peers.info(node).filter(|_| peers.reachable(node)) {
@@ -180,7 +180,8 @@ impl Invitations {
             self.authority_dir()?;
         }
         self.catch_up().await?;
-        // Anybody may ask, so only a request that will be admitted reaches the log.
+        // Anybody may send this request, so it is checked first, and only one that will be admitted reaches the Raft
+        // log.
         let checked = self.check(&admit).inspect_err(|error| {
             self.tls
                 .refusals()
@@ -241,7 +242,7 @@ impl Invitations {
         self.authority_dir()?;
         let renewable = self.tls.renewable(node, certificate, SystemClock.now_ms());
         let renewable = renewable.map_err(|error| refused(describe(error)))?;
-        // This node may not have heard of a removal yet.
+        // This node may not have applied the member's removal yet.
         self.catch_up().await?;
         let member = self
             .audit
@@ -261,7 +262,8 @@ impl Invitations {
         })
     }
 
-    /// Fails if the node's certificates were revoked after it was invited: its token must not get it another.
+    /// Fails if the node's certificates were revoked after it was invited, because the old token must not obtain a new
+    /// certificate.
     async fn check_not_revoked(&self, node: u64, admit: &Admit) -> Result<(), ApiError> {
         let expires_ms = self.audit.meta.machine.read(|_, state| {
             let invitations = &state.cluster.as_ref()?.members.invitations;
@@ -294,7 +296,8 @@ impl Invitations {
             }
             _ => Some(hash_secret(&request.secret)),
         };
-        // A request with another key is another request, so a used token gets no second key signed.
+        // The nonce includes the public key, so a request with another key counts as a different request. A used token
+        // therefore can't get a second key signed.
         let [a, b, c, d, e, f, g, h, ..] =
             hash_secret(&format!("{:x} {:x}", request.nonce, request.public_key));
         Ok(Admit {
@@ -330,7 +333,8 @@ impl Invitations {
         Ok(hosts)
     }
 
-    /// The node's id, and whether the meta state has it as it asks to be.
+    /// Checks the admission against the meta state. Returns the node's id, and whether the state already records the
+    /// node with this address and nonce.
     fn check(&self, admit: &Admit) -> Result<(u64, bool), ApiError> {
         self.audit.meta.machine.read(|_, state| {
             let forming = || ApiError::new(ErrorCode::Starting, "the cluster is still forming; retry");

@@ -1,4 +1,4 @@
-//! Limits are changed in the meta group, and count once every shard's log has them.
+//! Reads and changes limits. They are changed in the meta group, and take effect once every shard's log has them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,10 +16,10 @@ use quorate_proto::ErrorCode;
 use quorate_runtime::next_tick;
 use quorate_write::ShardCommands;
 
-/// How long a node may take to hear of a change of the meta group that it passed on.
+/// How long a node waits for its own view to show a change that it forwarded to the meta group.
 const LEARNED_WITHIN: Duration = Duration::from_secs(2);
 
-/// The limits that count for all tenants, or for one.
+/// Returns the limits in force for all tenants, or for one.
 pub(super) fn in_force(view: &View, tenant: Option<&str>) -> LimitsInForce {
     let mut own = tenant.map(|tenant| view.tenants.own(tenant)).unwrap_or_default();
     own.retain(|name, value| name != RETENTION.name || *value <= view.limits.retention_ms);
@@ -80,7 +80,7 @@ pub(super) async fn set(
     let shards: Vec<u32> = view.get().map(|v| v.shards().collect()).unwrap_or_default();
     let deadline = Instant::now() + timeout;
     let spread = commands.spread_limits(shards.into_iter(), tenant, deadline);
-    // They are set; a shard without a leader gets them when it has one.
+    // The limits are set even if this fails. A shard without a leader gets them once it has one.
     spread.await.map_err(|e| {
         let what = format!("the limits are set, but not in force everywhere yet: {e}");
         ApiError::new(e.code, what)
@@ -93,7 +93,7 @@ fn retention_ms(view: &View, tenant: Option<&str>) -> u64 {
     own.copied().unwrap_or(view.limits.retention_ms)
 }
 
-/// Logs what the command line says of a changed retention, for callers that use gRPC.
+/// Logs the warning that the command line prints for a changed retention, for callers that use gRPC directly.
 fn warn_of_retention(view: &View, wanted: &LimitChanges, before_ms: u64) {
     let Some((_, Some(wanted_ms))) = wanted.changes.iter().rfind(|(name, _)| name == RETENTION.name) else {
         return;
@@ -114,7 +114,8 @@ fn warn_of_retention(view: &View, wanted: &LimitChanges, before_ms: u64) {
     }
 }
 
-/// Logs what the command line says of the local retentions that a change concerns, for callers that use gRPC.
+/// Logs the warnings that the command line prints for the local retentions that a change affects, for callers that use
+/// gRPC directly.
 fn warn_of_local_retentions(view: &View, wanted: &LimitChanges) {
     for local in local_retention::ALL {
         if wanted.tenant.is_none() && wanted.changes.iter().any(|(name, _)| local.depends_on(name)) {
@@ -125,14 +126,14 @@ fn warn_of_local_retentions(view: &View, wanted: &LimitChanges) {
     }
 }
 
-/// Warns once of every limit that the configuration gives and the cluster doesn't have.
+/// Warns once about every limit whose value in the configuration differs from the cluster's.
 pub async fn warn_of_unused_limits(
     view: Arc<CurrentView>,
     readiness: Arc<Readiness>,
     configured: LimitsConfig,
     origins: BTreeMap<String, Origin>,
 ) {
-    // Until then this node may have missed a change.
+    // Until this node is ready, it may have missed a change.
     while !readiness.pending().is_empty() {
         next_tick(Duration::from_millis(200)).await;
     }

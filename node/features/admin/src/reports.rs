@@ -23,7 +23,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long the gathered reports are cached, because many clients may ask at once.
 const FRESH: Duration = Duration::from_secs(1);
 
-/// By node; an error says why there is none.
+/// The report of each node, or the reason why there is none.
 type ByNode = BTreeMap<u64, Result<NodeReport, NoReport>>;
 
 /// Builds this node's report, and asks the peers for theirs.
@@ -160,7 +160,7 @@ fn describe_failure(status: &Status) -> NoReport {
     })
 }
 
-/// The message for a report.
+/// Converts a report to its protobuf message.
 pub fn report_to_proto(report: NodeReport) -> ReportResponse {
     let replicas = report.replicas.into_iter().map(|r| internal::ReplicaReport {
         group: r.group,
@@ -229,7 +229,8 @@ fn pool_from_proto(pool: internal::PoolReport) -> PoolReport {
     }
 }
 
-/// Releases up to 0.7.0 don't report their shortage, so it is estimated from their figures.
+/// Returns the shortage that a node reports. Releases up to 0.7.0 don't report one, so it is estimated from their
+/// figures.
 fn shortage_of(report: &ReportResponse) -> Option<Shortage> {
     if report.shortage() != internal::Shortage::Unspecified {
         return shortage_from_proto(report.shortage());

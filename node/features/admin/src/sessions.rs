@@ -12,7 +12,7 @@ use quorate_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 
 const VERSION: u8 = 1;
-/// A further sign-in of the same person ends the oldest session.
+/// The most sessions that one person can have. A further sign-in ends the oldest.
 const MAX_SESSIONS: usize = 10;
 /// Each sign-in removes this many people whose sessions have all expired.
 const SWEPT_PER_SIGN_IN: usize = 2;
@@ -23,9 +23,9 @@ const MAX_ATTEMPTS: usize = 10;
 struct StoredPerson {
     issuer: String,
     name: String,
-    /// Those of the latest sign-in count for all sessions.
+    /// The scopes of the latest sign-in, which apply to all of the person's sessions.
     scopes: Vec<String>,
-    /// The oldest first.
+    /// The person's sessions, the oldest first.
     sessions: Vec<StoredSession>,
 }
 
@@ -38,7 +38,8 @@ struct StoredSession {
 }
 
 impl StoredPerson {
-    /// A document of a later version has no sessions that this one could accept.
+    /// Decodes a document. One that a later version wrote yields no sessions, because this version couldn't accept
+    /// them.
     fn decode(body: &DocumentBody) -> StoredPerson {
         let decoded = body
             .0
@@ -95,7 +96,7 @@ fn change_of(subject: &str, body: Option<DocumentBody>, expected: u64) -> Docume
     }
 }
 
-/// Changes the sessions of a person, and returns how many fewer they are.
+/// Edits the sessions of a person, and returns by how many their number fell.
 async fn change(
     store: &DocumentStore,
     subject: &str,

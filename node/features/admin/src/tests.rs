@@ -16,7 +16,7 @@ use quorate_testbed::{Node, Testbed, until};
 
 use crate::{Credentials, Invitations, limits};
 
-/// A testbed needs a kind of group. No test stores a span, so no group of it is created.
+/// Starts a testbed, which needs some kind of group. No test stores a span, so no group of that kind is created.
 async fn start() -> Testbed {
     Testbed::start(|db| quorate_traces::SPAN_GROUPS.group_kind(db.path(), Arc::new(NoArchive))).await
 }

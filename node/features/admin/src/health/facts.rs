@@ -10,8 +10,8 @@ use quorate_cluster::{LinkState, LinkStatus};
 use quorate_fault::mutant;
 use quorate_proto::v1::{BackupStatus, MembershipStatus};
 
-/// The links that a peer has reported count for 6 s, also if it has died since. Only older failures are certain to be
-/// those of a link.
+/// The age from which a failure is certain to be that of a link, and not of a node. The links that a peer has reported
+/// stay valid for 6 s, even if the peer has died since.
 const STALE_LINKS: Duration = Duration::from_secs(7);
 
 /// What one node knows at one moment.
@@ -21,7 +21,7 @@ pub(crate) struct Facts<'a> {
     /// Milliseconds since the Unix epoch.
     pub now_ms: i64,
     pub overview: &'a Overview,
-    /// The nodes with the voters of each group, also of the groups that the overview doesn't list.
+    /// The nodes that hold the voters of each group, including the groups that the overview doesn't list.
     pub voters: BTreeMap<u32, Vec<u64>>,
     /// The kinds of groups that this node knows.
     pub kinds: Vec<KindSpec>,
@@ -29,7 +29,7 @@ pub(crate) struct Facts<'a> {
     pub links: Vec<LinkStatus>,
     /// By node, the weight of the discovery and Kafka sources that it can't read. Nodes that don't report this are missing.
     pub failing_sources: BTreeMap<u64, u32>,
-    /// `None` if the format level has no membership changes yet.
+    /// The membership status, or `None` if the format level doesn't support membership changes yet.
     pub membership: Option<Result<MembershipStatus, String>>,
     pub backups: Result<BackupStatus, String>,
     /// How far the removal of expired data is behind the clock.
@@ -70,7 +70,7 @@ impl Facts<'_> {
         self.overview.reports.get(&node)?.as_ref().ok()
     }
 
-    /// What messages call the groups of the same kind.
+    /// Returns the name that messages use for the kind of `group`.
     pub(super) fn kind_of(&self, group: u32) -> &'static str {
         let kind = self.kinds.iter().find(|kind| kind.ids.contains(&group));
         kind.map_or("group", |kind| kind.name)

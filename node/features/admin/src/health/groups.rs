@@ -11,7 +11,8 @@ use super::facts::Facts;
 use super::problem::{self, counted, inflected, listed, sentence};
 use crate::majority::is_majority;
 
-/// The leader of each group that works. Any replica may name it, because this node may be cut off from it.
+/// Returns the leader of each working group. The report of any replica counts, because this node may be cut off from
+/// the leader.
 pub(super) fn leaders(facts: &Facts<'_>, up: &BTreeSet<u64>) -> BTreeMap<u32, u64> {
     let reports = facts.overview.reports.values().flatten();
     let mut working: Vec<_> = reports.flat_map(|report| &report.replicas).collect();
@@ -29,7 +30,7 @@ pub(super) fn has_majority(voters: &[u64], up: &BTreeSet<u64>) -> bool {
     is_majority(running.count(), voters.len())
 }
 
-/// The groups that take no writes.
+/// Returns the groups that have no leader, and therefore accept no writes.
 pub(super) fn leaderless(facts: &Facts<'_>, up: &BTreeSet<u64>, leaders: &BTreeMap<u32, u64>) -> Vec<u32> {
     let reported: BTreeSet<(u32, u64)> = up
         .iter()

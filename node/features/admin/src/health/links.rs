@@ -95,7 +95,7 @@ pub(super) fn refused_connections(facts: &Facts<'_>, up: &BTreeSet<u64>) -> Vec<
     problems
 }
 
-/// A sentence on all links in this state, if there is one.
+/// Returns a sentence that describes all links in `state`, or `None` if there are none.
 pub(super) fn summary(links: &[ImpairedLink], state: State) -> Option<String> {
     let alike = links.iter().filter(|link| link.state() == state);
     let ends: BTreeSet<(u64, u64)> = alike.map(|link| (link.from_node, link.to_node)).collect();

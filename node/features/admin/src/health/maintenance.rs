@@ -27,7 +27,8 @@ pub(super) fn problems(facts: &Facts<'_>) -> Vec<Problem> {
     found
 }
 
-/// Nothing has failed yet, so scripts that wait for a healthy cluster go on.
+/// Reports a credential that has to be replaced. Nothing has failed yet, so this doesn't hold up scripts that wait for
+/// a healthy cluster.
 fn expiring(
     Expiring {
         expires_ms,
@@ -69,7 +70,8 @@ fn expiring(
     }
 }
 
-/// A long downtime looks the same and needs no action, so the cluster counts as healthy.
+/// Reports that the removal of expired data is a day or more behind, as after a jump of the clocks. A long downtime
+/// looks the same and needs no action, so the cluster counts as healthy.
 fn delayed_removal(delay_ms: i64) -> Option<Problem> {
     let days = usize::try_from(delay_ms / DAY_MS).ok().filter(|days| *days > 0)?;
     let summary = format!(
@@ -88,7 +90,7 @@ fn warning(kind: Kind, summary: &str, detail: &str, advice: &str) -> Problem {
     }
 }
 
-/// What could not be checked must not pass for healthy.
+/// Returns a warning that the state of `subject` is unknown. A check that failed must not look like a healthy result.
 fn unknown(subject: &str, error: &str) -> Problem {
     let summary = format!("The state of the {subject} is unknown.");
     warning(Kind::Unknown, &summary, error, "If this lasts, ask another node.")
@@ -224,7 +226,8 @@ fn backups(status: &BackupStatus) -> Vec<Problem> {
         .collect()
 }
 
-/// An upgrade is nothing wrong, so that a script can check the cluster after each node.
+/// Reports an upgrade that is in progress or not finalized. This is only information, so that a script can check the
+/// cluster's health after upgrading each node.
 fn upgrade(status: &ClusterStatus) -> Option<Problem> {
     let mut versions: BTreeSet<&str> = status.nodes.iter().map(|node| node.version.as_str()).collect();
     versions.remove("");

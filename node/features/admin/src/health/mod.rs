@@ -19,7 +19,8 @@ use quorate_sorting::Order as _;
 
 pub(crate) use facts::Facts;
 
-/// A node that is far from a hundred others has two hundred slow links. Further problems of a kind are only counted.
+/// How many problems of one kind are listed. The rest are only counted, because a node that is far from a hundred
+/// others has two hundred slow links.
 const MAX_PROBLEMS_OF_A_KIND: usize = 20;
 
 /// The health of the cluster.
@@ -50,7 +51,8 @@ pub(crate) fn assess(facts: &Facts<'_>) -> ClusterHealth {
     }
 }
 
-/// Keeps the first of each run of problems with the same kind and severity, and counts the others.
+/// Keeps the first `MAX_PROBLEMS_OF_A_KIND` of each run of problems with the same kind and severity, and replaces the
+/// others with a count.
 fn limited(problems: &[Problem]) -> Vec<Problem> {
     let mut kept = Vec::new();
     for alike in problems.chunk_by(|a, b| (a.kind, a.severity) == (b.kind, b.severity)) {

@@ -12,7 +12,7 @@ use quorate_proto::v1::problem::{Kind, Severity};
 use super::facts::Facts;
 use super::problem::{self, sentence};
 
-/// The standard alert on clocks has the same threshold.
+/// The largest clock skew that is not a problem. The standard alert on clocks has the same threshold.
 const MAX_CLOCK_SKEW_MS: u64 = 1_000;
 /// The committed entries that a replica may have left to apply.
 const MAX_LAG_ENTRIES: u64 = 5_000;
@@ -84,7 +84,8 @@ fn down(facts: &Facts<'_>, node: &NodeStatus, lacks_leader: bool) -> Problem {
     }
 }
 
-/// A running node whose state is unknown, unless a link between it and this node explains that.
+/// Returns the problem of a running node that didn't report its state, or `None` if an impaired link from this node
+/// explains that.
 fn unreported(facts: &Facts<'_>, node: u64, why: &str) -> Option<Problem> {
     let mut links = facts.links.iter();
     if links.any(|link| (link.from, link.to) == (facts.own, node) && link.state != LinkState::Up) {
@@ -123,7 +124,8 @@ fn committed_indexes(facts: &Facts<'_>) -> BTreeMap<u32, u64> {
 fn reported(node: u64, report: &NodeReport, committed: &BTreeMap<u32, u64>) -> Vec<Problem> {
     let warning = |kind, predicate: &str, advice| of_node(node, kind, Severity::Warning, predicate, advice);
     let mut found = Vec::new();
-    // A lack of room is the problem of the nodes that are short, however many it makes unready.
+    // A lack of disk space or memory is reported only for the nodes that have it, however many other nodes it makes
+    // unready.
     let mut waits_for = report.waits_for.clone();
     waits_for.retain(|reason| !reason.starts_with(WRITES_ARE_REFUSED));
     if !waits_for.is_empty() {
@@ -154,7 +156,8 @@ fn reported(node: u64, report: &NodeReport, committed: &BTreeMap<u32, u64>) -> V
     found
 }
 
-/// A node with more failing sources than another avoids leadership. Sources that fail on all nodes are one problem.
+/// Reports the sources that nodes can't read. A node with more failing sources than another avoids leadership. Sources
+/// that fail on all nodes are reported as one problem.
 fn failing_sources(facts: &Facts<'_>, up: &BTreeSet<u64>) -> Vec<Problem> {
     let advice = "The node's log names each source and its error. For discovery, see also:";
     let with_command = |problem: Problem| Problem {

@@ -3,7 +3,7 @@
 use quorate_proto::v1::Problem;
 use quorate_proto::v1::problem::{Kind, Severity};
 
-/// A longer list in a sentence ends with the number of the other items.
+/// The most items that a sentence lists. A longer list ends with the number of the remaining items.
 const MAX_LISTED: usize = 8;
 
 pub(super) fn new(kind: Kind, severity: Severity, summary: String, advice: &str) -> Problem {
@@ -27,7 +27,7 @@ pub(super) fn sentence(text: &str) -> String {
     format!("{first}{}.", characters.as_str())
 }
 
-/// `1, 2 and 3`.
+/// Joins items for a sentence, as in `1, 2 and 3`.
 pub(super) fn listed(items: impl IntoIterator<Item = impl ToString>) -> String {
     let mut items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
     if items.len() > MAX_LISTED {
@@ -46,7 +46,7 @@ pub(super) fn inflected<'a>(count: usize, one: &'a str, many: &'a str) -> &'a st
     if count == 1 { one } else { many }
 }
 
-/// `1 shard`, or `2 shards`.
+/// Formats a count with its noun, as in `1 shard` or `2 shards`.
 pub(super) fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", inflected(count, "", "s"))
 }

@@ -1,4 +1,5 @@
-//! The problems of full disks and memory. The nodes decide what is full, and this file only words it (FUL-4).
+//! The problems of full disks and memory. The nodes decide what is full, and this module only phrases the messages
+//! (FUL-4).
 
 use quorate_api::{NodeReport, PoolReport, Shortage, is_disk_low};
 use quorate_cluster::meta::is_record_group;
@@ -11,9 +12,10 @@ use super::problem::{self, listed};
 
 /// A pool is shown once tenants hold this share of it, in percent.
 const NOTABLE_PERCENT: u64 = 10;
-/// Tenants share three quarters of a pool. Above this share, a new one gets hardly more than what is kept for it.
+/// The usage from which a pool counts as full, in percent. Tenants share three quarters of a pool. Above this usage, a
+/// new tenant gets hardly more than the part that is reserved for it.
 const FULL_PERCENT: u64 = 70;
-/// The tenants that are named for a pool.
+/// The most tenants that are named for a pool.
 const MAX_HOLDERS: usize = 5;
 
 pub(super) fn problems(facts: &Facts<'_>) -> Vec<Problem> {
@@ -103,7 +105,7 @@ fn low_disk(node: u64, report: &NodeReport) -> Option<Problem> {
 
 fn notable_pool(pool: &PoolReport) -> Option<Problem> {
     let percent = pool.used_bytes.saturating_mul(100) / pool.total_bytes.max(1);
-    // The history makes room by itself.
+    // The history pool frees space by itself.
     if percent < NOTABLE_PERCENT || pool.kind == "history" {
         return None;
     }

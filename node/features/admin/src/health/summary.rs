@@ -12,7 +12,7 @@ use super::groups::has_majority;
 use super::links;
 use super::problem::{counted, inflected, listed};
 
-/// `problems` has the most severe first.
+/// Returns the summary. `problems` must be sorted with the most severe first.
 pub(super) fn of(
     facts: &Facts<'_>,
     up: &BTreeSet<u64>,

@@ -12,7 +12,7 @@ use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::{PlanMovesRequest, SetNodeRequest, SetSettingsRequest};
 
-/// A forgotten window would turn healing off for a node, so each one ends.
+/// The longest maintenance window. Every window must end, because a forgotten one would turn off healing for its node.
 const MAX_MAINTENANCE_DAYS: u64 = 30;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
@@ -50,7 +50,7 @@ impl From<MembershipError> for ApiError {
     }
 }
 
-/// The cluster, if all its nodes understand the commands.
+/// Returns the cluster, or fails if it is still forming or not all of its nodes understand membership commands.
 pub(super) fn supported(cluster: Option<Cluster>) -> Result<Cluster, MembershipError> {
     match cluster {
         None => Err(MembershipError::Forming),
@@ -139,7 +139,7 @@ fn set_state(nodes: BTreeSet<u64>, state: NodeState) -> MemberCommand {
 }
 
 fn set(request: SetSettingsRequest, from: u32) -> Result<MemberCommand, MembershipError> {
-    // The meta group has a better message for 0.
+    // A factor of 0 is left to the meta group, which refuses it with a better message.
     if let Some(to) = request.replication_factor.filter(|to| (1..from).contains(to))
         && !request.allow_fewer_replicas
     {

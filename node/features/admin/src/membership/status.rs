@@ -176,7 +176,8 @@ fn reason(reason: MoveReason) -> i32 {
     })
 }
 
-/// A cluster that has grown from one node keeps its replication factor, and its only copies move to the new nodes.
+/// Warns if several nodes keep only one copy of the data. A cluster that has grown from one node keeps its replication
+/// factor, and its only copies move to the new nodes.
 pub(super) fn single_copy_warning(replication_factor: u32, nodes: usize) -> Option<String> {
     (replication_factor == 1 && nodes > 1 && !mutant!("single_copy_unmentioned")).then(|| {
         format!(

@@ -82,7 +82,7 @@ async fn staleness(meta: &MetaReplica, own: u64) -> Option<String> {
 
 async fn gather(reports: &Reports) -> BTreeMap<u64, NodeFacts> {
     let (peers, gathered) = (&reports.peers, reports.gather().await);
-    // If writes are refused already, a restart with more memory is the way out.
+    // If writes are already refused, a restart with more memory is the remedy.
     let mut responses = gathered.values().filter_map(|report| report.as_ref().ok());
     let takes_writes = !responses.any(NodeReport::says_writes_are_refused);
     let nodes = gathered.into_iter().filter_map(|(node, report)| {

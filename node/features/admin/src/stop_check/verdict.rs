@@ -18,9 +18,9 @@ use crate::majority::is_majority;
 pub(super) struct NodeFacts {
     pub replicas: Vec<ReplicaReport>,
     pub is_ready: bool,
-    /// It is shutting down, or takes no writes because of its disk, its memory or its clock.
+    /// Whether the node is shutting down, or refuses writes because of its disk, its memory or its clock.
     pub is_unfit: bool,
-    /// Releases up to 0.6.0 report only the meta group and the shards.
+    /// Whether the node's report leaves out groups. Releases up to 0.6.0 report only the meta group and the shards.
     pub omits_groups: bool,
 }
 
@@ -67,7 +67,7 @@ impl Facts {
         }
     }
 
-    /// What stopping the nodes would do to a group, if it does harm.
+    /// Returns the harm that stopping the nodes would do to a group, if any.
     pub(super) fn risk(&self, group: u32, info: &GroupInfo) -> Option<GroupAtRisk> {
         let voters: Vec<u64> = BTreeSet::from_iter(info.serving().map(|voter| voter.node))
             .into_iter()
@@ -108,7 +108,8 @@ impl Facts {
         })
     }
 
-    /// A move may make its new replicas voters at any moment, so the group needs a quorum with them too.
+    /// Returns the risk to a group once its move has finished. A move may make its new replicas voters at any moment,
+    /// so the group needs a quorum with them too.
     fn risk_after_move(&self, group: u32, info: &GroupInfo) -> Option<(Risk, Vec<String>)> {
         let future = future_voters(info);
         let is_affected = future.iter().any(|node| self.stopping.contains(node));
@@ -141,7 +142,8 @@ impl Facts {
         })
     }
 
-    /// A link that is down works only through a relay that keeps running. One that is too long allows no election.
+    /// Whether `from` can reach `to` well enough for an election. A link that is down works only through a relay that
+    /// keeps running, and a link whose round trip is too long doesn't count.
     fn connects(&self, from: u64, to: u64) -> bool {
         let Some(link) = self.links.iter().find(|link| (link.from, link.to) == (from, to)) else {
             return true;
@@ -164,7 +166,7 @@ impl Facts {
         if self.damaged.contains(&(group, node)) {
             return Some(Flaw::Damaged);
         }
-        // While a replica is repaired, its node has its successor too.
+        // While a replica is being repaired, its node also holds the replica that will replace it.
         let mut replicas = facts.replicas.iter().filter(|replica| replica.group == group);
         if facts.omits_groups && group != META_GROUP && !is_shard(group) && replicas.clone().next().is_none()
         {
@@ -182,7 +184,7 @@ impl Facts {
         (lag > 0 && !mutant!("stop_check_counts_lagging_voter")).then_some(Flaw::Behind(lag))
     }
 
-    /// Whether a replica that counts otherwise has yet to apply what was committed.
+    /// Whether a replica that is otherwise reliable has yet to apply what was committed.
     pub(super) fn waits_for_entries(&self, risk: &GroupAtRisk) -> bool {
         let is_behind = |node: &u64| matches!(self.flaw(risk.group, *node), Some(Flaw::Behind(_)));
         risk.voters.iter().any(is_behind)

@@ -94,7 +94,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// The heading of its lines.
+    /// Returns the heading under which advice of this kind is listed.
     pub fn title(self) -> &'static str {
         match self {
             Kind::UnusedMetric => "Unused metrics",

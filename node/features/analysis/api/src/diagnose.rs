@@ -200,7 +200,7 @@ pub struct SimilarPattern {
 }
 
 impl PatternChange {
-    /// The counts as in `new, 3 lines` or `90 lines, 2 expected`.
+    /// Formats the counts, as in `new, 3 lines` or `90 lines, 2 expected`.
     pub fn show_counts(&self) -> String {
         let lines = if self.after == 1 { "line" } else { "lines" };
         match self.before {
@@ -241,7 +241,7 @@ pub struct Change {
 }
 
 impl Change {
-    /// The means as in `3 → 50`. If `rounded` shows both alike, their difference follows.
+    /// Formats the means, as in `3 → 50`. If `rounded` formats both the same, their difference is appended.
     pub fn show_means(&self, rounded: impl Fn(f64) -> String) -> String {
         let (before, after) = (rounded(self.before), rounded(self.after));
         let sign = if self.after > self.before { "+" } else { "" };

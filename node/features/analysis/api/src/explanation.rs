@@ -48,7 +48,8 @@ pub fn query(text: &str) -> Result<String, ApiError> {
         )));
     }
     let subject = subject.to_string();
-    // The node would blame a function and a position that the user didn't write.
+    // The subject is checked here, because the node's error would refer to a function and a position that the user
+    // didn't write.
     parse_with(&format!("anomaly_score({subject})"), Features::ALL).map_err(|error| {
         bad(error
             .message()
@@ -67,10 +68,10 @@ pub fn query(text: &str) -> Result<String, ApiError> {
 /// What the query returned for one series.
 #[derive(Default)]
 struct SeriesResult {
-    /// With the metric's name, if the series has a value now.
+    /// The labels including the metric's name, if the series has a value now.
     labels: Option<Labels>,
     value: Option<f64>,
-    /// In the order of [`FUNCTIONS`].
+    /// The result of each function, in the order of [`FUNCTIONS`].
     results: [Option<f64>; 4],
 }
 
@@ -120,7 +121,7 @@ pub fn explanations(
     }
 }
 
-/// A note without its position, which is in a query that the user didn't write.
+/// Strips the position from a note, because it refers to a query that the user didn't write.
 fn without_position(mut note: String) -> String {
     if let Some(at) = note.rfind(" (").filter(|_| note.starts_with("PromQL ")) {
         note.truncate(at);
@@ -157,7 +158,7 @@ fn sentence(found: &SeriesResult) -> String {
     }
 }
 
-/// Four significant digits.
+/// Formats a value with four significant digits.
 fn rounded(value: f64) -> String {
     let value: f64 = format!("{value:.3e}").parse().unwrap_or(value);
     if value == 0.0 || (1e-4..1e7).contains(&value.abs()) {

@@ -16,18 +16,21 @@ use super::run::{AdviceRun, COMPLETE, DAY_MS, NAME, show_second};
 
 /// The usual names of alerts that are meant to fire always.
 const HEARTBEATS: [&str; 3] = ["Watchdog", "DeadMansSwitch", "InfoInhibitor"];
-/// A rule may be newer than the history, so its expression is evaluated at this many steps of it: hourly in a week.
+/// At how many steps of the history a rule's expression is evaluated, which is hourly for a week. The evaluation is
+/// needed because the rule may be newer than the history.
 const STEPS: i64 = 168;
-/// The rules that never fired and that are examined for each line that is asked for.
+/// How many rules that never fired are examined for each requested line of advice.
 const RULES_PER_LINE: usize = 3;
 
-/// The standard rules link to the runbooks of a node, or up to 0.7.0 to those of the package.
+/// The prefixes of the standard rules' runbook links. They point to a node, or in releases up to 0.7.0 to the files of
+/// the package.
 const STANDARD_RUNBOOKS: [&str; 2] = [
     "{{ $externalURL }}/runbooks?page=",
     "file:///usr/share/doc/quorate/",
 ];
 
-/// The alerting rules that the tenant has written. The standard ones are tested, and are meant for rare failures.
+/// Returns the alerting rules that the tenant has written. The standard rules are left out, because they are tested and
+/// meant for rare failures.
 fn own_alerts(rules: &Rules) -> impl Iterator<Item = &ParsedRule> {
     rules
         .of_kind(RuleKind::Alerting)
@@ -104,7 +107,7 @@ pub(super) async fn check_never_firing(run: &mut AdviceRun<'_>, rules: &Rules) -
             unfired.push((parsed, present, missing));
         }
     }
-    // Those whose metrics are missing probably can't fire.
+    // Rules whose metrics are missing come first, because they probably can't fire.
     unfired.order_by_key(|(parsed, _, missing): &(_, Vec<String>, Vec<String>)| {
         (missing.is_empty(), Reverse(evaluations_per_day(parsed)))
     });

@@ -1,4 +1,4 @@
-//! Scrape jobs whose series would look the same with every second sample.
+//! Finds scrape jobs whose series would look the same with only every second sample.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -22,17 +22,18 @@ use super::run::{AdviceRun, COMPLETE, DAY_MS, HOUR_MS, NAME, quoted, selector};
 use super::snippets;
 use super::uses::COUNTING;
 
-/// With a longer interval, the usual ranges of dashboards have too few samples.
+/// The longest interval of a job that is examined. With a longer one, the usual ranges of dashboards have too few
+/// samples.
 const MAX_INTERVAL_MS: i64 = 60_000;
 /// A range, and the lookback, must span this many intervals to survive a failed scrape.
 const INTERVALS_PER_RANGE: i64 = 4;
-/// The jobs with the most samples that are examined.
+/// How many jobs are examined, starting with those that have the most samples.
 const MAX_JOBS: usize = 20;
 const TARGETS_PER_JOB: usize = 3;
 const MAX_SAMPLES_PER_TARGET: usize = 2_000_000;
 /// A series must have samples over this much of the last hour.
 const MIN_SPAN_MS: i64 = HOUR_MS * 3 / 4;
-/// The error of interpolation that goes unnoticed, as a share of a series' range.
+/// The largest interpolation error that goes unnoticed, as a share of the range of a series' values.
 const MAX_ERROR: f64 = 0.01;
 const MIN_SMOOTH_PERCENT: usize = 95;
 
@@ -130,7 +131,7 @@ fn samples(target: &ScrapeTarget) -> u64 {
 impl<'a> Job<'a> {
     fn of(job: &'a ScrapeJob) -> Option<Job<'a>> {
         let interval_ms = job.targets.first()?.interval_ms;
-        // Relabeling can override the interval, and the job's key would then change nothing.
+        // Relabeling can override the interval, and changing it in the job's configuration would then have no effect.
         let is_usual = |target: &ScrapeTarget| {
             let configured = target.discovered_labels.get("__scrape_interval__");
             target.interval_ms == interval_ms
@@ -186,13 +187,13 @@ impl<'a> Job<'a> {
     }
 }
 
-/// Whether every second sample would do. `None` if the series is too short to tell.
+/// Whether every second sample would be enough. Returns `None` if the series is too short to tell.
 fn is_smooth(samples: &SampleColumns) -> Option<bool> {
     let points: Vec<(i64, f64)> = samples.iter().filter(|(_, value)| value.is_finite()).collect();
     if points.last()?.0 - points.first()?.0 < MIN_SPAN_MS || points.len() < 3 {
         return None;
     }
-    // A counter loses none of its increase.
+    // A series that never falls, like a counter, loses none of its increase.
     if points.is_sorted_by(|before, after| before.1 <= after.1) {
         return Some(true);
     }

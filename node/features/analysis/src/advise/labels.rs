@@ -19,7 +19,7 @@ use super::run::{AdviceRun, COMPLETE, DAY_MS, HOUR_MS, metrics_selector, quoted,
 use super::snippets::{self, AGGREGATION_MS};
 use super::sources::Origin;
 
-/// The largest metrics that are examined for each kind of advice.
+/// How many metrics are examined for each kind of advice, starting with the largest.
 const MAX_EXAMINED: usize = 1_000;
 
 /// Checks the metrics one by one.
@@ -34,7 +34,7 @@ struct Checker<'a> {
 struct Measured {
     origin: Origin,
     series: SeriesSet,
-    /// For churn, `series` are those of the last day, and these those of the last hour.
+    /// The series of the last hour. Set only for churn, where `series` holds those of the last day.
     of_hour: Option<SeriesSet>,
 }
 
@@ -121,7 +121,7 @@ pub(super) async fn check(
 }
 
 impl Checker<'_> {
-    /// `None` if no change of the family's labels would save anything.
+    /// Reads the series of a family. Returns `None` if no change to its labels would save anything.
     async fn measure(
         &self,
         run: &AdviceRun<'_>,
@@ -230,7 +230,8 @@ impl Checker<'_> {
         });
     }
 
-    /// Why a label must stay. `is_summed` says that aggregation would remove it.
+    /// Returns the reason why a label must stay, if there is one. `is_summed` means that aggregation would remove the
+    /// label.
     fn objection(&self, family: &Family, label: &str, is_summed: bool) -> Option<String> {
         let Inventory { rules, uses, .. } = self.inventory;
         family.metrics.iter().find_map(|metric| {
@@ -247,7 +248,7 @@ impl Checker<'_> {
         })
     }
 
-    /// The sentences on who else might notice the change.
+    /// Returns the sentences that say who else might notice the change.
     fn readers(&self, family: &Family) -> String {
         let uses = &self.inventory.uses;
         let mut text = match family.metrics.iter().find_map(|metric| uses.of_metric(metric)) {

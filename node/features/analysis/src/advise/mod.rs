@@ -37,7 +37,8 @@ use rules::Rules;
 use run::AdviceRun;
 use unused::MAX_METRICS;
 
-/// A tenant gets one of the two permits, so that its flood leaves the other free.
+/// The queue of requests for advice. A tenant gets only one of the two permits, so that a flood of its requests leaves
+/// the other free.
 const QUEUE: QueueOptions = QueueOptions {
     max_running: Bound::fixed(2),
     max_running_per_tenant: Bound::fixed(1),
@@ -56,7 +57,8 @@ pub struct Adviser {
 }
 
 impl Adviser {
-    /// Starts to store `usage`. `context.query` must not note its reads there. `apis` is filled when the node is up.
+    /// Creates the adviser and starts storing `usage`. `context.query` must not record its own reads in `usage`. `apis`
+    /// is filled in when the node is up.
     pub fn start(
         context: &Context,
         usage: Arc<Usage>,
@@ -143,7 +145,7 @@ impl Adviser {
     }
 }
 
-/// The parts that propose to store less. `stored` says whether this node has stored its reads.
+/// Runs the parts of the report that propose to store less. `stored` is the outcome of storing this node's reads.
 async fn check_metrics(
     run: &mut AdviceRun<'_>,
     statistics: &Cardinality,
@@ -175,7 +177,8 @@ fn timed_out() -> ApiError {
     )
 }
 
-/// The report in its order. One that is empty because the cluster didn't respond would look as if all were well.
+/// Sorts the report. Fails if it is empty and the cluster didn't respond, because an empty report would look as if all
+/// were well.
 fn conclude(mut report: Report, unanswered: Option<ApiError>, is_late: bool) -> Result<Report, ApiError> {
     if let Some(error) = unanswered.filter(|_| report.advice.is_empty()) {
         // A write that runs out of time reports a missing quorum.
@@ -187,7 +190,8 @@ fn conclude(mut report: Report, unanswered: Option<ApiError>, is_late: bool) -> 
     Ok(report)
 }
 
-/// A warning if the samples from before the history have expired, which no waiting changes.
+/// Returns a warning if the history is not shorter than the retention. The samples from before the history have then
+/// expired, so waiting won't help.
 fn beyond_retention(history_ms: i64, limits: &LimitsInForce) -> Option<String> {
     let mut all = limits.limits.iter();
     let retention = all.find(|one| one.limit.name == RETENTION.name)?;

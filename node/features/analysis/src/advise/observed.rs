@@ -12,12 +12,12 @@ use super::run::{AdviceRun, COMPLETE, DAY_MS, quoted, show_second};
 
 /// A read counts for at least this long, whatever history is asked for, so that monthly reports keep their metrics.
 const MIN_LOOKBACK_MS: i64 = 32 * DAY_MS;
-/// A node that has stored nothing for this long may be serving reads that nobody knows of.
+/// A node that has stored nothing for this long may be serving reads that are not recorded.
 const STALE_AFTER_MS: i64 = 2 * INTERVAL.as_millis() as i64;
 
 /// The reads of a tenant on all nodes.
 pub(super) struct Observed {
-    /// No read is missing in this period. Reads before and after it may be known too.
+    /// The period in which no read is missing. Some reads before and after it may be known too.
     pub period: Period,
     /// When each thing was read last.
     pub reads: HashMap<Read, i64>,
@@ -30,7 +30,8 @@ pub(super) struct Period {
 }
 
 impl Observed {
-    /// Reads the periods before the reads, because nodes store them the other way round.
+    /// Loads the tenant's stored reads. The periods are loaded before the reads, because nodes store them in the
+    /// opposite order.
     pub(super) async fn read(run: &AdviceRun<'_>) -> Result<Observed, ApiError> {
         let internal = |what: String| ApiError::new(ErrorCode::Internal, what);
         // The details of an error could name the metrics of other tenants.

@@ -1,7 +1,8 @@
 //! Stores what this node's queries have read, as series of a hidden tenant.
 //!
-//! After the reads, it stores since when it has missed none. That time begins anew whenever reads may have been lost:
-//! after a crash, and when a node leaves. An orderly stop loses nothing, because the next start takes over from a file.
+//! After the reads, the observer stores the time since which it has missed none. That time is reset whenever reads may
+//! have been lost: after a crash, and when a node leaves. An orderly stop loses nothing, because the next start resumes
+//! from a file.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,12 +24,12 @@ pub(super) const LAST_READ: &str = "usage_last_read";
 pub(super) const OBSERVED_SINCE: &str = "usage_observed_since";
 /// How often reads are stored.
 pub(super) const INTERVAL: Duration = Duration::from_secs(10 * 60);
-/// The first read of something is stored after this time, together with those that follow it.
+/// How long to wait before storing a read that is new, so that it is stored together with the reads that follow it.
 const GATHER: Duration = Duration::from_secs(2);
 const RETRY: Duration = Duration::from_secs(10);
-/// Samples are refused by a full shard, which stays full for long.
+/// The delay before retrying refused samples. They are refused by a full shard, which stays full for a long time.
 const RETRY_REFUSED: Duration = Duration::from_secs(5 * 60);
-/// The reads of all nodes may take one in this many of the series that the shards have room for.
+/// The reads of all nodes may use at most `1 / SHARE_OF_SERIES` of the series that the shards have room for.
 const SHARE_OF_SERIES: u64 = 20;
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 const SERIES_PER_WRITE: usize = 1_000;
@@ -56,7 +57,7 @@ pub(super) fn from_labels(kind: &str, text: &str) -> Read {
     }
 }
 
-/// Since when no read was missed.
+/// The time since which no read was missed.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 struct Coverage {
     since_ms: i64,
@@ -65,7 +66,8 @@ struct Coverage {
 }
 
 impl Coverage {
-    /// Returns `since_ms`, after moving it behind every loss.
+    /// Advances `since_ms` past every possible loss of reads (a node has left, or there was an overflow), and returns
+    /// it.
     fn update(&mut self, members: BTreeSet<u64>, overflow_ms: Option<i64>, now_ms: i64) -> i64 {
         if !self.members.is_subset(&members) {
             self.since_ms = self.since_ms.max(now_ms);
@@ -76,7 +78,7 @@ impl Coverage {
     }
 }
 
-/// What a node that stops leaves for its next start.
+/// The state that a node saves at shutdown for its next start.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 struct Saved {
     coverage: Coverage,

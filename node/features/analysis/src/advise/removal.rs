@@ -12,24 +12,26 @@ use super::run::NAME;
 
 /// Labels that give a series its meaning or its target.
 const ESSENTIAL: [&str; 5] = [NAME, "le", "quantile", "job", "instance"];
-/// A smaller saving isn't worth a change.
+/// The fewest series that a removal must save. A smaller saving isn't worth a change.
 const MIN_SERIES: usize = 100;
 /// A label with fewer values is usually a deliberate dimension, such as a status code.
 pub(super) const MIN_VALUES: usize = 50;
-/// The labels with the most values that are tried, alone and together.
+/// How many labels are tried, alone and together, starting with those that have the most values.
 const MAX_TRIED_LABELS: usize = 4;
-/// What the series of one metric may take: a million series with 12 removable labels, of which one is unique.
+/// The memory limit for the series of one metric. It fits a million series with 12 removable labels, of which one is
+/// unique.
 const MAX_BYTES: usize = 128 << 20;
-/// About what a set takes for each different pair.
+/// The approximate memory that a set needs for each distinct pair of label name and value.
 const PAIR_BYTES: usize = 16;
-/// A word has the number of its label above this many bits of a hash.
+/// How many low bits of a word hold the hash. The bits above them hold the number of the label.
 const HASH_BITS: u32 = 48;
 
 /// Series as hashes of their labels, which take a fraction of the memory of their texts.
 #[derive(Default)]
 pub(super) struct SeriesSet {
     hasher: RandomState,
-    /// A word for each removable label of a series, and then one with the number 0 for all its essential ones.
+    /// For each series, one word for each removable label, followed by one word with the label number 0 for all
+    /// essential labels together.
     words: Vec<u64>,
     pairs: HashSet<u64>,
     labels: HashMap<String, Label>,
@@ -38,7 +40,7 @@ pub(super) struct SeriesSet {
 
 #[derive(Clone, Copy)]
 struct Label {
-    /// From 1 on.
+    /// The number that identifies the label in a word, starting at 1.
     number: u64,
     values: usize,
 }
@@ -79,7 +81,8 @@ impl SeriesSet {
         self.labels.get(label).map_or(0, |label| label.values)
     }
 
-    /// The accepted label that saves the most. If no single one saves enough, several may change together.
+    /// Returns the removal of the accepted label that saves the most series. If no single label saves enough, several
+    /// may be removed together.
     pub(super) fn removal(&self, accepts: impl Fn(&str) -> bool) -> Option<Removal> {
         let labels = self.labels.iter().map(|(name, label)| (name.as_str(), *label));
         let mut labels: Vec<_> = labels
@@ -119,14 +122,14 @@ impl SeriesSet {
     }
 }
 
-/// Labels whose removal saves at least half of some series.
+/// Labels whose removal saves at least half of the series in a set.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Removal {
-    /// The one with the most values is first.
+    /// The labels to remove. The one with the most values is first.
     pub labels: Vec<String>,
-    /// The values of the first.
+    /// The number of values of the first label.
     pub values: usize,
-    /// The series that remain.
+    /// The number of series that remain.
     pub left: usize,
 }
 
@@ -139,7 +142,7 @@ pub(super) fn is_changing(label: &str, of_day: &SeriesSet, current: &SeriesSet) 
 mod tests {
     use super::*;
 
-    /// Series whose label of each name has the series' number modulo a count as its value.
+    /// Builds a series for each number. The value of each label is that number modulo the count given with the label.
     fn series(numbers: impl Iterator<Item = usize>, labels: &[(&str, usize)]) -> SeriesSet {
         let mut set = SeriesSet::default();
         for number in numbers {

@@ -13,7 +13,7 @@ use quorate_ruler_api::{KUBERNETES_PREFIX, LoadedGroup, LoadedRule, RulerApi, Ru
 use super::run::{AdviceRun, Cycle, quoted};
 
 pub(super) struct ParsedRule {
-    /// Its group and namespace, in words.
+    /// The rule's group and namespace, phrased for a message.
     pub place: String,
     pub rule: Rule,
     pub expr: Expr,
@@ -24,15 +24,15 @@ pub(super) struct ParsedRule {
 /// A recording rule in any language.
 pub(super) struct Recording {
     pub metric: String,
-    /// Its group and namespace, in words.
+    /// The rule's group and namespace, phrased for a message.
     pub place: String,
-    /// The times of its samples. `None` before its first evaluation.
+    /// The times at which the rule writes samples. `None` before its first evaluation.
     pub cycle: Option<Cycle>,
 }
 
 #[derive(Default)]
 pub(super) struct Rules {
-    /// The rules in PromQL, whether or not they have been evaluated, and with success.
+    /// All PromQL rules, including those that have not been evaluated yet or whose evaluation failed.
     pub all: Vec<ParsedRule>,
     pub recordings: Vec<Recording>,
     /// The metrics that expressions or templates read.
@@ -70,7 +70,8 @@ impl ParsedRule {
         format!("the rule {} in {}", quoted(&self.rule.name), self.place)
     }
 
-    /// A template builds its queries only when the alert fires, so each of its words counts as a metric.
+    /// Returns what the rule's expression and templates may read. A template builds its queries only when the alert
+    /// fires, so each of its words counts as a metric.
     fn reads(&self) -> Vec<Read> {
         let templates = self.rule.labels.values().chain(self.rule.annotations.values());
         let words = templates.filter(|text| text.contains("query")).flat_map(|text| {

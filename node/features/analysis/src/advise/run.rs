@@ -19,14 +19,14 @@ use quorate_series::{Labels, STALE_NAN_BITS, show_time_ms};
 pub(super) const NAME: &str = "__name__";
 pub(super) const HOUR_MS: i64 = 60 * 60 * 1_000;
 pub(super) const DAY_MS: i64 = 24 * HOUR_MS;
-/// The regular expressions of one request have a common limit.
+/// The most selectors in one read, because the regular expressions of a request share one limit.
 const SELECTORS_PER_READ: usize = 20;
-/// Looking at more series takes milliseconds, so it leaves the async worker.
+/// The most series that are processed on the async worker. More take milliseconds, so that work moves off the worker.
 const QUICK_SERIES: usize = 500;
-/// The names that a warning lists.
+/// The most names that a warning lists.
 const MAX_LISTED: usize = 5;
 
-/// Advice must not rest on stale or partial data.
+/// The options of every read. Advice must not be based on stale or partial data.
 pub(super) const COMPLETE: ReadOptions = ReadOptions {
     level: Some(ReadLevel::Linearizable),
     max_staleness_ms: None,
@@ -41,7 +41,7 @@ pub(super) struct AdviceRun<'a> {
     pub params: AdviseParams,
     pub now_ms: i64,
     pub report: Report,
-    /// The metrics that have a line. Two snippets for one metric would contradict each other.
+    /// The metrics that already have a line of advice. Two snippets for one metric would contradict each other.
     pub advised: BTreeSet<String>,
     /// The first failure of a part because the cluster didn't respond in time.
     pub unanswered: Option<ApiError>,
@@ -80,7 +80,7 @@ impl<'a> AdviceRun<'a> {
         }
     }
 
-    /// Ends a part of the report. Its failure doesn't affect the others.
+    /// Ends a part of the report. If the part failed, that becomes a warning and doesn't affect the other parts.
     pub(super) fn finish(&mut self, what: &str, checked: Result<(), ApiError>) {
         if let Err(error) = checked {
             self.warn(format!("{what} can't be judged: {}.", error.message));
@@ -93,12 +93,12 @@ impl<'a> AdviceRun<'a> {
         }
     }
 
-    /// The `history` of the request, as in `1w`.
+    /// Formats the `history` of the request, as in `1w`.
     pub(super) fn history(&self) -> String {
         format_duration(self.params.history_ms)
     }
 
-    /// When that history began.
+    /// Returns the time at which the requested history begins.
     pub(super) fn history_start_ms(&self) -> i64 {
         self.now_ms - self.params.history_ms
     }
@@ -248,7 +248,7 @@ impl<'a> AdviceRun<'a> {
         Ok(false)
     }
 
-    /// The metrics that may have had samples in that hour. Only the index is read.
+    /// Returns the metrics that may have had samples in the hour before the history began. Only the index is read.
     pub(super) async fn old_metrics(&self) -> Result<BTreeSet<String>, ApiError> {
         self.metrics_between(self.history_start_ms() - HOUR_MS, self.history_start_ms())
             .await
@@ -290,7 +290,7 @@ pub(super) struct Cycle {
 }
 
 impl Cycle {
-    /// `time_ms` is any of the times.
+    /// Creates a cycle from its interval and any one of its times, `time_ms`.
     pub(super) fn new(interval_ms: i64, time_ms: i64) -> Cycle {
         let interval_ms = interval_ms.max(1);
         Cycle {
@@ -313,7 +313,7 @@ pub(super) fn listed(names: &[String]) -> String {
     list
 }
 
-/// A string in PromQL.
+/// Quotes a text as a PromQL string.
 pub(super) fn quoted(text: &str) -> String {
     quote(text.as_bytes())
 }
@@ -335,7 +335,7 @@ pub(super) fn metrics_selector(names: &[String]) -> String {
     format!("{{{NAME}=~{}}}", quoted(&patterns.join("|")))
 }
 
-/// A time for the evidence, to the second.
+/// Formats a time for the evidence, with a precision of one second.
 pub(super) fn show_second(time_ms: i64) -> String {
     show_time_ms(time_ms - time_ms.rem_euclid(1_000))
 }

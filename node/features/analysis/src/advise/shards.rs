@@ -8,9 +8,9 @@ use quorate_sorting::Order as _;
 
 use super::run::{AdviceRun, HOUR_MS, selector};
 
-/// A smaller shard burdens no node, however uneven the shards are.
+/// The fewest series of a shard that is reported. A smaller shard burdens no node, however uneven the shards are.
 const MIN_SERIES: u64 = 10_000;
-/// The largest instances that are looked at, and the jobs of each.
+/// How many of the largest instances are examined, and how many jobs of each.
 const MAX_INSTANCES: usize = 5;
 
 pub(super) async fn check(

@@ -12,7 +12,7 @@ use super::sources::{Monitor, Origin, Sources};
 pub(super) const AGGREGATION_MS: i64 = 60_000;
 const HOW_TO_ADD: &str = "# Don't repeat a key that is there already. Apply the whole file again.";
 
-/// What stops a metric on each way by which it may arrive.
+/// Returns the snippets that stop a metric on each path by which it may arrive.
 pub(super) fn drop(sources: &Sources, rules: &Rules, metric: &str, origin: &Origin) -> String {
     let regex = scalar(&regex_syntax::escape(metric));
     let rule = |key: &str| format!("  - {key}: [{NAME}]\n    regex: {regex}\n    action: drop");
@@ -67,7 +67,7 @@ fn deletion_of_rules(rules: &Rules, metric: &str) -> Option<String> {
         .then(|| format!("# Delete the recording rule {metric} from {list}. Apply the rule file again."))
 }
 
-/// What replaces pushed counters by their sums without these labels.
+/// Returns the snippet that replaces pushed counters with their sums without `labels`.
 pub(super) fn aggregation(sources: &Sources, metrics: &[String], labels: &[String]) -> String {
     let selector = scalar(&metrics_selector(metrics));
     let labels = Vec::from_iter(labels.iter().map(|label| scalar(label))).join(", ");
@@ -84,7 +84,7 @@ pub(super) fn aggregation(sources: &Sources, metrics: &[String], labels: &[Strin
     )
 }
 
-/// What sets the interval of a job. Ranges need `range` from then on.
+/// Returns the snippet that sets the scrape interval of a job. `range` is the range that queries need from then on.
 pub(super) fn interval(sources: &Sources, job: &str, interval: &str, range: &str) -> String {
     let (place, key) = match sources.monitor(job) {
         Some(monitor) => (
@@ -109,7 +109,8 @@ fn endpoint(Monitor { kind, name, endpoint }: &Monitor<'_>) -> String {
     )
 }
 
-/// A line on the scrapes that can't be distinguished from senders. A drop has snippets of its own for those of jobs.
+/// Returns a comment line about the scrapes that can't be distinguished from senders. A drop passes `names_jobs` as
+/// false, because it has separate snippets for those jobs.
 fn caveat(sources: &Sources, names_jobs: bool) -> String {
     let jobs = sources.jobs_like_senders().filter(|_| names_jobs);
     let mut scrapers: Vec<String> = jobs.map(|job| format!("the job {}", quoted(job))).collect();
@@ -129,7 +130,7 @@ fn caveat(sources: &Sources, names_jobs: bool) -> String {
     )
 }
 
-/// The comment that says where an item of this list goes.
+/// Returns the comment that says where an item of `list` belongs in the cleaning file.
 fn place_in_cleaning(sources: &Sources, list: &str) -> String {
     let first = if sources.cleaning.is_list() {
         "# The cleaning file is a plain list. First move that list to `rules` under `aggregation`.\n"

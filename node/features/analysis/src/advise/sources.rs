@@ -22,14 +22,15 @@ use super::run::{AdviceRun, Cycle, HOUR_MS, NAME, selector};
 /// Metrics of scrapes and of alerts. Monitoring itself depends on them.
 const BUILT_IN: [&str; 3] = ["up", "ALERTS", "ALERTS_FOR_STATE"];
 const BUILT_IN_PREFIXES: [&str; 3] = ["scrape_", "traces_spanmetrics_", "traces_service_graph_"];
-/// How the names of their jobs begin, and the kinds of monitors.
+/// For each kind of monitor, the prefix of its job names and its Kubernetes kind.
 const MONITORS: [(&str, &str); 2] = [("serviceMonitor", "ServiceMonitor"), ("podMonitor", "PodMonitor")];
 
 #[derive(Default)]
 pub(super) struct Sources {
     pub jobs: Vec<ScrapeJob>,
     pub cleaning: Cleaning,
-    /// The jobs of the tenant's scrape configuration, each with whether its series may get another label `job`.
+    /// The jobs of the tenant's scrape configuration, each with whether its series may end up with a different `job`
+    /// label.
     configured: BTreeMap<String, bool>,
     /// The targets by their label `job`.
     targets: BTreeMap<String, Targets>,
@@ -37,7 +38,7 @@ pub(super) struct Sources {
     disguised: BTreeMap<i64, BTreeMap<i64, BTreeSet<String>>>,
     /// The nodes' own metrics.
     own: BTreeSet<String>,
-    /// When the rules write each recorded metric.
+    /// The times at which the rules write each recorded metric.
     recorded: BTreeMap<String, Vec<Cycle>>,
 }
 
@@ -45,22 +46,22 @@ pub(super) struct Sources {
 #[derive(Default)]
 struct Targets {
     jobs: BTreeSet<String>,
-    /// The name of each one's job, and its cycle if it has been scraped.
+    /// By instance, the name of each target's job, and the target's cycle if it has been scraped.
     by_instance: BTreeMap<String, Vec<(String, Option<Cycle>)>>,
 }
 
-/// Where the series come from that still arrive.
+/// The sources of those series of a metric that still arrive.
 #[derive(Debug, Default)]
 pub(super) struct Origin {
-    /// How many they are.
+    /// The number of series that still arrive.
     pub series: usize,
-    /// The first of them.
+    /// The labels of the first series.
     pub first: Option<Labels>,
-    /// The scrape jobs that may produce any of them.
+    /// The scrape jobs that may produce any of the series.
     pub jobs: BTreeSet<String>,
-    /// Whether any has samples that no known scrape or rule explains.
+    /// Whether any series has samples that no known scrape or rule explains.
     pub may_be_pushed: bool,
-    /// Whether any may be a result of aggregation, which passes no `relabel_configs`.
+    /// Whether any series may be a result of aggregation, to which no `relabel_configs` apply.
     pub may_be_aggregate: bool,
     pub has_native_histograms: bool,
 }
@@ -124,7 +125,7 @@ impl Sources {
             plain.extend((!honors && rules.is_empty()).then_some(name));
         }
         for job in &jobs {
-            // The settings of monitors are not known here, so none of them is plain.
+            // The settings of monitors are not known here, so any of their jobs may change the labels of its targets.
             let may_disguise = !plain.contains(job.name.as_str());
             for target in &job.targets {
                 let label = |name: &str| target.labels.get(name).cloned().unwrap_or_default();
@@ -155,7 +156,7 @@ impl Sources {
     }
 
     /// Whether aggregation may read a metric, so that its results would end or count twice after a change. The stored
-    /// series can't tell, because the inputs aren't among them.
+    /// series don't show this, because the inputs of aggregation aren't stored.
     pub(super) fn may_be_aggregated(&self, metric: &str) -> bool {
         self.cleaning.may_aggregate(metric)
     }
@@ -199,7 +200,8 @@ impl Sources {
                 .chain(scraped.clone())
                 .any(|cycle| cycle.has(**time_ms))
         };
-        // Samples from before the first scrape or evaluation are from a sender that it has replaced.
+        // Samples from before the first scrape or evaluation are ignored. They come from a sender that the scrape or
+        // rule has replaced.
         let mut since_first = times_ms
             .iter()
             .skip_while(|time_ms| !is_explained(time_ms))

@@ -82,7 +82,7 @@ pub(super) async fn check(
     Ok(())
 }
 
-/// Proposes a drop for those of the unused metrics on which it has an effect, and warns of the others.
+/// Proposes a drop for each unused metric on which it would have an effect, and warns about the others.
 async fn advise(
     run: &mut AdviceRun<'_>,
     Inventory { rules, sources, .. }: &Inventory<'_>,
@@ -146,7 +146,7 @@ async fn advise(
     Ok(())
 }
 
-/// `None` if the metric is younger than the history.
+/// Returns where the metric's series come from, or `None` if the metric is younger than the history.
 async fn origin_if_old(
     run: &AdviceRun<'_>,
     sources: &Sources,
@@ -161,7 +161,8 @@ async fn origin_if_old(
     Ok((origin.series == 0 || run.is_old(metric, origin.first.as_ref()).await?).then_some(origin))
 }
 
-/// The warning of a period that is shorter than the history. It ends before now, so its start alone doesn't show that.
+/// Returns the warning for an observed period that is shorter than the history. The period ends before now, so the
+/// warning gives its end as well as its start.
 fn too_short(Period { since_ms, until_ms }: Period, history: &str) -> String {
     let (since, until) = (show_second(since_ms), show_second(until_ms.max(since_ms)));
     format!(

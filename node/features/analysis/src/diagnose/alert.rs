@@ -20,12 +20,12 @@ const HISTORY_HOURS: i64 = 24;
 /// The most other alerts that a message names.
 const MAX_NAMED: usize = 3;
 
-/// Which alert is meant.
+/// Identifies the alert that a request refers to.
 #[derive(Clone)]
 pub(super) enum Sought {
-    /// The one that these matchers select.
+    /// The alert that these matchers select.
     Matching(Vec<Matcher>),
-    /// The one that a notification has with these labels. Relabeling may have added and removed some.
+    /// The alert that has these labels in a notification. Relabeling may have added and removed some.
     Notified(Labels),
 }
 
@@ -33,7 +33,7 @@ pub(super) enum Sought {
 pub(super) struct Alert {
     pub(super) labels: AlertLabels,
     pub(super) active_at_ms: i64,
-    /// `None` if no PromQL rule of the tenant makes it.
+    /// The expression of the alert's rule. `None` if no PromQL rule of the tenant produces the alert.
     pub(super) expr: Option<String>,
 }
 
@@ -41,13 +41,15 @@ pub(super) struct Alert {
 #[derive(Clone)]
 pub(super) struct AlertLabels {
     pub(super) all: Labels,
-    /// The names of those that its rule sets. A template may pass on the value of the series, or replace it.
+    /// The names of the labels that the alert's rule sets. A template may pass on the value from the series, or replace
+    /// it.
     of_rule: Vec<String>,
 }
 
 impl AlertLabels {
-    /// How well a series fits: first by how few of its labels the rule must have replaced, then by how many it shares.
-    /// `None` if it is not the alert's. The alert may lack labels of the series, if its comparison has `on` or `ignoring`.
+    /// Rates how well a series fits the alert: first by how few of its labels the rule must have replaced, then by how
+    /// many it shares. Returns `None` if the series can't be the alert's. The alert may lack labels of the series, if
+    /// its comparison has `on` or `ignoring`.
     pub(super) fn fit(&self, series: &Labels) -> Option<(Reverse<usize>, usize)> {
         let (mut replaced, mut shared) = (0, 0);
         for (name, value) in series.iter() {
@@ -62,13 +64,13 @@ impl AlertLabels {
     }
 }
 
-/// An alert that may be meant. The least one is taken.
+/// An alert that the request may refer to. The one that sorts first is chosen.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Choice {
     order: (bool, i64),
     labels: Labels,
     active_at_ms: i64,
-    /// The places of its group and of its rule.
+    /// The indexes of the alert's group and of its rule.
     rule: Option<(usize, usize)>,
 }
 
@@ -106,7 +108,8 @@ impl Sought {
     }
 }
 
-/// The alert that is meant. Of several, it is the firing one that began first, or the resolved one that began last.
+/// Finds the alert that the request refers to. Among several, it picks the firing one that began first, or else the
+/// resolved one that began last.
 pub(super) async fn find(
     request: &Request,
     ruler: &dyn RulerApi,
@@ -215,7 +218,7 @@ async fn resolved(
     matchers: &[Matcher],
     groups: &[LoadedGroup],
 ) -> Result<Vec<Choice>, ApiError> {
-    /// More resolved alerts are not looked at.
+    /// The most resolved alerts that are examined.
     const MAX_RESOLVED: usize = 10_000;
     let matchers = [matchers, &[matcher(MatchOp::Eq, NAME, "ALERTS_FOR_STATE")]].concat();
     let mut parts = request.stream(
@@ -246,7 +249,8 @@ async fn resolved(
     Ok(choices)
 }
 
-/// The rule with the alert's name. Rules of one name differ in their labels, such as `severity`.
+/// Returns the indexes of the group and the rule that produce an alert. Rules with the same name are told apart by
+/// their labels, such as `severity`.
 fn rule_of(labels: &Labels, groups: &[LoadedGroup]) -> Option<(usize, usize)> {
     groups.iter().enumerate().find_map(|(group_at, group)| {
         let rule_at = group.group.rules.iter().position(|rule| {
@@ -259,7 +263,7 @@ fn rule_of(labels: &Labels, groups: &[LoadedGroup]) -> Option<(usize, usize)> {
     })
 }
 
-/// What a user writes to name an alert.
+/// Returns the selector that a user would write to name this alert.
 fn alert_selector(labels: &Labels) -> String {
     let name = labels.get(ALERT_NAME).unwrap_or_default();
     selector(

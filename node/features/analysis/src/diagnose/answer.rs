@@ -10,7 +10,7 @@ use super::summary;
 use super::wording::{inert_pattern, rounded, shortened, when};
 use crate::related::identity::{instance, services};
 
-/// The best pattern of lines and the best series. `reference` is what the time of the diagnosis is called.
+/// Describes the best pattern of lines and the best series. `reference` is the wording for the time of the diagnosis.
 pub(super) fn answer(diagnosis: &Diagnosis, reference: &str) -> String {
     let timing = |onset: f64| when(onset - diagnosis.time, reference);
     let pattern = likeliest_pattern(diagnosis);
@@ -34,7 +34,8 @@ pub(super) fn answer(diagnosis: &Diagnosis, reference: &str) -> String {
     }
 }
 
-/// Two incidents at once both have new lines. A pattern in the service of the best series belongs to this one.
+/// Returns the pattern that most likely belongs to this incident. Two simultaneous incidents both have new lines, so a
+/// pattern in the service of the best series is preferred.
 fn likeliest_pattern(diagnosis: &Diagnosis) -> Option<&PatternChange> {
     let patterns = &diagnosis.logs.as_ref()?.patterns;
     let best_change = diagnosis

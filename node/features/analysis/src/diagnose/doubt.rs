@@ -5,28 +5,29 @@ use quorate_series::{show_duration_ms, show_time_ms};
 
 const UNCLEAR: &str = "the subject didn't change clearly at the given time";
 
-/// Why there is no subject. Of several series or quantities, the greatest counts. Times are Unix milliseconds.
+/// Why there is no subject. If several series or quantities give different reasons, the greatest in this order is
+/// reported. Times are Unix milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Missing {
     Expression,
     Series,
-    /// It ended long before the time.
+    /// The series ended long before the time.
     Ended(i64),
-    /// It is constant.
+    /// The series is constant.
     Change,
-    /// It has too few points from before the time.
+    /// The series has too few points from before the time.
     History(i64),
-    /// It has only noise since its start, which was within the searched range.
+    /// The series has shown only noise since its start, which was within the searched range.
     ClearChangeSince(i64),
-    /// It has only noise.
+    /// The series shows only noise.
     ClearChange,
-    /// Its nearest change was over long before the time, or began long after it.
+    /// The nearest change of the series was over long before the time, or began long after it.
     NearChange(i64),
     UsableValues,
 }
 
 impl Missing {
-    /// What the user is to know about a diagnosis of the bare time instead.
+    /// Returns the doubt that tells the user why only the time is diagnosed, without a subject.
     pub(super) fn doubt(self, time_ms: i64) -> Doubt {
         let when = |at_ms| when(at_ms, time_ms);
         let why = match self {
@@ -57,7 +58,7 @@ impl Missing {
     }
 }
 
-/// The change that is explained began long before the time.
+/// Returns the doubt for an explained change that began long before the time.
 pub(super) fn distant(onset_ms: i64, time_ms: i64) -> Doubt {
     Doubt {
         kind: DoubtKind::DistantChange,
@@ -65,7 +66,7 @@ pub(super) fn distant(onset_ms: i64, time_ms: i64) -> Doubt {
     }
 }
 
-/// The beginning of the subject is explained, which may be harmless.
+/// Returns the doubt for a diagnosis that explains the beginning of the subject, which may be harmless.
 pub(super) fn began(onset_ms: i64, time_ms: i64) -> Doubt {
     Doubt {
         kind: DoubtKind::ShortHistory,
@@ -76,7 +77,7 @@ pub(super) fn began(onset_ms: i64, time_ms: i64) -> Doubt {
     }
 }
 
-/// A gap in the samples of the subject is explained.
+/// Returns the doubt for a diagnosis that explains a gap in the samples of the subject.
 pub(super) fn gap(onset_ms: i64, time_ms: i64) -> Doubt {
     Doubt {
         kind: DoubtKind::UnclearChange,
@@ -87,7 +88,7 @@ pub(super) fn gap(onset_ms: i64, time_ms: i64) -> Doubt {
     }
 }
 
-/// Only `history_ms` before the change are compared.
+/// Returns the doubt for a diagnosis that compares only `history_ms` before the change.
 pub(super) fn short_history(history_ms: i64) -> Doubt {
     Doubt {
         kind: DoubtKind::ShortHistory,
@@ -98,7 +99,7 @@ pub(super) fn short_history(history_ms: i64) -> Doubt {
     }
 }
 
-/// Some series are listed, but chance explains them as well.
+/// Returns the doubt for listed series that chance would explain just as well.
 pub(super) fn no_clear_match() -> Doubt {
     Doubt {
         kind: DoubtKind::NoClearMatch,
@@ -107,7 +108,8 @@ pub(super) fn no_clear_match() -> Doubt {
     }
 }
 
-/// As in `20m earlier (2026-01-31T14:05:00Z)`. The time is there to be asked for next.
+/// Formats a time relative to the diagnosis, as in `20m earlier (2026-01-31T14:05:00Z)`. The absolute time is included
+/// so that the user can ask about it next.
 fn when(at_ms: i64, time_ms: i64) -> String {
     let side = if at_ms <= time_ms { "earlier" } else { "later" };
     let (distance, at) = (show_seconds(at_ms - time_ms), show_time_ms(at_ms / 1_000 * 1_000));

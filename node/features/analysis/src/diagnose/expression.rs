@@ -10,7 +10,7 @@ use crate::related;
 
 /// The most quantities of one expression that are tried.
 const MAX_QUANTITIES: usize = 4;
-/// A higher expression is not narrowed, because that recurses.
+/// The greatest height of an expression tree that is narrowed, because narrowing is recursive.
 const MAX_NARROWED_HEIGHT: usize = 32;
 
 /// An expression without its thresholds.
@@ -19,7 +19,7 @@ pub(super) struct Quantity {
     pub(super) expr: Expr,
     /// Whether the alert is about the absence of `expr`, so that its series are counted.
     pub(super) is_counted: bool,
-    /// For how long it must have been absent before the alert notices that, in milliseconds.
+    /// How long `expr` must have been absent before the alert notices, in milliseconds.
     pub(super) wait_ms: i64,
 }
 
@@ -76,7 +76,7 @@ fn call_of(expr: &Expr) -> Option<(&str, &Expr)> {
     }
 }
 
-/// 0 for a range that is computed.
+/// Returns a range in milliseconds, or 0 if it is computed.
 fn millis(range: &DurationValue) -> i64 {
     match range {
         DurationValue::Millis(millis) => *millis,
@@ -93,7 +93,7 @@ impl Quantity {
         }
     }
 
-    /// What it measures. A ratio of errors to requests measures errors.
+    /// Returns what the quantity measures. A ratio of errors to requests measures errors.
     pub(super) fn kind(&self) -> Kind {
         let kinds = self.expr.selectors().map(|selector| {
             let positive = selector.matchers.iter().filter(|matcher| !matcher.is_negative());
@@ -106,7 +106,7 @@ impl Quantity {
         }
     }
 
-    /// Whether it counts series or events, so that having no value means 0.
+    /// Whether the quantity counts series or events, so that having no value means 0.
     pub(super) fn counts(&self) -> bool {
         let mut expr = self.expr.without_parens();
         loop {
@@ -123,7 +123,7 @@ impl Quantity {
         }
     }
 
-    /// Whether it is bad news that it has a value, as with `count(up == 0)` or a ratio of errors.
+    /// Whether it is bad news that the quantity has a value at all, as with `count(up == 0)` or a ratio of errors.
     pub(super) fn counts_failures(&self) -> bool {
         let matchers = self.expr.selectors().flat_map(|selector| &selector.matchers);
         let mut names = matchers.filter(|matcher| matcher.name() == NAME);
@@ -137,7 +137,7 @@ impl Quantity {
         matchers.any(|matcher| (matcher.name(), matcher.op(), matcher.value()) == (NAME, MatchOp::Eq, metric))
     }
 
-    /// Its longest range in milliseconds, or 0.
+    /// Returns the quantity's longest range in milliseconds, or 0 if it has none.
     pub(super) fn window_ms(&self) -> i64 {
         let ranges = self.expr.descendants().filter_map(|expr| match expr {
             Expr::MatrixSelector(selector) => Some(&selector.range),
@@ -147,7 +147,8 @@ impl Quantity {
         ranges.map(millis).max().unwrap_or_default()
     }
 
-    /// The labels of one of its series, and those that its first selector fixes.
+    /// Returns `labels`, which belong to one series of the quantity, together with the labels that its first selector
+    /// fixes.
     pub(super) fn fixed_labels(&self, labels: &Labels) -> Labels {
         let mut fixed = LabelsBuilder::from(&related::fixed_labels(&self.expr));
         for (name, value) in labels {

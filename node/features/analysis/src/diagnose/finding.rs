@@ -1,4 +1,4 @@
-//! Decides what is explained of one series of the subject: a change of its values, its beginning, or its end.
+//! Decides which event in one series of the subject is explained: a change of its values, its beginning, or its end.
 
 use quorate_analysis_api::diagnose::Doubt;
 use quorate_query::value::MatrixSeries;
@@ -13,13 +13,16 @@ use super::{meaning, shape};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Basis {
     Values,
-    /// Its values, and 0 where it has none: `count(up == 0)` and the rate of a new counter have none before an incident.
+    /// The subject's values, and 0 where it has none: `count(up == 0)` and the rate of a new counter have none before
+    /// an incident.
     ValuesOrZero,
-    /// 1 where it exists, and 0 where it doesn't. A pod that doesn't exist has no latency of 0.
+    /// 1 where the subject exists, and 0 where it doesn't. Filling in values would be wrong, because a pod that doesn't
+    /// exist doesn't have a latency of 0.
     Presence,
 }
 
-/// How likely a change is the one that was meant. Of several series or quantities, the greatest counts.
+/// How likely it is that a change is the one that was meant. Among several series or quantities, the greatest relevance
+/// wins.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Relevance {
     Distant,
@@ -60,15 +63,16 @@ pub(super) struct Finder {
 /// One series on the grid.
 struct Course {
     values: Vec<f64>,
-    /// A value that is unusable is not missing, and `or vector(0)` would not replace it.
+    /// Whether the series exists at each point. An unusable value is not a missing one, and `or vector(0)` would not
+    /// replace it.
     exists: Vec<bool>,
-    /// Whether having no value means that there is none of what it counts.
+    /// Whether the series counts something, so that having no value means 0.
     counts: bool,
     counts_failures: bool,
 }
 
 impl Finder {
-    /// `among` series of the quantity could be meant.
+    /// Creates a finder. `among` is the number of series of the quantity that could be meant.
     pub(super) fn new(quantity: &Quantity, grid: Grid, time_ms: i64, among: usize, is_alert: bool) -> Finder {
         Finder {
             grid,
@@ -126,7 +130,7 @@ impl Finder {
         let onset_ms = grid.time_ms(incident.shift.during.start);
         let (relevance, doubt) = if own_apart.is_some() {
             let baseline = incident.shift.baseline;
-            // The points of a young rate overlap, and so they are fewer than they seem.
+            // The windows of a young rate's points overlap, so there are fewer independent points than it seems.
             let is_short = baseline < MIN_HISTORY || (first > 0 && baseline < focus.delay);
             let doubt = is_short.then(|| doubt::short_history(baseline as i64 * grid.step_ms));
             (Relevance::Near, doubt)
@@ -144,8 +148,9 @@ impl Finder {
         })
     }
 
-    /// The beginning of the series, if that is at the time. Failures may have begun a little earlier. A change of its
-    /// values that is `own_apart` points from the time goes first, if it is nearer.
+    /// Returns the beginning of the series, if that is at the time. A count of failures may have begun a little
+    /// earlier. A change of the series' values that is `own_apart` points from the time takes precedence if it is
+    /// nearer.
     fn beginning(&self, course: &Course, own_apart: Option<usize>) -> Option<Finding> {
         let focus = self.focus;
         let at = self.nearest_edge(course, true)?;
@@ -179,7 +184,7 @@ impl Finder {
         let (focus, len) = (self.focus, self.grid.len);
         let at = self.nearest_edge(course, false)?;
         let back = (at..len).find(|at| course.exists[*at]).unwrap_or(len);
-        // A range outlasts its samples, and the newest sample may just be late.
+        // A range keeps a series alive after its last sample, and the newest sample may just be late.
         let is_at_time = at <= focus.anchor + focus.exact + focus.delay
             && focus.anchor <= (back + focus.exact).min(at + focus.near);
         if !is_at_time || back - at < 2 {
@@ -219,8 +224,8 @@ impl Finder {
     }
 }
 
-/// A rate rises while its range fills with the first samples of a counter, and falls as the last ones leave it. Neither
-/// is a change of what is counted.
+/// Removes the ramps at both ends of a rate. A rate rises while its range fills with the first samples of a counter,
+/// and falls as the last ones leave it. Neither is a change of what is counted.
 fn without_ramps(values: &[f64], (first, last): (usize, usize), delay: usize) -> Vec<f64> {
     let pairs = || values[first..=last].windows(2);
     let rising = pairs().take(delay).take_while(|pair| pair[0] < pair[1]).count();

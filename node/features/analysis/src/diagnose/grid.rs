@@ -85,7 +85,7 @@ impl Grid {
         let windows = self.windows(&samples.timestamps, hold_ms).enumerate();
         let presence = windows.map(|(index, window)| match samples.values[window].last() {
             Some(last) => f64::from(last.to_bits() != STALE_NAN_BITS),
-            // Its last sample may be older than what was read.
+            // The last sample of the series may be older than what was read.
             None if self.time_ms(index) - hold_ms < self.read_from_ms() => f64::NAN,
             None => 0.0,
         });
@@ -139,7 +139,7 @@ pub(super) fn interval_ms(timestamps: &[i64]) -> Option<i64> {
     Some(((median_ms + unit_ms / 2) / unit_ms).max(1) * unit_ms)
 }
 
-/// A time as the API has it.
+/// Converts a time to seconds, as the API represents it.
 pub(super) fn seconds(time_ms: i64) -> f64 {
     time_ms as f64 / 1e3
 }

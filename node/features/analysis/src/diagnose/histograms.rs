@@ -13,10 +13,10 @@ use super::signal::{Measure, Signal, Statistic};
 const RANKS: [f64; 2] = [0.5, 0.95];
 /// The most memory for the rates of classic histograms and summaries. It holds about 150,000 of their series.
 pub(super) const MAX_FAMILY_BYTES: usize = 128 << 20;
-/// About what a piece takes beyond its rates and labels.
+/// The approximate memory that a piece needs beyond its rates and labels.
 const PIECE_OVERHEAD_BYTES: usize = 64;
 
-/// What a series is within its classic histogram or summary.
+/// The role of a series within its classic histogram or summary.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Role {
     /// The bucket with this upper bound.
@@ -35,7 +35,7 @@ pub(super) struct Piece {
 }
 
 impl Piece {
-    /// `None` if the counter is no part of a histogram or a summary.
+    /// Makes a piece of a counter's rates. Returns `None` if the counter isn't part of a histogram or a summary.
     pub(super) fn of(labels: &Labels, window_ms: i64, rates: &[f64]) -> Option<Piece> {
         let (family, suffix) = labels.get(NAME)?.rsplit_once('_')?;
         let role = match suffix {
@@ -58,7 +58,7 @@ impl Piece {
         })
     }
 
-    /// Whether its rate is worth comparing by itself, too.
+    /// Whether the piece is the `_count` series, whose rate is also worth comparing by itself.
     pub(super) fn is_count(&self) -> bool {
         self.role == Role::Count
     }
@@ -78,7 +78,7 @@ pub(super) struct Family {
 pub(super) struct Families {
     by_labels: HashMap<Labels, Family>,
     free_bytes: usize,
-    /// How many pieces found no room.
+    /// How many pieces were left out for lack of memory.
     pub(super) left_out: usize,
 }
 
@@ -110,7 +110,8 @@ impl Families {
         }
     }
 
-    /// Notes that reading stopped within the series of this name, so that buckets of it may be missing.
+    /// Records that reading stopped in the middle of the series with this name, so some of their buckets may be
+    /// missing.
     pub(super) fn cut_within(&mut self, name: &str) {
         if let Some(name) = name.strip_suffix("_bucket") {
             let cut = self
@@ -131,7 +132,7 @@ impl Families {
 }
 
 impl Family {
-    /// Its quantiles and its mean.
+    /// Returns the family's quantiles and its mean.
     pub(super) fn signals(mut self, labels: &Labels) -> Vec<Signal> {
         let window_ms = self.window_ms;
         let signal = |labels: &Labels, measure, values| Signal {

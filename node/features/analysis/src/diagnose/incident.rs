@@ -1,19 +1,20 @@
-//! Finds the change of a series that is meant by a time, and the points around it that no other change disturbs.
+//! Finds the change in a series that a given time refers to, and the points around it that no other change disturbs.
 
 use std::ops::Range;
 
 use super::grid::Grid;
 use super::shape::{self, Shift};
 
-/// The distance in points within which a change is at a point.
+/// The smallest tolerance, in points, within which a change counts as being at a given point.
 pub(super) const MIN_SLACK: usize = 3;
-/// Fewer points say little about what is usual. Two changes are also separate only with this many points between them.
+/// The fewest points that show what is usual for a series. Two changes also count as separate only with this many
+/// points between them.
 pub(super) const MIN_HISTORY: usize = 12;
 /// How exactly a user knows the time of a change.
 const EXACT_MS: i64 = 90_000;
-/// A change that is further from a time is not the one that was meant.
+/// A change that is further than this from the given time is not the one that was meant.
 const NEAR_MS: i64 = 300_000;
-/// Beyond this surprise, a change is not more certain than another one.
+/// The surprise at which certainty is capped. Beyond it, one change is no more certain than another.
 const STRONG_SURPRISE: f64 = 6.0;
 /// The most earlier changes that are skipped.
 const MAX_EARLIER: usize = 4;
@@ -24,11 +25,11 @@ pub(super) struct Focus {
     pub(super) anchor: usize,
     /// A change within this distance is at that time.
     pub(super) exact: usize,
-    /// One within this distance may still be meant.
+    /// A change within this distance may still be the one that was meant.
     pub(super) near: usize,
     /// How long the series takes to follow a change, such as the range of a rate.
     pub(super) delay: usize,
-    /// How many series are searched. The more they are, the more their noise reaches by chance.
+    /// How many series are searched. The more there are, the larger the changes that their noise produces by chance.
     pub(super) among: usize,
 }
 
@@ -56,14 +57,15 @@ impl Focus {
 /// A change of a series.
 pub(super) struct Incident {
     pub(super) shift: Shift,
-    /// The points between an earlier change and a later, larger one. The series of those would correlate too.
+    /// The points between an earlier change and a later, larger one. Outside this range, the series of those other
+    /// changes would correlate too.
     pub(super) calm: Range<usize>,
-    /// How far it is from the time of its focus. It is 0 for a change that still grows then.
+    /// The distance of the change from the time of the focus. It is 0 for a change that is still growing at that time.
     pub(super) distance: usize,
 }
 
 impl Incident {
-    /// The change beyond noise that is nearest to the time, however large others are.
+    /// Finds the change that exceeds the noise and is nearest to the time, however large other changes are.
     pub(super) fn find(values: &[f64], focus: Focus) -> Option<Incident> {
         let mut found = Incident::nearest(values, 0, focus)?;
         // An earlier change makes the past look noisy, and so hides a smaller one.
@@ -73,7 +75,8 @@ impl Incident {
                 None => break,
             }
         }
-        // What is near the beginning of a series, and further from the time, is part of its start, like a cache that fills.
+        // A change that is nearer to the beginning of the series than to the time is part of the startup, like a cache
+        // that fills.
         let is_start = values[0].is_nan()
             && found.calm.start == 0
             && found.shift.during.start < focus.anchor
@@ -82,7 +85,7 @@ impl Incident {
         (!is_start).then(|| found.before_larger(values, focus).unwrap_or(found))
     }
 
-    /// The largest change near the point `at` of the points in `part`, whether or not it is beyond noise.
+    /// Finds the largest change within `part` near the point `at`, whether or not it exceeds the noise.
     pub(super) fn around(
         values: &[f64],
         mut part: Range<usize>,
@@ -112,7 +115,8 @@ impl Incident {
         })
     }
 
-    /// The nearest one of the largest changes at the time, around it, and anywhere from the point `from` on.
+    /// Finds the largest change at the time, the largest around it, and the largest anywhere from the point `from` on,
+    /// and returns the nearest of them.
     fn nearest(values: &[f64], from: usize, focus: Focus) -> Option<Incident> {
         let found = [MIN_SLACK, focus.near, values.len()]
             .into_iter()
@@ -143,7 +147,8 @@ impl Incident {
         let settled = if is_over { during.end } else { during.start } + focus.delay;
         let next = Incident::nearest(values, settled.min(values.len()), focus)?;
         let is_recovery = (next.shift.after - before).abs() < (after - before).abs() / 4.0 && !is_over;
-        // A series is noisier in an incident, so a small change of that level must be strong.
+        // A series is noisier during an incident, so a small change on top of the incident's level must be very clear
+        // to count.
         let is_slight = !is_over
             && next.shift.surprise < STRONG_SURPRISE
             && (next.shift.after - next.shift.before).abs() < (after - before).abs() / 4.0;
@@ -157,7 +162,8 @@ impl Incident {
         is_meant.then_some(next)
     }
 
-    /// The same change without a far larger one that follows after the time. `None` if there is no such one.
+    /// Returns this change, measured without a far larger one that follows after the time. Returns `None` if no such
+    /// change follows.
     fn before_larger(&self, values: &[f64], focus: Focus) -> Option<Incident> {
         let (onset, len) = (self.shift.during.start, values.len());
         let settled = (onset + focus.delay).min(len);
@@ -178,7 +184,8 @@ impl Incident {
         self.shift.surprise.min(STRONG_SURPRISE)
     }
 
-    /// Whether it is a single point, after which the series returned. An alert may fire at the first point of a change.
+    /// Whether the change is a single point, after which the series returned. The return is required because an alert
+    /// may fire at the first point of a change.
     fn is_outlier(&self, values: &[f64]) -> bool {
         let during = &self.shift.during;
         during.len() == 1 && values[during.end..].iter().any(|value| !value.is_nan())

@@ -6,7 +6,8 @@ use quorate_series::Labels;
 /// The label of the metric name.
 pub(super) const NAME: &str = "__name__";
 
-/// Words of metric names, by their beginnings. The first kind that has one of a name's words counts.
+/// For each kind, the prefixes of the words that indicate it in a metric name. The first kind that matches any word of
+/// a name wins.
 const KINDS: [(Kind, &[&str]); 4] = [
     (
         Kind::Errors,
@@ -163,16 +164,16 @@ fn is_failure(status: &str) -> bool {
 pub(super) struct Component {
     /// The labels that all instances of its service share.
     pub(super) service: Labels,
-    /// The labels that distinguish it from the other instances.
+    /// The labels that distinguish the component from the other instances of its service.
     pub(super) instance: Labels,
 }
 
 /// How a component is related to the subject.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Relation {
-    /// The subject names it.
+    /// The subject names the component.
     Same,
-    /// The subject names its service, but not its instance, job or namespace.
+    /// The subject names the component's service, but not its instance, job or namespace.
     Within,
     Other,
 }
@@ -190,7 +191,8 @@ impl Component {
         Component { service, instance }
     }
 
-    /// `subject` has the labels that the subject's series or its selectors fix.
+    /// Returns how the component is related to the subject. `subject` has the labels that the subject's series or its
+    /// selectors fix.
     pub(super) fn relation(&self, subject: &Labels) -> Relation {
         let (mut is_named, mut is_open) = (false, false);
         for (name, value) in self.service.iter().chain(&self.instance) {

@@ -65,7 +65,8 @@ const MAX_REACH_DAYS: i64 = 7;
 const MAX_SELECTORS: usize = 16;
 /// How far the clock of a client may be ahead.
 const MAX_AHEAD_MS: i64 = 60_000;
-/// A tenant gets one of the two permits, so that its flood leaves the other free.
+/// The queue of diagnoses. A tenant gets only one of the two permits, so that a flood of its requests leaves the other
+/// free.
 const QUEUE: QueueOptions = QueueOptions {
     max_running: Bound::fixed(2),
     max_running_per_tenant: Bound::fixed(1),
@@ -85,7 +86,7 @@ pub struct Diagnoser {
     queue: FairQueue,
 }
 
-/// What a diagnosis is about, once its text is read.
+/// What a diagnosis is about, after its text has been parsed.
 enum Topic {
     Alert(Sought),
     Expression(Vec<Quantity>, i64),
@@ -202,7 +203,8 @@ impl Diagnoser {
             Ok(found) => (Some(found.reference), found.grid, found.doubt),
             Err(missing) => {
                 let mut doubt = has_subject.then(|| missing.doubt(time_ms));
-                // An alert from elsewhere is as good as a bare time.
+                // An alert that was sent from elsewhere has no expression. It is treated like a bare time, with a
+                // warning instead of a doubt.
                 let unremarkable = doubt.take_if(|_| missing == Missing::Expression);
                 warnings.extend(unremarkable.map(|doubt| doubt.message));
                 (None, grid_around(&request, &sets, time_ms).await?, doubt)

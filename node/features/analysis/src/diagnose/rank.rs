@@ -15,7 +15,7 @@ use super::score::{Candidate, Reference};
 use super::shape::{self, Shift};
 use super::signal::Measure;
 
-/// Lines are folded and cut down when there are this many.
+/// The lines of the ranking are folded and pruned when there are this many.
 const MAX_UNFOLDED: usize = 4_096;
 /// The most lines that are kept in all, of one metric, of one service, and of one component.
 const MAX_KEPT: [usize; 4] = [1_000, 200, 200, 50];
@@ -23,7 +23,7 @@ const MAX_KEPT: [usize; 4] = [1_000, 200, 200, 50];
 const MAX_TRIED: usize = 12;
 /// The most queries of folded series that a line lists.
 const MAX_SIMILAR: usize = 10;
-/// The correlation from which two series of one component and kind are one line.
+/// The correlation from which two series of the same component and kind are folded into one line.
 const ALIKE: f64 = 0.8;
 /// The correlation from which two series at about the same levels are duplicates.
 const DUPLICATE: f64 = 0.9;
@@ -31,13 +31,13 @@ const DUPLICATE: f64 = 0.9;
 const COPY_TOLERANCE: f64 = 0.01;
 /// The weight of the component that the subject itself describes.
 const OWN_WEIGHT: f64 = 0.75;
-/// The weight for each line that a component has already.
+/// The weight that is applied once for each line that a component already has.
 const COMPONENT_WEIGHT: f64 = 0.5;
-/// The weight for each line that another instance of a service has already.
+/// The weight that is applied once for each line that another instance of the service already has.
 const SERVICE_WEIGHT: f64 = 0.85;
 /// One metric may have this many lines at full weight, because it often shows a culprit and its callers.
 const FREE_METRIC_LINES: usize = 3;
-/// The weight for the last of those lines, and for each further one.
+/// The weight that is applied for the last of a metric's `FREE_METRIC_LINES`, and again for each further line.
 const METRIC_WEIGHT: f64 = 0.6;
 
 /// The series that are folded into a line.
@@ -207,12 +207,14 @@ fn is_same_service(a: &Candidate, b: &Candidate) -> bool {
     !a.component.service.is_empty() && a.component.service == b.component.service
 }
 
-/// Series that appear or vanish with a change of their component are folded into it, whatever they measure.
+/// Whether `candidate` may be folded into `kept`. Series that appear or vanish with a change of their component are
+/// folded into that change, whatever they measure.
 fn may_be_alike(candidate: &Candidate, kept: &Candidate) -> bool {
     candidate.kind == kept.kind || candidate.signal.measure == Measure::Presence
 }
 
-/// Opposite changes are not alike. Only between a value and the existence of a series does the direction say nothing.
+/// Whether two signals correlate enough to share a line. Opposite changes are not alike, unless one signal is a value
+/// and the other the existence of a series, where the direction means nothing.
 fn is_alike(a: &Candidate, b: &Candidate) -> bool {
     let is_mixed = (a.signal.measure == Measure::Presence) != (b.signal.measure == Measure::Presence);
     shape::correlation(&a.signal.values, &b.signal.values)

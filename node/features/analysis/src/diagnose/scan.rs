@@ -24,7 +24,7 @@ use super::unusable::{self, Unusable};
 
 /// The labels that make a series near to the subject, the most significant first.
 const NEAR: [&str; 5] = ["instance", "pod", "service", "job", "namespace"];
-/// How many histograms a thread takes at a time. A canceled diagnosis stops after that.
+/// How many histograms a thread takes at a time. A canceled diagnosis stops at the end of such a batch.
 const FAMILIES_PER_TASK: usize = 256;
 /// Series that begin this close to the first of all samples, or end this close to the last, are not changes.
 const EDGE_MS: i64 = 30_000;
@@ -293,7 +293,7 @@ fn nearest_first(sets: &[Vec<Matcher>], near: &[(&str, &str)]) -> Vec<Vec<Matche
 }
 
 impl Progress {
-    /// Counts a series, or says which limit leaves no room for it.
+    /// Counts a series against the limits, or fails with the limit that it would exceed.
     fn take(&mut self, series: &RawSeries, limits: ScanLimits) -> Result<(), String> {
         let timestamps = &series.samples.timestamps;
         let samples = self.samples + timestamps.len() as u64;

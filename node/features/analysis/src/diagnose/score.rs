@@ -1,4 +1,4 @@
-//! Says how well the change of a signal goes with the subject, or with a bare time.
+//! Scores how well the change of a signal matches the subject, or a bare time.
 //!
 //! A score is a correlation times weights of at most 1. The correlation needs no threshold and no unit. The weights
 //! decide among the many series that correlate about equally well in an incident.
@@ -19,7 +19,7 @@ use super::signal::{Measure, Signal, Statistic};
 const MIN_CORRELATION: f64 = 0.3;
 /// A signal with a lower score is not listed.
 const MIN_SCORE: f64 = 0.2;
-/// The surprise that gets half of its weight.
+/// The surprise at which a change gets half of the full weight.
 const HALF_SURPRISE: f64 = 3.0;
 /// The weight of a series that is merely new. It fits any step perfectly, and series begin all the time.
 const NEW_WEIGHT: f64 = 0.5;
@@ -32,14 +32,14 @@ const CLOSE_CORRELATION: f64 = 0.8;
 #[derive(Debug, Clone)]
 pub(super) struct Reference {
     pub(super) labels: Labels,
-    /// Its labels, and those that its selectors fix.
+    /// The subject's labels, together with those that its selectors fix.
     pub(super) fixed: Labels,
     pub(super) query: String,
     pub(super) kind: Kind,
     pub(super) basis: Basis,
     pub(super) values: Vec<f64>,
     pub(super) shift: Shift,
-    /// The longest range in its expression. It follows a change with up to this delay.
+    /// The longest range in the subject's expression. The subject follows a change with up to this delay.
     pub(super) window_ms: i64,
 }
 
@@ -52,9 +52,9 @@ pub(super) struct Candidate {
     pub(super) shift: Shift,
     pub(super) correlation: f64,
     pub(super) score: f64,
-    /// Whether its onset is at that of the subject, or at the bare time.
+    /// Whether the signal's onset coincides with that of the subject, or with the bare time.
     pub(super) is_timely: bool,
-    /// Whether its change, unless it is noise, is one that a user should look at first.
+    /// Whether the signal's change, unless it is noise, is one that a user should look at first.
     is_lead: bool,
 }
 
@@ -73,7 +73,7 @@ struct Match {
     shift: Shift,
     correlation: f64,
     score: f64,
-    /// In points from the focus.
+    /// The distance from the focus, in points.
     distance: usize,
 }
 
@@ -96,13 +96,13 @@ impl Scorer {
         }
     }
 
-    /// `None` if the signal did not change with the subject.
+    /// Scores a signal. Returns `None` if it did not change with the subject.
     pub(super) fn score(&self, mut signal: Signal) -> Option<Candidate> {
         match (signal.measure, self.distant_beginning(&signal)) {
             (_, None) => {}
-            // It may still vanish.
+            // The beginning of the series is ignored, but it may still vanish at the time.
             (Measure::Presence, Some(began)) => signal.values[..began].fill(f64::NAN),
-            // What the counter did since is another signal.
+            // What the counter has done since it began is covered by another signal.
             (_, Some(_)) => return None,
         }
         if !shape::varies(&signal.values) {
@@ -151,7 +151,8 @@ impl Scorer {
         })
     }
 
-    /// The point at which a signal shows that its series began, if that was at another time, and so explains nothing.
+    /// Returns the point at which the signal's series began, if that was far from the focus and therefore explains
+    /// nothing.
     fn distant_beginning(&self, signal: &Signal) -> Option<usize> {
         if !may_be_new(signal.measure) {
             return None;
@@ -210,14 +211,16 @@ impl Scorer {
         let history = (shift.baseline as f64 / MIN_HISTORY as f64).min(1.0);
         Some(Match {
             score: correlation.abs() * history * self.lasting(signal, &shift),
-            // What has long been growing did not change at that time.
+            // The distance is taken from the onset, because a series that has long been growing did not change at the
+            // given time.
             distance: focus.distance(shift.during.start),
             shift,
             correlation,
         })
     }
 
-    /// The weight of a shift's duration. A single rare event fits a short rectangle perfectly.
+    /// Returns a weight for the duration of a shift. It is needed because a single rare event fits a short rectangle
+    /// perfectly.
     fn lasting(&self, signal: &Signal, shift: &Shift) -> f64 {
         let lasted_ms = self.grid.step_ms * shift.during.len() as i64;
         let samples = lasted_ms as f64 / signal.resolution_ms.max(self.grid.step_ms) as f64;
@@ -260,8 +263,8 @@ impl Scorer {
     }
 }
 
-/// The share of the subject's points that a signal has before the subject's change, times that share during it. A young
-/// series lacks nothing if it has twice the least history.
+/// Returns the share of the subject's points that a signal has before the subject's change, times that share during the
+/// change. A young series is not penalized if it has twice the minimum history.
 fn coverage(values: &[f64], subject: &[f64], during: Range<usize>) -> f64 {
     let share = |part: Range<usize>| {
         let pairs = values[part.clone()].iter().zip(&subject[part]);
@@ -276,7 +279,8 @@ fn may_be_new(measure: Measure) -> bool {
     matches!(measure, Measure::Presence | Measure::RateOrZero(_))
 }
 
-/// The weight of changes that are clear but mostly harmless. It moves them down the list, and never off it.
+/// Returns a weight that lowers the score of changes that are clear but mostly harmless. It moves them down the list,
+/// but never off it.
 fn importance(signal: &Signal, kind: Kind, shift: &Shift) -> f64 {
     if may_be_new(signal.measure) && shift.after > shift.before && !meaning::counts_failures(&signal.labels) {
         NEW_WEIGHT
@@ -325,12 +329,12 @@ impl Reference {
 }
 
 impl Candidate {
-    /// Whether it is more than what chance gives among this many series.
+    /// Whether the candidate's change exceeds what chance produces among `among` series.
     pub(super) fn stands_out(&self, among: usize) -> bool {
         self.is_lead && self.shift.is_beyond_noise(among)
     }
 
-    /// Moves it below the series that are merely new.
+    /// Ranks the candidate below the series that are merely new.
     pub(super) fn discount(&mut self) {
         self.score *= NEW_WEIGHT.powi(2);
         self.is_lead = false;

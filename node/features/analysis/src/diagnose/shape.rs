@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use quorate_statistics::quantile;
 
-/// Fewer common points give no correlation.
+/// The fewest common points from which a correlation is computed.
 const MIN_POINTS: usize = 6;
 /// A change needs this many points before it.
 const MIN_BASELINE: usize = 3;
@@ -16,28 +16,28 @@ const EDGE: f64 = 1.0 / 3.0;
 const GAP_POINTS: f64 = 3.0;
 /// Differences below this share of a value are rounding errors.
 const PRECISION: f64 = 1e-9;
-/// The noise of one series hardly has a change of this many standard errors anywhere.
+/// The threshold for a real change, in standard errors. The noise of one series hardly ever reaches it.
 const BEYOND_NOISE: f64 = 4.5;
-/// Further points of a change add no certainty, because series also wander slowly.
+/// The most points of a change that add to its certainty. More don't, because series also wander slowly.
 const MAX_COUNTED_POINTS: usize = 9;
 
 /// A stretch in which a series left its usual level.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Shift {
-    /// The points from its onset until the series returned.
+    /// The points from the onset until the series returned to its level.
     pub(super) during: Range<usize>,
-    /// How many points with a value precede it.
+    /// How many points with a value precede the shift.
     pub(super) baseline: usize,
-    /// The mean before it.
+    /// The mean before the shift.
     pub(super) before: f64,
-    /// The mean during it.
+    /// The mean during the shift.
     pub(super) after: f64,
-    /// The difference of the means, in units of what the series did by itself before. It may be infinite.
+    /// The difference of the means, in units of the series' own variation before the shift. It may be infinite.
     pub(super) surprise: f64,
 }
 
 impl Shift {
-    /// The largest shift near the point `anchor`. One that is `slack` points away counts a quarter.
+    /// Finds the largest shift near the point `anchor`. A shift that is `slack` points away counts a quarter.
     pub(super) fn find(values: &[f64], anchor: usize, slack: usize) -> Option<Shift> {
         let level = median(&values[..anchor.min(values.len())]).or_else(|| median(values))?;
         let (peak, height) = peak(values, level, anchor, slack)?;
@@ -46,7 +46,8 @@ impl Shift {
             peak.max_by(|a, b| or_lowest(excess(&values[*a])).total_cmp(&or_lowest(excess(&values[*b]))))?;
         let start = centre - reach(values[..centre].iter().rev().map(excess));
         let end = centre + 1 + reach(values[centre + 1..].iter().map(excess));
-        // If the change fills most of the range, the median is its level, and what was found is the time before it.
+        // If the change fills most of the range, the median is the changed level, and the stretch that was found is the
+        // time before the change.
         let during = if present(&values[..start]).count() < MIN_BASELINE {
             end..values.len()
         } else {
@@ -66,7 +67,8 @@ impl Shift {
         })
     }
 
-    /// Whether noise would hardly have such a change in any of `among` series, though some change is found in any noise.
+    /// Whether noise would hardly produce such a change in any of `among` series. The test is needed because `find`
+    /// finds some change in any noise.
     pub(super) fn is_beyond_noise(&self, among: usize) -> bool {
         let [before, during] =
             [self.baseline, self.during.len().min(MAX_COUNTED_POINTS)].map(|count| count as f64);
@@ -153,7 +155,7 @@ fn peak(values: &[f64], level: f64, anchor: usize, slack: usize) -> Option<(Rang
     (height != 0.0).then_some((found, height))
 }
 
-/// 1 at no distance, and a half at `slack`.
+/// Returns a weight that is 1 at distance 0, and 0.5 at the distance `slack`.
 pub(super) fn nearness(distance: usize, slack: usize) -> f64 {
     1.0 / (1.0 + (distance as f64 / slack.max(1) as f64).powi(2))
 }
@@ -179,8 +181,8 @@ fn calm_len(baseline: &[f64], difference: f64) -> usize {
     baseline.len() - rising.min(baseline.len() / 2)
 }
 
-/// The standard deviation, enlarged if successive points are much alike. A series that drifts or wanders ends up far
-/// from where it was without any event.
+/// Returns the standard deviation, enlarged if successive points are much alike. A series that drifts or wanders ends
+/// up far from where it was without any event.
 fn noise(values: &[f64]) -> f64 {
     let Some(mean) = mean(values) else {
         return f64::INFINITY;
@@ -202,7 +204,8 @@ fn noise(values: &[f64]) -> f64 {
     (squares / count * (inflation / 3.0).max(1.0)).sqrt()
 }
 
-/// Pearson's correlation over the points that both series have. `None` if they are few, or one is constant.
+/// Returns Pearson's correlation over the points that both series have, or `None` if there are too few, or one series
+/// is constant.
 pub(super) fn correlation(a: &[f64], b: &[f64]) -> Option<f64> {
     pearson(a.iter().copied().zip(b.iter().copied()))
 }
@@ -266,7 +269,8 @@ pub(super) fn coverage(values: &[f64]) -> f64 {
     present(values).count() as f64 / values.len().max(1) as f64
 }
 
-/// The same values with 0 for the missing ones before the first. Later ones are gaps in the samples.
+/// Returns a copy of `values` with 0 for the missing values before the first one. Later missing values stay, because
+/// they are gaps in the samples.
 pub(super) fn zero_before_first(values: &[f64]) -> Vec<f64> {
     let mut values = values.to_vec();
     let leading = values.iter_mut().take_while(|value| value.is_nan());
@@ -274,7 +278,7 @@ pub(super) fn zero_before_first(values: &[f64]) -> Vec<f64> {
     values
 }
 
-/// The same values in `part`, and none outside of it.
+/// Returns a copy of `values` in which all points outside of `part` are missing.
 pub(super) fn only(values: &[f64], part: Range<usize>) -> Vec<f64> {
     let mut values = values.to_vec();
     values[..part.start].fill(f64::NAN);

@@ -19,7 +19,7 @@ pub(super) enum Measure {
     Presence,
     /// A quantile of the `_bucket` series of a family.
     Quantile(f64, i64),
-    /// The `_sum` of a family by its `_count`.
+    /// The `_sum` of a family divided by its `_count`.
     Mean(i64),
     /// A statistic of a native histogram. A gauge histogram has no window.
     Native(Statistic, Option<i64>),
@@ -36,7 +36,7 @@ pub(super) enum Statistic {
 /// The values of a measure of a series at the points of the grid.
 #[derive(Debug, Clone)]
 pub(super) struct Signal {
-    /// For a classic histogram or a summary, the name is the family's, and there is no `le`.
+    /// The labels of the series. For a classic histogram or a summary, the name is the family's, and there is no `le`.
     pub(super) labels: Labels,
     pub(super) measure: Measure,
     pub(super) values: Vec<f64>,
@@ -45,7 +45,7 @@ pub(super) struct Signal {
 }
 
 impl Measure {
-    /// The window of the rates that it is computed from, or 0.
+    /// Returns the window of the rates that the measure is computed from, or 0 if it uses none.
     pub(super) fn rate_window_ms(self) -> i64 {
         match self {
             Measure::Level | Measure::LastLevel(_) | Measure::Presence | Measure::Native(_, None) => 0,

@@ -28,16 +28,16 @@ const MINUTE_MS: i64 = 60_000;
 const MAX_SEARCHED_POINTS: usize = 1_000;
 /// The most selectors of the subject whose intervals are looked at.
 const MAX_PROBED: usize = 4;
-/// Among several series, a change with this surprise counts half.
+/// The surprise at which a change gets half of the full weight, when one of several series is chosen.
 const HALF_SURPRISE: f64 = 3.0;
-/// The points before a change that are compared at least, if the data has them.
+/// The fewest points before a change that are compared, if the data has that many.
 const BASELINE_POINTS: usize = 120;
 
 /// What is to be evaluated.
 pub(super) struct Wanted {
-    /// In the order in which they are tried.
+    /// The quantities, in the order in which they are tried.
     pub(super) quantities: Vec<Quantity>,
-    /// Without an alert, the series that changed most is taken.
+    /// The labels of the alert. Without an alert, the series that changed most is chosen.
     pub(super) labels: Option<AlertLabels>,
     pub(super) time_ms: i64,
 }
@@ -52,10 +52,10 @@ pub(super) struct Found {
 /// One series of a quantity, on the grid that is searched.
 struct SubjectSeries {
     labels: Labels,
-    /// Its values as PromQL draws them.
+    /// The values of the series as PromQL returns them.
     drawn: Vec<f64>,
     finding: Finding,
-    /// Whether it is the only series of the quantity.
+    /// Whether this is the only series of the quantity.
     is_alone: bool,
     /// How many series could be meant.
     matching: usize,
@@ -100,7 +100,8 @@ pub(super) async fn find(
             (found, unusable.warning("the subject's series"))
         })
         .await?;
-        // What remains of a series that turned infinite is its noise.
+        // If a series turned infinite, only its noise is left to search. The unusable values are then the real reason
+        // why no change was found.
         let found = found.map_err(|why| warning.as_ref().map_or(why, |_| Missing::UsableValues));
         left_out = left_out.or(warning);
         let found = match found {
@@ -231,7 +232,7 @@ async fn evaluate(
     }
 }
 
-/// A series is not absent before it has ever existed.
+/// Drops the leading zeros of a count of series, because a series doesn't count as absent before it has ever existed.
 fn skip_leading_zeros(counts: &mut MatrixSeries) {
     let zeros = counts.values.iter().take_while(|count| **count == 0.0).count();
     counts.timestamps_ms.drain(..zeros);
@@ -254,7 +255,7 @@ fn matching<'a>(
         .collect()
 }
 
-/// Of the series whose change is most relevant, the one that changed most.
+/// Chooses the series that changed most among those whose change is most relevant.
 fn choose(
     matching: &[&MatrixSeries],
     is_alone: bool,
@@ -282,7 +283,7 @@ fn choose(
     })
 }
 
-/// A change with a baseline four times as long, some of its recovery, and the point `anchor`.
+/// Returns the points that cover a change, a baseline four times as long, some of the recovery, and the point `anchor`.
 fn surroundings(incident: &Incident, anchor: usize) -> Range<usize> {
     let Incident { shift, calm, .. } = incident;
     let len = shift.during.len();
@@ -314,7 +315,7 @@ fn compared_part(request: &Request, searched: Grid, found: &Finding, time_ms: i6
     (grid, values.collect())
 }
 
-/// PromQL that draws the subject's series, and no other if that can be written.
+/// Returns PromQL that draws the subject's series, and no other series if such a query can be written.
 async fn query_of(request: &Request, quantity: &Quantity, search: Search, found: &SubjectSeries) -> String {
     let mut query = quantity.query();
     let mut is_alone = found.is_alone;

@@ -14,15 +14,16 @@ use super::signal::{Measure, Signal};
 /// A new instance fails more than the old ones if its rate of failures is this many times theirs.
 const MORE_FAILURES: f64 = 3.0;
 
-/// What has begun or ended near the time of a diagnosis, and what was there before. It keeps at most three hashes for a series.
+/// Records which series began or ended near the time of a diagnosis, and which existed before. It keeps at most three
+/// hashes for a series.
 #[derive(Default)]
 pub(super) struct Turnover {
     hasher: RandomState,
     /// The metrics of services that have a new series.
     new_metrics: HashSet<u64>,
-    /// Those that have a series which has ended.
+    /// The metrics of services that have a series which has ended.
     ended_metrics: HashSet<u64>,
-    /// The components that have a new series of something else than failures.
+    /// The components that have a new series which doesn't count failures.
     new_components: HashSet<u64>,
     /// For each metric of failures of a service, the highest mean rate of a series that is not new.
     failure_rates: HashMap<u64, f64>,
@@ -79,7 +80,8 @@ impl Turnover {
         }
     }
 
-    /// Whether a series is one of two of which the new one replaces the old one, or a new instance has brought its usual failures along.
+    /// Whether turnover explains a candidate: either its series replaces another one or was replaced, or a new instance
+    /// has brought its usual failures along.
     pub(super) fn explains(&self, candidate: &Candidate) -> bool {
         let Candidate {
             signal,

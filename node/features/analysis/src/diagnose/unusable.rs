@@ -56,7 +56,7 @@ impl Unusable {
         self.nearest.truncate(MAX_NAMED);
     }
 
-    /// `whose` says which series were looked at.
+    /// Returns the warning about such series, if there are any. `whose` says which series were examined.
     pub(super) fn warning(&self, whose: &str) -> Option<String> {
         let show = |example: &Example| {
             let value = match example.value {

@@ -1,11 +1,12 @@
-//! Numbers, times and patterns as the texts of a diagnosis have them.
+//! Formats numbers, times and patterns for the texts of a diagnosis.
 
 use quorate_series::show_duration_ms;
 
 /// Longer queries and patterns are cut, because receivers limit the length of messages.
 const MAX_QUERY_CHARS: usize = 240;
 
-/// Whoever can make a service log chooses this text, so it must not pass for markup or for a further line of the message.
+/// Makes a pattern safe to put in a message. Whoever can make a service log something chooses this text, so it must not
+/// pass for markup or for another line of the message.
 pub(super) fn inert_pattern(text: &str) -> String {
     Vec::from_iter(text.split("<_>").map(quorate_alerting::rules::inert)).join("<_>")
 }
@@ -18,7 +19,7 @@ pub(super) fn shortened(text: &str) -> String {
     start
 }
 
-/// How a time that is `seconds` after the `reference` is related to that.
+/// Describes a time that is `seconds` after `reference` as being before, with or after it.
 pub(super) fn when(seconds: f64, reference: &str) -> String {
     let seconds = seconds.round();
     let distance = show_duration_ms((seconds.abs() * 1e3) as u64);
@@ -29,7 +30,7 @@ pub(super) fn when(seconds: f64, reference: &str) -> String {
     }
 }
 
-/// Three significant digits.
+/// Formats a value with three significant digits.
 pub(super) fn rounded(value: f64) -> String {
     let short = format!("{value:.2e}");
     match short.parse::<f64>() {

@@ -7,7 +7,7 @@ use super::query::{Reading, Selection};
 use super::variables::Variables;
 use crate::advise::run::NAME;
 
-/// The readings of its queries, and the labels that it needs in all of their metrics.
+/// Returns what each query of the dashboard may read, and the labels that the dashboard needs in all of those metrics.
 pub(super) fn readings(dashboard: &Dashboard) -> (Vec<Reading>, Reading) {
     let queries = dashboard.queries();
     let variables = Variables::new(&queries.variables);
@@ -45,7 +45,7 @@ pub(super) fn readings(dashboard: &Dashboard) -> (Vec<Reading>, Reading) {
     (readings, shared)
 }
 
-/// The function and the arguments of a variable's query.
+/// Splits a variable's query into its function and its arguments.
 fn call(query: &str) -> Option<(&str, &str)> {
     let (function, rest) = query.split_once('(')?;
     Some((function.trim(), rest.trim_end().strip_suffix(')')?))

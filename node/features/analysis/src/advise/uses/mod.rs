@@ -28,25 +28,25 @@ use variables::ANY;
 use super::rules::{ParsedRule, Rules};
 use super::run::{AdviceRun, DAY_MS, NAME, listed, quoted};
 
-/// The different names and selectors of a tenant's dashboards and templates: about 100,000.
+/// The memory limit for the distinct names and selectors of a tenant's dashboards and templates. It fits about 100,000.
 const MAX_BYTES: usize = 32 << 20;
-/// About what a selection takes beyond its text.
+/// The approximate memory that a selection needs beyond its text.
 const SELECTION_BYTES: usize = 256;
-/// A metric of which more labels are needed counts as needed with all of them.
+/// The most labels that are tracked for a metric. If more are needed, all of its labels count as needed.
 const MAX_LABELS: usize = 32;
 
-/// A dashboard, a rule or a view, in words.
+/// The description of a dashboard, a rule or a view, phrased for a message.
 type User = Arc<str>;
 
 /// What is needed of a metric, and by whom. Only one user is kept for each need.
 #[derive(Debug, Clone)]
 pub(super) struct Use {
     pub user: User,
-    /// Those by which a query filters or groups.
+    /// The labels by which a query filters or groups.
     labels: BTreeMap<Arc<str>, User>,
-    /// It doesn't add the series up, so its result changes with any label.
+    /// A user that doesn't add the series up, so that its result changes with any label.
     all_labels: Option<User>,
-    /// In milliseconds, and 0 for a query that needs every sample.
+    /// The shortest range of any query, in milliseconds. It is 0 for a query that needs every sample.
     shortest_range: Option<(i64, User)>,
 }
 
@@ -168,14 +168,14 @@ impl Mentions {
 
     async fn read_dashboards(&mut self, api: &dyn DashboardApi, tenant: &str) -> Result<(), ApiError> {
         let summaries = match api.list(tenant).await {
-            // The cluster's format level allows no dashboards yet.
+            // The cluster's format level doesn't support dashboards yet.
             Err(error) if error.code == ErrorCode::Disabled => Vec::new(),
             listed => listed?,
         };
         for summary in summaries {
             match api.get(tenant, &summary.uid).await {
                 Ok((_, text)) => off_worker(true, || self.add_dashboard(&summary.uid, &text))?,
-                // It was deleted meanwhile.
+                // The dashboard was deleted after it was listed.
                 Err(error) if error.code == ErrorCode::NotFound => {}
                 Err(error) => return Err(error),
             }
@@ -190,13 +190,13 @@ impl Mentions {
 #[derive(Default)]
 pub(super) struct Uses {
     by_metric: HashMap<String, Use>,
-    /// What the queries need that don't tell their metrics, and their users.
+    /// What the queries need whose metrics can't be determined, and their users.
     unknown: Option<Use>,
     of_unknown: BTreeSet<User>,
 }
 
 impl Uses {
-    /// Fails unless all dashboards can be read. `names` are the tenant's metrics.
+    /// Reads the uses of the tenant's metrics, which are `names`. Fails unless all dashboards can be read.
     pub(super) async fn read(
         run: &AdviceRun<'_>,
         api: &dyn DashboardApi,
@@ -225,7 +225,8 @@ impl Uses {
         Ok(uses)
     }
 
-    /// Also returns the selectors without a name, whose metrics only the index knows.
+    /// Matches the mentions with the metrics in `names`. Also returns the selectors without a name, whose metrics only
+    /// the index knows.
     fn of(
         mentions: Mentions,
         names: &BTreeSet<String>,
@@ -268,7 +269,7 @@ impl Uses {
         self.by_metric.get(metric)
     }
 
-    /// Who would see another result without a label of a metric.
+    /// Returns a user that would see a different result if the metric lost the label.
     pub(super) fn user_of_label(&self, metric: &str, label: &str) -> Option<&str> {
         let own = self.of_metric(metric);
         let own = own.and_then(|own| own.labels.get(label).or(own.all_labels.as_ref()));
@@ -276,7 +277,7 @@ impl Uses {
             .map(|user| &**user)
     }
 
-    /// Who may read a metric over a shorter range than this, or needs every sample.
+    /// Returns a user that may read the metric over a range shorter than `range_ms`, or that needs every sample.
     pub(super) fn user_of_shorter_range(&self, metric: &str, range_ms: i64) -> Option<&str> {
         let uses = self.of_metric(metric).into_iter().chain(&self.unknown);
         let mut ranges = uses.filter_map(|one| one.shortest_range.as_ref());
@@ -285,7 +286,8 @@ impl Uses {
             .map(|(_, user)| &**user)
     }
 
-    /// The end of an evidence: a sentence on the queries that don't tell their metrics, if there are any.
+    /// Returns a sentence to append to the evidence if there are queries whose metrics can't be determined, and
+    /// otherwise an empty string.
     pub(super) fn doubt(&self) -> String {
         if self.of_unknown.is_empty() {
             return String::new();

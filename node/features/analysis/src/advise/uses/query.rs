@@ -1,7 +1,8 @@
 //! What a query of a dashboard or a template may read.
 //!
-//! Such a query is no PromQL until its variables are filled in, and may have an error that its author will correct. So
-//! it is read by its tokens. The result may have more than the query reads, but never less.
+//! Such a query isn't valid PromQL until its variables are filled in, and it may have an error that its author will
+//! correct. It is therefore only tokenized, not parsed. The result may include more than the query reads, but never
+//! less.
 
 use std::collections::BTreeSet;
 
@@ -21,32 +22,33 @@ pub(in crate::advise) const COUNTING: [&str; 5] = [
     "resets",
     "timestamp",
 ];
-/// The sum of their results is their result for the sum of the series.
+/// The functions for which the sum of the results equals the result for the sum of the series.
 const ADDITIVE: [&str; 3] = ["rate", "irate", "increase"];
-/// A list of labels may follow these.
+/// The keywords that a list of labels may follow.
 const GROUPING: [&str; 6] = ["by", "without", "on", "ignoring", "group_left", "group_right"];
-/// An operand follows these.
+/// The keywords that an operand follows.
 const OPERATORS: [&str; 5] = ["and", "or", "unless", "bool", "atan2"];
 
 /// The metrics that a selector may read.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Selection {
     Name(String),
-    /// Those whose whole name a regular expression matches.
+    /// The metrics whose whole name matches this regular expression.
     Pattern(String),
-    /// Those that have a series for this selector, which names none.
+    /// The metrics that have a series matching this selector, which names no metric.
     Selector(String),
-    /// The query doesn't tell.
+    /// The metrics can't be determined from the query.
     Unknown,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Reading {
-    /// Each with whether the query only adds its series up, and so needs no other labels than `labels`.
+    /// The query's selections, each with whether the query only adds its series up, and so needs no labels other than
+    /// `labels`.
     pub selections: BTreeSet<(Selection, bool)>,
-    /// The labels by which it filters or groups. [`ANY`] stands for all.
+    /// The labels by which the query filters or groups. [`ANY`] stands for all.
     pub labels: BTreeSet<String>,
-    /// Its shortest fixed range, or 0 if it needs every sample.
+    /// The query's shortest fixed range, or 0 if it needs every sample.
     pub shortest_range_ms: Option<i64>,
 }
 
@@ -101,7 +103,7 @@ impl Reading {
         self.shortest_range_ms = Some(range_ms.min(self.shortest_range_ms.unwrap_or(range_ms)));
     }
 
-    /// Reads the list of labels that begins at `at`, if there is one, and returns what follows it.
+    /// Reads the list of labels that begins at `at`, if there is one, and returns the index of the next token to read.
     fn grouping(&mut self, tokens: &[Token<'_>], at: usize, variables: &Variables<'_>) -> usize {
         if tokens.get(at) != Some(&Token::Sign('(')) {
             return at;
@@ -112,7 +114,7 @@ impl Reading {
             self.label(label, variables);
         }
         let end = at + 1 + list.len();
-        // Without its end, the list may have taken in the name of a metric.
+        // Without a closing parenthesis, the list may have swallowed the name of a metric.
         if tokens.get(end) == Some(&Token::Sign(')')) {
             end
         } else {
@@ -132,7 +134,7 @@ impl Reading {
         }
     }
 
-    /// Reads the word or the braces at `start`, and returns what follows them.
+    /// Reads the word or the braces at `start`, and returns the index of the token that follows them.
     fn selector(
         &mut self,
         tokens: &[Token<'_>],
@@ -175,7 +177,7 @@ impl Reading {
         at
     }
 
-    /// Functions and numbers count as names too, which is harmless.
+    /// Returns the metrics that a word may name. Functions and numbers count as names too, which is harmless.
     fn word(&mut self, word: &str, variables: &Variables<'_>) -> Vec<Selection> {
         let mut found = Vec::new();
         for text in variables.expand(word) {
@@ -195,7 +197,7 @@ impl Reading {
         found
     }
 
-    /// What stands in braces without an operator: a quoted name, or a variable that holds matchers.
+    /// Reads an item in braces that has no operator: a quoted name, or a variable that holds matchers.
     fn loose(&mut self, token: &Token<'_>, is_named: bool, variables: &Variables<'_>) -> Vec<Selection> {
         let written = text_of(token).unwrap_or_default();
         if matches!(token, Token::Text(_)) || !has_reference(written) {
@@ -228,7 +230,7 @@ fn text_of<'t>(token: &'t Token<'_>) -> Option<&'t str> {
     }
 }
 
-/// Reads matchers from `at` on, up to the first token that is no part of one.
+/// Reads matchers from `at` on, up to the first token that isn't part of one.
 fn braces<'t, 'q>(
     tokens: &'t [Token<'q>],
     mut at: usize,
@@ -253,7 +255,8 @@ fn is_positive(op: MatchOp) -> bool {
     matches!(op, MatchOp::Eq | MatchOp::Re)
 }
 
-/// The regular expression for the value of a positive matcher. `None` if it has no letter, and so says nothing.
+/// Returns the regular expression for the value of a positive matcher, or `None` if the value has no letter or digit
+/// and so says nothing about the name.
 fn pattern(value: &str, op: MatchOp) -> Option<String> {
     let parts = value.split(ANY).map(|part| match op {
         MatchOp::Eq => regex_syntax::escape(part),
@@ -281,8 +284,8 @@ fn names(conditions: &[Condition<'_>], variables: &Variables<'_>) -> Vec<Selecti
     found
 }
 
-/// What a selector reads whose name is absent or unknown. If only an unknown value narrows it, that is the metrics for
-/// the values that the file has, and others.
+/// Returns what a selector may read if its metric name is absent or unknown. If only a variable of unknown value
+/// narrows it, the result is the metrics for the values saved in the dashboard's file, plus unknown others.
 fn without_name(conditions: &[Condition<'_>], variables: &Variables<'_>) -> Vec<Selection> {
     let (mut certain, mut saved, mut negative) = (Vec::new(), Vec::new(), Vec::new());
     let mut has_unknown = false;

@@ -1,4 +1,4 @@
-//! What the template of a rule may read with `query`. It builds its queries only when the alert fires.
+//! What the template of a rule may read with `query`. A template builds its queries only when the alert fires.
 
 use super::query::{Reading, Selection};
 use super::tokens::{is_quote, string_at};
@@ -14,7 +14,7 @@ pub(super) fn readings(template: &str) -> Vec<Reading> {
         return Vec::new();
     }
     let queries = strings.iter().map(|string| with_gaps(string));
-    // The others only format a value, as "%.2f" does.
+    // Strings without a letter, a digit or a brace only format a value, as "%.2f" does.
     let queries = queries.filter(|query| query.contains(|sign: char| sign.is_alphanumeric() || sign == '{'));
     let mut readings: Vec<Reading> = queries
         .map(|query| Reading::of(&query, &Variables::new(&[])))
@@ -27,7 +27,7 @@ pub(super) fn readings(template: &str) -> Vec<Reading> {
     readings
 }
 
-/// The code between `{{` and `}}` without its strings, and those strings.
+/// Returns the code between `{{` and `}}` without its strings, and those strings.
 fn actions(mut template: &str) -> (String, Vec<String>) {
     let (mut code, mut strings) = (String::new(), Vec::new());
     while let Some((_, action)) = template.split_once("{{") {
@@ -50,14 +50,15 @@ fn actions(mut template: &str) -> (String, Vec<String>) {
     (code, strings)
 }
 
-/// Marks what `printf` fills in, and the ends at which `print` continues a name.
+/// Marks the unknown parts of a string: the verbs that `printf` fills in, and either end if `print` may continue a name
+/// there.
 fn with_gaps(string: &str) -> String {
     let is_joint = |sign: char| sign == '_' || sign == ':';
     let (mut query, mut signs) = (String::new(), string.chars());
     query.extend(string.starts_with(is_joint).then_some(ANY));
     while let Some(sign) = signs.next() {
         match sign {
-            // With a space after it, the sign is PromQL's operator.
+            // A `%` that is followed by a space is PromQL's operator.
             '%' if !signs.as_str().starts_with(' ') => {
                 match signs.find(|verb| verb.is_alphabetic() || *verb == '%') {
                     Some('%') | None => query.push('%'),

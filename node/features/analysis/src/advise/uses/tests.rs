@@ -45,7 +45,7 @@ fn of_query(query: &str) -> (Uses, Vec<String>) {
     of_file(json!({"templating": {"list": variables}, "panels": [{"targets": [{"expr": query}]}]}))
 }
 
-/// The metrics that are used, and `?` for a doubt.
+/// Lists the metrics that are used, followed by `?` if some query may read any metric.
 fn used(uses: &Uses) -> String {
     let used = METRICS
         .into_iter()

@@ -12,7 +12,7 @@ pub(super) enum Token<'q> {
     Word(&'q str),
     /// The value of a string.
     Text(String),
-    /// What stands between square brackets.
+    /// The text between square brackets.
     Range(&'q str),
     Match(MatchOp),
     Sign(char),
@@ -58,7 +58,7 @@ pub(super) fn is_quote(sign: char) -> bool {
     matches!(sign, '"' | '\'' | '`')
 }
 
-/// The bytes of the references and the accepted characters with which a text begins.
+/// Returns the length in bytes of the prefix of `text` that consists of variable references and accepted characters.
 fn length_of(text: &str, accepts: impl Fn(char) -> bool) -> usize {
     let mut at = 0;
     while let Some(sign) = text[at..].chars().next() {

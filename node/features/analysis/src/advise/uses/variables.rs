@@ -8,11 +8,12 @@ use quorate_query::parse_duration;
 
 /// Stands for a text that is not known.
 pub(super) const ANY: char = '\u{ffff}';
-/// What Grafana's own variables become. They are numbers and durations that follow the time range.
+/// The value that stands for Grafana's built-in variables, which are numbers and durations that depend on the time
+/// range.
 const BUILT_IN: &str = "0";
-/// Variables can contain each other, also in a cycle.
+/// The deepest nesting that is expanded. Variables can contain each other, even in a cycle.
 const MAX_DEPTH: usize = 4;
-/// What the texts of one dashboard may take together. Beyond that, its variables count as unknown.
+/// The memory limit for all expanded texts of one dashboard. Beyond it, the dashboard's variables count as unknown.
 const MAX_BYTES: usize = 8 << 20;
 
 pub(super) struct Variables<'a> {
@@ -28,9 +29,10 @@ impl<'a> Variables<'a> {
         }
     }
 
-    /// Every combination of values. The results have no references, but may have [`ANY`].
+    /// Expands `text` with every combination of values. The results have no references, but may contain [`ANY`].
     pub(super) fn expand(&self, text: &str) -> Vec<String> {
-        // A threshold or a range stays one, whatever its other values are. In a name, those values matter.
+        // A threshold or a range stays numeric, whatever other values its variable may have. In a name, those other
+        // values matter.
         let is_numeric = |text: &String| text.split(':').all(|part| part.is_empty() || is_number(part));
         let expanded = has_reference(text).then(|| {
             let numbers = self
@@ -48,7 +50,8 @@ impl<'a> Variables<'a> {
         })
     }
 
-    /// With `closes_numbers`, a variable whose known values are numbers has no others.
+    /// Combines the values of the variables in `text`. With `closes_numbers`, a variable whose known values are all
+    /// numbers is assumed to have no others.
     fn combine(&self, text: &str, depth: usize, closes_numbers: bool) -> Option<Vec<String>> {
         let mut all = vec![String::new()];
         for piece in pieces(text) {

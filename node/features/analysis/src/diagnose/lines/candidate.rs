@@ -1,5 +1,5 @@
-//! Weighs how likely a pattern that has risen is to name the cause. Its number of lines hardly counts, because the echoes
-//! of a cause outnumber it.
+//! Scores how likely it is that a pattern that has risen names the cause. The number of its lines hardly counts,
+//! because the lines that a cause triggers elsewhere (its echoes) outnumber its own.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -17,7 +17,7 @@ use crate::related::identity::services;
 const MAX_CANDIDATES: usize = 300;
 /// Onsets this many steps apart count as the same.
 pub(super) const SLACK_STEPS: usize = 3;
-/// A line with one of these reports trouble, whatever its `detected_level` is.
+/// Words that mark a line as reporting trouble, whatever its `detected_level` is.
 const TROUBLE: [&str; 14] = [
     "warn",
     "fatal",
@@ -45,25 +45,25 @@ const FAILED_REASONS: [&str; 4] = [
     "gateway timeout",
 ];
 
-/// What the series have shown.
+/// What the comparison of the series has found, for use in ranking the patterns.
 pub(in crate::diagnose) struct Clues {
     /// The onset of the subject, or else the time of the diagnosis.
     pub(super) time_ms: i64,
-    /// Whether that time is an onset, which a cause can't follow.
+    /// Whether `time_ms` is an onset, in which case a cause can't come after it.
     is_onset: bool,
     /// The values of the labels of the subject and of the best changes. Some may be the names of services.
     names: BTreeSet<String>,
 }
 
 impl Clues {
-    /// `near` are the labels of the subject or of its alert.
+    /// Collects the clues. `near` are the labels of the subject or of its alert.
     pub(in crate::diagnose) fn of(
         time_ms: i64,
         subject: Option<&Change>,
         near: &Labels,
         changes: &[Change],
     ) -> Clues {
-        /// As many as a notification has, so that it ranks the patterns alike.
+        /// How many changes are used. A notification has as many, so that it ranks the patterns the same way.
         const BEST_CHANGES: usize = 3;
         let of_changes = changes
             .iter()
@@ -88,20 +88,21 @@ pub(super) struct Candidate<'a> {
     pub(super) service: &'a str,
     pub(super) rise: Rise,
     pub(super) onset_ms: i64,
-    /// Its lines in each step.
+    /// The number of the pattern's lines in each step.
     pub(super) counts: Vec<u64>,
     pub(super) is_trouble: bool,
-    /// The other services that it names, if it reports trouble.
+    /// The other services that the pattern names, if it reports trouble.
     pub(super) named: Vec<&'a str>,
-    /// Whether it only says that a request has failed, or that a service has which reports trouble itself.
+    /// Whether the pattern only says that a request has failed, or that another service has failed which reports
+    /// trouble itself.
     pub(super) is_symptom: bool,
-    /// Whether other services log it too, so that it is likely a library's.
+    /// Whether other services log the pattern too, which suggests that it comes from a library.
     pub(super) is_shared: bool,
     pub(super) score: f64,
 }
 
 impl Candidate<'_> {
-    /// Whether it is an event, and not a lasting state.
+    /// Whether the pattern is an event, and not a lasting state.
     pub(super) fn is_brief(&self) -> bool {
         self.rise.after <= 3 || self.rise.during.len() <= 2
     }
@@ -128,7 +129,7 @@ pub(super) fn candidates<'a>(history: &History<'a>, clues: &Clues) -> Vec<Candid
         HashMap::<&str, BTreeSet<&str>>::new(),
         HashMap::<&str, BTreeSet<usize>>::new(),
     );
-    // Early in the past, every pattern is new.
+    // At the start of the history, every pattern looks new.
     let settled = (history.first + history.earliest) / 2 + 1..history.earliest;
     for one in history.patterns {
         services_of
@@ -192,8 +193,8 @@ fn first_steps_of_services<'a>(history: &History<'a>) -> HashMap<&'a str, usize>
     first_steps
 }
 
-/// What a service has logged steadily ever since its start is new, but no change. The lines of the start itself remain, and so
-/// do its troubles, because some services log nothing else.
+/// Removes the patterns that a service has logged steadily ever since it started, which are new but not a change. The
+/// lines of the startup itself are kept. So are patterns that report trouble, because some services log nothing else.
 fn weigh_young_services(all: &mut Vec<Candidate<'_>>, history: &History<'_>) {
     let first_steps = first_steps_of_services(history);
     let is_routine = |one: &Candidate<'_>| {
@@ -209,9 +210,9 @@ fn weigh_young_services(all: &mut Vec<Candidate<'_>>, history: &History<'_>) {
     }
 }
 
-/// From 0 to 1: how sure it is that the pattern has changed.
+/// Returns how certain it is that the pattern has changed, from 0 to 1.
 fn evidence(one: &Candidate<'_>, novelties_per_step: f64) -> f64 {
-    /// About the steps that are near a change.
+    /// Roughly how many steps count as near a change.
     const NEAR_STEPS: f64 = 10.0;
     if one.rise.before > 0 {
         return 1.0 - 0.4 * MIN_DEVIATIONS / one.rise.deviations;
@@ -221,7 +222,7 @@ fn evidence(one: &Candidate<'_>, novelties_per_step: f64) -> f64 {
     (1.0 - 0.2 / lines) / (1.0 + novelties_per_step * NEAR_STEPS / lines)
 }
 
-/// From 0 to 1. A cause may come long before the change, but hardly after it.
+/// Returns how near a rise is to the change, from 0 to 1. A cause may come long before the change, but hardly after it.
 fn nearness(history: &History<'_>, rise: &Rise, clues: &Clues) -> f64 {
     let reach = history.change.saturating_sub(history.earliest).max(SLACK_STEPS) as f64;
     let is_late = clues.is_onset && rise.during.start > history.change;

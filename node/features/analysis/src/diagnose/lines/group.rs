@@ -7,15 +7,16 @@ use super::candidate::{Candidate, SLACK_STEPS};
 
 /// Patterns whose counts correlate this well after their onsets are logged by the same requests.
 const MIN_CORRELATION: f64 = 0.7;
-/// So are those whose counts differ by at most this share.
+/// Patterns whose counts differ by at most this share are also taken to be logged by the same requests.
 const MAX_DIFFERENCE: f64 = 0.2;
-/// This many brief patterns of a service, each within [`BURST_GAP_MS`] of another, are a start or a similar routine.
+/// This many brief patterns of a service, each within [`BURST_GAP_MS`] of another, count as a startup or a similar
+/// routine.
 const MIN_BURST: usize = 4;
 const BURST_GAP_MS: u64 = 5_000;
-/// What such a routine weighs.
+/// The weight of a burst of patterns, such as a startup.
 const BURST_WEIGHT: f64 = 0.8;
 
-/// The groups, the likeliest cause first. Each begins with the pattern that stands for it.
+/// Groups the candidates, with the likeliest cause first. Each group begins with the pattern that represents it.
 pub(super) fn group(mut candidates: Vec<Candidate<'_>>, step_ms: i64) -> Vec<Vec<Candidate<'_>>> {
     // A cause is logged before its echoes.
     candidates.order_by_key(|one| (one.is_symptom, one.is_shared, one.onset_ms, one.pattern.first_ns));
@@ -47,7 +48,8 @@ pub(super) fn group(mut candidates: Vec<Candidate<'_>>, step_ms: i64) -> Vec<Vec
     groups
 }
 
-/// A warning among the lines of a start stays apart from them.
+/// Whether two brief patterns of a service belong to one event. A warning among the lines of a startup is kept apart
+/// from them.
 fn are_one_event(one: &Candidate<'_>, other: &Candidate<'_>) -> bool {
     (one.service, one.is_trouble) == (other.service, other.is_trouble)
         && one.is_brief()
@@ -68,7 +70,8 @@ fn echoes(one: &Candidate<'_>, other: &Candidate<'_>, step_ms: i64) -> bool {
     one.pattern.pattern == other.pattern.pattern || ((are_troubles || are_alike) && move_together(one, other))
 }
 
-/// Any two patterns that begin together correlate, so only the steps after both onsets count.
+/// Whether the counts of two patterns rise and fall together. Any two patterns that begin together correlate, so only
+/// the steps after both onsets count.
 fn move_together(one: &Candidate<'_>, other: &Candidate<'_>) -> bool {
     if one.is_brief() || other.is_brief() {
         return false;

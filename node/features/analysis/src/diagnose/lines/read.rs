@@ -22,16 +22,16 @@ const MIN_HISTORY_MS: i64 = 65 * 60_000;
 const MAX_STEPS: i64 = 4_000;
 /// How many lines are expected to be compared in a second. Three busy nodes on two cores manage about 400,000.
 const LINES_PER_SECOND: f64 = 250_000.0;
-/// The most pairs of a service and a level that are left out. A filter names each.
+/// The most pairs of a service and a level that are left out. The query needs a filter for each.
 const MAX_LEFT_OUT: usize = 50;
-/// The most of them that a warning names.
+/// The most left-out pairs that a warning names.
 const MAX_NAMED: usize = 3;
 
 /// The lines of a diagnosis, in the steps of its grid. The last step ends with the grid.
 pub(in crate::diagnose) struct Counted {
     /// The start of step 0, which is at least a step before the grid.
     pub(super) start_ms: i64,
-    /// Each is of one service.
+    /// The counted patterns. Each belongs to one service.
     pub(super) patterns: Vec<LinePattern>,
 }
 
@@ -42,7 +42,7 @@ struct Volume {
     lines: f64,
 }
 
-/// `None` if there are no lines, or if they can't be read, which a warning says then.
+/// Counts the lines by pattern. Returns `None` if there are no lines, or with a warning if they can't be read.
 pub(in crate::diagnose) async fn read(
     lines: &dyn LineApi,
     request: &Request,
@@ -127,7 +127,7 @@ fn total(volumes: &[Volume]) -> f64 {
     volumes.iter().map(|volume| volume.lines).sum()
 }
 
-/// This reads no texts.
+/// Counts the lines of each service and level, without reading their texts.
 async fn volumes(
     lines: &dyn LineApi,
     (request, caller): (&Request, &Caller),
@@ -151,8 +151,8 @@ async fn volumes(
     Ok(volumes.collect())
 }
 
-/// A query for about `max_lines` lines. A sample would lose the line that is logged once, so it leaves out whole levels of
-/// the largest services instead, and their errors and warnings last.
+/// Builds a query for about `max_lines` lines. Sampling would lose a line that is logged only once, so the query leaves
+/// out whole levels of the largest services instead, their errors and warnings last.
 fn query_within(
     streams: &str,
     mut volumes: Vec<Volume>,

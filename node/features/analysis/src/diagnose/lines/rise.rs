@@ -8,22 +8,25 @@ use quorate_statistics::quantile::quantile;
 use super::read::Counted;
 use crate::diagnose::grid::Grid;
 
-/// A pattern has risen if it has this many times the expected lines,
+/// To count as risen, a pattern must have this many times the expected number of lines.
 const MIN_RATIO: f64 = 3.0;
-/// and this many times those of its busiest earlier stretch, which a periodic job doesn't have,
+/// To count as risen, a pattern must also have this many times the lines of its busiest earlier stretch. This rules out
+/// periodic jobs.
 const MIN_PEAK_RATIO: f64 = 2.0;
-/// and this many standard deviations more than expected. Noise hardly reaches that at any onset of 5,000 patterns.
+/// To count as risen, a pattern must also exceed the expected number by this many standard deviations. Noise hardly
+/// reaches that at any onset among 5,000 patterns.
 pub(super) const MIN_DEVIATIONS: f64 = 4.5;
 /// Patterns with this many earlier lines show how the traffic has changed.
 const MIN_STEADY_LINES: u64 = 20;
-/// The most patterns that are asked for that.
+/// The most steady patterns that are used to estimate the change in traffic.
 const MAX_STEADY: usize = 25;
-/// With this many lines before the change, the time before the first one is taken to be missing, not silent.
+/// If there are this many lines before the change, the time before the first line is treated as missing data, not as
+/// silence.
 const MIN_DENSE_LINES: u64 = 100;
 
 /// The counts of all patterns, and the steps that matter.
 pub(super) struct History<'a> {
-    /// The most frequent comes first.
+    /// The patterns, the most frequent first.
     pub(super) patterns: &'a [LinePattern],
     pub(super) start_ms: i64,
     pub(super) step_ms: i64,
@@ -39,12 +42,12 @@ pub(super) struct History<'a> {
 /// How a pattern has risen.
 #[derive(Debug, Clone)]
 pub(super) struct Rise {
-    /// From its onset to its last line.
+    /// The steps from the pattern's onset to its last line.
     pub(super) during: Range<usize>,
     pub(super) before: u64,
     pub(super) after: u64,
     pub(super) expected: f64,
-    /// By how many standard deviations it exceeds what was expected.
+    /// By how many standard deviations the number of lines exceeds what was expected.
     pub(super) deviations: f64,
 }
 
@@ -106,7 +109,7 @@ impl<'a> History<'a> {
         counts
     }
 
-    /// `None` if the pattern is as usual.
+    /// Returns how the pattern has risen, or `None` if it is as frequent as usual.
     pub(super) fn rise(&self, pattern: &LinePattern) -> Option<Rise> {
         let end = (pattern.steps.last()?.0 as usize + 1).min(self.steps);
         if first_step(pattern) >= self.earliest {
@@ -139,7 +142,8 @@ impl<'a> History<'a> {
         })
     }
 
-    /// The step from which on the pattern exceeds its past most clearly, and its lines before that step.
+    /// Returns the step from which the pattern exceeds its past most clearly, and the number of its lines before that
+    /// step.
     fn onset(&self, pattern: &LinePattern, end: usize) -> Option<(usize, u64)> {
         let steps = pattern.steps.iter().scan(0, |before, (step, lines)| {
             Some((*step as usize, std::mem::replace(before, *before + lines)))
@@ -177,7 +181,7 @@ impl<'a> History<'a> {
     }
 }
 
-/// The most lines in `width` steps in a row.
+/// Returns the largest number of lines in `width` consecutive steps.
 fn busiest(counts: &[u64], width: usize) -> u64 {
     let sums = counts.iter().enumerate().scan(0, |sum, (at, count)| {
         *sum = *sum + count - at.checked_sub(width).map_or(0, |left| counts[left]);

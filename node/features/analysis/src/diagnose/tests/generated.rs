@@ -1,6 +1,6 @@
 //! Measures diagnoses on the incidents of a simulated shop, in which faults spread to the callers.
 //!
-//! It was written after the method, which was not changed for its results. Keep it so: tune on other data.
+//! This test is a holdout: the method has not been tuned to its results. Keep it that way, and tune on other data.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -10,7 +10,7 @@ use quorate_statistics::random::Random;
 
 use super::world::{ONSET_MS, World, params};
 
-/// Each service with the place of its caller. Those from [`FIRST_LEAF`] on call no other.
+/// Each service with the index of its caller. The services from [`FIRST_LEAF`] on call no other.
 const SERVICES: [(&str, Option<usize>); 8] = [
     ("front", None),
     ("mail", None),
@@ -45,7 +45,7 @@ enum Setting {
     Rollout,
     /// Nothing was scraped for 1 to 4 minutes, within the last 15.
     Gap,
-    /// Another service had a fault of three times the size, which ended 6 to 30 minutes earlier or goes on.
+    /// Another service had a fault of three times the size, which ended 6 to 30 minutes earlier or still continues.
     EarlierFault,
     /// The cause is a service without series, which the front end calls.
     Unmonitored,
@@ -61,11 +61,12 @@ struct Injected {
 }
 
 impl Injected {
-    /// The seconds that it adds to a request of a service, and the share of those that it makes fail.
+    /// Returns the seconds that the fault adds to a request of `service`, and the share of those requests that it makes
+    /// fail.
     fn effect(&self, service: usize, second: i64) -> (f64, f64) {
         let (mut at, mut size) = (Some(self.service), self.size);
         while let Some(callee) = at.filter(|at| *at != service) {
-            // Only some of the requests of a caller reach it.
+            // Only some of a caller's requests reach the callee.
             (at, size) = (SERVICES[callee].1, size * 0.6);
         }
         match self.fault {
@@ -83,7 +84,7 @@ struct Shop {
     random: Random,
     faults: Vec<Injected>,
     gap: Range<i64>,
-    /// The requests per second at each sample. They wander.
+    /// The requests per second at each sample. The rate wanders at random.
     traffic: Vec<f64>,
 }
 
@@ -100,7 +101,7 @@ impl Shop {
         (0..12).map(|_| self.random.unit()).sum::<f64>() - 6.0
     }
 
-    /// About a Poisson count.
+    /// Returns a random count with roughly a Poisson distribution.
     fn count(&mut self, mean: f64) -> f64 {
         if mean > 20.0 {
             return (mean + mean.sqrt() * self.normal()).round().max(0.0);
@@ -178,7 +179,8 @@ impl Shop {
     }
 }
 
-/// A shop, the expression of its front end's alert, about when that changed, and the culprit.
+/// Returns a shop, the expression of its front end's alert, the approximate time at which that changed, and the
+/// culprit.
 fn incident(setting: Setting, run: u64) -> (World, String, i64, &'static str) {
     let mut random = Random::new(run * 16 + setting as u64);
     let interval_s = *random.pick(&[15, 15, 30]);
@@ -267,7 +269,7 @@ fn incident(setting: Setting, run: u64) -> (World, String, i64, &'static str) {
 struct Tally {
     runs: usize,
     first: usize,
-    /// The culprit is among the first three.
+    /// How often the culprit is among the first three changes.
     right: usize,
     unsure_and_right: usize,
     unsure_and_wrong: usize,

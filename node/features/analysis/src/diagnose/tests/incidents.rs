@@ -80,7 +80,7 @@ async fn the_culprit_leads_its_callers_at_any_interval() {
     }
 }
 
-/// The view Changes once missed this.
+/// A diagnosis of a bare time is what the Changes view asks for.
 #[tokio::test]
 async fn a_bare_time_finds_an_error_rate_among_thousands_of_series() {
     for (interval_s, samples, bystanders) in [(15, -200..12, 3_000), (1, -540..60, 200), (300, -24..3, 200)] {
@@ -168,7 +168,7 @@ async fn an_earlier_incident_does_not_count() {
 async fn replicas_are_folded_but_not_the_one_that_differs() {
     let mut world = World::new(15, -40..10);
     world.gauge("latency{job=\"front\"}", 0.05, step(1.0, 2.0));
-    // They are more than the ranking holds at once.
+    // There are more replicas than the ranking holds at once.
     for nth in 0..5_000 {
         world.gauge(
             &format!("latency{{job=\"api\", instance=\"{nth}\"}}"),
@@ -270,7 +270,7 @@ async fn counters_are_recognized_by_metadata_then_by_name_and_shape() {
     world.counter("shaped{job=\"b\"}", 0.1, step(1.0, 5.0));
     world.gauge("threads_count{job=\"c\"}", 0.1, step(10.0, 50.0));
     world.gauge("workers_total{job=\"d\"}", 0.0, step(10.0, 50.0));
-    // Its rate stays the same, though it is reset at the onset.
+    // The rate of this counter stays the same, though it is reset at the onset.
     world.gauge("reset_total{job=\"e\"}", 0.0, |nth| {
         if nth < 0 {
             1e3 + nth as f64

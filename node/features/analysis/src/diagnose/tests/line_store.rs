@@ -13,7 +13,7 @@ pub(super) struct LineStore {
     pub(super) lines: Vec<Line>,
     /// What a search for patterns fails with.
     pub(super) failure: Option<ApiError>,
-    /// Whether such a search never ends.
+    /// Whether a search for patterns never ends.
     pub(super) hangs: bool,
     /// Each line counts as this many more in a metric query.
     pub(super) inflation: f64,

@@ -12,7 +12,7 @@ use quorate_proto::ErrorCode;
 use super::world::{ONSET_MS, World, caller, params};
 use crate::diagnose::summary::summary;
 
-/// Seconds around the onset.
+/// The whole time range, in seconds relative to the onset.
 const ALL: Range<i64> = -6_000..300;
 const AFTER: Range<i64> = 0..300;
 

@@ -416,7 +416,7 @@ async fn what_is_wrong_is_refused() {
             "{error}"
         );
     }
-    // The highest expression that the engine takes must not overflow the stack here.
+    // The most deeply nested expression that the engine accepts must not overflow the stack here.
     assert!(
         world()
             .ask(params(query(&vec!["lag"; 380].join(" or "))))

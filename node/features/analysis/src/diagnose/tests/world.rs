@@ -44,7 +44,7 @@ pub(super) fn step(before: f64, after: f64) -> impl Fn(i64) -> f64 + Copy {
     move |nth| if nth < 0 { before } else { after }
 }
 
-/// The same values from a sample on, and none before.
+/// Returns a function that gives the values of `value` from the sample `first` on, and no value before it.
 pub(super) fn since(first: i64, value: impl Fn(i64) -> f64 + Copy) -> impl Fn(i64) -> f64 + Copy {
     move |nth| if nth < first { f64::NAN } else { value(nth) }
 }
@@ -91,7 +91,7 @@ impl World {
         ONSET_MS + nth * self.interval_ms
     }
 
-    /// From -1 to 1.
+    /// Returns a random number from -1 to 1.
     fn random(&mut self) -> f64 {
         self.random = self
             .random
